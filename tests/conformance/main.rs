@@ -12,12 +12,14 @@ mod lab;
 #[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
 #[path = "../lab/machine.rs"]
 mod machine;
+#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
+#[path = "../lab/rack.rs"]
+mod rack;
 mod report;
 mod site;
 
 use std::io::Write;
 
-use lab::Lab;
 use report::Part;
 use site::Site;
 
@@ -28,15 +30,16 @@ const ALL: &str = r"\[Conformance\]";
 /// Minutes are what `./test` can spare.
 const NETWORK: &str = r"\[sig-network\].*\[Conformance\]";
 
+/// `./test` can spare the time for one kind of machines; `./test conformance` takes both.
 #[test]
 fn kubernetes_own_tests_pass() {
-    if let Err(failed) = lab::run(judge) {
+    let on_hosts = std::env::var_os("KUBEWRIGHT_REAL").map(|_| lab::run(|lab| judge("hosts", &Site::on_hosts(lab))));
+    if let Err(failed) = on_hosts.unwrap_or(Ok(())).and_then(|()| lab::run(|lab| judge("EC2", &Site::on_ec2(lab)))) {
         panic!("{}", failed.message().unwrap_or_default());
     }
 }
 
-fn judge(lab: &Lab) {
-    let site = Site::new(lab);
+fn judge(machines: &str, site: &Site<'_>) {
     let focus = std::env::var("KUBEWRIGHT_CONFORMANCE").unwrap_or_else(|_| NETWORK.to_owned());
     let mut conformance = site.conformance(&focus, LEFT_OUT);
     if focus == ALL {
@@ -47,7 +50,7 @@ fn judge(lab: &Lab) {
     }
     let parts = [site.kubeadm(), conformance];
     // Not by `println!`, which is shown of a failed test alone.
-    write!(std::io::stdout(), "\n{}", report::table(&parts, LEFT_OUT)).expect("a place for the table");
+    write!(std::io::stdout(), "\nOn {machines}:\n{}", report::table(&parts, LEFT_OUT)).expect("a place for the table");
     let failed: Vec<&str> = parts.iter().flat_map(|part: &Part| &part.failed).map(String::as_str).collect();
     assert!(
         failed.is_empty(),

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, Done, MINIMAL};
+use crate::cluster::{Cluster, Done, MINIMAL, Spec};
 use crate::lab::{Lab, finish, until, wait};
 use crate::machine::{machine, machines};
+use crate::rack::{HOME_LAB, rack};
 use crate::report::Part;
 
 /// Where each part leaves what it said, `PART.log`, and its report, `PART.json`.
@@ -23,15 +24,34 @@ pub struct Site<'a> {
     cluster: Cluster<'a>,
     /// What `lab conformance` made: programs, and archives of images.
     made: Vec<PathBuf>,
+    plane: &'static str,
 }
 
 impl<'a> Site<'a> {
-    /// One control plane and two workers, with the images of the tests as if they had been pulled.
-    pub fn new(lab: &'a Lab) -> Self {
+    /// One control plane and two workers.
+    pub fn on_ec2(lab: &'a Lab) -> Self {
         let cluster = Cluster::real(lab, "conformance", false);
+        let spec = cluster.spec(MINIMAL).count("nodes", 2);
+        Self::new(cluster, &spec, "control-plane-us-east-1a-1")
+    }
+
+    /// The same, and etcd on the fourth host of the home lab.
+    pub fn on_hosts(lab: &'a Lab) -> Self {
+        let mut cluster = Cluster::real(lab, "conformance", false);
+        rack(&mut cluster, ["pi-1", "pi-2", "pi-3", "nuc"]);
+        let spec = [("pi-2", "etcd"), ("pi-3", "node")].iter().fold(cluster.spec(HOME_LAB).0, |spec, (host, role)| {
+            let line = format!("{{ name = \"{host}\"");
+            spec.replace(&line, &format!("]\n[[instance_group]]\nname = '{role}'\nrole = '{role}'\nhosts = [\n{line}"))
+        });
+        Self::new(cluster, &Spec(spec), "pi-1")
+    }
+
+    /// With the images of the tests as if they had been pulled.
+    fn new(cluster: Cluster<'a>, spec: &Spec, plane: &'static str) -> Self {
+        let lab = cluster.lab;
         let made = made(lab, &version(&cluster));
         fs::create_dir_all(LOGS).expect("a folder for logs");
-        let file = cluster.write("conformance.toml", &cluster.spec(MINIMAL).count("nodes", 2));
+        let file = cluster.write("conformance.toml", spec);
         cluster.ok(&["create", "cluster", "-f", &file, "--yes"]);
         cluster.assert_ready(3);
         std::thread::scope(|scope| {
@@ -40,7 +60,7 @@ impl<'a> Site<'a> {
                 scope.spawn(move || archives.for_each(|archive| machine.import(archive)));
             }
         });
-        Self { cluster, made }
+        Self { cluster, made, plane }
     }
 
     fn program(&self, name: &str) -> String {
@@ -51,14 +71,19 @@ impl<'a> Site<'a> {
     /// The tests look for what `kubeadm init` leaves for machines that join. kubewright revokes its tokens and uploads no
     /// certificates, so both are made here.
     pub fn kubeadm(&self) -> Part {
-        let plane = machine(self.cluster.lab, "control-plane-us-east-1a-1");
+        let plane = machine(self.cluster.lab, self.plane);
         plane.sh("kubeadm token create --ttl 1h");
-        // With a version in its configuration kubeadm asks nobody for the newest one.
-        plane.sh(&format!(
-            "kubeadm init phase upload-certs --upload-certs --config /dev/stdin <<'END'\n\
-             apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v{}\nEND",
-            version(&self.cluster)
-        ));
+        // The cluster's own configuration says which certificates of etcd belong to them.
+        let config = self.cluster.kubectl(&[
+            "-n",
+            "kube-system",
+            "get",
+            "configmap",
+            "kubeadm-config",
+            "-o",
+            "jsonpath={.data.ClusterConfiguration}",
+        ]);
+        plane.sh(&format!("kubeadm init phase upload-certs --upload-certs --config /dev/stdin <<'END'\n{config}\nEND"));
         let signed = ["-n", "kube-public", "get", "configmap", "cluster-info", "-o", "jsonpath={.data}"];
         until("a signature by the token", Duration::from_secs(60), || {
             self.cluster.try_kubectl(&signed).out.contains("jws-kubeconfig-")
@@ -108,7 +133,7 @@ impl<'a> Site<'a> {
         let (log, report) = (format!("{LOGS}/{name}.log"), format!("{LOGS}/{name}.json"));
         fs::remove_file(&report).ok();
         let (start, file) = (Instant::now(), File::create(&log).expect("a log"));
-        let mut command = self.cluster.lab.command(&[&["exec", "--"], words].concat());
+        let mut command = self.cluster.lab.command(&[&[self.cluster.way, "--"], words].concat());
         command.stdin(Stdio::null()).stdout(file.try_clone().expect("a log")).stderr(file);
         let status = wait(&mut command.spawn().expect("the lab's program"), LIMIT + Duration::from_secs(120));
         let report = fs::read(report).ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok()).unwrap_or_default();
