@@ -411,8 +411,9 @@ impl SpecFile {
         // What is missing at the top is reported at the first key; the file as a whole has no header.
         let first = tree.keys().map(|key| key.span()).min_by_key(|span| span.start).unwrap_or_default();
         let groups = tree.get("instance_group").and_then(|groups| groups.get_ref().as_array());
-        let has_hosts = groups.is_some_and(|groups| groups.iter().any(|group| group.get_ref().get("hosts").is_some()));
-        if has_hosts && !tree.contains_key("aws") {
+        let has = |key| groups.is_some_and(|groups| groups.iter().any(|group| group.get_ref().get(key).is_some()));
+        // Where no group asks for an instance, [aws] is the mistake, not all that EC2 would need besides.
+        if has("hosts") && !(tree.contains_key("aws") && has("machine_type")) {
             findings.ground = Ground::Hosts;
         } else if !tree.contains_key("api") {
             findings.error(&first, Fault::new(Code::MissingKey, "the table [api] is missing: How the Kubernetes API is reached"));

@@ -148,9 +148,22 @@ impl<T: Read> Read for List<T> {
             findings.error(&value.span(), fault);
             return None;
         };
-        let one = |element: &Spanned<DeValue>| T::read(key, element, findings).map(|value| At { value, span: element.span() });
+        let one = |element: &Spanned<DeValue>| match T::SHAPE {
+            Shape::Table(keys) if element.get_ref().as_table().is_none() => {
+                findings.error(&element.span(), no_entry(key, keys, findings.ground));
+                None
+            }
+            _ => T::read(key, element, findings).map(|value| At { value, span: element.span() }),
+        };
         Some(Self { items: array.iter().filter_map(one).collect(), written: array.len() })
     }
+}
+
+fn no_entry(key: &str, keys: &[Key], ground: Ground) -> Fault {
+    let needed = keys.iter().filter(|known| known.need == Need::Required && known.applies(ground));
+    let needed: Vec<String> = needed.map(|known| format!("{} = ...", known.name)).collect();
+    Fault::new(Code::WrongType, format!("each entry of `{key}` must be a table"))
+        .help(format!("an entry looks like {{ {} }}", needed.join(", ")))
 }
 
 /// A table with free keys.
@@ -224,12 +237,12 @@ impl<'t, 'i> Fields<'t, 'i> {
             findings.error(&name.span(), unknown_key(name.get_ref(), keys, table));
         }
         let ground = findings.ground;
-        let applies = |known: &Key| known.only.is_none_or(|only| only == ground);
-        for name in table.keys().filter(|name| keys.iter().any(|known| known.name == name.get_ref().as_ref() && !applies(known)))
+        for name in
+            table.keys().filter(|name| keys.iter().any(|known| known.name == name.get_ref().as_ref() && !known.applies(ground)))
         {
             findings.error(&name.span(), misplaced(name.get_ref(), ground));
         }
-        let missing = |known: &&Key| known.need == Need::Required && applies(known) && !table.contains_key(known.name);
+        let missing = |known: &&Key| known.need == Need::Required && known.applies(ground) && !table.contains_key(known.name);
         for known in keys.iter().filter(missing) {
             let inside = if key.is_empty() { String::new() } else { format!(" in `{key}`") };
             let name = match known.shape {
@@ -247,10 +260,11 @@ impl<'t, 'i> Fields<'t, 'i> {
 
     /// The value of a key, or its default.
     pub fn take<T: Read>(&self, name: &str, findings: &mut Findings) -> Option<At<T>> {
-        if let Some(value) = self.table.get(name) {
+        let known = self.keys.iter().find(|known| known.name == name)?;
+        // A key that does not apply is one error, whatever it holds.
+        if let Some(value) = self.table.get(name).filter(|_| known.applies(findings.ground)) {
             return T::read(name, value, findings).map(|read| At { value: read, span: value.span() });
         }
-        let known = self.keys.iter().find(|known| known.name == name)?;
         let Need::Default(text) = known.need else { return None };
         let value = DeValue::parse(text).ok()?;
         T::read(name, &value, findings).map(|read| At { value: read, span: self.span.clone() })
@@ -258,15 +272,15 @@ impl<'t, 'i> Fields<'t, 'i> {
 }
 
 fn misplaced(name: &str, ground: Ground) -> Fault {
-    let (is, help) = match (ground, name) {
-        (Ground::Ec2, "hosts") => (
-            "and [aws] exclude each other: hosts are outside of the VPC, its firewall and its names",
-            "a cluster is on EC2 or on hosts; leave one of them out",
-        ),
-        (Ground::Ec2, _) => ("is for clusters on hosts, and this one is on EC2", "leave it out"),
-        (Ground::Hosts, _) => ("is for clusters on EC2, and this one is on hosts", "leave it out"),
+    let is = match (ground, name) {
+        (Ground::Ec2, "hosts") | (Ground::Hosts, "aws") => {
+            let message = "`hosts` and [aws] exclude each other: hosts are outside of the VPC, its firewall and its names";
+            return Fault::new(Code::Host, message).help("a cluster is on EC2 or on hosts; leave one of them out");
+        }
+        (Ground::Ec2, _) => "is for clusters on hosts, and this one is on EC2",
+        (Ground::Hosts, _) => "is for clusters on EC2, and this one is on hosts",
     };
-    Fault::new(Code::Host, format!("`{name}` {is}")).help(help)
+    Fault::new(Code::Host, format!("`{name}` {is}")).help("leave it out")
 }
 
 fn unknown_key(name: &str, keys: &'static [Key], table: &DeTable<'_>) -> Fault {

@@ -44,6 +44,12 @@ pub(crate) struct Key {
     pub schema: fn() -> Json,
 }
 
+impl Key {
+    pub fn applies(&self, ground: Ground) -> bool {
+        self.only.is_none_or(|only| only == ground)
+    }
+}
+
 macro_rules! table {
     (
         $(#[doc = $about:literal])*

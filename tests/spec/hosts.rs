@@ -16,6 +16,10 @@ fn each_is_one_error_at_its_line() {
         ("name = \"pi\"", &format!("name = \"{}\"", "p".repeat(57)), "62 characters", "ppp"),
         ("\"pi.example.com\"", "\"192.168.1.256\"", "IPv4 address", "256"),
         ("\"pi.example.com\"", "\"-oProxyCommand=x\"", "IPv4 address", "Proxy"),
+        ("\"pi.example.com\"", "\"me@pi.example.com\"", "the keys `user` and `port`", "me@"),
+        ("\"pi.example.com\"", "\"pi.example.com:2222\"", "the keys `user` and `port`", "2222"),
+        ("[ssh]", "[aws]\nregion = 'us-east-1'\n[ssh]", "exclude each other", "[aws]"),
+        ("[[registries]]", &worker("").replace("{  }", "'10.8.0.2'"), "{ name = ..., address = ... }", "10.8.0.2"),
         ("10.8.0.1", "127.0.0.1", "that other machines reach", "127"),
         ("scHR4f", "sc", "not a public host key", "host_key"),
         ("com:23", "com:0", "not a bastion", "bastion"),
@@ -45,6 +49,7 @@ fn each_is_one_error_at_its_line() {
         let problems = load(&text).expect_err(to);
         let [only] = problems.list.as_slice() else { panic!("{}", problems.render(120, false)) };
         let at = text.lines().nth(only.place.as_ref().unwrap().line - 1).unwrap();
-        assert!(only.message.contains(says) && at.contains(line), "{}", problems.render(120, false));
+        let said = format!("{} {}", only.message, only.help.as_deref().unwrap_or_default());
+        assert!(said.contains(says) && at.contains(line), "{}", problems.render(120, false));
     }
 }

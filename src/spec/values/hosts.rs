@@ -31,7 +31,6 @@ macro_rules! texts {
 
 texts! {
     HostName, "a name in lower case, such as \"pi-1\"", is_dns_name;
-    Whereabouts, "a DNS name or an IPv4 address, such as \"192.168.1.11\"", is_address;
     Unicast, "an IPv4 address that other machines reach, such as \"10.8.0.11\"", is_unicast;
     InterfaceName, "the name of an interface, such as \"wg0\"", is_interface;
     UnitName, "a unit of systemd, such as \"tailscaled.service\"", is_unit;
@@ -63,6 +62,22 @@ fn is_unit(text: &str) -> bool {
 fn is_url(text: &str) -> bool {
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")).unwrap_or_default();
     is_of(rest, "-_.:/") && Socket::parse(rest.split('/').next().unwrap_or_default()).is_ok()
+}
+
+/// Where SSH reaches a host.
+#[derive(Clone, Debug)]
+pub(crate) struct Whereabouts(pub String);
+
+impl Text for Whereabouts {
+    const WHAT: &'static str = "a DNS name or an IPv4 address, such as \"192.168.1.11\"";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        match Jump::parse(text) {
+            Ok(Jump { user: None, socket: Socket { address, port: None } }) => Ok(Self(address)),
+            Ok(_) => Err(not::<Self>(text).help("a host has the keys `user` and `port` for the rest")),
+            Err(_) => Err(not::<Self>(text)),
+        }
+    }
 }
 
 /// `ADDRESS[:PORT]`
