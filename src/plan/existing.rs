@@ -185,7 +185,12 @@ fn balancers(builder: &mut Builder<'_>) {
 /// The groups of others that machines have beside the cluster's.
 pub fn security_groups(builder: &mut Builder<'_>) {
     let (cluster, observed) = (builder.input.cluster, builder.input.observed);
-    let all = if cluster.network.existing.is_some() { &observed.borrowed.security_groups } else { &observed.security_groups };
+    let all = match (&cluster.network.existing, observed.borrowed.vpc()) {
+        (None, _) => &observed.security_groups,
+        (Some(_), Some(_)) => &observed.borrowed.security_groups,
+        // The VPC is the error.
+        (Some(_), None) => return,
+    };
     let marked = tags::of_kubernetes(&cluster.name);
     for group in cluster.groups.iter().filter(|group| !group.security_groups.is_empty()) {
         let key = format!("instance group {}: security_groups", group.name);

@@ -74,7 +74,10 @@ async fn what_keeps_a_cluster_from_working_there_is_told_before_anything_is_made
     for (spec, hand, says) in typed.into_iter().chain(found.map(|(hand, says)| (EXAMPLE.to_owned(), hand, says))) {
         let world = shared();
         world.cloud.edit(hand);
-        let _ = world.run(&["create", "-f", &world.spec(&spec), "--yes"]).await.expect(5).says(&[says]);
+        let ran = world.run(&["create", "-f", &world.spec(&spec), "--yes"]).await.expect(5).says(&[says]);
+        if says != "names no group" {
+            let _ = ran.silent_about("names no group");
+        }
         assert_eq!(changes(&world.cloud.log()), [""; 0], "{says}");
     }
 }
