@@ -104,6 +104,11 @@ impl Look {
         Some(clean::line(&said.replace("\\\"", "\"").chars().take(300).collect::<String>()))
     }
 
+    /// Whether the kubelet's client certificate has ended. Only `certs renew` gives it another.
+    pub fn has_expired(&self) -> bool {
+        self.certificate == "expired"
+    }
+
     /// A kubelet that crashes, by its last words.
     pub fn crash(&self) -> Option<Cause> {
         let times = if self.kubelet_restarts > 0 { format!(" ({} restarts)", self.kubelet_restarts) } else { String::new() };
@@ -132,14 +137,15 @@ impl Look {
         if !["", "active"].contains(&self.containerd.as_str()) {
             return cause(format!("containerd is {}", self.containerd), "systemctl restart containerd");
         }
+        // A kubelet that starts with it crashes.
+        if self.has_expired() {
+            return cause("the kubelet's certificate has expired".into(), "");
+        }
         if self.kubelet_crashes() {
             return self.crash();
         }
         if !["", "active", "activating", "reloading"].contains(&self.kubelet.as_str()) {
             return cause(format!("the kubelet is {}", self.kubelet), "systemctl start kubelet");
-        }
-        if self.certificate == "expired" {
-            return cause("the kubelet's certificate has expired".into(), "journalctl --unit=kubelet --lines=50");
         }
         if let Some((name, said)) = self.ended.first_key_value() {
             return cause(format!("{name} does not run: {said}"), "crictl ps --all");
@@ -182,7 +188,7 @@ mod tests {
             ("44511904", "20480", "20 MiB are free", "df -h"),
             ("fact clock 1000.4", "fact clock 1700.4", "700 s ahead", "timedatectl"),
             ("fact clock 1000.4", "fact clock 400.4", "600 s behind", "timedatectl"),
-            ("certificate valid", "certificate expired", "certificate has expired", "journalctl"),
+            ("certificate valid", "certificate expired", "certificate has expired", ""),
             ("ended_etcd ", "ended_etcd panic: \u{1b}[31mcorrupt", "etcd does not run: panic: corrupt", "crictl"),
             ("kubelet_config yes", "kubelet_config no", "has not joined", ""),
         ] {

@@ -67,6 +67,15 @@ async fn ended_certificates_are_told_with_the_machine_the_day_and_what_renews_th
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_kubelet_that_crashes_on_its_ended_certificate_is_told_with_what_renews_it() {
+    let world = World::of(LARGE).await;
+    world.nodes.inner.answer(Query::Readyz, PLANES[1], Err("connection refused"));
+    world.nodes.inner.answer(Query::Look, PLANES[1], Ok("fact kubelet failed\nfact certificate expired\n"));
+    let ran = world.run(&["validate"]).await.expect(1).silent_about("journalctl");
+    let _ = ran.says(&["the kubelet's certificate has expired", &format!("kubewright certs renew {NAME} --yes")]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn control_planes_that_do_not_tell_keep_nothing_else_from_being_shown() {
     let world = World::of(LARGE).await;
     PLANES.iter().for_each(|slot| world.nodes.inner.answer(Query::Look, slot, Err("no route to host")));

@@ -311,6 +311,7 @@ impl Site<'_> {
         let cause = look.cause().map(|cause| {
             let next = match (&cause.mend, network) {
                 (Some(mend), _) => Some(row.on(mend)),
+                (None, _) if look.has_expired() => Some(format!("kubewright certs renew {} --yes", self.state.cluster)),
                 (None, _) if !look.joined => update,
                 (None, Some((namespace, name))) => Some(format!("kubectl -n {namespace} rollout restart daemonset/{name}")),
                 (None, None) => None,
