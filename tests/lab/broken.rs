@@ -185,7 +185,7 @@ fn before_anything_is_sent(site: &Site<'_>, spec: &Spec) {
     each_says(
         &done,
         &[
-            (little, &["512 MiB of memory are too few (700): use a larger machine type"]),
+            (little, &["512 MiB of memory are too few for a node (700): use a larger machine type"]),
             (late, &["s ahead: set the clocks of this machine and of the node right (chrony)"]),
             (routed, &["its route 192.168.128.0/20 by vpn0 overlaps network.pods 192.168.0.0/16: take the route away"]),
             (mute, &["step `container-runtime` failed", "the CRI plugin of containerd does not run"]),
