@@ -92,12 +92,23 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
     let theirs = Spec(spec.0.replace(&cluster.name, &other.name));
     refused(&other, &theirs, &["belongs to another cluster (home.k8s.example.com)"]);
 
+    // The slices that a real kubelet makes. After a reload they go with their parent before the reset comes to them.
+    worker.sh("for name in kubepods $(seq -f kubepods-%g 20) $(seq -f kubepods-%g-pod 20); do \
+         busctl call org.freedesktop.systemd1 /org/freedesktop/systemd1 org.freedesktop.systemd1.Manager \
+         StartTransientUnit 'ssa(sv)a(sa(sv))' $name.slice replace 0 0; done; systemctl daemon-reload");
     applied(&cluster, "update", &without(&spec, "nuc"), &[]).says(&["1 released"]);
     assert_as_before(worker, &before[1]);
+    assert_eq!(worker.sh("systemctl list-units --no-legend 'kubepods*'"), "");
     plane.sh("! test -e /etc/containerd/certs.d/docker.io/hosts.toml");
     done(&cluster, &["delete", "cluster", &cluster.name], &[]).says(&["1 host released, 0 remain"]);
     assert_as_before(plane, &before[0]);
     applied(&other, "create", &theirs, &[]).says(&["2 of 2 nodes Ready"]);
+    let blind =
+        worker.sh("cd /var/lib/kubewright; mv before lost; sh reset 2>&1 || true; mv lost before; systemctl is-active kubelet");
+    assert!(blind.contains("nothing was deleted"), "{blind}");
+    // Two at once, as after a run that was killed.
+    worker.sh("sh /var/lib/kubewright/reset & sh /var/lib/kubewright/reset && wait $!");
+    assert_as_before(worker, &before[1]);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
     assert_eq!(lab.calls(), []);
 }
