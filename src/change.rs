@@ -11,10 +11,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Tuning, is_default};
+use crate::desired::dns::TTL;
 use crate::desired::{Leftover, ResourceId, Rule};
 
+mod elb;
 mod iam;
 
+pub use elb::Elb;
 pub use iam::Iam;
 
 pub type Tags = BTreeMap<String, String>;
@@ -28,6 +31,9 @@ pub enum Ref {
     Id(ResourceId),
     PrivateAddress(ResourceId),
     PublicAddress(ResourceId),
+    /// AWS's name for the API's load balancer, and the hosted zone of that name.
+    BalancerName,
+    BalancerZone,
 }
 
 impl Ref {
@@ -35,7 +41,7 @@ impl Ref {
     pub fn known(&self) -> Option<&str> {
         match self {
             Self::Known(value) => Some(value),
-            Self::Id(_) | Self::PrivateAddress(_) | Self::PublicAddress(_) => None,
+            Self::Id(_) | Self::PrivateAddress(_) | Self::PublicAddress(_) | Self::BalancerName | Self::BalancerZone => None,
         }
     }
 }
@@ -47,6 +53,8 @@ impl fmt::Display for Ref {
             Self::Id(id) => write!(f, "<{id}>"),
             Self::PrivateAddress(id) => write!(f, "<private address of {id}>"),
             Self::PublicAddress(id) => write!(f, "<public address of {id}>"),
+            Self::BalancerName => f.write_str("<name of the load balancer>"),
+            Self::BalancerZone => f.write_str("<zone of the load balancer>"),
         }
     }
 }
@@ -94,6 +102,16 @@ pub struct RecordChange {
     pub ttl: u32,
     /// Addresses, or TXT strings without their quotes.
     pub values: Vec<Ref>,
+    /// Makes it an alias, without a TTL: its one value is a name in this hosted zone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias_zone: Option<Ref>,
+}
+
+impl RecordChange {
+    /// Sets a name to these addresses.
+    pub fn addresses(name: &str, values: Vec<Ref>) -> Self {
+        Self { verb: RecordVerb::Upsert, name: name.to_owned(), kind: "A".into(), ttl: TTL, values, alias_zone: None }
+    }
 }
 
 /// One mutating AWS call.
@@ -246,6 +264,9 @@ pub enum Change {
         instance: Ref,
         profile: String,
     },
+    Elb {
+        edit: Elb,
+    },
     DeleteLeftover {
         kind: Leftover,
         id: String,
@@ -299,6 +320,7 @@ impl Change {
             Self::DeleteTags { .. } => "DeleteTags",
             Self::ChangeRecords { .. } => "ChangeResourceRecordSets",
             Self::Iam { edit, .. } => edit.action(),
+            Self::Elb { edit } => edit.action(),
             Self::AssociateProfile { .. } => "AssociateIamInstanceProfile",
             Self::DeleteLeftover { kind, .. } => match kind {
                 Leftover::ClassicBalancer | Leftover::Balancer => "DeleteLoadBalancer",
@@ -349,7 +371,10 @@ impl Change {
             | Self::TerminateInstance { instance }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],
             Self::CreateTags { resource, .. } | Self::DeleteTags { resource, .. } => vec![resource],
-            Self::ChangeRecords { changes, .. } => changes.iter_mut().flat_map(|change| change.values.iter_mut()).collect(),
+            Self::ChangeRecords { changes, .. } => {
+                changes.iter_mut().flat_map(|change| change.values.iter_mut().chain(&mut change.alias_zone)).collect()
+            }
+            Self::Elb { edit } => edit.refs_mut(),
         }
     }
 }

@@ -64,22 +64,29 @@ class Forward(BaseRequestHandler):
             other[ready[0]].sendall(data)
 
 
-def _front(address):
+def front(address):
     return str(ipaddress.ip_address(127 << 24 | int(ipaddress.ip_address(address)) & 0xFFFFFF))
+
+
+def take(address):
+    subprocess.run(["ip", "addr", "replace", f"{address}/32", "dev", "lo"], check=True)
+
+
+def close(address, servers):
+    subprocess.run(["ip", "addr", "del", f"{address}/32", "dev", "lo"], check=True)
+    for server in servers:
+        server.shutdown()
+        server.server_close()
 
 
 def _follow(balancers):
     for name in set(_serving) - set(balancers):
-        address, servers = _serving.pop(name)
-        subprocess.run(["ip", "addr", "del", f"{address}/32", "dev", "lo"], check=True)
-        for server in servers:
-            server.shutdown()
-            server.server_close()
+        close(*_serving.pop(name))
     for name in set(balancers) - set(_serving):
         address, servers = _serving.setdefault(name, (balancers[name].interfaces[0].private_ip_address, []))
-        subprocess.run(["ip", "addr", "replace", f"{address}/32", "dev", "lo"], check=True)
+        take(address)
         for listener in balancers[name].listeners:
-            servers.append(ThreadingTCPServer((_front(address), int(listener.load_balancer_port)), Forward))
+            servers.append(ThreadingTCPServer((front(address), int(listener.load_balancer_port)), Forward))
             servers[-1].to = (balancers[name], int(listener.instance_port))
             threading.Thread(target=servers[-1].serve_forever, daemon=True).start()
 
@@ -91,7 +98,7 @@ def into(world):
     with _one:
         _follow({one.name: one for one, _ in there})
     world["balancers"] = [{"address": address, "vpc": one.vpc_id, "groups": one.security_groups} for one, address in there]
-    if records := [{"Name": f"{one.dns_name}.", "Type": "A", "ResourceRecords": [_front(address)]} for one, address in there]:
+    if records := [{"Name": f"{one.dns_name}.", "Type": "A", "ResourceRecords": [front(address)]} for one, address in there]:
         world["zones"].append({"id": "balancers", "name": "elb.amazonaws.com.", "private": False, "records": records})
     return world
 

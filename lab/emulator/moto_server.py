@@ -20,6 +20,7 @@ import instances
 import limits
 import listings
 import metadata
+import network_balancers
 import roles
 import route53_patch
 import route53_vpcs
@@ -31,7 +32,7 @@ from moto.moto_server.werkzeug_app import DomainDispatcherApplication, MotoReque
 from werkzeug.serving import run_simple
 
 OWN = {
-    ("GET", "/lab/world"): lambda body: balancers.into(listings.world(**body)),
+    ("GET", "/lab/world"): lambda body: network_balancers.into(balancers.into(listings.world(**body))),
     ("GET", "/lab/account"): lambda body: listings.account(**body),
     ("POST", "/lab/seed"): lambda body: listings.seed(**body),
     ("POST", "/lab/further"): lambda body: listings.further(**body),
@@ -83,6 +84,6 @@ class Lab:
 if __name__ == "__main__":
     for patch in (images, addresses, instances, limits, dependencies, security_groups, route53_patch, route53_vpcs, signatures):
         patch.install()
-    for patch in (roles, metadata, volumes, balancers):
+    for patch in (roles, metadata, volumes, balancers, network_balancers):
         patch.install()
     run_simple("127.0.0.1", int(sys.argv[1]), Lab(), threaded=True, request_handler=MotoRequestHandler)

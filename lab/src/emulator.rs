@@ -22,8 +22,9 @@ pub const REGION: &str = "us-east-1";
 const ACCOUNT: &str = "123456789012";
 
 /// The launcher's files; they are part of the binary so that it runs from anywhere.
-const FILES: [(&str, &str); 16] = [
+const FILES: [(&str, &str); 17] = [
     ("balancers.py", include_str!("../emulator/balancers.py")),
+    ("network_balancers.py", include_str!("../emulator/network_balancers.py")),
     ("metadata.py", include_str!("../emulator/metadata.py")),
     ("roles.py", include_str!("../emulator/roles.py")),
     ("volumes.py", include_str!("../emulator/volumes.py")),

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use crate::apply::event::{Event, Failure};
 use crate::apply::observe::{SETTLE, around};
 use crate::apply::world::World;
-use crate::change::{Change, Changed, Iam, RecordVerb, Ref, Tags};
+use crate::change::{Change, Changed, Elb, Iam, RecordVerb, Ref, Tags};
 use crate::cloud::calls::{self, Grant, Part};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{CloudError, ErrorClass, NetworkInterface, Scope};
@@ -38,6 +38,11 @@ fn nature(change: &Change) -> Nature {
         Change::Iam { edit, .. } => match edit {
             Iam::CreateRole { .. } | Iam::CreateProfile { .. } => Nature::Create,
             Iam::DeleteRole | Iam::DeleteProfile | Iam::DeletePolicy(_) | Iam::Detach(_) | Iam::RemoveRole(_) => Nature::Delete,
+            _ => Nature::Set,
+        },
+        Change::Elb { edit } => match edit {
+            Elb::CreateBalancer { .. } | Elb::CreateGroup { .. } => Nature::Create,
+            Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) | Elb::DeleteListener(_) | Elb::Deregister { .. } => Nature::Delete,
             _ => Nature::Set,
         },
         Change::CreateVpc { .. }
@@ -83,7 +88,10 @@ pub fn needs_intent(change: &Change) -> bool {
         Nature::CreateWithToken | Nature::Create => true,
         Nature::Delete => !matches!(
             change,
-            Change::RevokeRules { .. } | Change::DisassociateRouteTable { .. } | Change::DisassociateZone { .. }
+            Change::RevokeRules { .. }
+                | Change::DisassociateRouteTable { .. }
+                | Change::DisassociateZone { .. }
+                | Change::Elb { edit: Elb::DeleteListener(_) | Elb::Deregister { .. } }
         ),
         Nature::Set => false,
     }
@@ -110,6 +118,7 @@ pub fn stamp(change: &mut Change, attempt: &str) {
         | Change::AllocateAddress { tags }
         | Change::CreateSecurityGroup { tags, .. }
         | Change::Iam { edit: Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags }, .. }
+        | Change::Elb { edit: Elb::CreateBalancer { tags, .. } | Elb::CreateGroup { tags, .. } }
         | Change::ImportKeyPair { tags, .. } => {
             tags.insert(tags::ATTEMPT.into(), attempt.into());
         }
@@ -196,6 +205,7 @@ fn names_young(world: &World, change: &Change, error: &CloudError) -> bool {
         // The group is not found, rather than the rule that is to go.
         Change::RevokeRules { .. } => error.code.starts_with("InvalidGroup"),
         // The tie is not found, not the object.
+        Change::Elb { edit: Elb::Deregister { .. } } => false,
         Change::DetachInternetGateway { .. } | Change::DisassociateRouteTable { .. } | Change::DeleteKeyPair { .. } => false,
         _ => {
             let mut change = change.clone();
@@ -206,7 +216,7 @@ fn names_young(world: &World, change: &Change, error: &CloudError) -> bool {
 
 /// Whether a policy allows this change because of tags, and one of its objects is young.
 fn rests_on_a_new_tag(world: &World, change: &Change) -> bool {
-    let by_tag = matches!(calls::of(change).grant, Grant::Owned | Grant::Tagging | Grant::Apart(Part::Machines));
+    let by_tag = matches!(calls::of(change).grant, Grant::Owned | Grant::Tagging | Grant::Apart(Part::Machines | Part::Api));
     let mut change = change.clone();
     by_tag && change.refs_mut().iter().any(|reference| reference.known().is_some_and(|id| is_young(world, id)))
 }
@@ -273,6 +283,10 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         Change::ImportKeyPair { tags, .. } => carrying(&cloud.key_pairs(&scope).await?, tags),
         Change::Iam { name, edit: Iam::CreateRole { tags, .. } } => carrying(cloud.role(name).await?.as_slice(), tags),
         Change::Iam { name, edit: Iam::CreateProfile { tags } } => carrying(cloud.profile(name).await?.as_slice(), tags),
+        Change::Elb { edit: Elb::CreateBalancer { name, tags, .. } } => {
+            carrying(cloud.load_balancer(name).await?.as_slice(), tags)
+        }
+        Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
         Change::Iam { name, edit: Iam::Detach(arn) } => {
             cloud.role(name).await?.is_none_or(|role| !role.managed.contains(arn)).then(Changed::default)
         }
@@ -326,7 +340,7 @@ async fn blocker(world: &World, change: &Change) -> Result<Option<(String, Strin
         _ => None,
     };
     let (Some(held), Some(vpc)) = (held, world.vpc_id()) else { return Ok(None) };
-    let (around, _) = around(world.cloud.as_ref(), &vpc).await?;
+    let (around, _) = around(world.cloud.as_ref(), &vpc, &world.record.state().cluster).await?;
     if held == vpc {
         // Everything of the cluster has gone before it.
         let state = world.record.state();

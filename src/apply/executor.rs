@@ -68,6 +68,7 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
     let shared = Arc::new(Shared {
         node_permits: Semaphore::new(world.node_limit.max(1)),
         watch: Default::default(),
+        balancer: Default::default(),
         addresses: RwLock::new(addresses(observed, &world)),
         world: Arc::clone(&world),
         inputs,

@@ -9,9 +9,10 @@ use crate::clock::Clock;
 use crate::cloud::optional::{if_allowed, or_poorer, together};
 use crate::cloud::{Cloud, CloudError, Scope};
 use crate::cluster::{Role, Selector};
-use crate::desired::{ResourceId, Slot, roles, tags};
+use crate::desired::{ResourceId, Slot, balancer, roles, tags};
 use crate::observed::{
-    Around, Borrowed, Catalogue, GuestKind, IamRole, Instance, InstanceProfile, Observed, RouteTable, Unreachable, meant,
+    Around, Borrowed, Catalogue, GuestKind, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup,
+    Unreachable, meant,
 };
 use crate::plan::found::{Tagged, objects};
 use crate::plan::images::CatalogueQuery;
@@ -69,6 +70,7 @@ pub async fn observe(
         instances,
         names,
         (roles, profiles),
+        (load_balancer, target_group),
         borrowed,
     ) = futures::try_join!(
         cloud.vpcs(scope),
@@ -83,6 +85,7 @@ pub async fn observe(
         cloud.instances(scope),
         names,
         Box::pin(roles(cloud, cluster, recorded)),
+        Box::pin(balancer(cloud, cluster, recorded)),
         Box::pin(borrowed(cloud, recorded)),
     )?;
     let mut security_groups = security_groups;
@@ -103,6 +106,8 @@ pub async fn observe(
         records,
         roles,
         profiles,
+        load_balancers: Vec::from_iter(load_balancer),
+        target_groups: Vec::from_iter(target_group),
         borrowed,
         hosts: BTreeMap::new(),
     };
@@ -155,6 +160,21 @@ async fn roles(
         all.1.extend(profile);
     }
     Ok(all)
+}
+
+/// The same for the load balancer of the API.
+async fn balancer(
+    cloud: &dyn Cloud,
+    cluster: &str,
+    state: Option<&State>,
+) -> Result<(Option<LoadBalancer>, Option<TargetGroup>), CloudError> {
+    let name = balancer::name(cluster);
+    let both = async { futures::try_join!(cloud.load_balancer(&name), cloud.target_group(&name)) };
+    let Some(state) = state.filter(|state| !state.model.is_unknown()) else {
+        return Ok(if_allowed(both.await)?.unwrap_or_default());
+    };
+    let had = [ResourceId::LoadBalancer, ResourceId::TargetGroup].iter().any(|resource| state.resources.contains_key(resource));
+    if had || state.model.api.load_balancer.is_some() { both.await } else { Ok((None, None)) }
 }
 
 async fn borrowed(cloud: &dyn Cloud, state: Option<&State>) -> Result<Borrowed, CloudError> {
@@ -245,6 +265,7 @@ fn kind(resource: &ResourceId) -> Option<Kind> {
         ResourceId::Instance(_) => Kind::Instance,
         // These are read by name, whatever their tags say.
         ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::Leftover(..) => return None,
+        ResourceId::LoadBalancer | ResourceId::TargetGroup => return None,
         ResourceId::DefaultSecurityGroup | ResourceId::Records | ResourceId::ZoneAssociation => return None,
     })
 }
@@ -296,7 +317,7 @@ pub fn mark_unreachable(instances: &mut [Instance], since: &BTreeMap<String, Str
 }
 
 /// Everything in a VPC, whoever made it; and what nobody knows because a policy refuses a listing.
-pub async fn around(cloud: &dyn Cloud, vpc: &str) -> Result<(Around, Option<String>), CloudError> {
+pub async fn around(cloud: &dyn Cloud, vpc: &str, cluster: &str) -> Result<(Around, Option<String>), CloudError> {
     let scope = Scope::Vpc(vpc.to_owned());
     let guests = GuestKind::ALL.map(|kind| async move { or_poorer(cloud.guests(kind, vpc).await) });
     let ((interfaces, unknown), security_groups, subnets, route_tables, guests) = futures::try_join!(
@@ -308,7 +329,8 @@ pub async fn around(cloud: &dyn Cloud, vpc: &str) -> Result<(Around, Option<Stri
     )?;
     let (guests, more): (Vec<_>, Vec<_>) = guests.into_iter().unzip();
     let unknown: Vec<String> = unknown.into_iter().chain(more.into_iter().flatten()).collect();
-    Ok((Around { interfaces, security_groups, subnets, route_tables, guests: guests.concat() }, together(&unknown)))
+    let around = Around { interfaces, security_groups, subnets, route_tables, guests: guests.concat() };
+    Ok((around.without_balancer_of(cluster), together(&unknown)))
 }
 
 /// Ids of everything that was seen, objects on their way out included.

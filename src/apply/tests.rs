@@ -336,13 +336,7 @@ async fn drift_of_every_watched_kind_is_mended() {
         description: "by hand".into(),
     };
     let tags = || [("kubewright.io/role".to_owned(), "x".to_owned())].into();
-    let record = crate::change::RecordChange {
-        verb: crate::change::RecordVerb::Upsert,
-        name: "api.demo.k8s.example.com".into(),
-        kind: "A".into(),
-        ttl: 30,
-        values: vec![Ref::Known("10.0.0.1".into())],
-    };
+    let record = crate::change::RecordChange::addresses("api.demo.k8s.example.com", vec![Ref::Known("10.0.0.1".into())]);
     let node_group = || id("security-group/node");
     for drift in [
         Change::RevokeRules { group: node_group(), egress: false, rules: ingress, groups: BTreeMap::new() },
@@ -524,7 +518,7 @@ async fn foreign_records_and_a_missing_zone_stop_the_plan_before_anything() {
         kind: "A".into(),
         ttl: 60,
         values: vec!["192.0.2.1".into()],
-        special: false,
+        ..Default::default()
     };
     lab.cloud.plant_record(&zone, foreign);
     assert!(lab.plan().await.errors.iter().any(|problem| problem.what.contains("did not make: api.demo")));

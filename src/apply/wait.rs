@@ -1,4 +1,4 @@
-//! Waiting for instances and gateways: one listing serves everybody who waits.
+//! Waiting for instances, gateways and load balancers: one listing serves everybody who waits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,10 @@ use crate::apply::event::{Event, Failure};
 use crate::apply::observe::SETTLE;
 use crate::apply::world::World;
 use crate::bootstrap::NodeEvent;
+use crate::cloud::optional::if_there;
 use crate::cloud::{CloudError, ErrorClass, Scope};
-use crate::observed::{Instance, NatGateway};
+use crate::desired::balancer;
+use crate::observed::{Instance, LoadBalancer, NatGateway};
 use crate::plan::Until;
 
 /// The shortest pause between two looks at what is waited for.
@@ -92,21 +94,52 @@ pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id:
 
 /// Waits until the network interfaces of a deleted load balancer are gone.
 pub async fn interfaces(world: &World, action: &str, vpc: &str, description: &str) -> Result<(), Failure> {
+    polled(world, action, || async {
+        let is_left = world.cloud.network_interfaces(vpc).await?.iter().any(|interface| interface.description == description);
+        Ok(if is_left { Err(format!("the network interfaces of {description} to go")) } else { Ok(()) })
+    })
+    .await
+}
+
+/// Waits until the load balancer sends connections to one of these instances. A new target takes minutes.
+pub async fn target(world: &World, action: &str, group: &str, instances: &[String]) -> Result<(), Failure> {
+    polled(world, action, || async {
+        let all = if_there(world.cloud.targets(group).await)?.unwrap_or_default();
+        let mut meant = all.iter().filter(|target| instances.contains(&target.instance));
+        if meant.clone().any(|target| target.unwell.is_none()) {
+            return Ok(Ok(()));
+        }
+        let why = meant.find_map(|target| target.unwell.as_deref()).unwrap_or("not listed");
+        Ok(Err(format!("{} to be healthy at the load balancer ({})", instances.join(" or "), why)))
+    })
+    .await
+}
+
+/// Waits until the load balancer of the API is listed.
+pub async fn balancer(world: &World, action: &str) -> Result<LoadBalancer, Failure> {
+    let name = balancer::name(&world.record.state().cluster);
+    polled(world, action, || async { Ok(world.cloud.load_balancer(&name).await?.ok_or_else(|| format!("{name} to be listed"))) })
+        .await
+}
+
+/// Looks until there is an answer. A look without one says what is waited for.
+async fn polled<T, F>(world: &World, action: &str, look: impl Fn() -> F) -> Result<T, Failure>
+where
+    F: Future<Output = Result<Result<T, String>, CloudError>>,
+{
     let begun = world.clock.now();
     loop {
-        match world.cloud.network_interfaces(vpc).await {
-            Ok(all) if all.iter().all(|interface| interface.description != description) => return Ok(()),
-            Err(error) if !passes(&error) => return Err(Failure::Cloud(error)),
-            _ => {}
-        }
+        let what = match look().await {
+            Ok(Ok(answer)) => return Ok(answer),
+            Ok(Err(what)) => what,
+            Err(error) if passes(&error) => format!("an answer ({error})"),
+            Err(error) => return Err(Failure::Cloud(error)),
+        };
         let waited = elapsed(begun, world.clock.now());
         if waited > DEADLINE {
-            return Err(Failure::Timeout(format!(
-                "{description} still has network interfaces after {} min",
-                waited.as_secs() / 60
-            )));
+            return Err(Failure::Timeout(format!("waited {} min for {what}", waited.as_secs() / 60)));
         }
-        (world.events)(Event::Waiting { action: action.to_owned(), what: "its network interfaces to go".into() });
+        (world.events)(Event::Waiting { action: action.to_owned(), what });
         world.pause(pause(3 * BETWEEN_READS, waited)).await?;
     }
 }

@@ -1,6 +1,6 @@
 //! Carries out one action.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::RwLock;
@@ -10,10 +10,10 @@ use crate::apply::event::{Event, Failure};
 use crate::apply::task;
 use crate::apply::wait::{self, Watch};
 use crate::apply::world::{Addresses, NodeInputs, World};
-use crate::change::{Change, Changed, Iam, RecordVerb, Ref};
+use crate::change::{Change, Changed, Elb, Iam, RecordVerb, Ref};
 use crate::cloud::Scope;
 use crate::desired::ResourceId;
-use crate::observed::SecurityGroup;
+use crate::observed::{LoadBalancer, SecurityGroup};
 use crate::plan::{Action, Call, Until, Work};
 use crate::recorded::{Intent, Node, NodePhase, Recorded, State};
 
@@ -23,6 +23,8 @@ pub struct Shared {
     pub inputs: Option<Arc<NodeInputs>>,
     pub watch: Watch,
     pub addresses: RwLock<Addresses>,
+    /// The one that this run has made.
+    pub balancer: OnceLock<LoadBalancer>,
     pub node_permits: tokio::sync::Semaphore,
 }
 
@@ -89,6 +91,15 @@ async fn perform_call(shared: &Shared, action: &Action, call: &Call) -> Result<O
             Ok(None)
         }
         Call::AwaitInterfaces { vpc, description } => wait::interfaces(world, &action.id, vpc, description).await.map(|()| None),
+        Call::AwaitTarget { group, instances } => {
+            let instances = futures::future::try_join_all(instances.iter().map(|one| resolve(shared, one))).await?;
+            wait::target(world, &action.id, &resolve(shared, group).await?, &instances).await.map(|()| None)
+        }
+        Call::AwaitBalancer => {
+            let listed = wait::balancer(world, &action.id).await?;
+            shared.balancer.get_or_init(|| listed);
+            Ok(None)
+        }
         Call::Retire | Call::Release => {
             let (ResourceId::Instance(slot), retires) = (action.resource.clone(), *call == Call::Retire) else {
                 return Err(Failure::Defect(format!("{} is no machine", action.resource)));
@@ -242,6 +253,7 @@ async fn record_deleted(world: &World, attempt: &str, resource: &ResourceId, cha
         | Change::ReleaseAddress { allocation: id }
         | Change::DeleteNatGateway { gateway: id }
         | Change::DeleteRouteTable { table: id }
+        | Change::Elb { edit: Elb::DeleteBalancer(id) | Elb::DeleteGroup(id) }
         | Change::DeleteSecurityGroup { group: id } => id.known().map(str::to_owned),
         Change::DeleteKeyPair { .. } | Change::Iam { edit: Iam::DeleteRole | Iam::DeleteProfile, .. } => {
             world.record.state().resources.get(resource).map(|record| record.id.clone())
@@ -328,5 +340,7 @@ async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
         Ref::PublicAddress(resource) => {
             shared.addresses.read().await.get(resource).and_then(|(_, public)| public.clone()).ok_or_else(missing)
         }
+        Ref::BalancerName => shared.balancer.get().map(|one| one.dns_name.clone()).ok_or_else(missing),
+        Ref::BalancerZone => shared.balancer.get().map(|one| one.dns_zone.clone()).ok_or_else(missing),
     }
 }

@@ -3,7 +3,7 @@
 //! What a policy can limit each EC2 action to is from the Service Authorization Reference ("Actions, resources, and condition
 //! keys for Amazon EC2").
 
-use crate::change::{Change, Iam};
+use crate::change::{Change, Elb, Iam};
 use crate::desired::Leftover;
 use crate::observed::GuestKind;
 
@@ -58,6 +58,10 @@ pub enum Part {
     ReadLeftovers,
     Balancers,
     Volumes,
+    ReadApi,
+    /// What makes the API's load balancer and its target group.
+    MakeApi,
+    Api,
 }
 
 /// One AWS action.
@@ -206,6 +210,21 @@ calls! {
     DELETE_VOLUME = Ec2 Change "DeleteVolume" Grant::Apart(Part::Volumes);
     DELETE_SNAPSHOT = Ec2 Change "DeleteSnapshot" Grant::Apart(Part::Volumes);
 
+    DESCRIBE_LISTENERS = Elb Read "DescribeListeners" Grant::Apart(Part::ReadApi);
+    DESCRIBE_TARGET_GROUP_ATTRIBUTES = Elb Read "DescribeTargetGroupAttributes" Grant::Apart(Part::ReadApi);
+    CREATE_LOAD_BALANCER = Elb Change "CreateLoadBalancer" Grant::Apart(Part::MakeApi);
+    CREATE_TARGET_GROUP = Elb Change "CreateTargetGroup" Grant::Apart(Part::MakeApi);
+    SET_SUBNETS = Elb Change "SetSubnets" Grant::Apart(Part::Api);
+    SET_SECURITY_GROUPS = Elb Change "SetSecurityGroups" Grant::Apart(Part::Api);
+    CREATE_LISTENER = Elb Change "CreateListener" Grant::Apart(Part::Api);
+    DELETE_LISTENER = Elb Change "DeleteListener" Grant::Apart(Part::Api);
+    MODIFY_TARGET_GROUP = Elb Change "ModifyTargetGroup" Grant::Apart(Part::Api);
+    MODIFY_TARGET_GROUP_ATTRIBUTES = Elb Change "ModifyTargetGroupAttributes" Grant::Apart(Part::Api);
+    REGISTER_TARGETS = Elb Change "RegisterTargets" Grant::Apart(Part::Api);
+    DEREGISTER_TARGETS = Elb Change "DeregisterTargets" Grant::Apart(Part::Api);
+    ADD_TAGS = Elb Change "AddTags" Grant::Apart(Part::Api);
+    REMOVE_TAGS = Elb Change "RemoveTags" Grant::Apart(Part::Api);
+
     S3_LIST_BUCKET = S3 Read "ListBucket" Grant::Bucket;
     S3_GET_OBJECT = S3 Read "GetObject" Grant::Objects;
     S3_LIST_BUCKET_VERSIONS = S3 Read "ListBucketVersions" Grant::Bucket;
@@ -286,6 +305,22 @@ pub fn of(change: &Change) -> &'static Call {
             Leftover::BalancerGroup => &DELETE_SECURITY_GROUP,
             Leftover::Volume => &DELETE_VOLUME,
             Leftover::VolumeSnapshot => &DELETE_SNAPSHOT,
+        },
+        Change::Elb { edit } => match edit {
+            Elb::CreateBalancer { .. } => &CREATE_LOAD_BALANCER,
+            Elb::DeleteBalancer(_) => &DELETE_LOAD_BALANCER,
+            Elb::SetSubnets { .. } => &SET_SUBNETS,
+            Elb::SetSecurityGroup { .. } => &SET_SECURITY_GROUPS,
+            Elb::CreateListener { .. } => &CREATE_LISTENER,
+            Elb::DeleteListener(_) => &DELETE_LISTENER,
+            Elb::CreateGroup { .. } => &CREATE_TARGET_GROUP,
+            Elb::DeleteGroup(_) => &DELETE_TARGET_GROUP,
+            Elb::SetCheck { .. } => &MODIFY_TARGET_GROUP,
+            Elb::SetAttributes { .. } => &MODIFY_TARGET_GROUP_ATTRIBUTES,
+            Elb::Register { .. } => &REGISTER_TARGETS,
+            Elb::Deregister { .. } => &DEREGISTER_TARGETS,
+            Elb::Tag { .. } => &ADD_TAGS,
+            Elb::Untag { .. } => &REMOVE_TAGS,
         },
         Change::Iam { edit, .. } => match edit {
             Iam::CreateRole { .. } => &CREATE_ROLE,

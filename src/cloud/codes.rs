@@ -41,11 +41,17 @@ pub const CODES: &[(&str, ErrorClass)] = &[
     ("InvalidAMIID.Unavailable", ErrorClass::NotFound),
     // Route 53 learns of a new VPC after EC2.
     ("InvalidVPCId", ErrorClass::NotFound),
+    // So do load balancers. A target is invalid, too, where it is not registered.
+    ("InvalidSecurityGroup", ErrorClass::NotFound),
+    ("InvalidTarget", ErrorClass::NotFound),
     ("NoSuchChange", ErrorClass::NotFound),
     ("NoSuchEntity", ErrorClass::NotFound),
     ("NoSuchHostedZone", ErrorClass::NotFound),
     // There already.
     ("ConflictingDomainExists", ErrorClass::Exists),
+    ("DuplicateListener", ErrorClass::Exists),
+    ("DuplicateLoadBalancerName", ErrorClass::Exists),
+    ("DuplicateTargetGroupName", ErrorClass::Exists),
     ("InvalidSubnet.Conflict", ErrorClass::Exists),
     ("Resource.AlreadyAssociated", ErrorClass::Exists),
     // Still needed by something.
@@ -130,6 +136,8 @@ pub const QUOTAS: &[(&str, &str)] = &[
     ("SecurityGroupsPerInterfaceLimitExceeded", "Security groups per network interface (L-2AFB9258)"),
     ("SubnetLimitExceeded", "Subnets per VPC (L-407747CB)"),
     ("TagLimitExceeded", "50 tags per resource (fixed)"),
+    ("TooManyLoadBalancers", "Network Load Balancers per Region (L-69A177A2)"),
+    ("TooManyTargetGroups", "Target Groups per Region (L-B22855CB)"),
     ("VcpuLimitExceeded", "Running On-Demand instances, in vCPUs (L-1216C47A for the standard families)"),
     ("VolumeLimitExceeded", "Storage of the volume type, in TiB (L-7A658B76 for gp3)"),
     ("VpcLimitExceeded", "VPCs per Region (L-F678F1CE)"),

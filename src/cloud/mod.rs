@@ -22,7 +22,8 @@ use crate::change::{Change, Changed};
 pub use crate::observed::NetworkInterface;
 use crate::observed::{
     Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Vpc,
+    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
+    TargetGroup, Vpc,
 };
 
 /// Which objects a listing returns. Listings follow every page, at the largest page size.
@@ -91,6 +92,12 @@ pub trait Cloud: Send + Sync {
     /// An IAM role with its policies: up to four actions.
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError>;
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError>;
+    /// A load balancer with its listener and tags: three actions.
+    async fn load_balancer(&self, name: &str) -> Result<Option<LoadBalancer>, CloudError>;
+    /// A target group with its attributes, targets and tags: four actions.
+    async fn target_group(&self, name: &str) -> Result<Option<TargetGroup>, CloudError>;
+    /// The targets of the group with this ARN.
+    async fn targets(&self, group: &str) -> Result<Vec<Target>, CloudError>;
     /// Load balancers and target groups in a VPC, with their tags. Only the target groups of this cluster are asked for their targets.
     async fn balancers(&self, vpc: &str, cluster: &str) -> Result<Vec<Balancer>, CloudError>;
     /// Volumes of the claims of a cluster, and their snapshots: two actions.

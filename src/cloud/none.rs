@@ -53,6 +53,9 @@ empty! {
     resolves(_: &str) -> bool;
     role(_: &str) -> Option<IamRole>;
     profile(_: &str) -> Option<InstanceProfile>;
+    load_balancer(_: &str) -> Option<LoadBalancer>;
+    target_group(_: &str) -> Option<TargetGroup>;
+    targets(_: &str) -> Vec<Target>;
     balancers(_: &str, _: &str) -> Vec<Balancer>;
     claimed(_: &str) -> Vec<Claimed>;
 }

@@ -66,6 +66,28 @@ pub fn leftovers_policy(cluster: &str) -> Value {
     ])
 }
 
+/// For clusters whose API has a load balancer. A listener has no tags, so its name alone limits who deletes it.
+pub fn balancer_policy() -> Value {
+    let kinds = ["loadbalancer/net", "listener/net", "targetgroup"];
+    let own = || json!(kinds.map(|kind| format!("arn:*:elasticloadbalancing:*:*:{kind}/api-*")));
+    let shared =
+        [&calls::DESCRIBE_LOAD_BALANCERS, &calls::DESCRIBE_TAGS, &calls::DESCRIBE_TARGET_GROUPS, &calls::DESCRIBE_TARGET_HEALTH];
+    // AWS asks for the account's attributes, and makes its own role with the first balancer, in the caller's name.
+    let reads =
+        shared.map(calls::Call::name).into_iter().chain(of(Part::ReadApi)).chain(["ec2:DescribeAccountAttributes".into()]);
+    let of_service = json!({"StringEquals": {"iam:AWSServiceName": "elasticloadbalancing.amazonaws.com"}});
+    let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
+    let in_create = json!({"Null": {"elasticloadbalancing:CreateAction": "false"}});
+    document(vec![
+        allow("Read", reads.collect(), json!("*"), None),
+        allow("ServiceRole", vec!["iam:CreateServiceLinkedRole".into()], json!("*"), Some(of_service)),
+        allow("Make", of(Part::MakeApi), own(), Some(requested)),
+        allow("TagWhenCreating", vec![calls::ADD_TAGS.name()], own(), Some(in_create)),
+        allow("Owned", [of(Part::Api), of(Part::Balancers)].concat(), own(), has(tags::CLUSTER_UID)),
+        allow("Listeners", vec![calls::DELETE_LISTENER.name()], own(), None),
+    ])
+}
+
 fn has(tag: &str) -> Option<Value> {
     Some(json!({"Null": {format!("aws:ResourceTag/{tag}"): "false"}}))
 }
@@ -117,7 +139,7 @@ mod tests {
         }
         let all: BTreeSet<String> = CALLS.iter().map(|call| call.name()).collect();
         assert_eq!(all.len(), CALLS.len(), "an action twice");
-        let others = format!("{}{}", roles_policy("boundary"), leftovers_policy("cluster"));
+        let others = format!("{}{}{}", roles_policy("boundary"), leftovers_policy("cluster"), balancer_policy());
         for call in CALLS {
             let is_apart = matches!(call.grant, Grant::Apart(_));
             assert_eq!(allowed.contains(&call.name()), !is_apart, "{}", call.name());

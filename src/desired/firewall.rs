@@ -59,6 +59,11 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
         ]),
         Role::Bastion => {}
     }
+    if role.serves_api() && cluster.api.load_balancer.is_some() {
+        // "Fragmentation needed" comes from any router on the way to a client (ELB guide, "Security groups for your Network Load Balancer").
+        let from_routers = tcp(3, 4, Peer::Cidr(Ipv4Net::default()), "path MTU, api.load_balancer".into());
+        rules.push(Rule { protocol: Protocol::Icmp, ..from_routers });
+    }
     let port = cluster.ssh.port;
     if role.has_kubelet() && cluster.has_bastion() {
         rules.push(tcp(port, port, Peer::Group(Role::Bastion), "SSH, bastion".into()));

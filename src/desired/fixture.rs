@@ -26,7 +26,7 @@ pub fn cluster() -> Cluster {
             topology: Topology::Public,
             existing: None,
         },
-        api: Api { endpoint: Default::default(), dns_zone: "k8s.example.com".into(), sans: vec![], access: office.clone() },
+        api: Api { dns_zone: "k8s.example.com".into(), access: office.clone(), ..Api::default() },
         ssh: Ssh {
             user: None,
             port: 22,

@@ -44,6 +44,10 @@ pub enum ResourceId {
     Records,
     /// That the private hosted zone of the records answers in the VPC.
     ZoneAssociation,
+    /// The load balancer of the API, with its listener.
+    LoadBalancer,
+    /// The control planes behind it.
+    TargetGroup,
     /// The IAM role of machines.
     IamRole(Role),
     InstanceProfile(Role),
@@ -100,6 +104,8 @@ impl fmt::Display for ResourceId {
             Self::Instance(slot) => write!(f, "instance/{slot}"),
             Self::Records => f.write_str("records"),
             Self::ZoneAssociation => f.write_str("zone-association"),
+            Self::LoadBalancer => f.write_str("api-load-balancer"),
+            Self::TargetGroup => f.write_str("api-target-group"),
             Self::IamRole(role) => write!(f, "iam-role/{}", role.as_str()),
             Self::InstanceProfile(role) => write!(f, "instance-profile/{}", role.as_str()),
             Self::Leftover(kind, name) => write!(f, "{}/{name}", kind.as_str()),
@@ -133,6 +139,8 @@ impl FromStr for ResourceId {
             ("key-pair", "") => Self::KeyPair,
             ("records", "") => Self::Records,
             ("zone-association", "") => Self::ZoneAssociation,
+            ("api-load-balancer", "") => Self::LoadBalancer,
+            ("api-target-group", "") => Self::TargetGroup,
             ("route-table", "public") => Self::PublicRouteTable,
             ("security-group", "default") => Self::DefaultSecurityGroup,
             ("security-group", "etcd") => Self::SecurityGroup(Role::Etcd),
@@ -183,6 +191,8 @@ mod tests {
             ResourceId::KeyPair,
             ResourceId::Instance("nodes-us-east-1a-1".into()),
             ResourceId::Records,
+            ResourceId::LoadBalancer,
+            ResourceId::TargetGroup,
             ResourceId::ZoneAssociation,
         ] {
             assert_eq!(id.to_string().parse::<ResourceId>().as_ref(), Ok(&id));

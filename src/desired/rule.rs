@@ -37,8 +37,8 @@ pub enum Peer {
 pub struct Rule {
     pub egress: bool,
     pub protocol: Protocol,
-    /// First and last port; `None` for protocols without ports (all, IP-in-IP) and for every ICMP type. A rule for one ICMP type,
-    /// never desired, has type and code here, with 65535 for every code.
+    /// First and last port; `None` for protocols without ports (all, IP-in-IP) and for every ICMP type. A rule for one ICMP type
+    /// has type and code here, with 65535 for every code.
     pub ports: Option<(u16, u16)>,
     pub peer: Peer,
     /// Shown in the AWS console; AWS allows `a-zA-Z0-9. _-:/()#,@[]+=&;{}!$*`.

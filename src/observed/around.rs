@@ -11,6 +11,15 @@ pub struct Around {
     pub guests: Vec<Guest>,
 }
 
+impl Around {
+    /// Leaves out the interfaces of a cluster's API balancer. They outlive it, and then go by themselves.
+    pub fn without_balancer_of(mut self, cluster: &str) -> Self {
+        let own = format!("ELB net/{}/", crate::desired::balancer::name(cluster));
+        self.interfaces.retain(|interface| !interface.description.starts_with(&own));
+        self
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkInterface {
     pub id: String,

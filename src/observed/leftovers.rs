@@ -1,6 +1,6 @@
 //! What controllers in a cluster make, and what outlives its machines.
 
-use super::Tags;
+use super::{Tags, interfaces_of};
 use crate::desired::Leftover;
 
 /// A load balancer of either generation, or a target group.
@@ -21,7 +21,7 @@ pub struct Balancer {
 impl Balancer {
     /// The description of a balancer's network interfaces.
     pub fn interfaces(&self) -> String {
-        format!("ELB {}", self.id.rsplit(":loadbalancer/").next().unwrap_or_default())
+        interfaces_of(&self.id)
     }
 }
 

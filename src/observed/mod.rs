@@ -8,9 +8,11 @@ use serde::{Deserialize, Serialize};
 use crate::desired::Rule;
 
 mod around;
+mod balancer;
 mod leftovers;
 mod roles;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface};
+pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
 pub use leftovers::{Balancer, Claimed, is_made_in};
 pub use roles::{IamRole, InstanceProfile};
 
@@ -48,12 +50,24 @@ pub struct Observed {
     pub roles: Vec<IamRole>,
     #[serde(default)]
     pub profiles: Vec<InstanceProfile>,
+    /// At most one of each: they are read by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub load_balancers: Vec<LoadBalancer>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub target_groups: Vec<TargetGroup>,
     /// Empty where the VPC is the cluster's own. Not stored: it is not the cluster's.
     #[serde(skip)]
     pub borrowed: Borrowed,
     /// By slot, where hosts were asked. Each is among `instances` as well.
     #[serde(skip)]
     pub hosts: BTreeMap<String, SeenHost>,
+}
+
+impl Observed {
+    /// The target group that the API's load balancer sends connections to.
+    pub fn behind_balancer(&self) -> Option<&TargetGroup> {
+        self.target_groups.iter().find(|group| self.load_balancers.iter().any(|balancer| balancer.leads_to(&group.id)))
+    }
 }
 
 /// What a host said of itself.
@@ -231,7 +245,7 @@ pub fn meant(zones: &[HostedZone]) -> Option<&HostedZone> {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordSet {
     /// Lower case, without the trailing dot; `\052` is `*`.
     pub name: String,
@@ -239,8 +253,24 @@ pub struct RecordSet {
     pub ttl: u32,
     /// TXT values without their quotes.
     pub values: Vec<String>,
-    /// An alias or routing policy: not ours to touch.
+    /// It has a routing policy or a health check.
     pub special: bool,
+    /// It is an alias: its one value is a name in this hosted zone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias_zone: Option<String>,
+}
+
+impl RecordSet {
+    /// Whether it is an alias of a cluster's API balancer, be that gone. AWS begins a balancer's DNS name with its name.
+    pub fn leads_to_balancer_of(&self, cluster: &str) -> bool {
+        let own = format!("{}-", crate::desired::balancer::name(cluster));
+        self.alias_zone.is_some() && self.values.iter().all(|name| name.starts_with(&own))
+    }
+
+    /// Whether it is of a form that kubewright never gives a record, and so is not ours to touch.
+    pub fn is_foreign_to(&self, cluster: &str) -> bool {
+        self.special || self.alias_zone.is_some() && !self.leads_to_balancer_of(cluster)
+    }
 }
 
 /// An AMI.

@@ -233,7 +233,7 @@ async fn besides(
     let shared = of_groups.or(observed.borrowed.vpc().map(|vpc| &vpc.id));
     let mut proven = BTreeSet::new();
     if let Some(vpc) = own_vpc.as_ref().or(shared) {
-        let (mut around, unknown) = around(cloud, vpc).await?;
+        let (mut around, unknown) = around(cloud, vpc, &state.cluster).await?;
         // People run controllers of their own, with policies that may not know of balancers: these are in the way then.
         let may_have =
             is_unknown || !state.leftovers.is_empty() || around.interfaces.iter().any(|one| one.description.starts_with("ELB "));
@@ -327,9 +327,14 @@ async fn locked(
     }
 
     (run.events)(Event::Phase("verify"));
-    // Everything is listed by tag, but roles, which are read by name.
+    // Everything is listed by tag, but roles and the API's balancer, which are read by name.
     let mut named = State::clone(&before);
-    named.resources.retain(|resource, _| matches!(resource, ResourceId::IamRole(_) | ResourceId::InstanceProfile(_)));
+    named.resources.retain(|resource, _| {
+        matches!(
+            resource,
+            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::LoadBalancer | ResourceId::TargetGroup
+        )
+    });
     named.hosts = world.record.state().hosts.clone();
     let again = observe(opened.cloud.as_ref(), &Scope::Uid(opened.state.uid.clone()), &opened.zone, name, Some(&named)).await?;
     // With the record as it was: by it, copies of what is gone now are known not to be the cluster's.

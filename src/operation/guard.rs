@@ -17,7 +17,8 @@ use crate::cluster::Ssh;
 use crate::inspect::Query;
 use crate::observed::{
     Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Vpc,
+    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
+    TargetGroup, Vpc,
 };
 use crate::recipe::{Fleet, Machine};
 use crate::store::{Hold, StoreError};
@@ -219,6 +220,18 @@ impl Cloud for Guarded {
 
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError> {
         self.cloud.role(name).await
+    }
+
+    async fn load_balancer(&self, name: &str) -> Result<Option<LoadBalancer>, CloudError> {
+        self.cloud.load_balancer(name).await
+    }
+
+    async fn target_group(&self, name: &str) -> Result<Option<TargetGroup>, CloudError> {
+        self.cloud.target_group(name).await
+    }
+
+    async fn targets(&self, group: &str) -> Result<Vec<Target>, CloudError> {
+        self.cloud.targets(group).await
     }
 
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError> {

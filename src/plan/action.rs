@@ -147,6 +147,13 @@ pub enum Call {
         vpc: String,
         description: String,
     },
+    /// Poll until the target group says of one of these instances that it is healthy.
+    AwaitTarget {
+        group: Ref,
+        instances: Vec<Ref>,
+    },
+    /// Poll until the new load balancer of the API is listed, and note its names for the alias.
+    AwaitBalancer,
     /// Note that a resource without an AWS object of its own is there: the records of the cluster, by their hosted zone.
     Record(String),
     /// Note that all calls of the resource's creation are done.
@@ -256,7 +263,7 @@ impl Action {
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",
             (Work::Node { .. }, _) => "drain nodes",
             (Work::Calls(_), ResourceId::Instance(_)) => "instances",
-            (Work::Calls(_), ResourceId::Records) if self.verb == Verb::Update => "control plane",
+            (Work::Calls(_), ResourceId::Records | ResourceId::TargetGroup) if self.verb == Verb::Update => "control plane",
             (Work::Calls(_), _) => "network and firewall",
         }
     }
@@ -269,7 +276,7 @@ impl Action {
         calls.iter().filter_map(|call| match call {
             Call::Change(change) => Some(change),
             Call::AwaitInterfaces { .. } | Call::Wait(..) | Call::EmptyDefaultGroup(_) | Call::Record(_) => None,
-            Call::Complete | Call::Retire | Call::Release => None,
+            Call::AwaitTarget { .. } | Call::AwaitBalancer | Call::Complete | Call::Retire | Call::Release => None,
         })
     }
 

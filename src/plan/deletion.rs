@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change::{Change, RecordChange, RecordVerb, Ref};
+use crate::change::{Change, Elb, Ref};
 use crate::cluster::Role;
 use crate::desired::dns::owner_value;
 use crate::desired::{Peer, ResourceId, Rule, tags};
-use crate::observed::{Observed, RecordSet, SecurityGroup, meant};
+use crate::observed::{Observed, RecordSet, SecurityGroup, interfaces_of, meant};
 use crate::plan::action::{Action, Call, Plan, Problem, Until, Verb, Work, delete_id};
 use crate::plan::found::Found;
-use crate::plan::roles;
 use crate::plan::zone::{Tie, tie};
+use crate::plan::{balancer, dns, roles};
 use crate::recorded::State;
 
 mod surplus;
@@ -39,8 +39,8 @@ impl Doomed {
     fn rank(&self) -> u8 {
         match self.resource {
             ResourceId::Records => 0,
-            ResourceId::Instance(_) => 1,
-            ResourceId::NatGateway(_) | ResourceId::InstanceProfile(_) | ResourceId::Leftover(..) => 2,
+            ResourceId::Instance(_) | ResourceId::LoadBalancer => 1,
+            ResourceId::NatGateway(_) | ResourceId::InstanceProfile(_) | ResourceId::TargetGroup | ResourceId::Leftover(..) => 2,
             ResourceId::NatAddress(_) | ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => 3,
             ResourceId::KeyPair | ResourceId::IamRole(_) => 3,
             ResourceId::SecurityGroup(_) | ResourceId::DefaultSecurityGroup => 4,
@@ -123,7 +123,8 @@ fn records(plan: &mut Plan, cluster: &str, uid: &str, recorded: &State, observed
         plan.warnings.push(format!("left alone, not marked as this cluster's: records {}", list.join(", ")));
         return None;
     }
-    let special: Vec<&str> = ours.iter().filter(|record| record.special).map(|record| record.name.as_str()).collect();
+    let special: Vec<&str> =
+        ours.iter().filter(|record| record.is_foreign_to(cluster)).map(|record| record.name.as_str()).collect();
     if !special.is_empty() {
         plan.errors.push(Problem {
             what: format!("records have a routing policy that kubewright did not set: {}", special.join(", ")),
@@ -132,16 +133,7 @@ fn records(plan: &mut Plan, cluster: &str, uid: &str, recorded: &State, observed
         return None;
     }
     let zone = zone_of(recorded, observed)?;
-    let changes = ours
-        .iter()
-        .map(|record| RecordChange {
-            verb: RecordVerb::Delete,
-            name: record.name.clone(),
-            kind: record.kind.clone(),
-            ttl: record.ttl,
-            values: record.values.iter().cloned().map(Ref::Known).collect(),
-        })
-        .collect();
+    let changes = ours.iter().copied().map(dns::deletion).collect();
     let details = ours.iter().map(|record| format!("- {} {} {}", record.name, record.kind, record.values.join(", "))).collect();
     Some(Action {
         id: format!("delete {}", ResourceId::Records),
@@ -188,7 +180,7 @@ fn actions(
         let mut reasons = vec![];
         match &doomed.resource {
             ResourceId::SecurityGroup(_) => after.extend(disarmed.clone()),
-            ResourceId::Instance(_) => after.extend(records_first.clone()),
+            ResourceId::Instance(_) | ResourceId::LoadBalancer => after.extend(records_first.clone()),
             _ => {}
         }
         if doomed.leaving {
@@ -262,6 +254,12 @@ fn calls(doomed: &Doomed, found: &Found<'_>) -> Vec<Call> {
             change.map(Call::Change).into_iter().collect()
         }
         ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => roles::deletion(&doomed.resource, found),
+        ResourceId::LoadBalancer => {
+            let vpc = found.security_groups.values().flatten().next().map(|group| group.vpc.clone());
+            let gone = vpc.map(|vpc| Call::AwaitInterfaces { vpc, description: interfaces_of(&doomed.id) });
+            [balancer::call(Elb::DeleteBalancer(this()))].into_iter().chain(gone).collect()
+        }
+        ResourceId::TargetGroup => vec![balancer::call(Elb::DeleteGroup(this()))],
         ResourceId::Records | ResourceId::Leftover(..) => vec![],
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::change::{Change, RecordChange, RecordVerb, Ref};
 use crate::cluster::Role;
-use crate::desired::dns::{TTL, bastion_name, owner_value};
+use crate::desired::dns::{bastion_name, owner_value};
 use crate::desired::{Machine, ResourceId};
 use crate::observed::{HostedZone, RecordSet};
 use crate::plan::action::{Action, Call};
@@ -13,7 +13,7 @@ use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::zone;
 use crate::recorded::NodePhase;
 
-fn observed<'a>(builder: &Builder<'a>, name: &str, kind: &str) -> Option<&'a RecordSet> {
+pub(super) fn observed<'a>(builder: &Builder<'a>, name: &str, kind: &str) -> Option<&'a RecordSet> {
     builder.input.observed.records.iter().find(|record| record.name == name && record.kind == kind)
 }
 
@@ -44,7 +44,11 @@ fn lost_its_mark(builder: &Builder<'_>, zone: &HostedZone) -> bool {
     let mut marked = builder.input.observed.records.iter().filter(|record| ours.contains(&Some(&record.name)));
     recorded.resources.get(&ResourceId::Records).is_some_and(|record| record.id == zone.id)
         && builder.was_finished(&ResourceId::Records)
-        && marked.all(|record| !record.special && record.values.iter().all(|value| addresses.contains(value)))
+        && marked.all(|record| {
+            let is_own =
+                record.leads_to_balancer_of(&recorded.cluster) || record.values.iter().all(|value| addresses.contains(value));
+            is_own && !record.special
+        })
 }
 
 /// The ownership record comes before every other record and every machine; it is created, never overwritten.
@@ -81,6 +85,7 @@ pub fn ownership(builder: &mut Builder<'_>) {
                 kind: "TXT".into(),
                 ttl: 300,
                 values: vec![Ref::Known(value)],
+                alias_zone: None,
             };
             let change = Change::ChangeRecords { zone: zone.id.clone(), changes: vec![record] };
             let calls = vec![Call::Change(change), Call::Record(zone.id.clone())];
@@ -108,18 +113,11 @@ fn address(builder: &Builder<'_>, machine: &Machine, public: bool) -> Option<Ref
 
 fn wanted(builder: &Builder<'_>, control_planes: &[&Machine]) -> Vec<RecordChange> {
     let names = &builder.desired.names;
-    let upsert = |name: &str, machines: &[&Machine], public: bool| RecordChange {
-        verb: RecordVerb::Upsert,
-        name: name.to_owned(),
-        kind: "A".into(),
-        ttl: TTL,
-        values: machines.iter().filter_map(|machine| address(builder, machine, public)).collect(),
+    let upsert = |name: &str, public: bool| {
+        RecordChange::addresses(name, control_planes.iter().filter_map(|machine| address(builder, machine, public)).collect())
     };
-    let mut changes = vec![];
-    if !control_planes.is_empty() {
-        changes.push(upsert(&names.api_internal, control_planes, false));
-        changes.push(upsert(&names.api, control_planes, names.api_public));
-    }
+    let mut changes = vec![upsert(&names.api_internal, false)];
+    changes.extend(builder.input.cluster.api.load_balancer.is_none().then(|| upsert(&names.api, names.api_public)));
     // A record needs a value: with nothing that runs, the old one stays.
     changes.retain(|change| !change.values.is_empty());
     changes
@@ -141,6 +139,13 @@ pub fn publish(builder: &mut Builder<'_>, ready: &[&Machine], after: Vec<String>
     id
 }
 
+pub(super) fn refuse_foreign(builder: &mut Builder<'_>, name: &str) {
+    builder.error(
+        format!("record {name} has a routing policy that kubewright did not set"),
+        "delete it by hand, then run the same command again: it is made anew",
+    );
+}
+
 /// Names whose addresses changed under us (a stop and start, a lost machine), and the bastion's name. `publishing`: the plan writes those of the API anyway.
 pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
     let Some(zone) = zone::of(builder).cloned() else { return };
@@ -151,7 +156,7 @@ pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
     if let Some(name) = &names.bastion {
         let machines = builder.desired.machines.iter().filter(|machine| machine.role == Role::Bastion);
         let values: Vec<Ref> = machines.filter_map(|machine| address(builder, machine, true)).collect();
-        let change = RecordChange { verb: RecordVerb::Upsert, name: name.clone(), kind: "A".into(), ttl: TTL, values };
+        let change = RecordChange::addresses(name, values);
         changes.extend((!change.values.is_empty()).then_some(change));
     }
     let mut details = vec![];
@@ -163,15 +168,18 @@ pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
     changes.retain(|change| {
         let want = sorted(change.values.iter().map(ToString::to_string).collect());
         let have = observed(builder, &change.name, "A");
-        if have.is_some_and(|record| record.special) {
+        if have.is_some_and(|record| record.is_foreign_to(&builder.input.cluster.name)) {
             special.push(change.name.clone());
         }
         let values = have.map(|record| sorted(record.values.clone()));
-        let (values_differ, ttl_differs) = (values.as_ref() != Some(&want), have.is_some_and(|record| record.ttl != change.ttl));
+        // The alias of a balancer that has left the spec is nobody's change by hand.
+        let is_alias = have.is_some_and(|record| record.alias_zone.is_some());
+        let values_differ = values.as_ref() != Some(&want);
+        let ttl_differs = !is_alias && have.is_some_and(|record| record.ttl != change.ttl);
         if values_differ {
             let is = values.as_ref().map_or_else(|| "nothing".to_owned(), |values| values.join(", "));
             details.push(format!("~ {}: {is} -> {}", change.name, want.join(", ")));
-            drift.extend(by_hand(builder, &change.name, values.as_ref(), &is));
+            drift.extend(by_hand(builder, &change.name, values.as_ref(), &is).filter(|_| !is_alias));
         }
         if let (true, Some(record)) = (ttl_differs, have) {
             details.push(format!("~ {}: TTL {} -> {}", change.name, record.ttl, change.ttl));
@@ -181,20 +189,11 @@ pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
         values_differ || ttl_differs
     });
     for name in special {
-        builder.error(
-            format!("record {name} has a routing policy that kubewright did not set"),
-            "delete it by hand, then run the same command again: it is made anew",
-        );
+        refuse_foreign(builder, &name);
     }
     if let Some(record) = surplus {
         details.push(format!("- {}: {}", record.name, record.values.join(", ")));
-        changes.push(RecordChange {
-            verb: RecordVerb::Delete,
-            name: record.name,
-            kind: record.kind,
-            ttl: record.ttl,
-            values: record.values.into_iter().map(Ref::Known).collect(),
-        });
+        changes.push(deletion(&record));
     }
     if changes.is_empty() {
         return;
@@ -213,6 +212,18 @@ pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
         Action { after, details, ..update("addresses", ResourceId::Records, vec![Call::Change(change)], reason.into()) };
     builder.drifted(&mut action, drift);
     builder.add(action);
+}
+
+/// Route 53 deletes a record only where the request is equal to it.
+pub(super) fn deletion(record: &RecordSet) -> RecordChange {
+    RecordChange {
+        verb: RecordVerb::Delete,
+        name: record.name.clone(),
+        kind: record.kind.clone(),
+        ttl: record.ttl,
+        values: record.values.iter().cloned().map(Ref::Known).collect(),
+        alias_zone: record.alias_zone.clone().map(Ref::Known),
+    }
 }
 
 /// Drift of a name whose values are neither the addresses of machines now nor those that are recorded of them.

@@ -264,6 +264,8 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
         records,
         roles,
         profiles,
+        load_balancers,
+        target_groups,
         borrowed: _,
         hosts: _,
     } = observed;
@@ -281,6 +283,8 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
     each(&mut all, "instance", instances);
     each(&mut all, "IAM role", roles);
     each(&mut all, "instance profile", profiles);
+    each(&mut all, "load balancer", load_balancers);
+    each(&mut all, "target group", target_groups);
     all.extend(hosted_zones.iter().map(|zone| (format!("hosted zone {}", zone.id), short(zone))));
     let names = owned_names(cluster);
     let ours = |record: &&RecordSet| names.contains(&record.name);

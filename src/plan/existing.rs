@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ipnet::Ipv4Net;
 
 use crate::cluster::{Existing, Packages, Role, Selector, Topology};
-use crate::desired::{Audience, ResourceId, tags};
+use crate::desired::{Audience, ResourceId, balancer, tags};
 use crate::observed::{Borrowed, Route, Subnet, Vpc};
 use crate::plan::builder::Builder;
 
@@ -15,7 +15,8 @@ const MOST_GROUPS: usize = 4;
 pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
     let (cluster, seen) = (builder.input.cluster, &builder.input.observed.borrowed);
     // What is not found is an error, and no action makes it.
-    let needed = builder.desired.machines.iter().map(|machine| machine.subnet.clone()).chain([ResourceId::Vpc]);
+    let needed = builder.desired.machines.iter().map(|machine| machine.subnet.clone());
+    let needed = needed.chain(balancer::subnets(cluster)).chain([ResourceId::Vpc]);
     builder.borrowed = needed.map(|resource| (resource, String::new())).collect();
     let Some(vpc) = seen.vpc() else {
         let what = format!(
@@ -41,8 +42,9 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
     }
     let is_public = cluster.network.topology == Topology::Public;
     let of_bastions = cluster.groups_of(Role::Bastion).filter(|_| !is_public).flat_map(|group| &group.zones);
+    let of_balancer = cluster.zones.iter().filter(|_| balancer::audience(cluster) == Audience::Utility);
     let mut used = subnets(builder, vpc, Audience::Machines, &theirs.subnets, cluster.zones.iter().collect());
-    used.extend(subnets(builder, vpc, Audience::Utility, &theirs.utility_subnets, of_bastions.collect()));
+    used.extend(subnets(builder, vpc, Audience::Utility, &theirs.utility_subnets, of_bastions.chain(of_balancer).collect()));
     ranges(builder, vpc, &used);
     if cluster.features.cloud_controller {
         balancers(builder);

@@ -234,6 +234,8 @@ pub fn words(rule: &Rule) -> String {
     };
     let ports = match rule.ports {
         None => String::new(),
+        Some((kind, u16::MAX)) if rule.protocol == Protocol::Icmp => format!(" type {kind}"),
+        Some((kind, code)) if rule.protocol == Protocol::Icmp => format!(" type {kind} code {code}"),
         Some((first, last)) if first == last => format!(" {first}"),
         Some((first, last)) => format!(" {first}-{last}"),
     };

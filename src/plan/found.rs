@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::desired::{ResourceId, tags};
 use crate::observed::{
-    Address, IamRole, Instance, InstanceProfile, InternetGateway, KeyPair, NatGateway, Observed, RouteTable, SecurityGroup,
-    Subnet, Tags, Vpc,
+    Address, IamRole, Instance, InstanceProfile, InternetGateway, KeyPair, LoadBalancer, NatGateway, Observed, RouteTable,
+    SecurityGroup, Subnet, Tags, TargetGroup, Vpc,
 };
 use crate::recorded::State;
 
@@ -28,7 +28,7 @@ macro_rules! tagged {
     )*};
 }
 tagged!(Vpc => id, Subnet => id, InternetGateway => id, Address => allocation, RouteTable => id, SecurityGroup => id, KeyPair => id);
-tagged!(IamRole => id, InstanceProfile => id);
+tagged!(IamRole => id, InstanceProfile => id, LoadBalancer => id, TargetGroup => id);
 
 impl Tagged for NatGateway {
     fn id(&self) -> &str {
@@ -73,6 +73,8 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         records: _,
         roles,
         profiles,
+        load_balancers,
+        target_groups,
         borrowed: _,
         hosts: _,
     } = observed;
@@ -87,6 +89,8 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         .chain(each(instances))
         .chain(each(roles))
         .chain(each(profiles))
+        .chain(each(load_balancers))
+        .chain(each(target_groups))
         .collect()
 }
 
@@ -153,6 +157,8 @@ pub struct Found<'a> {
     pub instances: BTreeMap<ResourceId, Vec<&'a Instance>>,
     pub roles: BTreeMap<ResourceId, Vec<&'a IamRole>>,
     pub profiles: BTreeMap<ResourceId, Vec<&'a InstanceProfile>>,
+    pub load_balancers: BTreeMap<ResourceId, Vec<&'a LoadBalancer>>,
+    pub target_groups: BTreeMap<ResourceId, Vec<&'a TargetGroup>>,
     /// Ids of objects that have the cluster's tags and are not the cluster's.
     pub strangers: Vec<&'a str>,
 }
@@ -173,6 +179,8 @@ impl<'a> Found<'a> {
             instances: known.sort(&observed.instances, &mut strangers),
             roles: known.sort(&observed.roles, &mut strangers),
             profiles: known.sort(&observed.profiles, &mut strangers),
+            load_balancers: known.sort(&observed.load_balancers, &mut strangers),
+            target_groups: known.sort(&observed.target_groups, &mut strangers),
             strangers,
         }
     }
@@ -196,6 +204,8 @@ impl<'a> Found<'a> {
             instances,
             roles,
             profiles,
+            load_balancers,
+            target_groups,
             strangers: _,
         } = self;
         [
@@ -210,6 +220,8 @@ impl<'a> Found<'a> {
             rows(instances),
             rows(roles),
             rows(profiles),
+            rows(load_balancers),
+            rows(target_groups),
         ]
         .concat()
     }
@@ -231,6 +243,8 @@ impl<'a> Found<'a> {
             ResourceId::Instance(_) => first(&self.instances, resource),
             ResourceId::IamRole(_) => first(&self.roles, resource),
             ResourceId::InstanceProfile(_) => first(&self.profiles, resource),
+            ResourceId::LoadBalancer => first(&self.load_balancers, resource),
+            ResourceId::TargetGroup => first(&self.target_groups, resource),
             ResourceId::Leftover(..) | ResourceId::DefaultSecurityGroup | ResourceId::Records | ResourceId::ZoneAssociation => {
                 None
             }

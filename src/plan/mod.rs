@@ -2,6 +2,7 @@
 
 pub mod action;
 pub mod addons;
+pub mod balancer;
 mod blockers;
 mod builder;
 mod dead;

@@ -8,8 +8,8 @@ use crate::plan::builder::{Builder, Input, Slots};
 use crate::plan::dead::Lost;
 use crate::plan::found::Found;
 use crate::plan::{
-    addons, dead, deletion, dns, existing, firewall, hosts, images, immutable, machines, members, network, nodes, peers, retag,
-    roles, settings, versions, zone,
+    addons, balancer, dead, deletion, dns, existing, firewall, hosts, images, immutable, machines, members, network, nodes,
+    peers, retag, roles, settings, versions, zone,
 };
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
@@ -70,6 +70,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     roles::grant(builder);
     firewall::groups(builder);
     firewall::rules(builder);
+    balancer::follow(builder);
     machines::key_pair(builder);
     machines::live_tags(builder);
     zone::association(builder);
@@ -78,6 +79,8 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     machines::instances(builder, lost.all_planes);
     let publishing = kubernetes(builder);
     roles::withdraw(builder);
+    balancer::targets(builder);
+    balancer::alias(builder);
     dns::refresh(builder, publishing);
     deletion::surplus(builder);
     retag::existing(builder);

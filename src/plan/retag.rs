@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change::{Change, Iam, Ref, Tags};
+use crate::change::{Change, Elb, Iam, Ref, Tags};
 use crate::cluster::{Cluster, InstanceGroup};
 use crate::desired::{ResourceId, tags};
 use crate::plan::action::{Call, Verb};
@@ -33,7 +33,9 @@ pub fn existing(builder: &mut Builder<'_>) {
             ResourceId::Subnet(..) => Cow::Owned(network::subnet_tags(builder, resource)),
             ResourceId::SecurityGroup(_) => Cow::Owned(firewall::group_tags(builder, resource)),
             ResourceId::Instance(slot) => builder.live_tags(slot),
-            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => Cow::Owned(tags::plain(&builder.shared_tags(&[]))),
+            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::LoadBalancer | ResourceId::TargetGroup => {
+                Cow::Owned(tags::plain(&builder.shared_tags(&[])))
+            }
             _ => Cow::Owned(builder.shared_tags(&[])),
         };
         let own = builder.own_tags(resource);
@@ -87,6 +89,9 @@ fn calls(builder: &Builder<'_>, resource: &ResourceId, id: &str, tags: Tags, key
     let changes = match resource {
         ResourceId::IamRole(role) => iam(*role, [Iam::TagRole(tags), Iam::UntagRole(keys)]),
         ResourceId::InstanceProfile(role) => iam(*role, [Iam::TagProfile(tags), Iam::UntagProfile(keys)]),
+        ResourceId::LoadBalancer | ResourceId::TargetGroup => {
+            [Elb::Tag { resource: this(), tags }, Elb::Untag { resource: this(), keys }].map(|edit| Change::Elb { edit })
+        }
         _ => [Change::CreateTags { resource: this(), tags }, Change::DeleteTags { resource: this(), keys }],
     };
     changes.into_iter().zip(needed).filter(|(_, needed)| *needed).map(|(change, _)| Call::Change(change)).collect()

@@ -5,8 +5,7 @@
 //! member is removed before its instance ends: a member that is gone without having been removed still counts (kubeone#3577).
 
 use crate::rolling::{
-    Address, Cordon, Decision, FORGETTING, Group, LOOK, Machine, Member, PATIENCE, Quorum, READY, Stage, Step, View, Work,
-    in_work,
+    Address, Cordon, Decision, Group, LOOK, Machine, Member, PATIENCE, Quorum, READY, Stage, Step, View, Work, in_work,
 };
 use crate::rolling::{Health, nodes};
 
@@ -295,9 +294,10 @@ impl<'a> Site<'a> {
             _ if target.is_dead(self.view.now) => return None,
             _ if target.cordon == Cordon::No => self.step(target, Work::Cordon),
             _ if !target.drained => nodes::drain(self.view, target),
-            Address::Withdrawn(at) if self.view.now < at + FORGETTING => {
-                Decision::Wait { what: format!("clients to forget the address of {}", target.slot), until: at + FORGETTING }
-            }
+            Address::Withdrawn(at) if self.view.now < self.view.forgotten(at) => Decision::Wait {
+                what: format!("clients to forget the address of {}", target.slot),
+                until: self.view.forgotten(at),
+            },
             _ => return None,
         })
     }

@@ -143,7 +143,7 @@ impl Work {
                 60 * 60
             }
             Self::Drain { within, .. } => within + 10 * 60,
-            Self::Create | Self::Terminate | Self::Clear | Self::PatchEtcd => 20 * 60,
+            Self::Create | Self::Terminate | Self::Clear | Self::PatchEtcd | Self::Publish | Self::Withdraw => 20 * 60,
             _ => 10 * 60,
         }
     }

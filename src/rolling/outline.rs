@@ -51,7 +51,8 @@ pub fn outlined(view: &View, at_once: usize) -> Outline {
                 lines.push(Line { at: view.now - begun, step, quorum });
             }
             Decision::Wait { until, .. } => {
-                let ends = |machine: &Machine| machine.work.as_ref().map(|work| machine.since + takes(machine, work));
+                let ends =
+                    |machine: &Machine| machine.work.as_ref().map(|work| machine.since + takes(machine, work, view.balanced));
                 let next = view.machines.iter().filter_map(ends).min().unwrap_or(until).min(until);
                 view.now = next.max(view.now);
                 // Nobody who is silent now begins to talk: the roll would wait for ever.
@@ -116,17 +117,19 @@ fn never(machine: &Machine) -> bool {
 }
 
 /// Seconds that a work usually takes; a drain that nothing can end has all of its time.
-fn takes(machine: &Machine, work: &Work) -> Time {
+fn takes(machine: &Machine, work: &Work, balanced: bool) -> Time {
     match work {
         Work::Drain { within, force: false } if never(machine) => *within,
+        // AWS takes three to five minutes for a new target.
+        Work::Publish if balanced => 240,
         work => work.usual(),
     }
 }
 
 /// Ends what has taken its usual time.
 fn finish(view: &mut View) {
-    let (now, to, is_apart) = (view.now, view.to, view.has_etcd_apart());
-    let done = |machine: &Machine| machine.work.clone().filter(|work| machine.since + takes(machine, work) <= now);
+    let (now, to, is_apart, balanced) = (view.now, view.to, view.has_etcd_apart(), view.balanced);
+    let done = |machine: &Machine| machine.work.clone().filter(|work| machine.since + takes(machine, work, balanced) <= now);
     let ended: Vec<(usize, Work)> =
         view.machines.iter().enumerate().filter_map(|(place, machine)| Some((place, done(machine)?))).collect();
     let mut gone = vec![];

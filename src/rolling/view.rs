@@ -33,6 +33,8 @@ pub struct View {
     pub etcd: Option<EtcdVersion>,
     /// Machines are hosts: those that are behind are refreshed where they stand.
     pub on_hosts: bool,
+    /// The API has a load balancer.
+    pub balanced: bool,
 }
 
 /// An instance group and how its machines are replaced.
@@ -171,6 +173,11 @@ impl View {
     /// Control planes have no members.
     pub fn has_etcd_apart(&self) -> bool {
         self.groups.iter().any(|group| group.etcd)
+    }
+
+    /// When no client comes any more to a control plane that was withdrawn at this time.
+    pub fn forgotten(&self, withdrawn: Time) -> Time {
+        withdrawn + if self.balanced { super::DEREGISTERING } else { super::FORGETTING }
     }
 
     pub fn is_of_etcd(&self, machine: &Machine) -> bool {

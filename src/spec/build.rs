@@ -122,6 +122,7 @@ fn api(keys: &ApiKeys) -> Option<Api> {
         sans,
         access: cidrs(&keys.access)?,
         endpoint,
+        load_balancer: value(&keys.load_balancer),
     })
 }
 

@@ -20,8 +20,8 @@ use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
 use super::values::net::{Cidr, MirrorUrl, Region, Zone};
 use super::values::words::{Reach, SchemaVersion, Source};
 use crate::cluster::{
-    Amount, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, SshAddress, Taint,
-    UpgradeBy,
+    Amount, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, Scheme, SshAddress,
+    Taint, UpgradeBy,
 };
 
 table! {
@@ -136,6 +136,8 @@ table! {
         loopback: bool = default(false) on Hosts;
         /// CIDRs that may reach the API (tcp 6443). Empty: nobody outside the cluster.
         access: List<Cidr> = default([]) on Ec2;
+        /// A network load balancer in front of the control planes, with public addresses or with those of the VPC.
+        load_balancer: Scheme = optional on Ec2;
     }
 }
 

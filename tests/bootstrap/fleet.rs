@@ -55,12 +55,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
             ports: vec![],
             topology: Topology::Public,
         },
-        api: Api {
-            endpoint: Default::default(),
-            dns_zone: "k8s.example.com".into(),
-            sans: vec!["extra.example.com".into()],
-            access: vec![],
-        },
+        api: Api { dns_zone: "k8s.example.com".into(), sans: vec!["extra.example.com".into()], ..Api::default() },
         ssh: Ssh {
             user: None,
             port: 22,

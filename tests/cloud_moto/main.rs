@@ -11,6 +11,7 @@ use kubewright::cloud::fake::FakeCloud;
 use kubewright::cluster::ImageAlias;
 
 mod around;
+mod balancer;
 #[path = "../processes/control.rs"]
 mod control;
 #[path = "../lab/inside.rs"]

@@ -245,6 +245,10 @@ impl Spec {
         self.set(&format!("name = \"{group}\""), "count", &count.to_string())
     }
 
+    pub fn balanced(&self) -> Self {
+        Self(self.0.replace("\n[api]", "\n[api]\nload_balancer = \"public\""))
+    }
+
     pub fn api_access(&self, ranges: &[&str]) -> Self {
         self.set("[api]", "access", &format!("{ranges:?}"))
     }

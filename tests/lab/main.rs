@@ -4,6 +4,7 @@
 //! on an empty account, and each shares its cluster between as many checks as it can: a cluster of real Kubernetes costs a minute or two.
 
 mod account;
+mod balancer;
 mod broken;
 mod certificates;
 mod cluster;
@@ -63,6 +64,7 @@ const REAL: &[(&str, Test)] = &[
     ("etcd_on_its_own_machines_grows_and_is_replaced_restored_and_upgraded", members::live),
     ("a_shop_keeps_its_data_and_its_balancer_through_a_roll_and_a_restore", workloads::rolled),
     ("a_shop_keeps_them_through_an_upgrade", workloads::upgraded),
+    ("the_api_gets_a_load_balancer_and_a_roll_behind_it_loses_no_request", balancer::loses_no_request),
     ("settings_reach_a_live_cluster_and_wrong_ones_are_set_back", settings::follows),
     ("kubelets_that_sign_for_themselves_get_certificates_of_the_cluster", settings::signs),
     ("certificates_are_renewed_and_repaired_and_keys_are_rotated", certificates::last),

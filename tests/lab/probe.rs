@@ -180,13 +180,21 @@ impl Probe {
 
 /// Prints what several saw from one moment to another; more than one failed question in a hundred is too many.
 pub fn assert_few_failed(probes: &[&Probe], from: f64, to: f64) {
+    assert_failed_at_most(1, probes, from, to);
+}
+
+pub fn assert_none_failed(probes: &[&Probe], from: f64, to: f64) {
+    assert_failed_at_most(0, probes, from, to);
+}
+
+fn assert_failed_at_most(percent: usize, probes: &[&Probe], from: f64, to: f64) {
     for probe in probes {
         println!("    {}", probe.figures(from, to));
         probe.failures(from).iter().for_each(|line| println!("        {line}"));
     }
     for probe in probes {
         let (asked, failed) = probe.counts(from, to);
-        assert!(asked > 0 && failed * 100 <= asked, "{}: {failed} of {asked} questions failed", probe.what);
+        assert!(asked > 0 && failed * 100 <= asked * percent, "{}: {failed} of {asked} questions failed", probe.what);
     }
 }
 

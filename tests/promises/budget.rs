@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::calm::Calm;
 use crate::gate::Site;
-use crate::lives::{Calm, Life};
+use crate::lives::Life;
 use crate::tally::Tally;
 
 /// Fewer than so many calls to AWS, and than so many for the state, each of which is one more where it is in a bucket.

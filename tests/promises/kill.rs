@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use kubewright::change::{Change, Ref, Tags};
 
+use crate::calm::{Calm, converges, difference, shown, standing};
 use crate::gate::{ATS, At, Script, Site};
-use crate::lives::{Calm, Life, converges, difference, shown, standing};
+use crate::lives::Life;
 use crate::rig::{Ended, Rig, Start};
 use crate::tally::{Tally, hit, of_kill, wanted};
 use crate::world::NAME;

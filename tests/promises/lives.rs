@@ -4,8 +4,7 @@ use kubewright::change::{Change, Ref};
 
 use crate::beside::*;
 use crate::gate::{At, Gate, Script, Site};
-use crate::machines;
-use crate::racks::{rack, replay};
+use crate::racks::rack;
 use crate::rig::{Ended, Rig, Start};
 use crate::world::{EXAMPLES, LARGE, Loss, NAME, PRIVATE, SMALL, changed, edit};
 use std::sync::Arc;
@@ -20,7 +19,7 @@ pub struct Life {
     after: fn() -> Option<String>,
     /// What somebody does by hand before the command.
     hand: Hand,
-    verb: &'static str,
+    pub verb: &'static str,
 }
 
 #[derive(Clone, Copy)]
@@ -42,6 +41,8 @@ enum Hand {
     Trusts,
     /// Has the controllers make load balancers and volumes.
     Deploys,
+    /// Changes all that can be changed of the API's load balancer.
+    Unbalances,
     /// Installs a kernel on a host.
     Reboots(&'static str),
 }
@@ -83,7 +84,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 30] = [
+pub const LIVES: [Life; 36] = [
     Life { name: "create-hosts", before: None, after: || Some(hosts()), hand: Hand::Keeps, verb: "create" },
     Life {
         name: "swap-hosts",
@@ -166,6 +167,36 @@ pub const LIVES: [Life; 30] = [
     Life { name: "all-addons", before: Some(everything), after: || None, hand: Hand::Keeps, verb: "update --all-addons" },
     Life { name: "delete-features", before: Some(everything), after: || None, hand: Hand::Deploys, verb: "delete --volumes" },
     Life { name: "delete-tenant", before: Some(tenant), after: || None, hand: Hand::Deploys, verb: "delete" },
+    Life { name: "create-balanced", before: None, after: || Some(balanced(SMALL)), hand: Hand::Keeps, verb: "create" },
+    Life {
+        name: "add-balancer",
+        before: Some(|| SMALL.into()),
+        after: || Some(balanced(SMALL)),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
+    Life {
+        name: "drop-balancer",
+        before: Some(|| balanced(SMALL)),
+        after: || Some(SMALL.into()),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
+    Life {
+        name: "roll-balanced",
+        before: Some(|| balanced(SMALL)),
+        after: || None,
+        hand: Hand::Outdates(|| edit(&balanced(SMALL), "t3.medium", "t3.xlarge")),
+        verb: "rolling-update",
+    },
+    Life {
+        name: "change-balancer",
+        before: Some(|| balanced(&with("tags.team = 'blue'"))),
+        after: || Some(balanced(&with("tags.owner = 'ops'"))),
+        hand: Hand::Unbalances,
+        verb: "update",
+    },
+    Life { name: "delete-balanced", before: Some(|| balanced(SMALL)), after: || None, hand: Hand::Keeps, verb: "delete" },
     Life { name: "delete-1+1", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "delete" },
     Life { name: "delete-private", before: Some(|| PRIVATE.into()), after: || None, hand: Hand::Keeps, verb: "delete" },
 ];
@@ -199,6 +230,13 @@ impl Life {
             Hand::Trusts => {
                 rig.world.cloud.edit(|account| account.roles.values_mut().for_each(|role| role.trust = "everybody".into()))
             }
+            Hand::Unbalances => rig.world.cloud.edit(|account| {
+                account.target_groups.values_mut().for_each(|group| group.seen.check = Default::default());
+                for one in account.load_balancers.values_mut() {
+                    (one.subnets, one.security_groups) = Default::default();
+                    one.listener.iter_mut().for_each(|listener| listener.group = None);
+                }
+            }),
             Hand::Deploys => {
                 balancers(&rig.world, "web", None);
                 claim(&rig.world, "data", &rig.world.state().uid);
@@ -266,109 +304,4 @@ impl Life {
 async fn age(rig: &Rig) {
     tokio::time::sleep(std::time::Duration::from_secs(120)).await;
     rig.world.cloud.edit(|_| ());
-}
-
-/// A life in which nothing goes wrong: how many calls it makes, and what the account is after it.
-pub struct Calm {
-    pub start: Start,
-    pub sites: Vec<Site>,
-    pub account: Vec<String>,
-    claimed: Vec<String>,
-    changed: std::collections::BTreeSet<(kubewright::task::NodeTask, String)>,
-    /// How many objects of each kind were ever made.
-    pub made: std::collections::BTreeMap<&'static str, u64>,
-}
-
-impl Calm {
-    pub async fn of(life: Life, seed: u64) -> Self {
-        let start = life.start(seed).await;
-        let rig = Rig::at(&start).await;
-        let (ended, gate) = life.run(&rig, Script::default()).await;
-        let Ended::Code(ran) = ended else { panic!("{}: {ended:?}", life.name) };
-        assert_eq!(ran.code, 0, "{}: {ran}", life.name);
-        Self {
-            start,
-            sites: gate.log(),
-            account: standing(&rig),
-            claimed: rig.world.nodes.inner.claimed(),
-            changed: machines::changed(&rig),
-            made: rig.world.cloud.made(),
-        }
-    }
-}
-
-/// The command once more, as often as it takes, at most once: what does not hold afterwards.
-pub async fn converges(life: Life, rig: &Rig, calm: &Calm) -> Result<(), String> {
-    converges_to(life, rig, calm).await?;
-    let made = rig.world.cloud.made();
-    let twice = made
-        .iter()
-        .find(|(kind, count)| !["record change", "public address"].contains(kind) && calm.made.get(*kind) != Some(*count));
-    match twice {
-        Some((kind, count)) => Err(format!("{count} of {kind} were made instead of {:?}", calm.made.get(kind))),
-        None => Ok(()),
-    }
-}
-
-/// The same, whatever was made on the way.
-pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), String> {
-    let (ended, _) = life.run(rig, Script::default()).await;
-    match ended {
-        Ended::Code(ran) if ran.code == 0 => {}
-        // A create that was killed in its last breath has ended; so has a delete.
-        Ended::Code(ran) if life.verb == "create" && ran.code == 1 && ran.err.contains("exists already") => {
-            match rig.run(&["update", NAME, "--yes"], Script::default()).await.0 {
-                Ended::Code(ran) if ran.code == 0 => {}
-                ended => return Err(format!("the update after it: {}", shown(&ended))),
-            }
-        }
-        Ended::Code(ran) if life.deletes() && ran.code == 1 && ran.err.contains("there is no cluster") => {}
-        ended => return Err(format!("the next run: {}", shown(&ended))),
-    }
-    let account = standing(rig);
-    if account != calm.account {
-        return Err(format!("the account is not as after a run without trouble: {}", difference(&calm.account, &account)));
-    }
-    if rig.world.nodes.inner.claimed() != calm.claimed {
-        return Err(format!("hosts {:?} are claimed instead of {:?}", rig.world.nodes.inner.claimed(), calm.claimed));
-    }
-    if life.deletes() {
-        return Ok(());
-    }
-    if !calm.claimed.is_empty() {
-        replay(&rig.world.nodes.inner.asked(), &[])?;
-    }
-    machines::secrets_stay_readable(rig)?;
-    if machines::changed(rig) != calm.changed {
-        return Err(format!("machines got {:?} instead of {:?}", machines::changed(rig), calm.changed));
-    }
-    let state = rig.world.state();
-    if !state.intents.is_empty() {
-        return Err(format!("intents are left: {:?}", state.intents.keys()));
-    }
-    match rig.run(&["update", NAME, "--detailed-exitcode"], Script::default()).await.0 {
-        Ended::Code(ran) if ran.code == 0 && ran.out.contains("No changes") => Ok(()),
-        ended => Err(format!("there is more to do: {}", shown(&ended))),
-    }
-}
-
-/// The account without machines on their way out.
-pub fn standing(rig: &Rig) -> Vec<String> {
-    rig.world.account().into_iter().filter(|line| !line.contains(" shutting-down ")).collect()
-}
-
-pub fn shown(ended: &Ended) -> String {
-    match ended {
-        Ended::Code(ran) => ran.to_string(),
-        Ended::Panicked(what) => format!("it panicked: {what}"),
-        Ended::Killed => "it was killed".into(),
-        Ended::Hung => "it hung".into(),
-    }
-}
-
-pub fn difference(expected: &[String], found: &[String]) -> String {
-    let missing = expected.iter().filter(|line| !found.contains(line)).map(|line| format!("- {line}"));
-    let surplus = found.iter().filter(|line| !expected.contains(line)).map(|line| format!("+ {line}"));
-    let lines: Vec<String> = missing.chain(surplus).collect();
-    if lines.is_empty() { format!("{} lines instead of {}", found.len(), expected.len()) } else { lines.join("\n") }
 }

@@ -7,6 +7,7 @@
 #[path = "../scenario/beside.rs"]
 mod beside;
 mod budget;
+mod calm;
 mod gate;
 mod idle;
 mod kill;
@@ -76,11 +77,11 @@ fn main() -> ExitCode {
         let life = Life::named(name);
         trials.push(trial(P4, &format!("p4 {name}"), move || paused::p4(life, Without::Nothing)));
     }
-    for name in ["create-1+1", "create-private", "scale-up", "change", "roll", "create-features"] {
+    for name in ["create-1+1", "create-private", "scale-up", "change", "roll", "create-features", "create-balanced"] {
         let life = Life::named(name);
         trials.push(trial(P5, &format!("p5 {name}"), move || kill::p5(life)));
     }
-    for name in ["create-private", "change", "delete-private", "create-features"] {
+    for name in ["create-private", "change", "delete-private", "create-features", "create-balanced"] {
         let life = Life::named(name);
         trials.push(trial(P6, &format!("p6 {name}"), move || kill::p6(life)));
     }
@@ -94,6 +95,7 @@ fn main() -> ExitCode {
     for name in ["create-3+3", "create-private", "takeover", "roll", "settings", "renew", "rotate", "network"]
         .into_iter()
         .chain(with_features)
+        .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
         .chain(["create-hosts", "swap-hosts", "roll-hosts", "delete-hosts"])
     {
         let life = Life::named(name);

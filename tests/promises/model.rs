@@ -6,8 +6,9 @@ use proptest::prelude::*;
 use proptest::test_runner::Config;
 use proptest_state_machine::{ReferenceStateMachine, StateMachineTest};
 
+use crate::calm::{difference, shown};
 use crate::gate::{At, Script};
-use crate::lives::{difference, shown};
+
 use crate::rig::{Ended, Rig, Start};
 use crate::tally::Tally;
 use crate::world::{NAME, SMALL, edit};

@@ -1,7 +1,8 @@
 //! A process that was stopped, and whose lock another one took, does no harm when it goes on (P4).
 
+use crate::calm::{Calm, converges, converges_to, shown};
 use crate::gate::{Gate, Script, Site};
-use crate::lives::{Calm, Life, converges, converges_to, shown};
+use crate::lives::Life;
 use crate::rig::{Ended, Rig, Without};
 use crate::tally::{Tally, wanted};
 

@@ -2,8 +2,9 @@
 
 use sha2::{Digest as _, Sha256};
 
+use crate::calm::shown;
 use crate::gate::Script;
-use crate::lives::{Life, shown};
+use crate::lives::Life;
 use crate::rig::{Ended, Rig, Start};
 use crate::tally::{Tally, wanted};
 use crate::world::{NAME, SMALL, edit};

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use kubewright::cloud::fake::draw;
 
+use crate::calm::{Calm, converges, shown};
 use crate::gate::{Script, Site};
-use crate::lives::{Calm, Life, converges, shown};
+use crate::lives::Life;
 use crate::rig::{Ended, Rig};
 use crate::tally::{Tally, hit, wanted};
 use crate::trouble::{TROUBLES, Trouble};

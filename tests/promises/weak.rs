@@ -2,8 +2,9 @@
 
 use sha2::{Digest as _, Sha256};
 
+use crate::calm::{Calm, converges};
 use crate::gate::{At, Script, Site};
-use crate::lives::{Calm, Life, converges};
+use crate::lives::Life;
 use crate::rig::{Rig, Without};
 use crate::tally::Tally;
 use libtest_mimic::Failed;

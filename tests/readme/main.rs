@@ -12,7 +12,7 @@ use std::process::{Command, ExitCode};
 
 use clap::CommandFactory;
 use kubewright::cli::args::Cli;
-use kubewright::cloud::permissions::{iam_policy, leftovers_policy, roles_policy};
+use kubewright::cloud::permissions::{balancer_policy, iam_policy, leftovers_policy, roles_policy};
 use kubewright::cluster::{Cni, KubernetesVersion};
 use kubewright::recipe::cni::release::{HELM, HELM_BUNDLED, release};
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -207,6 +207,7 @@ fn exit_codes() -> Result<(), String> {
 fn policy() -> Result<(), String> {
     one_policy("clusters/iam-policy.json", iam_policy(Some("STATE-BUCKET"), "HOSTED-ZONE-ID"))?;
     one_policy("clusters/iam-policy-roles.json", roles_policy("BOUNDARY-ARN"))?;
+    one_policy("clusters/iam-policy-api.json", balancer_policy())?;
     one_policy("clusters/iam-policy-leftovers.json", leftovers_policy("CLUSTER-NAME"))
 }
 

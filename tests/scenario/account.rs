@@ -134,7 +134,7 @@ async fn what_the_account_lacks_stops_the_plan_before_anything_is_made() {
                         kind: "A".into(),
                         ttl: 60,
                         values: vec!["192.0.2.1".into()],
-                        special: false,
+                        ..Default::default()
                     },
                 );
             },
@@ -175,6 +175,8 @@ fn call_of(quota: &str) -> &'static str {
         "SubnetLimitExceeded" => "CreateSubnet",
         "VpcLimitExceeded" | "TagLimitExceeded" => "CreateVpc",
         "KeyPairLimitExceeded" => "ImportKeyPair",
+        "TooManyLoadBalancers" => "CreateLoadBalancer",
+        "TooManyTargetGroups" => "CreateTargetGroup",
         "InstanceLimitExceeded"
         | "MaxIOPSLimitExceeded"
         | "MaxSpotInstanceCountExceeded"
@@ -189,11 +191,12 @@ fn call_of(quota: &str) -> &'static str {
 
 #[tokio::test(start_paused = true)]
 async fn every_quota_is_named_and_a_higher_one_lets_the_run_go_on() {
-    let reference = World::of(PRIVATE).await.account();
+    let spec = crate::beside::balanced(PRIVATE);
+    let reference = World::of(&spec).await.account();
     for (code, quota) in QUOTAS {
         let world = World::new();
         world.cloud.fail(When::Every(call_of(code).into()), Fault::refused(code, "You have reached the limit"));
-        let file = world.spec(PRIVATE);
+        let file = world.spec(&spec);
         let ran = world.run(&["create", "-f", &file, "--yes"]).await.expect(1);
         let _ = ran.says(&[code, quota, call_of(code), "Service Quotas"]);
         assert!(world.state().intents.is_empty(), "{code}: a clear refusal leaves nothing in doubt");

@@ -22,6 +22,12 @@ pub fn everything() -> String {
     ))
 }
 
+/// A spec whose API has a load balancer.
+pub fn balanced(spec: &str) -> String {
+    let key = "load_balancer = \"public\"";
+    spec.replace("api = { ", &format!("api = {{ {key}, ")).replace("[api]", &format!("[api]\n{key}"))
+}
+
 /// In the public subnet of [`their_network`], with a cloud controller.
 pub fn tenant() -> String {
     with("network = { vpc = \"tag:Name=shared\", subnets = [\"tag:tier=public\"] }\nfeatures.cloud_controller = true")

@@ -43,7 +43,7 @@ pub fn attributes() -> Vec<(&'static str, &'static str, Kept)> {
             unreachable: Watched, tags: Watched, reason: Fixed, profile: Watched,
         }
         HostedZone { id: Fixed, name: Fixed, private: Fixed, name_servers: Fixed, vpcs: Watched }
-        RecordSet { name: Watched, kind: Fixed, ttl: Watched, values: Watched, special: Watched }
+        RecordSet { name: Watched, kind: Fixed, ttl: Watched, values: Watched, special: Watched, alias_zone: Watched }
     }
 }
 
@@ -407,6 +407,15 @@ pub fn cases() -> Vec<Case> {
                 vec![format!("TTL of api.{NAME} is 86400, was 30")]
             },
             Mended,
+        ),
+        (
+            "RecordSet",
+            "alias_zone",
+            |world| {
+                of_records(world, |records| records.get_mut(&api()).unwrap().alias_zone = Some("Z1".into()));
+                vec![format!("record api.{NAME} has a routing policy that kubewright did not set")]
+            },
+            Refused,
         ),
         (
             "RecordSet",

@@ -3,6 +3,7 @@
 mod account;
 mod advice;
 mod answers;
+mod balancer;
 mod beforehand;
 mod beside;
 mod by_hand;

@@ -143,6 +143,9 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         roles: _,
         profiles: _,
         borrowed: _,
+        // `balancer.rs` changes these.
+        load_balancers: _,
+        target_groups: _,
         // Only clusters on hosts have these.
         hosts: _,
     } = Observed::default();
@@ -170,8 +173,13 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         }),
         ("record", |account| {
             let name = format!("api.{NAME}");
-            let record =
-                RecordSet { name: name.clone(), kind: "A".into(), ttl: 30, values: vec!["192.0.2.9".into()], special: false };
+            let record = RecordSet {
+                name: name.clone(),
+                kind: "A".into(),
+                ttl: 30,
+                values: vec!["192.0.2.9".into()],
+                ..RecordSet::default()
+            };
             account
                 .hosted_zones
                 .values_mut()

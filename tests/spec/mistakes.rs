@@ -203,6 +203,7 @@ pub fn errors() -> Vec<Case> {
         case(Existing, cni, "subnets = [\"tag:a=b\"]", "need their VPC", "subnets"),
         case(Existing, "cidr = \"10.20.0.0/16\"", "vpc = \"tag:a=b\"", "makes no subnets", "vpc"),
         case(Existing, cni, "vpc = \"tag:a=b\"\nsubnets = [\"tag:a=b\"]", "its own range", "cidr"),
+        case(Choice, "\n[api]", "\n[api]\nload_balancer = \"private\"", "did you mean \"internal\"", "load_balancer"),
         case(Addon, "\n[packages]", "\n[features]\nvolume_snapshots = true\n[packages]", "add volumes = true", "volume_snapshots"),
         case(Addon, "\n[packages]", "\n[[addons]]\nname = \"a\"\nurl = \"https://example.com/a\"\n[packages]", "sha256sum", "url"),
         case(Addon, "\n[packages]", "\n[[addons]]\nname = \"a\"\n[packages]", "has one source", "addons"),

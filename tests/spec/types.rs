@@ -27,6 +27,7 @@ topology = "private"
 nat = "one"
 [api]
 dns_zone = "k8s.example.com"
+load_balancer = "public"
 sans = ["api.example.org", "198.51.100.7"]
 access = ["203.0.113.0/24"]
 [ssh]

@@ -149,6 +149,8 @@ impl PlanView<'_> {
             | ResourceId::Subnet(..)
             | ResourceId::NatAddress(_)
             | ResourceId::NatGateway(_)
+            | ResourceId::LoadBalancer
+            | ResourceId::TargetGroup
             | ResourceId::PublicRouteTable
             | ResourceId::PrivateRouteTable(_) => Section::Network,
             ResourceId::SecurityGroup(_) | ResourceId::DefaultSecurityGroup | ResourceId::KeyPair => Section::Firewall,

@@ -22,6 +22,8 @@ pub fn resource(id: &ResourceId) -> String {
         ResourceId::Instance(slot) => format!("instance {slot}"),
         ResourceId::Records => "DNS records".into(),
         ResourceId::ZoneAssociation => "zone association".into(),
+        ResourceId::LoadBalancer => "API load balancer".into(),
+        ResourceId::TargetGroup => "API target group".into(),
         ResourceId::IamRole(role) => format!("IAM role {}", role.as_str()),
         ResourceId::InstanceProfile(role) => format!("instance profile {}", role.as_str()),
         ResourceId::Leftover(kind, name) => format!("{} {name}", kind.words()),

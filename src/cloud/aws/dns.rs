@@ -171,19 +171,24 @@ fn sdk_change(change: &RecordChange) -> Result<sdk::Change> {
         let text = if change.kind == "TXT" { quoted(value) } else { value.to_owned() };
         ResourceRecord::builder().value(text).build().map_err(|error| unsent(call, error))
     });
-    let set = ResourceRecordSet::builder()
-        .name(format!("{}.", plain_name(&change.name)))
-        .r#type(RrType::from(change.kind.as_str()))
-        .ttl(i64::from(change.ttl))
-        .set_resource_records(Some(values.collect::<Result<Vec<_>>>()?))
-        .build()
-        .map_err(|error| unsent(call, error))?;
+    let set =
+        ResourceRecordSet::builder().name(format!("{}.", plain_name(&change.name))).r#type(RrType::from(change.kind.as_str()));
+    let set = match change.alias_zone.as_ref().zip(change.values.first()) {
+        Some((zone, name)) => {
+            let target = sdk::AliasTarget::builder().evaluate_target_health(false);
+            let target = target.hosted_zone_id(known(zone).map_err(hole(call))?);
+            let target = target.dns_name(format!("{}.", known(name).map_err(hole(call))?));
+            set.alias_target(target.build().map_err(|error| unsent(call, error))?)
+        }
+        None => set.ttl(i64::from(change.ttl)).set_resource_records(Some(values.collect::<Result<Vec<_>>>()?)),
+    };
+    let set = set.build().map_err(|error| unsent(call, error))?;
     sdk::Change::builder().action(verb).resource_record_set(set).build().map_err(|error| unsent(call, error))
 }
 
 fn record_set(set: &ResourceRecordSet) -> RecordSet {
     let kind = set.r#type().as_str();
-    let special = set.alias_target().is_some()
+    let special = set.alias_target().is_some_and(|alias| alias.evaluate_target_health())
         || set.set_identifier().is_some()
         || set.traffic_policy_instance_id().is_some()
         || set.health_check_id().is_some();
@@ -195,8 +200,9 @@ fn record_set(set: &ResourceRecordSet) -> RecordSet {
         name: plain_name(set.name()),
         kind: kind.to_owned(),
         ttl: set.ttl().and_then(|ttl| u32::try_from(ttl).ok()).unwrap_or(0),
-        values: values.collect(),
+        values: values.chain(set.alias_target().map(|alias| plain_name(alias.dns_name()))).collect(),
         special,
+        alias_zone: set.alias_target().map(|alias| alias.hosted_zone_id().to_owned()),
     }
 }
 

@@ -25,11 +25,11 @@ fn bare(kind: Leftover, id: Option<&str>, name: Option<&str>) -> Balancer {
     Balancer { kind, id, name, security_groups: vec![], targets: vec![], balancers: vec![], tags: Tags::new() }
 }
 
-fn ids(some: &[Balancer]) -> Option<Vec<String>> {
-    Some(some.iter().map(|one| one.id.clone()).collect())
+fn ids(some: &[Balancer]) -> Vec<String> {
+    some.iter().map(|one| one.id.clone()).collect()
 }
 
-fn tag(some: &mut [Balancer], mut by_id: BTreeMap<&str, Tags>) {
+fn tag(some: &mut [Balancer], mut by_id: BTreeMap<String, Tags>) {
     some.iter_mut().for_each(|one| one.tags = by_id.remove(one.id.as_str()).unwrap_or_default());
 }
 
@@ -58,11 +58,11 @@ impl AwsCloud {
         });
         let mut all: Vec<Balancer> = seen.collect();
         for some in all.chunks_mut(TAGGED) {
-            let request = elb.describe_tags().set_load_balancer_names(ids(some));
+            let request = elb.describe_tags().set_load_balancer_names(Some(ids(some)));
             let answer = send(&self.pace, &calls::DESCRIBE_TAGS, Repeat::Harmless, || request.clone().send()).await?;
             let by_id = answer.tag_descriptions().iter().filter_map(|of| {
                 let tags = of.tags().iter().map(|tag| (tag.key.clone(), tag.value.clone().unwrap_or_default()));
-                Some((of.load_balancer_name()?, tags.collect()))
+                Some((of.load_balancer_name.clone()?, tags.collect()))
             });
             tag(some, by_id.collect());
         }
@@ -87,13 +87,8 @@ impl AwsCloud {
             all.push(Balancer { balancers, ..bare(Leftover::TargetGroup, one.target_group_arn(), one.target_group_name()) });
         }
         for some in all.chunks_mut(TAGGED) {
-            let request = elb.describe_tags().set_resource_arns(ids(some));
-            let answer = send(&self.pace, &calls::DESCRIBE_TAGS, Repeat::Harmless, || request.clone().send()).await?;
-            let by_id = answer.tag_descriptions().iter().filter_map(|of| {
-                let tags = of.tags().iter().filter_map(|tag| Some((tag.key.clone()?, tag.value.clone().unwrap_or_default())));
-                Some((of.resource_arn()?, tags.collect()))
-            });
-            tag(some, by_id.collect());
+            let by_id = self.balancer_tags(&elb, ids(some)).await?;
+            tag(some, by_id);
         }
         for group in all.iter_mut().filter(|one| one.kind == Leftover::TargetGroup && is_made_in(cluster, &one.tags)) {
             let request = elb.describe_target_health().target_group_arn(&group.id);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use aws_sdk_ec2::config::retry::RetryConfig;
 
+mod balancer;
 mod catalogue;
 pub mod classify;
 pub mod connect;
@@ -27,12 +28,14 @@ mod wire_tests;
 pub use connect::{Connection, connect};
 
 use crate::change::{Change, Changed};
+use crate::cloud::optional::if_there;
 use crate::cloud::pace::Pace;
 use crate::cloud::resolve::Unresolved;
 use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, NetworkInterface, Scope, calls};
 use crate::observed::{
     Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Vpc,
+    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
+    TargetGroup, Vpc,
 };
 use send::{Repeat, send};
 
@@ -212,6 +215,18 @@ impl Cloud for AwsCloud {
         self.get_profile(name).await
     }
 
+    async fn load_balancer(&self, name: &str) -> Result<Option<LoadBalancer>> {
+        if_there(self.get_balancer(name).await)
+    }
+
+    async fn target_group(&self, name: &str) -> Result<Option<TargetGroup>> {
+        if_there(self.get_target_group(name).await)
+    }
+
+    async fn targets(&self, group: &str) -> Result<Vec<Target>> {
+        self.list_targets(group).await
+    }
+
     async fn balancers(&self, vpc: &str, cluster: &str) -> Result<Vec<Balancer>> {
         self.list_balancers(vpc, cluster).await
     }
@@ -266,6 +281,7 @@ impl Cloud for AwsCloud {
             Change::AssociateZone { zone, vpc } => self.associate_zone(zone, vpc).await,
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc).await,
             Change::Iam { name, edit } => Box::pin(self.edit_iam(calls::of(change), name, edit)).await,
+            Change::Elb { edit } => Box::pin(self.edit_balancer(calls::of(change), edit)).await,
             Change::AssociateProfile { instance, profile } => self.associate_profile(instance, profile).await,
             Change::DeleteLeftover { kind, id } => Box::pin(self.delete_leftover(calls::of(change), *kind, id)).await,
         }

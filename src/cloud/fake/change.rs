@@ -45,6 +45,7 @@ impl World {
             Change::AssociateZone { zone, vpc } => self.associate_zone(zone, vpc),
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc),
             Change::Iam { name, edit } => self.edit_iam(name, edit),
+            Change::Elb { edit } => self.edit_balancer(edit),
             Change::AssociateProfile { instance, profile } => self.associate_profile(instance, profile),
             Change::DeleteLeftover { kind, id } => self.delete_leftover(*kind, id),
         }

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
-use super::{FakeCloud, qualified};
+use super::{FakeCloud, World, qualified};
 use crate::change::{Change, Changed};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{Calls, Cloud, CloudError, NetworkInterface, Scope, calls};
 use crate::desired::dns::is_zone_id;
 use crate::observed::{
     Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Vpc,
+    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
+    TargetGroup, Vpc,
 };
 
 type Result<T> = std::result::Result<T, CloudError>;
@@ -140,6 +141,27 @@ impl Cloud for FakeCloud {
 
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>> {
         self.perform("iam:GetInstanceProfile", None, |world| Ok(world.profiles.get(name).cloned())).await
+    }
+
+    async fn load_balancer(&self, name: &str) -> Result<Option<LoadBalancer>> {
+        let named = |world: &mut World| Ok(world.load_balancers.values().find(|one| one.name == name).cloned());
+        let found = self.perform(&calls::DESCRIBE_LOAD_BALANCERS.name(), None, named).await?;
+        if found.is_some() {
+            self.also(&[&calls::DESCRIBE_LISTENERS, &calls::DESCRIBE_TAGS]).await?;
+        }
+        Ok(found)
+    }
+
+    async fn target_group(&self, name: &str) -> Result<Option<TargetGroup>> {
+        let named =
+            |world: &mut World| Ok(world.target_groups.values().map(|one| &one.seen).find(|one| one.name == name).cloned());
+        let Some(seen) = self.perform(&calls::DESCRIBE_TARGET_GROUPS.name(), None, named).await? else { return Ok(None) };
+        self.also(&[&calls::DESCRIBE_TARGET_GROUP_ATTRIBUTES, &calls::DESCRIBE_TAGS]).await?;
+        Ok(Some(TargetGroup { targets: self.targets(&seen.id).await?, ..seen }))
+    }
+
+    async fn targets(&self, group: &str) -> Result<Vec<Target>> {
+        self.perform(&calls::DESCRIBE_TARGET_HEALTH.name(), None, |world| world.list_targets(group)).await
     }
 
     async fn balancers(&self, vpc: &str, _: &str) -> Result<Vec<Balancer>> {

@@ -22,7 +22,7 @@ impl World {
         let soa = "ns-0.awsdns-fake.example. hostmaster.example. 1 7200 900 1209600 86400".to_owned();
         let mut records = BTreeMap::new();
         for (kind, ttl, values) in [("NS", 172_800, name_servers.clone()), ("SOA", 900, vec![soa])] {
-            let set = RecordSet { name: name.clone(), kind: kind.to_owned(), ttl, values, special: false };
+            let set = RecordSet { name: name.clone(), kind: kind.to_owned(), ttl, values, ..RecordSet::default() };
             records.insert((name.clone(), kind.to_owned()), set);
         }
         let vpcs = private.then(|| vec![ELSEWHERE.to_owned()]);
@@ -134,13 +134,14 @@ fn record_set(change: &RecordChange) -> Answer<RecordSet> {
     if values.is_empty() {
         return refuse("no values");
     }
-    if change.kind == "A" && values.iter().any(|value| value.parse::<Ipv4Addr>().is_err()) {
+    let alias_zone = change.alias_zone.as_ref().map(|zone| known(zone).map(str::to_owned)).transpose()?;
+    if change.kind == "A" && alias_zone.is_none() && values.iter().any(|value| value.parse::<Ipv4Addr>().is_err()) {
         return refuse("ARRDATAIllegalIPv4Address");
     }
     if change.kind == "TXT" && values.iter().any(|value| value.len() > 255) {
         return refuse("CharacterStringTooLong");
     }
-    Ok(RecordSet { name, kind: change.kind.clone(), ttl: change.ttl, values, special: false })
+    Ok(RecordSet { name, kind: change.kind.clone(), ttl: change.ttl, values, special: false, alias_zone })
 }
 
 fn apply(records: &mut BTreeMap<(String, String), RecordSet>, verb: RecordVerb, wanted: RecordSet) -> Answer<()> {
@@ -166,7 +167,10 @@ fn apply(records: &mut BTreeMap<(String, String), RecordSet>, verb: RecordVerb, 
                 values.sort();
                 values
             };
-            if held.special || held.ttl != wanted.ttl || sorted(&held.values) != sorted(&wanted.values) {
+            if held.special
+                || (held.ttl, &held.alias_zone) != (wanted.ttl, &wanted.alias_zone)
+                || sorted(&held.values) != sorted(&wanted.values)
+            {
                 return Err(Refusal::new(
                     "InvalidChangeBatch",
                     format!("Tried to delete {what} but the values provided do not match the current values"),

@@ -12,6 +12,9 @@ impl World {
         let Observed {
             roles,
             profiles,
+            // No released cluster has them.
+            load_balancers: _,
+            target_groups: _,
             borrowed: _,
             hosts: _,
             vpcs,

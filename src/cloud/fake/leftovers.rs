@@ -8,7 +8,7 @@ use crate::desired::{Leftover, tags};
 use crate::observed::{Balancer, Claimed};
 
 /// How long the interfaces of a balancer outlive it.
-const LINGER: Duration = Duration::from_secs(90);
+pub(super) const LINGER: Duration = Duration::from_secs(90);
 
 impl World {
     /// Time goes on.

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Notify;
 
+mod balancer;
 mod buckets;
 mod catalogue;
 mod change;
@@ -32,10 +33,11 @@ mod snapshot;
 mod tests;
 mod world;
 
+pub use balancer::REGISTERING;
 pub use delays::{Delays, draw};
 pub use faults::{Call, Fault, When};
 pub use options::Options;
-pub use world::{FakeInstance, FakeNat, FakeVpc, FakeZone, Refusal, World};
+pub use world::{FakeInstance, FakeNat, FakeTargetGroup, FakeVpc, FakeZone, Refusal, World};
 
 use crate::change::{Change, Changed};
 use crate::cloud::calls::CALLS;

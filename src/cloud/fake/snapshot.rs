@@ -64,6 +64,16 @@ impl World {
             let parts = [&profile.role.clone().unwrap_or_default() as &dyn Display, &users.count()];
             lines.push(line("instance-profile", &profile.id, parts, &profile.tags));
         }
+        for one in self.load_balancers.values() {
+            let listens = one.listener.as_ref().map(|listener| listener.group.is_some());
+            let shape = format!("internal={} listens={listens:?} groups={}", one.internal, one.security_groups.len());
+            lines.push(line("api-load-balancer", &one.name, [&shape as &dyn Display, &one.subnets.len()], &one.tags));
+        }
+        for one in self.target_groups.values().map(|one| &one.seen) {
+            lines.push(line("api-target-group", &one.name, [&format!("{:?} {:?}", one.check, one.attributes)], &one.tags));
+            let targets = self.list_targets(&one.id).unwrap_or_default();
+            lines.extend(targets.iter().map(|target| format!("target {}", target.instance)));
+        }
         lines.extend(self.balancers.iter().map(|(_, one)| line(one.kind.as_str(), &one.name, [], &one.tags)));
         lines.extend(self.claimed.iter().map(|one| line(one.kind.as_str(), &one.id, [], &one.tags)));
         for interface in &self.interfaces {

@@ -14,7 +14,7 @@ use crate::cloud::NetworkInterface;
 use crate::cloud::resolve::{self, Unresolved};
 use crate::observed::{
     Address, Balancer, Catalogue, Claimed, Guest, HostedZone, IamRole, Instance, InstanceProfile, InternetGateway, KeyPair,
-    NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Tags, Vpc,
+    LoadBalancer, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Tags, TargetGroup, Vpc,
 };
 
 /// AWS's answer "no": its code and message.
@@ -72,6 +72,14 @@ pub struct FakeZone {
     pub records: BTreeMap<(String, String), RecordSet>,
 }
 
+#[derive(Clone, Debug)]
+pub struct FakeTargetGroup {
+    /// Without its targets.
+    pub seen: TargetGroup,
+    /// Instances, with the time at which each was registered.
+    pub registered: BTreeMap<String, Duration>,
+}
+
 /// The account. Public to tests, which may edit it to make drift.
 #[derive(Clone, Debug)]
 pub struct World {
@@ -99,7 +107,10 @@ pub struct World {
     /// By name.
     pub roles: BTreeMap<String, IamRole>,
     pub profiles: BTreeMap<String, InstanceProfile>,
-    /// Each with its VPC. Their interfaces are among `interfaces`.
+    /// Those of APIs, by ARN.
+    pub load_balancers: BTreeMap<String, LoadBalancer>,
+    pub target_groups: BTreeMap<String, FakeTargetGroup>,
+    /// Those of controllers, each with its VPC. Their interfaces are among `interfaces`.
     pub balancers: Vec<(String, Balancer)>,
     pub claimed: Vec<Claimed>,
     /// Descriptions of the interfaces of deleted balancers, with the time at which they go.
@@ -144,6 +155,8 @@ impl World {
             guests: Vec::new(),
             roles: BTreeMap::new(),
             profiles: BTreeMap::new(),
+            load_balancers: BTreeMap::new(),
+            target_groups: BTreeMap::new(),
             balancers: Vec::new(),
             claimed: Vec::new(),
             lingering: BTreeMap::new(),

@@ -157,13 +157,14 @@ async fn carry_out(
         }
     }
     let outcome = tried(world, inputs, observed, &plan).await;
-    if step.work == Work::Publish && outcome.is_complete() {
-        match note(world, &slot, None).await {
-            Ok(()) => {}
-            Err(why) => return failed(&plan, why),
-        }
-    }
-    outcome
+    let since = match step.work {
+        _ if !outcome.is_complete() => return outcome,
+        Work::Publish => None,
+        // It has left the balancer only now, perhaps after a wait for another target.
+        Work::Withdraw if observed.behind_balancer().is_some() => Some(world.clock.now().to_string()),
+        _ => return outcome,
+    };
+    note(world, &slot, since).await.map_or_else(|why| failed(&plan, why), |()| outcome)
 }
 
 /// Carries a plan out, again while nothing but connections fails.

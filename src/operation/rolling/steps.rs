@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change::{Change, RecordChange, RecordVerb, Ref};
+use crate::change::{Change, Elb, RecordChange, Ref};
 use crate::cluster::Role;
-use crate::desired::dns::{TTL, names};
+use crate::desired::dns::names;
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Observed;
-use crate::plan::{Action, Call, Plan, Until, Verb, Work as Does, retire};
+use crate::plan::{Action, Call, Plan, Until, Verb, Work as Does, balancer, retire};
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Step, Work};
 use crate::task::NodeTask;
@@ -172,35 +172,50 @@ fn records(site: &Site, state: &State, observed: &Observed, slot: &Slot, publish
     let known = observed.records.iter().find(|record| record.name == names.api_internal && record.kind == "A");
     let before = known.map(|record| record.values.clone()).unwrap_or_default();
     let (mut private, mut public) = (vec![], vec![]);
+    let (mut running, mut this) = (vec![], None);
     for (resource, record) in &state.resources {
         let ResourceId::Instance(name) = resource else { continue };
         let Some(instance) = by_id.get(record.id.as_str()) else { continue };
         let Some(address) = instance.private_address.clone() else { continue };
         let is_this = *name == slot.to_string();
+        this = this.or(is_this.then_some(&instance.id));
         if if is_this { publish } else { before.contains(&address) } {
             let shown = if names.api_public { instance.public_address.clone() } else { Some(address.clone()) };
             public.extend(shown.map(Ref::Known));
             private.push(Ref::Known(address));
+            running.extend((instance.state == "running").then(|| Ref::Known(instance.id.clone())));
         }
     }
     if private.is_empty() || public.is_empty() {
         return Err("the API would have no address left".into());
     }
-    let upsert = |name: &str, values: Vec<Ref>| RecordChange {
-        verb: RecordVerb::Upsert,
-        name: name.to_owned(),
-        kind: "A".into(),
-        ttl: TTL,
-        values,
-    };
-    let changes = vec![upsert(&names.api_internal, private), upsert(&names.api, public)];
+    let mut changes = vec![RecordChange::addresses(&names.api_internal, private)];
+    let is_alias = observed.records.iter().any(|record| record.name == names.api && record.alias_zone.is_some());
+    changes.extend((!is_alias).then(|| RecordChange::addresses(&names.api, public)));
+    // The records come last: they alone tell the next look that the step is done.
+    let mut calls = observed.behind_balancer().map_or_else(Vec::new, |group| targets(&group.id, running, this, publish));
+    calls.push(Call::Change(Change::ChangeRecords { zone, changes }));
     let verb = if publish { "publish" } else { "withdraw" };
     Ok(Action {
         id: format!("{verb} {slot}"),
         verb: Verb::Update,
         resource: ResourceId::Records,
         reasons: vec![format!("{slot} {}", if publish { "serves the API" } else { "goes" })],
-        work: Does::Calls(vec![Call::Change(Change::ChangeRecords { zone, changes })]),
+        work: Does::Calls(calls),
         ..task_on(NodeTask::Forget, "", None, vec![])
     })
+}
+
+/// The same at the load balancer. All that stay are registered, since a killed run may have left one out. A control plane leaves only
+/// while another one is healthy there.
+fn targets(group: &str, staying: Vec<Ref>, this: Option<&String>, publish: bool) -> Vec<Call> {
+    let (Some(this), false) = (this, staying.is_empty()) else { return vec![] };
+    let group = || Ref::Known(group.to_owned());
+    let awaited = if publish { vec![Ref::Known(this.clone())] } else { staying.clone() };
+    let mut calls = vec![
+        balancer::call(Elb::Register { group: group(), instances: staying }),
+        Call::AwaitTarget { group: group(), instances: awaited },
+    ];
+    calls.extend((!publish).then(|| balancer::call(Elb::Deregister { group: group(), instance: this.clone() })));
+    calls
 }

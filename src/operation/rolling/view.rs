@@ -63,6 +63,7 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
         then: site.then,
         etcd: site.etcd,
         on_hosts: site.cluster.is_on_hosts(),
+        balanced: site.observed.behind_balancer().is_some(),
         ..View::default()
     };
     for (slot, instance, node) in machines(site, state) {
@@ -210,6 +211,8 @@ fn machine(
     };
     let published = if view.on_hosts {
         withdrawn.is_none()
+    } else if seen.records.iter().any(|record| record.name == names.api && record.alias_zone.is_some()) {
+        has(&names.api_internal, private)
     } else if withdrawn.is_some() {
         has(&names.api_internal, private) || has(&names.api, public)
     } else {

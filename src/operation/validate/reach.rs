@@ -10,7 +10,7 @@ impl Site<'_> {
         let model = &self.state.model;
         let mut problems = match model.is_on_hosts() {
             true => Vec::from_iter(self.endpoint(answering).await),
-            false => self.zone().into_iter().chain(self.records(answering)).collect(),
+            false => self.zone().into_iter().chain(self.records(answering)).chain(self.balancer(answering)).collect(),
         };
         for machine in self.fleet.machines.values() {
             if self.state.nodes.get(&machine.slot).is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
@@ -74,6 +74,31 @@ impl Site<'_> {
         let what = format!("private hosted zone {} does not serve {vpc}: machines do not find the API by its name", zone.id);
         let next = format!("kubewright update {} --yes", self.state.cluster);
         (zone.serves(vpc) == Some(false)).then(|| Problem::new(what).next(next))
+    }
+
+    /// What keeps the API's name from leading through the load balancer to the control planes that answer.
+    fn balancer(&self, answering: &[String]) -> Vec<Problem> {
+        let model = &self.state.model;
+        if model.api.load_balancer.is_none() {
+            return vec![];
+        }
+        let mend = |what: String| Problem::new(what).next(format!("kubewright update {} --yes", model.name));
+        let mut values =
+            self.observed.records.iter().filter(|record| record.name == model.api_name()).flat_map(|one| &one.values);
+        let is_named = values.any(|value| self.observed.load_balancers.iter().any(|one| one.dns_name == *value));
+        let Some(group) = self.observed.behind_balancer().filter(|_| is_named) else {
+            return vec![mend(format!("{} does not lead through a load balancer to the control planes", model.api_name()))];
+        };
+        let each = answering.iter().filter_map(|slot| {
+            let instance = &self.state.nodes.get(slot)?.instance;
+            match group.targets.iter().find(|target| target.instance == *instance) {
+                None => Some(mend(format!("{slot} is no target of the load balancer"))),
+                Some(target) => {
+                    Some(Problem::new(format!("the load balancer sends nothing to {slot}: {}", target.unwell.as_ref()?)))
+                }
+            }
+        });
+        each.collect()
     }
 
     /// Names that do not lead to the control planes that answer.

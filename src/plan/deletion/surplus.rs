@@ -6,7 +6,7 @@ use super::{Doomed, actions, leaving};
 use crate::desired::ResourceId;
 use crate::plan::builder::Builder;
 use crate::plan::leaving::release_id;
-use crate::plan::{firewall, machines, nodes, roles};
+use crate::plan::{balancer, firewall, machines, nodes, roles};
 use crate::recorded::NodePhase;
 use crate::task::NodeTask;
 
@@ -21,6 +21,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
         let stays = match resource {
             ResourceId::Instance(slot) => builder.is_wanted(slot),
             ResourceId::IamRole(role) | ResourceId::InstanceProfile(role) => roles::stays(builder, *role),
+            ResourceId::LoadBalancer | ResourceId::TargetGroup => builder.input.cluster.api.load_balancer.is_some(),
             other => wanted.contains(other),
         };
         if stays && !twin {
@@ -58,12 +59,10 @@ pub fn surplus(builder: &mut Builder<'_>) {
         );
     }
     // A control plane without a member goes like a worker, once the API's names lead to the others.
-    let records = builder
-        .plan
-        .actions
-        .iter()
-        .filter(|action| action.resource == ResourceId::Records && builder.input.cluster.has_etcd_apart());
-    let records: Vec<String> = records.map(|action| action.id.clone()).chain(builder.members.clone()).collect();
+    let names = builder.plan.actions.iter().filter(|action| action.resource == ResourceId::Records);
+    let names: Vec<String> = names.map(|action| action.id.clone()).chain(balancer::ready()).collect();
+    let records = names.iter().filter(|_| builder.input.cluster.has_etcd_apart());
+    let records: Vec<String> = records.chain(&builder.members).cloned().collect();
     let mut why = BTreeMap::new();
     for (slot, reason) in &drains {
         let mut drain = nodes::task(NodeTask::Drain, slot, records.clone());
@@ -80,6 +79,11 @@ pub fn surplus(builder: &mut Builder<'_>) {
         match action.resource {
             ResourceId::NatGateway(_) => action.after.extend(tables.clone()),
             ResourceId::SecurityGroup(_) => action.after.extend(rules.clone()),
+            ResourceId::Subnet(..) => action.after.extend(balancer::ready()),
+            ResourceId::LoadBalancer => {
+                action.after.extend(names.clone());
+                action.disruptive = Some("connections through it end, and clients may remember it for a minute".into());
+            }
             _ => {}
         }
         builder.add(action);

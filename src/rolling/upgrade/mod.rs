@@ -21,8 +21,8 @@ pub use skew::skew;
 
 use crate::cluster::KubernetesVersion;
 use crate::rolling::{
-    Address, Cordon, Decision, FORGETTING, Group, Health, LOOK, Machine, Member, PATIENCE, Quorum, READY, Stage, Step, Time,
-    View, Work, beside, in_work, node_groups, nodes, stuck,
+    Address, Cordon, Decision, Group, Health, LOOK, Machine, Member, PATIENCE, Quorum, READY, Stage, Step, Time, View, Work,
+    beside, in_work, node_groups, nodes, stuck,
 };
 
 /// What comes next for machines that stay where they are.
@@ -189,9 +189,10 @@ impl<'a> Site<'a> {
             Machine { address: Address::Published, .. } if others_serve() => self.step(target, Work::Withdraw),
             Machine { cordon: Cordon::No, .. } if !patch => self.step(target, Work::Cordon),
             Machine { drained: false, .. } if !patch => nodes::drain(self.view, target),
-            Machine { address: Address::Withdrawn(at), .. } if self.view.now < at + FORGETTING => {
-                Decision::Wait { what: format!("clients to forget the address of {}", target.slot), until: at + FORGETTING }
-            }
+            Machine { address: Address::Withdrawn(at), .. } if self.view.now < self.view.forgotten(*at) => Decision::Wait {
+                what: format!("clients to forget the address of {}", target.slot),
+                until: self.view.forgotten(*at),
+            },
             _ if patch => self.step(target, Work::PatchEtcd),
             _ => self.upgrade(target),
         }

@@ -1,6 +1,6 @@
 //! Keys of a network that exists, and those that have no meaning beside them.
 
-use crate::cluster::Role;
+use crate::cluster::{Role, Scheme};
 use crate::spec::file::SpecFile;
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::values::words::Reach;
@@ -26,9 +26,14 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
     let mut roles = spec.instance_group.iter().flat_map(|groups| groups.value.values()).flat_map(|keys| &keys.role);
     let is_private = network.topology.as_ref().is_some_and(|at| at.value == Reach::Private);
-    if let Some(bastion) = roles.find(|role| role.value == Role::Bastion).filter(|_| is_private)
-        && network.utility_subnets.as_ref().is_none_or(|list| list.value.written == 0)
-    {
+    if !is_private || network.utility_subnets.as_ref().is_some_and(|list| list.value.written > 0) {
+        return;
+    }
+    if let Some(bastion) = roles.find(|role| role.value == Role::Bastion) {
         findings.error(&bastion.span, fault("a bastion needs a public subnet", "name one in network.utility_subnets"));
+    }
+    if let Some(scheme) = spec.api.iter().flat_map(|api| &api.value.load_balancer).find(|at| at.value == Scheme::Public) {
+        let help = "name one for each zone in network.utility_subnets";
+        findings.error(&scheme.span, fault("a public load balancer needs public subnets", help));
     }
 }

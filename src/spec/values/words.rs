@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, SshAddress, UpgradeBy};
+use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, Scheme, SshAddress, UpgradeBy};
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{Read, Text};
 
@@ -43,6 +43,7 @@ words! {
     Reach, "\"public\" or \"private\"": "public" = Reach::Public, "private" = Reach::Private;
     Nat, "\"one\" or \"per-zone\"": "one" = Nat::One, "per-zone" = Nat::PerZone;
     SshAddress, "\"public\" or \"private\"": "public" = SshAddress::Public, "private" = SshAddress::Private;
+    Scheme, "\"public\" or \"internal\"": "public" = Scheme::Public, "internal" = Scheme::Internal;
     HostKeys, "\"console\" or \"trust-on-first-use\"": "console" = HostKeys::Console, "trust-on-first-use" = HostKeys::TrustOnFirstUse;
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
@@ -56,6 +57,8 @@ fn unknown(text: &str, what: &str, words: &[&str]) -> Fault {
         "master" | "controlplane" | "server" => Some("control-plane"),
         "worker" | "agent" => Some("node"),
         "single" | "shared" => Some("one"),
+        "internet-facing" => Some("public"),
+        "private" => Some("internal"),
         _ => None,
     };
     let meant = meant.filter(|meant| words.contains(meant)).or_else(|| crate::spec::nearest(text, words.iter().copied()));

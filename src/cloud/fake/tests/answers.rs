@@ -182,7 +182,7 @@ async fn record_batches_are_atomic_and_never_overwrite_by_accident() {
         assert_eq!((error.code.as_str(), error.class), ("InvalidChangeBatch", class), "{bad:?}: {error}");
         assert_eq!(before, fake.snapshot(), "{bad:?}");
     }
-    let alias = RecordSet { name: "www.example.com".into(), kind: "A".into(), ttl: 0, values: vec![], special: true };
+    let alias = RecordSet { name: "www.example.com".into(), kind: "A".into(), ttl: 0, special: true, ..RecordSet::default() };
     fake.plant_record(&zone, alias);
     let upsert = RecordChange { name: "www.example.com".into(), ..record(RecordVerb::Upsert, "10.0.0.4") };
     assert!(fake.change(&batch(vec![upsert])).await.is_err());

@@ -50,7 +50,7 @@ fn machine(subnet: &str, group: &str) -> RunInstance {
 }
 
 fn record(verb: RecordVerb, value: &str) -> RecordChange {
-    RecordChange { verb, name: "api.demo.example.com".into(), kind: "A".into(), ttl: 60, values: vec![known(value)] }
+    RecordChange { verb, ttl: 60, ..RecordChange::addresses("api.demo.example.com", vec![known(value)]) }
 }
 
 async fn make(fake: &FakeCloud, change: Change) -> String {
