@@ -31,6 +31,8 @@ pub enum NodeTask {
     Configure,
     /// New certificates for all that kubeadm has signed on a control plane, and for a kubelet whose own has ended.
     Renew,
+    /// The last part of that alone, which needs nobody else.
+    Identify,
     /// Restarts an API server with the encryption keys of a rotation's phase.
     Rekey,
     /// Writes every Secret with the newest key, and checks that in etcd.
@@ -92,7 +94,7 @@ pub fn upkeep(role: Role) -> u32 {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 34] = [
+    pub const ALL: [Self; 35] = [
         Self::Prepare,
         Self::Init,
         Self::JoinControlPlane,
@@ -102,6 +104,7 @@ impl NodeTask {
         Self::Maintain,
         Self::Configure,
         Self::Renew,
+        Self::Identify,
         Self::Rekey,
         Self::Encrypt,
         Self::Network,
@@ -140,6 +143,7 @@ impl NodeTask {
             Self::Maintain => "maintain",
             Self::Configure => "configure",
             Self::Renew => "renew",
+            Self::Identify => "identify",
             Self::Rekey => "rekey",
             Self::Encrypt => "encrypt",
             Self::Network => "network",
@@ -178,8 +182,10 @@ impl NodeTask {
 
     /// Whether its steps find out by themselves what is left to do, whatever the journal says.
     pub fn looks_itself(self) -> bool {
-        matches!(self, Self::PatchEtcd | Self::Configure | Self::Renew | Self::Rekey | Self::Encrypt | Self::Network)
-            || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset)
+        matches!(
+            self,
+            Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
+        ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset)
             || self.applies_addons()
     }
 

@@ -45,7 +45,7 @@ impl Nodes for Tasks {
         assert!(fleet.machines.contains_key(slot), "{slot} is not in the fleet");
         // Others are asked about a machine that is gone.
         assert!(task == NodeTask::Forget || !fleet.machines[slot].private_address.is_empty(), "{slot} has no address");
-        if !matches!(task, NodeTask::Prepare | NodeTask::Init | NodeTask::Maintain | NodeTask::Renew) {
+        if !matches!(task, NodeTask::Prepare | NodeTask::Init | NodeTask::Maintain | NodeTask::Renew | NodeTask::Identify) {
             assert!(!fleet.ready_control_planes.is_empty(), "{task:?} {slot} without an API server");
         }
         tokio::time::sleep(Duration::from_secs(5)).await;

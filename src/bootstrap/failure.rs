@@ -41,6 +41,7 @@ impl Failure {
             NodeTask::Maintain => "the machine works on as it did",
             NodeTask::Configure => "it has the settings that worked last; machines after it were not touched",
             NodeTask::Renew => "what was renewed works, and the old certificates are in /var/lib/kubewright/certificates",
+            NodeTask::Identify => "its kubelet may still have the certificate that has ended",
             NodeTask::Rekey | NodeTask::Encrypt => "every Secret can be read; the same command goes on with the rotation",
             NodeTask::Addons | NodeTask::AllAddons => {
                 "the cluster runs; add-ons before this one are applied, later ones are as they were"

@@ -155,7 +155,14 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
             .into_iter()
             .chain([NodeTask::DeletePods, NodeTask::Cordon, NodeTask::Evict, NodeTask::MoveLeader, NodeTask::RemoveMember])
             .chain([NodeTask::Fetch, NodeTask::PatchEtcd, NodeTask::Upgrade, NodeTask::UpgradeFirst])
-            .chain([NodeTask::Maintain, NodeTask::Configure, NodeTask::Renew, NodeTask::Rekey, NodeTask::Encrypt])
+            .chain([
+                NodeTask::Maintain,
+                NodeTask::Configure,
+                NodeTask::Renew,
+                NodeTask::Identify,
+                NodeTask::Rekey,
+                NodeTask::Encrypt,
+            ])
             .chain([NodeTask::Refresh, NodeTask::Reset])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {

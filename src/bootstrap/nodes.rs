@@ -278,7 +278,9 @@ impl SshNodes {
         // The bundle is read while the machine boots.
         let (bundle, line) = tokio::try_join!(bundle, line)?;
         let control = match task {
-            NodeTask::Prepare | NodeTask::Init | NodeTask::Fetch | NodeTask::Maintain | NodeTask::Renew => None,
+            NodeTask::Prepare | NodeTask::Init | NodeTask::Fetch | NodeTask::Maintain | NodeTask::Renew | NodeTask::Identify => {
+                None
+            }
             NodeTask::Rekey | NodeTask::Encrypt | NodeTask::Network | NodeTask::Addons | NodeTask::AllAddons => None,
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Reset => None,
             _ if group.role == Role::Etcd && task.is_on_machine() => None,

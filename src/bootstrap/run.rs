@@ -66,8 +66,10 @@ impl<'a> Run<'a> {
         let is_done = |facts: &Facts, again: &BTreeSet<&str>, step: &Step| {
             facts.journal.get(step.name) == Some(&step.hash) && !again.contains(step.name)
         };
-        // Both may make certificates.
-        if task == NodeTask::Renew || (task == NodeTask::Configure && self.place.group.role.serves_api()) {
+        // These may make certificates.
+        if matches!(task, NodeTask::Renew | NodeTask::Identify)
+            || (task == NodeTask::Configure && self.place.group.role.serves_api())
+        {
             refused(&Vec::from_iter(clock(&facts)))?;
         }
         // What can change under a machine that was prepared before is looked at again until it has joined.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use indexmap::IndexSet;
 use jiff::Timestamp;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
@@ -60,13 +61,24 @@ pub struct CertsRenewed {
 }
 
 impl CertsReport {
-    /// Machines that `certs renew` works on: all control planes, and whoever's kubelet cannot ask for another certificate any more.
-    pub fn to_renew(&self, now: Timestamp) -> Vec<&str> {
-        let has_ended = |machine: &&MachineCertificates| {
-            let mut own = machine.certificates.iter().filter(|one| KUBELET.contains(&one.name.as_str()));
-            machine.control_plane || own.any(|one| one.until <= now)
+    /// What `certs renew` does, in its order.
+    ///
+    /// Kubelets that cannot ask for another certificate get one first: no component starts without its kubelet. Control planes whose
+    /// certificates have ended follow, since a healthy one restarts nothing until they work. Silent ones are last, so that they hold nobody up.
+    fn renewals(&self, now: Timestamp) -> Vec<(NodeTask, &str)> {
+        let has_ended = |machine: &MachineCertificates, is_meant: fn(&str) -> bool| {
+            machine.certificates.iter().any(|one| is_meant(&one.name) && one.until <= now)
         };
-        self.machines.iter().filter(has_ended).map(|machine| machine.slot.as_str()).collect()
+        let kubelets = self.machines.iter().filter(|machine| has_ended(machine, |name| KUBELET.contains(&name)));
+        let mut planes: Vec<&MachineCertificates> = self.machines.iter().filter(|machine| machine.control_plane).collect();
+        planes.sort_by_key(|machine| (machine.silent.is_some(), !has_ended(machine, |_| true)));
+        let planes = planes.into_iter().map(|machine| (NodeTask::Renew, machine.slot.as_str()));
+        kubelets.map(|machine| (NodeTask::Identify, machine.slot.as_str())).chain(planes).collect()
+    }
+
+    /// Machines that `certs renew` works on.
+    pub fn to_renew(&self, now: Timestamp) -> IndexSet<&str> {
+        self.renewals(now).into_iter().map(|(_, slot)| slot).collect()
     }
 }
 
@@ -104,16 +116,16 @@ pub async fn renew_certs(env: &Env, name: &str, events: Sink, stop: Cancellation
     let open = async |env: &Env| Site::open(env, name).await;
     let work = async |run: LockedRun<'_>, site: Site| {
         let seen = look(&site).await?;
-        let mut renewed = vec![];
-        for slot in seen.to_renew(run.env.clock.now()) {
+        let mut renewed = IndexSet::new();
+        for (task, slot) in seen.renewals(run.env.clock.now()) {
             if run.stop.is_cancelled() {
                 break;
             }
-            site.run(&run, NodeTask::Renew, slot).await?;
-            renewed.push(slot.to_owned());
+            site.run(&run, task, slot).await?;
+            renewed.insert(slot.to_owned());
         }
         let stopped = run.stop.is_cancelled();
-        Ok(CertsRenewed { cluster: seen.cluster.clone(), renewed, stopped, seconds: run.seconds() })
+        Ok(CertsRenewed { cluster: seen.cluster.clone(), renewed: Vec::from_iter(renewed), stopped, seconds: run.seconds() })
     };
     env.locked(&events, &stop, open, work).await
 }

@@ -29,9 +29,13 @@ pub(super) fn renew(list: &mut List, role: Role) -> Result<(), String> {
         list.named("renew", 30 * MINUTE, "kubeadm certs renew all", Work::Unit(script));
     }
     if role.joins() {
-        list.add("kubelet-certificate", MINUTE, Work::Identity);
+        identify(list);
     }
     Ok(())
+}
+
+pub(super) fn identify(list: &mut List) {
+    list.add("kubelet-certificate", MINUTE, Work::Identity);
 }
 
 /// The script of [`Work::Identity`]; it holds a key.

@@ -13,7 +13,7 @@ pub(crate) use self::containerd::{container_runtime, containerd_configs, contain
 pub(crate) use self::prepare::system;
 use super::Machine;
 use super::bundle::Bundle;
-use super::certificates::{ADDRESS, encrypt, rekey, renew, serving};
+use super::certificates::{ADDRESS, encrypt, identify, rekey, renew, serving};
 use super::cni;
 use super::kubeadm::{self, CRI_SOCKET, Discovery, FOLDER, File, Place};
 use super::packages::{PROGRAMS, apt_packages, bundled, pull};
@@ -129,6 +129,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Reset => hosts::reset(&mut list, cluster, pki)?,
         NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("a member of etcd has to know the others".into()),
         NodeTask::Renew => renew(&mut list, place.group.role)?,
+        NodeTask::Identify => identify(&mut list),
         NodeTask::Rekey => rekey(&mut list, &pki.encryption)?,
         NodeTask::Encrypt => encrypt(&mut list, &pki.encryption)?,
         NodeTask::Network => network(&mut list, cluster, bundle)?,

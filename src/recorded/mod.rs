@@ -243,7 +243,12 @@ impl NodePhase {
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
             NodeTask::Drain => Some(Self::Leaving),
             NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon => None,
-            NodeTask::Configure | NodeTask::Renew | NodeTask::Rekey | NodeTask::Encrypt | NodeTask::Network => None,
+            NodeTask::Configure
+            | NodeTask::Renew
+            | NodeTask::Identify
+            | NodeTask::Rekey
+            | NodeTask::Encrypt
+            | NodeTask::Network => None,
             NodeTask::Addons | NodeTask::AllAddons | NodeTask::MoveLeader | NodeTask::RemoveMember => None,
             NodeTask::Fetch | NodeTask::PatchEtcd | NodeTask::Upgrade | NodeTask::UpgradeFirst => None,
         }

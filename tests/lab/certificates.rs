@@ -85,6 +85,11 @@ fn ended(live: &Live<'_>) {
         ));
     }
     cluster.run(&["validate"]).expect(1).says(&["have ended", "kubewright certs renew"]);
+    // Two timers come first, as after a boot with a time server. They renew the files, and no kubelet starts a component.
+    for plane in &live.planes()[..2] {
+        plane.sh("mkdir /tmp/synced && printf '#!/bin/sh\\necho yes' >/tmp/synced/timedatectl && chmod +x /tmp/synced/timedatectl && \
+                  sed 's|timedatectl|/tmp/synced/&|' /usr/local/lib/kubewright/certificates >/tmp/timer && sh /tmp/timer | grep renewed");
+    }
     let begun = Timestamp::now();
     cluster.run_within(&["certs", "renew", "--yes"], LONG).expect(0).says(&["4 machines"]);
     cluster.assert_ready(4);

@@ -136,7 +136,10 @@ async fn certificates_are_shown_machine_by_machine_and_renewed_one_control_plane
     let since = world.nodes.inner.tasks().len();
     let _ = world.run(&["certs", "renew", "--yes"]).await.expect(0).says(&["Renewed the certificates of 4 machines"]);
     let done = world.nodes.inner.tasks().split_off(since);
-    let wanted: Vec<_> = PLANES.into_iter().chain([worker]).map(|slot| (NodeTask::Renew, slot.to_owned())).collect();
+    let wanted: Vec<_> = [(NodeTask::Identify, worker.to_owned())]
+        .into_iter()
+        .chain(PLANES.map(|slot| (NodeTask::Renew, slot.to_owned())))
+        .collect();
     assert_eq!(done, wanted);
 
     // One that fails keeps those after it as they are.
@@ -148,6 +151,21 @@ async fn certificates_are_shown_machine_by_machine_and_renewed_one_control_plane
         "control plane i-9 does not work: nothing is renewed here meanwhile",
     );
     let _ = world.run(&["certs", "renew", "--yes"]).await.expect(7).says(&["i-9 does not work"]);
-    assert_eq!(world.nodes.inner.tasks().len(), since + 2);
+    assert_eq!(world.nodes.inner.tasks().len(), since + 3);
     let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_has_ended_is_renewed_first_and_a_silent_control_plane_holds_nobody_up() {
+    let world = World::of(LARGE).await;
+    let (good, ended) = (files(&world, 300).0, files(&world, -2).0);
+    let kubelet = ended.replace("== apiserver", "== kubelet-client-current.pem");
+    for (slot, answer) in PLANES.into_iter().zip([Err("no route to host"), Ok(good.as_str()), Ok(kubelet.as_str())]) {
+        world.nodes.inner.answer(Query::Certificates, slot, answer);
+    }
+    world.nodes.inner.fail_at(NodeTask::Renew, PLANES[0], "ssh", "no route to host");
+    let since = world.nodes.inner.tasks().len();
+    let _ = world.run(&["certs", "renew", "--yes"]).await.expect(7).says(&[PLANES[0], "no route to host"]);
+    let order = [(NodeTask::Identify, 2), (NodeTask::Renew, 2), (NodeTask::Renew, 1), (NodeTask::Renew, 0)];
+    assert_eq!(world.nodes.inner.tasks().split_off(since), order.map(|(task, n)| (task, PLANES[n].to_owned())));
 }

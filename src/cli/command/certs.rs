@@ -79,7 +79,7 @@ fn steps(report: &CertsReport, now: Timestamp, width: usize) -> Page {
     let mut page = Page::new(width);
     let slots = report.to_renew(now);
     page.flow(0, 2, vec![ink(Ink::Strong, format!("{}, one after the other", count(slots.len(), "machine")))]);
-    for machine in report.machines.iter().filter(|machine| slots.contains(&machine.slot.as_str())) {
+    for machine in slots.iter().filter_map(|slot| report.machines.iter().find(|machine| machine.slot == *slot)) {
         let first = machine.certificates.first();
         let until = first.map_or_else(|| "not told".to_owned(), |first| format!("{} {}", first.name, left(first.until, now)));
         page.flow(2, 4, vec![format!("{}  (first to end: {until})", machine.slot).into()]);

@@ -61,7 +61,7 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::Label, .. }, _) => of("labelling", "labelled", "labelled"),
         (Work::Node { task: NodeTask::Maintain, .. }, _) => of("maintaining", "maintained", "maintained"),
         (Work::Node { task: NodeTask::Configure, .. }, _) => of("configuring", "configured", "given its settings"),
-        (Work::Node { task: NodeTask::Renew, .. }, _) => of("renewing", "renewed", "given new certificates"),
+        (Work::Node { task: NodeTask::Renew | NodeTask::Identify, .. }, _) => of("renewing", "renewed", "given new certificates"),
         (Work::Node { task: NodeTask::Rekey, .. }, _) => of("rekeying", "rekeyed", "given its encryption keys"),
         (Work::Node { task: NodeTask::Encrypt, .. }, _) => {
             of("encrypting Secrets on", "encrypted Secrets on", "used to encrypt Secrets")

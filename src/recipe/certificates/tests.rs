@@ -65,7 +65,7 @@ kubeadm() { $SIGNS; }
 kube() {
   case "$*" in
   *10.0.0.2*) echo $OTHER ;;
-  *readyz*) echo ok ;;
+  *readyz*) echo $OWN ;;
   *'get nodes'*) echo i-2 True 10.0.0.2 ;;
   *'get leases'*) date -Is -d "$BEAT" ;;
   *create*) return 1 ;;
@@ -84,7 +84,7 @@ main $WORD
 fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
     let program =
         body("restart", json!({})).unwrap() + &render("renew-certificates.sh.j2", json!({})).unwrap().replace("main \"$@\"", "");
-    let due = "DIR=$PWD AGE=250 LEFT=115 OTHER=ok BEAT=now HOLDER= RENEWED=now LOOPBACK=200 WORD= SIGNS='sign 365'";
+    let due = "DIR=$PWD AGE=250 LEFT=115 OWN=ok OTHER=ok BEAT=now HOLDER= RENEWED=now LOOPBACK=200 WORD= SIGNS='sign 365'";
     let restarts = "restart kube-controller-manager, restart kube-scheduler";
     let renewed = &format!("certificates were renewed, {restarts}");
     for (but, does) in [
@@ -95,6 +95,7 @@ fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
         ("AGE=0; touch certificates-unproven", restarts),
         ("AGE=0 LOOPBACK=80", &format!("{restarts}, restart kube-apiserver")),
         ("LEFT=0 OTHER=", "certificates were renewed, restart kubelet"),
+        ("AGE=0 WORD=now OWN= OTHER=", "certificates were renewed, restart kubelet"),
         ("HOLDER=i-2", "cause: another control plane holds the Lease"),
         ("OTHER=", "cause: control plane i-2 does not work"),
         ("BEAT='1 day ago'", "cause: neither a time server nor another Node confirms the clock"),
@@ -102,5 +103,15 @@ fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
     ] {
         let did = sh(&format!("{due}\n{but}\n{program}\n{PLANE}"));
         assert!(did == does || (does.starts_with("cause") && did.starts_with(does)), "{but}: {did}");
+    }
+}
+
+#[test]
+fn a_member_proves_its_new_certificates_unless_the_old_ones_had_ended() {
+    let program = render("renew-certificates.sh.j2", json!({"member": true})).unwrap().replace("main \"$@\"", "");
+    let member = PLANE.replace("main $WORD", "prove_etcd() { echo proven; }\nmain now");
+    for (left, does) in [(100, "proven"), (0, "")] {
+        let script = format!("DIR=$PWD AGE=250 LEFT={left}\n{program}\nalone() {{ sign 365; }}\n{member}");
+        assert_eq!(sh(&script), does, "{left} days left");
     }
 }
