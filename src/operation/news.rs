@@ -63,13 +63,13 @@ pub(super) async fn outdated(
     Ok(each.filter(|(_, reasons)| !reasons.is_empty()).collect())
 }
 
-/// The answers of the control planes that give one in time.
+/// The answers of the control planes, then of etcd's own machines, that give one in time.
 async fn ask(env: &Env, state: &State, observed: &Observed, patience: Duration) -> Result<Vec<String>, OperationError> {
     let Some(pki) = stored_pki(&env.store(&state.cluster)?).await? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
     let fleet = Arc::new(fleet_of(state, &inputs, &addresses(&observed.instances)));
     let nodes = env.nodes(env.cloud_of(state).await?);
-    let each = fleet.ready_control_planes.iter().map(async |slot| {
+    let each = fleet.ready_control_planes.iter().chain(&fleet.etcd_machines).map(async |slot| {
         tokio::select! {
             said = nodes.ask(Query::News, slot, Arc::clone(&fleet)) => said.ok(),
             () = env.clock.wait(patience) => None,
