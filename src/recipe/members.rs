@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::Fleet;
 use super::kubeadm::{CRI_SOCKET, Place, document, etcd_urls, machine_file};
-use super::steps::{List, MINUTE, Work, body, etcd, maintain};
+use super::steps::{List, MINUTE, WATCH, Work, body, etcd, maintain};
 use crate::cluster::components::lay_over;
 
 /// A script that may render, try and set back static pods.
@@ -31,7 +31,7 @@ pub(super) fn join(list: &mut List, fleet: &Fleet, place: Place<'_>, is_first: b
 /// With `upgrades` the member gets kubeadm's image, unless it has a newer one.
 pub(super) fn configure(list: &mut List, place: Place<'_>, upgrades: bool) -> Result<(), String> {
     kubelet(list, place)?;
-    let values = json!({"config": machine_file(place)?, "upgrades": upgrades});
+    let values = json!({"config": machine_file(place)?, "upgrades": upgrades, "watch": WATCH.as_secs()});
     list.named("settings", 20 * MINUTE, "kubeadm init phase etcd local", Work::Unit(with_manifests("etcd-settings", values)?));
     Ok(())
 }

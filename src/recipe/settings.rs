@@ -7,13 +7,10 @@ use serde_json::json;
 
 use super::certificates::serving;
 use super::kubeadm::{self, FOLDER, Place};
-use super::steps::{List, MINUTE, Work, body, etcd, files, kubelet};
+use super::steps::{List, MINUTE, WATCH, Work, body, etcd, files, kubelet};
 use super::upgrade::has_others;
 use super::{Bundle, cni, members};
 use crate::cluster::{Cluster, Cni, Role};
-
-/// How long components are watched once they answer.
-const WATCH: Duration = Duration::from_secs(30);
 
 pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let control_plane = place.group.role.serves_api();

@@ -183,9 +183,14 @@ impl Plane {
 
     /// Carries the step out; gives also what was restarted, in order.
     fn settle(&self) -> (i32, String, String) {
+        self.settle_as(Role::ControlPlane, "")
+    }
+
+    /// `more` may define tools anew.
+    fn settle_as(&self, role: Role, more: &str) -> (i32, String, String) {
         self.write("did", "");
         let cluster = crate::desired::fixture::cluster();
-        let group = cluster.groups_of(Role::ControlPlane).next().unwrap();
+        let group = &crate::cluster::InstanceGroup { role, ..cluster.groups_of(Role::ControlPlane).next().unwrap().clone() };
         let machine = Machine {
             host: Default::default(),
             peers: Default::default(),
@@ -212,7 +217,8 @@ impl Plane {
             .replace("systemd-run", "systemd_run")
             .replace("/etc/kubernetes", &format!("{root}/etc"))
             .replace("/var/lib/kubelet", &format!("{root}/kubelet"));
-        let (code, said) = self.sh(&format!("{body}\nwithin() {{ shift; \"$@\"; }}\nhere() {{ :; }}\netcdctl() {{ :; }}\nmain"));
+        let (code, said) =
+            self.sh(&format!("{body}\nwithin() {{ shift; \"$@\"; }}\nhere() {{ :; }}\netcdctl() {{ :; }}\n{more}\nmain"));
         assert!(!self.0.path().join("closed").exists(), "the API's port stays closed");
         (code, said, self.read("did").lines().collect::<Vec<_>>().join(", "))
     }
@@ -333,5 +339,17 @@ fn nothing_is_restarted_while_another_control_plane_does_not_work() {
         plane.edit(&format!("render/{name}.yaml"), "--v=1", "--v=4");
         let why = "cause: control plane i-2 does not work, so nothing is restarted on this one";
         assert_eq!(plane.settle(), (1, why.into(), String::new()));
+    }
+}
+
+#[test]
+fn a_member_that_ends_soon_after_its_first_answer_is_set_back_on_every_kind_of_machine() {
+    for role in [Role::ControlPlane, Role::Etcd] {
+        let plane = Plane::new();
+        let before = plane.read("etc/manifests/etcd.yaml");
+        plane.edit("render/etcd.yaml", "--v=1", "--v=2");
+        let (code, said, _) = plane.settle_as(role, r#"sleep() { [ "$1" != 30 ] || rm "$ROOT"/pods/etcd-running-*; }"#);
+        assert!(code == 1 && said.contains("has the old ones again"), "{role:?}: {said}");
+        assert_eq!(plane.read("etc/manifests/etcd.yaml"), before, "{role:?}");
     }
 }

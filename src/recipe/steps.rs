@@ -74,6 +74,8 @@ impl std::fmt::Debug for Work {
 }
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+/// How long components are watched once they answer with new settings.
+pub(crate) const WATCH: Duration = Duration::from_secs(30);
 
 /// The steps of a task on a machine. `bundle` is there if the cluster's packages come from one.
 pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
