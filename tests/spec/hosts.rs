@@ -53,3 +53,21 @@ fn each_is_one_error_at_its_line() {
         assert!(said.contains(says) && at.contains(line), "{}", problems.render(120, false));
     }
 }
+
+#[test]
+fn a_patch_that_no_machine_of_its_group_takes_is_told() {
+    let example = include_str!("../../clusters/external-etcd.toml");
+    let files =
+        Files::default().with("/home/demo/.ssh/id_ed25519.pub", ED25519).with("/specs/clusters/patch.yaml", "metadata: {}");
+    for (role, target, is_told) in [
+        ("etcd", "etcd", false),
+        ("etcd", "kube-scheduler", true),
+        ("control-plane", "etcd", true),
+        ("control-plane", "kube-scheduler", false),
+    ] {
+        let line = format!("\nrole = \"{role}\"");
+        let patch = format!("{line}\npatches = [{{ target = \"{target}\", file = \"patch.yaml\" }}]");
+        let warnings = load_with(example.replace(&line, &patch).as_bytes(), &files).unwrap().warnings.render(200, false);
+        assert_eq!(warnings.contains("has no effect in this group"), is_told, "{role} {target}: {warnings}");
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::policy::names::is_gone;
-use crate::cluster::{KubernetesVersion, Role};
+use crate::cluster::{KubernetesVersion, PatchTarget, Role};
 use crate::spec::file::{ComponentKeys, EtcdKeys, GroupKeys, HostPathKeys, PatchKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings};
@@ -76,10 +76,12 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
     fields("kubelet", &spec.kubelet, findings);
     fields("kube_proxy", &spec.kube_proxy, findings);
-    for group in spec.instance_group.iter().flat_map(|groups| groups.value.values()) {
+    let groups = || spec.instance_group.iter().flat_map(|groups| groups.value.values());
+    let has_etcd_apart = groups().flat_map(|group| &group.role).any(|role| role.value == Role::Etcd);
+    for group in groups() {
         fields("kubelet", &group.kubelet, findings);
         flags("kubelet", &group.kubelet_args, version, findings);
-        of_a_node(group, findings);
+        of_a_node(group, has_etcd_apart, findings);
     }
 }
 
@@ -134,7 +136,7 @@ fn fields(table: &str, fields: &Option<At<FreeFields>>, findings: &mut Findings)
 }
 
 /// A bastion runs no kubelet; a machine that is no control plane runs no static pods.
-fn of_a_node(group: &GroupKeys, findings: &mut Findings) {
+fn of_a_node(group: &GroupKeys, has_etcd_apart: bool, findings: &mut Findings) {
     let Some(role) = group.role.as_ref().map(|at| at.value) else { return };
     if role == Role::Bastion {
         let places = [
@@ -149,11 +151,14 @@ fn of_a_node(group: &GroupKeys, findings: &mut Findings) {
         }
     }
     for PatchKeys { target, .. } in group.patches.iter().flat_map(|patches| patches.value.values()) {
-        if let Some(target) = target.as_ref().filter(|at| at.value != crate::cluster::PatchTarget::Kubelet)
-            && role == Role::Node
-        {
-            let message = format!("machines of this group run no {}", target.value.as_str());
+        let Some(target) = target else { continue };
+        let (name, of_etcd) = (target.value.as_str(), target.value == PatchTarget::Etcd);
+        if role == Role::Node && target.value != PatchTarget::Kubelet {
+            let message = format!("machines of this group run no {name}");
             findings.error(&target.span, refused(message, "only control planes do; `kubeletconfiguration` is for every machine"));
+        } else if role == Role::Etcd && !of_etcd || role.serves_api() && has_etcd_apart && of_etcd {
+            let help = "etcd's own machines take patches of etcd and no others; move this one, or leave it out";
+            findings.warning(&target.span, refused(format!("a patch of {name} has no effect in this group"), help));
         }
     }
 }
