@@ -25,6 +25,8 @@ pub struct UpdateRequest {
     pub new_network: bool,
     /// Apply every add-on, changed or not.
     pub all_addons: bool,
+    /// The hosts that have etcd's data are gone for good.
+    pub abandon: bool,
 }
 
 /// A spec that was read and checked.

@@ -48,6 +48,9 @@ pub struct Plan {
     #[serde(skip)]
     pub keys: BTreeMap<usize, String>,
     pub warnings: Vec<String>,
+    /// It begins an empty etcd because the hosts that have the data do not answer.
+    #[serde(skip)]
+    pub abandons_etcd: bool,
     /// Images to be pinned when the plan is applied, as in [`crate::recorded::State::images`].
     pub images: BTreeMap<String, PinnedImage>,
     /// Calls of an earlier run that had no answer.

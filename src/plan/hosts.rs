@@ -72,6 +72,7 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
             .error("no control plane answers", "bring one back; or take all of them out of the spec, and name new ones");
     }
     if !serves && !planes.is_empty() && !cluster.has_etcd_apart() {
+        builder.plan.abandons_etcd = true;
         builder.plan.warnings.push(format!(
             "all control planes are gone: the new ones begin with an empty etcd, and pods end on the nodes that are left; put the data back \
              right afterwards with `kubewright etcd restore latest {} --yes`",
@@ -97,6 +98,7 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
 
 /// Live hosts go after all other work, one after the other: nobody is pointed at them, then pods, member and Node go, then the host is reset.
 pub(super) fn let_go(builder: &mut Builder<'_>) {
+    keep_quorum(builder);
     let mut last: Vec<String> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
     let going: Vec<_> =
         builder.hosts().filter(|(slot, ..)| !builder.is_wanted(slot) && !builder.has(&release_id(slot))).collect();
@@ -118,6 +120,22 @@ pub(super) fn let_go(builder: &mut Builder<'_>) {
             }
         }
         give_back(builder, &mut last, slot);
+    }
+}
+
+/// etcd itself refuses to give up its quorum, but only after the host is drained and looks as if it had left.
+fn keep_quorum(builder: &mut Builder<'_>) {
+    let role = builder.input.cluster.etcd_role();
+    let members = builder.hosts().filter(|(_, of, _)| *of == role);
+    let (staying, going): (Vec<_>, Vec<_>) = members.partition(|(slot, ..)| builder.is_wanted(slot));
+    let Some((first, ..)) = going.iter().find(|(slot, _, phase)| phase.serves() && !builder.is_dead(slot)) else { return };
+    let dead: Vec<&str> = staying.iter().map(|(slot, ..)| *slot).filter(|slot| builder.is_dead(slot)).collect();
+    if !dead.is_empty() && dead.len() * 2 >= staying.len() {
+        let dead = dead.join(", ");
+        builder.error(
+            format!("etcd would lose its quorum without host {first}: there is no answer from {dead}"),
+            format!("bring {dead} back, or take that out of the spec as well"),
+        );
     }
 }
 

@@ -99,6 +99,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
         return;
     }
     if !runs && !dead.iter().any(is_kept) {
+        builder.plan.abandons_etcd = builder.plan.on_hosts;
         return builder.plan.warnings.push(format!(
             "all machines of etcd are gone: the new ones begin empty, and pods end; put the data back right afterwards with \
              `kubewright etcd restore latest {name} --yes`"

@@ -142,8 +142,27 @@ async fn whoever_does_not_get_in_forgets_no_host_and_begins_no_second_cluster() 
         .expect(5)
         .says(&["no control plane answers"]);
     assert_eq!(world.nodes.calls(), before);
-    let _ = updated(&world, &rack("", &[], &[5], &[4])).await.says(&["empty etcd", "etcd restore latest"]);
+    let file = world.spec(&rack("", &[], &[5], &[4]));
+    let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(5).says(&["would begin empty", "--abandon"]);
+    assert_eq!(world.nodes.calls(), before);
+    let _ =
+        world.run(&["update", "-f", &file, "--abandon", "--yes"]).await.expect(0).says(&["empty etcd", "etcd restore latest"]);
     let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_host_begins_to_leave_that_carries_the_quorum() {
+    type Spec = fn(&[u8]) -> String;
+    let kinds: [Spec; 2] = [|members| rack("", &[], members, &[4]), |members| rack("", members, &[5], &[4])];
+    for spec in kinds {
+        let world = World::of(&spec(&[1, 2, 3])).await;
+        let before = world.nodes.calls();
+        world.nodes.inner.silence("h2");
+        let _ =
+            world.run(&["update", "-f", &world.spec(&spec(&[1, 2])), "--yes"]).await.expect(5).says(&["would lose its quorum"]);
+        assert_eq!(world.nodes.calls(), before);
+        let _ = updated(&world, &spec(&[1])).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -45,6 +45,9 @@ pub struct UpdateArgs {
     /// Make machines again that AWS ended before they ran; without it, such machines are not made anew
     #[arg(long, conflicts_with = "plan")]
     pub retry: bool,
+    /// Begin an empty etcd on new hosts where none of the old ones answers; `etcd restore` then puts a snapshot back
+    #[arg(long, conflicts_with = "plan")]
+    pub abandon: bool,
     #[command(flatten)]
     pub apply: ApplyArgs,
 }

@@ -65,6 +65,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
         (args.new_network, " --new-network"),
         (args.all_addons, " --all-addons"),
         (args.retry, " --retry"),
+        (args.abandon, " --abandon"),
     ];
     let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
     let command = format!("kubewright update {shown}{file}{flags}");
@@ -73,6 +74,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
         spec,
         images,
         retry: args.retry,
+        abandon: args.abandon,
         new_network: args.new_network,
         all_addons: args.all_addons,
         ..UpdateRequest::default()

@@ -27,6 +27,7 @@ use crate::recipe::addons::unbundled;
 use crate::recipe::cni::release::FLANNEL;
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
+use crate::shell::word;
 use crate::spec::line_of;
 use crate::store::{Held, foreign};
 
@@ -188,6 +189,14 @@ pub(super) async fn make_plan(
     }
     if !addons::ids(&plan).is_empty() {
         plan.warnings.extend(unbundled(cluster));
+    }
+    // One look that fails must not cost the data. A saved plan has said so, and was read.
+    if plan.abandons_etcd && !request.abandon && request.saved.is_none() {
+        let file = request.spec.as_ref().map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
+        plan.errors.push(Problem {
+            what: "no host that has etcd's data answers, so the new ones would begin empty".into(),
+            next: format!("bring one back; or, if they are gone for good:  kubewright update {}{file} --abandon", cluster.name),
+        });
     }
     name_lines(&mut plan, request.spec.as_ref());
     let without_uid =
