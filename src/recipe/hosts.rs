@@ -14,7 +14,8 @@ use crate::pki::Pki;
 
 /// What steps, kubeadm, the kubelet and pod networks write. A reset makes each what it was.
 const PATHS: &str = "/etc/kubernetes /etc/cni /etc/crictl.yaml /etc/containerd/config.toml /etc/containerd/certs.d \
-    /etc/modules-load.d/kubewright.conf /etc/sysctl.d/99-kubewright.conf /etc/systemd/system/kubelet.service.d \
+    /etc/modules-load.d/kubewright.conf /etc/sysctl.d/99-kubewright.conf /etc/sysctl.d/99-zzz-override_cilium.conf \
+    /etc/systemd/system/kubelet.service.d \
     /etc/apt/sources.list.d/kubernetes.list /etc/apt/keyrings/kubernetes.gpg /opt/cni /opt/containerd /usr/local/lib/kubewright /usr/libexec/kubernetes \
     /var/lib/kubelet /var/lib/etcd /var/lib/cni /var/lib/calico /var/log/pods /var/log/containers /var/log/kubernetes /var/log/calico \
     /run/flannel /run/calico /run/cilium /.kube";

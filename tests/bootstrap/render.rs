@@ -130,3 +130,15 @@ fn containerd_reads_what_others_add_to_its_configuration() {
         assert_eq!(config["imports"].as_array().unwrap(), &["/etc/containerd/conf.d/*.toml".into()], "{path}");
     }
 }
+
+#[test]
+fn each_architecture_gets_its_own_folder_where_there_is_one() {
+    for (inner, arch, other) in [("arm64", "aarch64", "x86_64"), ("amd64", "x86_64", "aarch64")] {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join(inner)).unwrap();
+        assert_eq!(
+            [arch, other].map(|arch| kubewright::recipe::Bundle::folder(root.path(), arch)),
+            [root.path().join(inner), root.path().into()]
+        );
+    }
+}

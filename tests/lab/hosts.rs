@@ -106,11 +106,35 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
     let blind =
         worker.sh("cd /var/lib/kubewright; mv before lost; sh reset 2>&1 || true; mv lost before; systemctl is-active kubelet");
     assert!(blind.contains("nothing was deleted"), "{blind}");
-    // Two at once, as after a run that was killed.
+    // Two at once, as after a run that was killed. The host has become a gateway meanwhile.
+    worker.sh("echo 'net.ipv4.ip_forward = 1' >/etc/sysctl.d/gateway.conf; sed -i '/ip_forward/s/1$/0/' /var/lib/kubewright/before/sysctls");
     worker.sh("sh /var/lib/kubewright/reset & sh /var/lib/kubewright/reset && wait $!");
+    assert_eq!(worker.sh("rm /etc/sysctl.d/gateway.conf; sysctl -n net.ipv4.ip_forward").trim(), "1");
+    let forwarded = before[1].iter().find(|line| line.starts_with("net.ipv4.ip_forward")).expect("a setting");
+    worker.sh(&format!("sysctl -qw {}", forwarded.replace(' ', "")));
     assert_as_before(worker, &before[1]);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
     assert_eq!(lab.calls(), []);
+}
+
+/// The newcomer's way: packages come from an apt repository, and go with the reset, also while something else has dpkg's lock.
+pub fn from_apt(lab: &Lab) {
+    let repository = lab.json(&["status", "-o", "json"])["packages"].clone();
+    let mut cluster = Cluster::real(lab, "home", false);
+    let hosts = rack(&mut cluster, ["pi-1", "nuc"]);
+    let packages = |host: &Machine| host.sh("dpkg-query --show; ls /usr/bin /etc/apt/sources.list.d /etc/systemd/system");
+    let before = hosts.each_ref().map(packages);
+    let spec = without(&without(&cluster.spec(HOME_LAB), "pi-2"), "pi-3").0.replace("192.168.1.14", "192.168.1.12");
+    let (spec, _) = spec.split_once("[packages]").expect("the lab's packages");
+    // The lab has Flannel's manifest in bundles only.
+    let spec =
+        Spec(format!("{spec}[packages]\nmirror = {}\nsigning_key = {}\n", repository["mirror"], repository["signing_key"]));
+    applied(&cluster, "create", &spec.set("[network]", "cni", "\"none\""), &[]).says(&["containerd restarts"]);
+    assert_eq!(cluster.kubectl_nodes().len(), 2);
+    hosts[1].sh("systemd-run python3 -c 'import fcntl, time; lock = open(\"/var/lib/dpkg/lock-frontend\", \"w\"); \
+                 fcntl.lockf(lock, fcntl.LOCK_EX); time.sleep(25)'");
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released, 0 remain"]);
+    assert_eq!(hosts.each_ref().map(packages), before);
 }
 
 /// A STAND-IN for WireGuard, which the lab's kernel lacks: a second interface with a smaller MTU, which a unit makes at each boot.

@@ -126,7 +126,11 @@ impl HostFacts {
         let unresolved = (self.said("resolves") == "no")
             .then(|| format!("its hostname {name} does not resolve, which slows sudo; add it to /etc/hosts there"));
         let firewall = Some(self.said("firewall")).filter(|name| !name.is_empty());
-        unresolved.into_iter().chain(firewall.map(|name| format!("{name} is on; it has to let other hosts and pods through")))
+        let firewall = firewall.map(|name| format!("{name} is on; it has to let other hosts and pods through"));
+        let runtime = (self.facts.cluster.is_empty() && !self.facts.containerd_config.is_empty()).then(|| {
+            "containerd restarts, and its config.toml is replaced until the host is reset; settings of your own belong in /etc/containerd/conf.d".into()
+        });
+        unresolved.into_iter().chain(firewall).chain(runtime)
     }
 
     /// Why a host that has joined needs a roll.
