@@ -193,7 +193,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     add(
         !facts.root,
         "`sudo -n` asks for a password or is refused".into(),
-        "allow the login user (ssh.user) to use sudo without a password (NOPASSWD)",
+        "allow the login user to use sudo without a password (NOPASSWD)",
     );
     add(
         !["debian", "ubuntu"].contains(&facts.os_id.as_str()),

@@ -31,7 +31,7 @@ pub enum SshError {
     #[error("no host key is known for {at}, so nothing was sent to it; it offers {fingerprint}")]
     Unpinned { at: String, fingerprint: String, line: String },
     #[error(
-        "{at} does not let user `{user}` in with {key}: the key is not authorized there, or the user is another one (ssh.user)"
+        "{at} does not let user `{user}` in with {key}: the key is not authorized there, or the user is another one (ssh_user of its group, or ssh.user)"
     )]
     Denied { at: String, user: String, key: String },
     #[error("no SSH agent: {detail}; start one and `ssh-add` the key, or name a key file in the spec (ssh.private_key)")]
