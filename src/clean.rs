@@ -1,4 +1,4 @@
-//! What a machine said, made fit for a terminal and a log.
+//! Text from outside, made fit for a terminal and a log.
 
 use crate::secret::Secret;
 
@@ -31,9 +31,15 @@ pub fn whole_line(text: &str) -> String {
 }
 
 /// Control characters, and those that reorder or hide the text around them.
-fn is_unfit(character: char) -> bool {
+pub fn is_unfit(character: char) -> bool {
     character.is_control()
-        || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+        || matches!(character, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}')
+        || matches!(character, '\u{feff}' | '\u{fffe}' | '\u{ffff}')
+}
+
+/// With a visible mark in the place of each of those.
+pub fn marked(text: &str) -> String {
+    text.chars().map(|character| if is_unfit(character) { '\u{fffd}' } else { character }).collect()
 }
 
 fn skip_sequence(rest: &mut std::iter::Peekable<std::str::Chars<'_>>) {
@@ -97,6 +103,7 @@ mod tests {
             ("\u{1b}]8;;http://x\u{1b}\\link\u{1b}]8;;\u{1b}\\", "link"),
             ("a\u{8}\u{8}b\u{0}c\u{7f}\u{9b}31m", "abc31m"),
             ("user\u{202e}gpj.exe", "usergpj.exe"),
+            ("a\u{61c}b", "ab"),
             ("tab\there  ", "tab here"),
         ] {
             assert_eq!(line(text), clean);

@@ -47,7 +47,7 @@ pub fn ink(ink: Ink, text: impl AsRef<str>) -> Span {
 
 /// Control characters and marks that change the direction of text become visible; line ends and tabs become spaces.
 pub fn clean(text: &str) -> String {
-    if !text.chars().any(is_hostile) {
+    if !text.chars().any(crate::clean::is_unfit) {
         return text.to_owned();
     }
     let mut out = String::with_capacity(text.len());
@@ -55,16 +55,11 @@ pub fn clean(text: &str) -> String {
         match c {
             '\n' | '\t' => out.push(' '),
             '\r' => {}
-            c if is_hostile(c) => out.extend(c.escape_unicode()),
+            c if crate::clean::is_unfit(c) => out.extend(c.escape_unicode()),
             c => out.push(c),
         }
     }
     out
-}
-
-fn is_hostile(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{061c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
 
 /// At most `width` columns; what was cut off is marked by `...`.

@@ -1,5 +1,6 @@
 //! A [`Timeline`] as a picture: SVG without scripts, fonts or anything else from outside. Pure.
 
+use crate::clean::marked;
 use svg::Document;
 use svg::node::Node;
 use svg::node::element::{Line, Rectangle, Style, Text, Title};
@@ -25,7 +26,7 @@ pub fn svg(timeline: &Timeline, title: &str) -> String {
     let left = MARGIN + names.max().unwrap_or(0).clamp(14, LONGEST_NAME) as f64 * LETTER + 12.0;
     let end = timeline.seconds.max(0.001);
     let mut sheet = Sheet { nodes: vec![], left, scale: (WIDTH - MARGIN - left) / end, y: 62.0 };
-    sheet.text(MARGIN, 30.0, "title", &cut(&plain(title), 110));
+    sheet.text(MARGIN, 30.0, "title", &cut(&marked(title), 110));
     sheet.legend();
     let top = sheet.y;
     sheet.y += 8.0;
@@ -99,12 +100,12 @@ impl Sheet {
         let shape = shape.set("class", class);
         match says {
             "" => self.add(shape),
-            says => self.add(shape.set("rx", 2).add(Title::new(plain(says)))),
+            says => self.add(shape.set("rx", 2).add(Title::new(marked(says)))),
         }
     }
 
     fn name(&mut self, name: &str, class: &str) {
-        self.text(MARGIN, self.y + 14.0, class, &cut(&plain(name), LONGEST_NAME));
+        self.text(MARGIN, self.y + 14.0, class, &cut(&marked(name), LONGEST_NAME));
     }
 
     fn stripe(&mut self, n: usize) {
@@ -165,7 +166,7 @@ impl Sheet {
 
     /// Inside of a bar, if there is room.
     fn label(&mut self, words: &str, x: f64, width: f64) {
-        let words = plain(words);
+        let words = marked(words);
         if words.width() as f64 * LETTER + 6.0 <= width {
             self.text(x + 4.0, self.y + 12.0, "small on", &words);
         }
@@ -177,7 +178,7 @@ impl Sheet {
         if width < 3.0 {
             return;
         }
-        let (y, what) = (round(self.y + BAR - 6.0), bar.after.as_deref().map(plain));
+        let (y, what) = (round(self.y + BAR - 6.0), bar.after.as_deref().map(marked));
         let mut line = Line::new().set("x1", round(x)).set("x2", round(x + width)).set("y1", y).set("y2", y).set("class", "gap");
         if let Some(what) = &what {
             line = line.add(Title::new(format!("waited for {what}: {}", span(before.to, bar.from))));
@@ -306,15 +307,6 @@ fn moment(at: f64) -> String {
 
 fn round(pixels: f64) -> f64 {
     (pixels * 10.0).round() / 10.0
-}
-
-/// Without characters that XML cannot hold or that would turn the text around.
-fn plain(text: &str) -> String {
-    let bad = |c: char| {
-        c.is_control()
-            || matches!(c, '\u{fffe}' | '\u{ffff}' | '\u{200e}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    text.chars().map(|c| if bad(c) { '\u{fffd}' } else { c }).collect()
 }
 
 fn cut(text: &str, letters: usize) -> String {

@@ -229,12 +229,7 @@ pub(crate) fn quoted(text: &str) -> String {
             shown.push_str("...");
             break;
         }
-        if is_control(c) { shown.extend(c.escape_unicode()) } else { shown.push(c) }
+        if crate::clean::is_unfit(c) { shown.extend(c.escape_unicode()) } else { shown.push(c) }
     }
     format!("`{shown}`")
-}
-
-/// Control characters, and those that change the order or hide parts of a line.
-pub(crate) fn is_control(c: char) -> bool {
-    c.is_control() || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }

@@ -5,7 +5,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::place::{At, Span};
-use super::problem::{Code, Fault, Findings, is_control, quoted};
+use super::problem::{Code, Fault, Findings, quoted};
 use super::table::{Ground, Key, Need, Shape};
 use super::{file, nearest};
 
@@ -48,7 +48,7 @@ impl<T: Text> Read for T {
             return None;
         };
         let private = text.contains("PRIVATE KEY-----");
-        let parsed = match text.chars().find(|c| is_control(*c)).filter(|_| !private) {
+        let parsed = match text.chars().find(|c| crate::clean::is_unfit(*c)).filter(|_| !private) {
             Some(c) => Err(Fault::new(
                 Code::ControlCharacter,
                 format!("`{key}` holds the character U+{:04X}, which cannot be seen", u32::from(c)),

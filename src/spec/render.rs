@@ -6,7 +6,8 @@ use std::fmt;
 use annotate_snippets::{AnnotationKind, Group, Level, Origin, Renderer, Snippet};
 
 use super::place::line_around;
-use super::problem::{Problem, Problems, Severity, is_control};
+use super::problem::{Problem, Problems, Severity};
+use crate::clean::{is_unfit, marked};
 
 /// More than this nobody reads; the rest is counted.
 const SHOWN: usize = 100;
@@ -26,7 +27,7 @@ impl Problems {
         if rest > 0 {
             out.push_str(&format!("... and {rest} more\n"));
         }
-        let file: String = self.file.chars().map(|c| if c.is_control() { '?' } else { c }).collect();
+        let file = marked(&self.file);
         let (errors, warnings) = (self.errors(), self.list.len() - self.errors());
         let count = |n: usize, word: &str| format!("{n} {word}{}", if n == 1 { "" } else { "s" });
         let totals = [(errors, "error"), (warnings, "warning")];
@@ -77,7 +78,7 @@ impl std::error::Error for Problems {}
 
 /// Replaces the characters that the renderer does not neutralise by others of as many bytes, so that offsets stay.
 fn visible(line: &str) -> Cow<'_, str> {
-    let odd = |c: char| !c.is_ascii() && is_control(c);
+    let odd = |c: char| !c.is_ascii() && is_unfit(c);
     if !line.contains(odd) {
         return Cow::Borrowed(line);
     }

@@ -8,6 +8,7 @@ use super::envelope::Unreadable;
 use super::lock::LockStatus;
 use super::objects::ObjectError;
 use super::previous::Earlier;
+use crate::clean::marked;
 
 /// What went wrong with a cluster's store. Cloned where several waiting updates failed together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -202,20 +203,15 @@ impl StoreError {
 
 impl fmt::Display for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&plain(&self.what()))?;
+        f.write_str(&marked(&self.what()))?;
         for (word, text) in self.rows().into_iter().chain(self.next().map(|next| ("next", next))) {
-            write!(f, "\n  {word:<9} {}", plain(&text))?;
+            write!(f, "\n  {word:<9} {}", marked(&text))?;
         }
         Ok(())
     }
 }
 
 impl std::error::Error for StoreError {}
-
-/// Text from a store or a service, with control characters made visible, so that it cannot steer a terminal.
-pub(crate) fn plain(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
-}
 
 /// `41 s`, `5 min 2 s`, `3 h 0 min`, `2 days 4 h`.
 pub(super) fn span(seconds: u64) -> String {

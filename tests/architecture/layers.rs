@@ -8,7 +8,7 @@ use crate::none;
 /// Stages that only compute, and the modules that each may name.
 const PURE: &[(&str, &[&str])] = &[
     ("cluster", &[]),
-    ("spec", &["cluster", "desired"]),
+    ("spec", &["cluster", "desired", "clean"]),
     ("desired", &["cluster", "digest"]),
     ("observed", &["desired"]),
     ("change.rs", &["cluster", "desired"]),

@@ -122,11 +122,9 @@ pub fn neutral(text: &str) -> String {
             clean.push('…');
             break;
         }
-        let hidden = c.is_control()
-            || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
-        clean.push(if hidden { '\u{fffd}' } else { c });
+        clean.push(c);
     }
-    clean
+    crate::clean::marked(&clean)
 }
 
 fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {

@@ -25,7 +25,7 @@ use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use jiff::Timestamp;
 
 use super::publishers::partition;
-use crate::store::error::plain;
+use crate::clean::marked;
 use crate::store::{Condition, Object, ObjectError, Objects, Version, check_key, folder_of};
 
 /// How long one call may take.
@@ -132,7 +132,7 @@ impl S3Objects {
             Trouble::Error(error) => error,
             Trouble::Elsewhere(next) => ObjectError::Failed {
                 key: key.to_owned(),
-                message: plain(&format!("bucket {} is said to be in {region}, and there in {next}", self.bucket)),
+                message: marked(&format!("bucket {} is said to be in {region}, and there in {next}", self.bucket)),
             },
         })
     }
@@ -156,8 +156,8 @@ impl S3Objects {
             _ => return Trouble::Error(ObjectError::Ambiguous { key, message: chain() }),
         };
         let status = answer.status().as_u16();
-        let code = plain(meta.code().unwrap_or("no code"));
-        let text = plain(meta.message().unwrap_or("no message"));
+        let code = marked(meta.code().unwrap_or("no code"));
+        let text = marked(meta.message().unwrap_or("no message"));
         if let (301 | 307 | 400, Some(region)) = (status, answer.headers().get("x-amz-bucket-region"))
             && client.config().region().is_none_or(|ours| ours.as_ref() != region)
         {
@@ -224,7 +224,7 @@ impl Objects for S3Objects {
             let call = client.list_objects_v2().bucket(&self.bucket).prefix(&self.prefix);
             let page = call.send().await.map_err(|error| self.sort(&client, "", "s3:ListBucket", error))?;
             let names = page.contents().iter().filter_map(|object| object.key()?.strip_prefix(&self.prefix));
-            Ok(names.filter(|name| !name.is_empty()).map(plain).collect())
+            Ok(names.filter(|name| !name.is_empty()).map(marked).collect())
         })
         .await
     }
@@ -321,7 +321,7 @@ fn sources<'a>(error: &'a (dyn std::error::Error + 'static)) -> impl Iterator<It
 /// The error and what caused it, on one line; causes that only repeat are left out.
 fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut texts: Vec<String> = Vec::new();
-    for text in sources(error).map(|error| plain(&error.to_string())) {
+    for text in sources(error).map(|error| marked(&error.to_string())) {
         if !texts.iter().any(|known| known.contains(&text)) {
             texts.push(text);
         }
