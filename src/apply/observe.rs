@@ -10,6 +10,7 @@ use crate::cloud::optional::{if_allowed, or_poorer, together};
 use crate::cloud::{Cloud, CloudError, Scope};
 use crate::cluster::{Role, Selector};
 use crate::desired::{ResourceId, Slot, balancer, roles, tags};
+use crate::observed::InstanceState;
 use crate::observed::{
     Around, Borrowed, Catalogue, GuestKind, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup,
     Unreachable, meant,
@@ -126,7 +127,7 @@ pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>,
 pub fn hosts(state: &State) -> Vec<Instance> {
     let each = state.hosts.iter().map(|(slot, KnownHost { host, role })| Instance {
         id: host.name.clone(),
-        state: "running".into(),
+        state: InstanceState::Running,
         zone: host.zone().into(),
         private_address: host.private_address.clone(),
         public_address: Some(host.ssh.address.clone()),

@@ -13,6 +13,7 @@ use crate::bootstrap::NodeEvent;
 use crate::cloud::optional::if_there;
 use crate::cloud::{CloudError, ErrorClass, Scope};
 use crate::desired::balancer;
+use crate::observed::InstanceState;
 use crate::observed::{Instance, LoadBalancer, NatGateway};
 use crate::plan::Until;
 
@@ -157,8 +158,8 @@ pub async fn lost(world: &World, watch: &Watch, instance: &str) -> String {
         world.clock.wait(pause).await;
         // Whoever works on it meets what keeps the account from answering. What was seen for another one meanwhile is new enough.
         let Ok(listing) = watch.instances(world, since + pause / 2).await else { continue };
-        let state = listing.iter().find(|seen| seen.id == instance).map(|seen| seen.state.as_str());
-        if let Some(state @ ("shutting-down" | "terminated" | "stopping" | "stopped")) = state {
+        let state = listing.iter().find(|seen| seen.id == instance && (!seen.is_live() || seen.is_stopped()));
+        if let Some(state) = state.map(|seen| seen.state) {
             return format!("{instance} is {state}: AWS or somebody else has ended it meanwhile");
         }
     }
@@ -189,17 +190,20 @@ async fn look(world: &World, watch: &Watch, since: jiff::Timestamp, until: Until
         Until::InstanceRunning | Until::InstanceTerminated | Until::InstanceTerminatedFirst => {
             let listing = watch.instances(world, since).await?;
             let instance = listing.iter().find(|instance| instance.id == id);
-            match (until, instance.map(|instance| instance.state.as_str())) {
-                (Until::InstanceRunning, Some("running")) => Looked::Done(instance.cloned().map(Box::new)),
-                (Until::InstanceRunning, Some("terminated" | "shutting-down")) => {
+            match (until, instance.map(|instance| instance.state)) {
+                (Until::InstanceRunning, Some(InstanceState::Running)) => Looked::Done(instance.cloned().map(Box::new)),
+                (Until::InstanceRunning, Some(InstanceState::Terminated | InstanceState::ShuttingDown)) => {
                     let why = instance.and_then(|instance| instance.reason.clone());
                     let why = why.unwrap_or_else(|| "AWS does not say why".into());
                     Looked::Ended(why)
                 }
                 // Terminated instances leave the listing after about an hour.
-                (Until::InstanceTerminated | Until::InstanceTerminatedFirst, Some("terminated")) => Looked::Done(None),
+                (Until::InstanceTerminated | Until::InstanceTerminatedFirst, Some(InstanceState::Terminated)) => {
+                    Looked::Done(None)
+                }
                 (Until::InstanceTerminated | Until::InstanceTerminatedFirst, None) => Looked::Gone,
-                (_, state) => Looked::NotYet(format!("{id} is {}", state.unwrap_or("not listed yet"))),
+                (_, Some(state)) => Looked::NotYet(format!("{id} is {state}")),
+                (_, None) => Looked::NotYet(format!("{id} is not listed yet")),
             }
         }
         Until::NatAvailable | Until::NatDeleted => {

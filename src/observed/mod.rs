@@ -174,8 +174,7 @@ pub struct KeyPair {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Instance {
     pub id: String,
-    /// `pending`, `running`, `stopping`, `stopped`, `shutting-down`, `terminated`.
-    pub state: String,
+    pub state: InstanceState,
     pub image: String,
     pub machine_type: String,
     pub zone: String,
@@ -198,6 +197,32 @@ pub struct Instance {
     pub profile: Option<String>,
 }
 
+/// EC2's states, under EC2's names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum InstanceState {
+    #[default]
+    Pending,
+    Running,
+    Stopping,
+    Stopped,
+    ShuttingDown,
+    Terminated,
+}
+
+impl std::fmt::Display for InstanceState {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Pending => "pending",
+            Self::Running => "running",
+            Self::Stopping => "stopping",
+            Self::Stopped => "stopped",
+            Self::ShuttingDown => "shutting-down",
+            Self::Terminated => "terminated",
+        })
+    }
+}
+
 /// A machine that AWS's own checks get no answer from, or that is stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unreachable {
@@ -210,7 +235,16 @@ pub struct Unreachable {
 impl Instance {
     /// Exists as far as the cluster is concerned: not terminated and not on the way there.
     pub fn is_live(&self) -> bool {
-        !matches!(self.state.as_str(), "terminated" | "shutting-down")
+        !matches!(self.state, InstanceState::Terminated | InstanceState::ShuttingDown)
+    }
+
+    pub fn runs(&self) -> bool {
+        self.state == InstanceState::Running
+    }
+
+    /// Or on the way there.
+    pub fn is_stopped(&self) -> bool {
+        matches!(self.state, InstanceState::Stopping | InstanceState::Stopped)
     }
 }
 

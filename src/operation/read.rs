@@ -134,7 +134,7 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
                 .into(),
                 slot,
                 id: instance.id,
-                state: if state.model.is_on_hosts() { String::new() } else { instance.state },
+                state: if state.model.is_on_hosts() { String::new() } else { instance.state.to_string() },
                 zone: instance.zone,
                 machine_type: instance.machine_type,
                 image: instance.image,

@@ -162,7 +162,7 @@ async fn certificates(env: &Env, state: &State, seen: Option<&Observed>, keys: &
     let Some(pki) = keys.clone()? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
     let mut fleet = fleet_of(state, &inputs, &addresses(&observed.instances));
-    let runs = |machine: &Machine| observed.instances.iter().any(|one| one.id == machine.instance && one.state == "running");
+    let runs = |machine: &Machine| observed.instances.iter().any(|one| one.id == machine.instance && one.runs());
     let running: BTreeSet<String> = fleet.machines.values().filter(|machine| runs(machine)).map(|one| one.slot.clone()).collect();
     fleet.ready_control_planes.retain(|slot| running.contains(slot));
     let (cloud, _) = env.account_in(Some(state.region.clone())).await.map_err(|error| error.to_string())?;

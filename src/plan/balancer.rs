@@ -164,7 +164,7 @@ pub fn targets(builder: &mut Builder<'_>) {
     let want: Vec<Ref> = planes.iter().map(|machine| builder.id_of(&machine.id)).collect();
     // AWS registers no instance that is stopped.
     let is_stopped = |machine: &Machine| {
-        builder.found.instances.get(&machine.id).and_then(|twins| twins.first()).is_some_and(|one| one.state.starts_with("stop"))
+        builder.found.instances.get(&machine.id).and_then(|twins| twins.first()).is_some_and(|one| one.is_stopped())
     };
     let new = planes.iter().zip(&want).filter(|(machine, id)| !have.contains(id) && !is_stopped(machine));
     let (names, new): (Vec<&String>, Vec<Ref>) = new.map(|(machine, id)| (&machine.name, id.clone())).unzip();

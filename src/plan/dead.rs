@@ -11,6 +11,7 @@ use crate::change::{Change, Ref};
 use crate::cluster::{Cluster, Role};
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Instance;
+use crate::observed::InstanceState;
 use crate::plan::action::{Action, Call, Dead, Problem, Until, Verb, Work, delete_id};
 use crate::plan::builder::{Builder, Input};
 use crate::plan::drift::{BY_HAND, Drift};
@@ -73,7 +74,7 @@ impl<'a> Lost<'a> {
                 Some(why) => {
                     self.planes.push(Dead { group, slot: slot.clone(), instance: node.instance.clone(), why });
                 }
-                None => serves |= instance.is_some_and(|one| one.unreachable.is_none() && !is_stopped(one)),
+                None => serves |= instance.is_some_and(|one| one.unreachable.is_none() && !one.is_stopped()),
             }
         }
         self.all_planes = !self.planes.is_empty() && !there;
@@ -115,9 +116,9 @@ impl<'a> Lost<'a> {
         for place in zones.chunks(1).chain([zones.as_slice()]) {
             let place: Vec<&str> = place.iter().copied().filter(|zone| !self.cut_off.contains(zone)).collect();
             let here = || workers.iter().filter(|one| place.contains(&one.zone.as_str()));
-            let stopped = here().filter(|one| is_stopped(one)).count();
+            let stopped = here().filter(|one| one.is_stopped()).count();
             let (away, all) =
-                (stopped + here().filter(|one| !is_stopped(one) && one.unreachable.is_some()).count(), here().count());
+                (stopped + here().filter(|one| !one.is_stopped() && one.unreachable.is_some()).count(), here().count());
             if away < AT_LEAST || away * 100 < all * SUSPICIOUS {
                 continue;
             }
@@ -152,11 +153,11 @@ impl<'a> Lost<'a> {
             }
             let (why, is_dead) = match (why(instance), &instance.unreachable) {
                 (Some(why), _) => (why, true),
-                (None, Some(away)) if is_stopped(instance) => (format!("is {} since {}", instance.state, away.since), false),
+                (None, Some(away)) if instance.is_stopped() => (format!("is {} since {}", instance.state, away.since), false),
                 (None, Some(away)) => (format!("has answered nothing since {}", away.since), false),
                 (None, None) => continue,
             };
-            let mend = if is_stopped(instance) { "start it" } else { "reboot it" };
+            let mend = if instance.is_stopped() { "start it" } else { "reboot it" };
             let otherwise = match is_dead {
                 _ if asleep => "; no control plane runs, so that no machine is replaced",
                 false if is_worker || self.of_etcd.contains(instance.id.as_str()) => {
@@ -176,15 +177,11 @@ impl<'a> Lost<'a> {
 pub(super) fn why(instance: &Instance) -> Option<String> {
     match &instance.unreachable {
         Some(away) if !away.lost => None,
-        Some(_) if is_stopped(instance) => Some(format!("is {}", instance.state)),
+        Some(_) if instance.is_stopped() => Some(format!("is {}", instance.state)),
         Some(away) => Some(format!("has answered nothing since {}", away.since)),
         // AWS does not say since when.
-        None => (instance.state == "stopped").then(|| "is stopped".to_owned()),
+        None => (instance.state == InstanceState::Stopped).then(|| "is stopped".to_owned()),
     }
-}
-
-fn is_stopped(instance: &Instance) -> bool {
-    matches!(instance.state.as_str(), "stopped" | "stopping")
 }
 
 fn has_role(instance: &Instance, role: Role) -> bool {
@@ -231,9 +228,9 @@ pub fn workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
         let mut end = end(resource, &instance.id, vec![terminate]);
         end.reasons = vec![why.clone()];
         end.disruptive = Some("what is on its disk is lost".into());
-        if is_stopped(instance) && builder.was_finished(resource) {
+        if instance.is_stopped() && builder.was_finished(resource) {
             end.reasons.push(BY_HAND.into());
-            builder.drifted(&mut end, vec![Drift::new(resource, &instance.id, "state", &*instance.state, "running")]);
+            builder.drifted(&mut end, vec![Drift::new(resource, &instance.id, "state", instance.state.to_string(), "running")]);
         }
         builder.add(end);
     }
@@ -248,7 +245,7 @@ pub fn workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
         if of_plane || builder.found.id(&resource) == Some(&node.instance) {
             continue;
         }
-        let ending = |instance: &Instance| instance.id == node.instance && instance.state == "shutting-down";
+        let ending = |instance: &Instance| instance.id == node.instance && instance.state == InstanceState::ShuttingDown;
         if builder.input.observed.instances.iter().any(ending) {
             let mut end = end(&resource, &node.instance, vec![]);
             end.reasons = vec!["is ending already".into()];

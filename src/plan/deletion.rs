@@ -6,6 +6,7 @@ use crate::change::{Change, Elb, Ref};
 use crate::cluster::Role;
 use crate::desired::dns::owner_value;
 use crate::desired::{Peer, ResourceId, Rule, tags};
+use crate::observed::InstanceState;
 use crate::observed::{Observed, RecordSet, SecurityGroup, interfaces_of, meant};
 use crate::plan::action::{Action, Call, Plan, Problem, Until, Verb, Work, delete_id};
 use crate::plan::found::Found;
@@ -92,7 +93,7 @@ pub fn going(uid: &str, recorded: &State, observed: &Observed) -> (Option<String
 
 /// Machines and NAT gateways that are ending; both hold interfaces until they have ended.
 fn leaving(observed: &Observed, uid: &str) -> Vec<Doomed> {
-    let instances = observed.instances.iter().filter(|instance| instance.state == "shutting-down");
+    let instances = observed.instances.iter().filter(|instance| instance.state == InstanceState::ShuttingDown);
     let gateways = observed.nat_gateways.iter().filter(|gateway| gateway.state == "deleting");
     let all =
         instances.map(|instance| (&instance.id, &instance.tags)).chain(gateways.map(|gateway| (&gateway.id, &gateway.tags)));

@@ -6,6 +6,7 @@ use crate::change::{Change, RecordChange, RecordVerb, Ref};
 use crate::cluster::Role;
 use crate::desired::dns::{bastion_name, owner_value};
 use crate::desired::{Machine, ResourceId};
+use crate::observed::InstanceState;
 use crate::observed::{HostedZone, RecordSet};
 use crate::plan::action::{Action, Call};
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
@@ -108,7 +109,7 @@ fn address(builder: &Builder<'_>, machine: &Machine, public: bool) -> Option<Ref
     let reference = if public { Ref::PublicAddress(machine.id.clone()) } else { Ref::PrivateAddress(machine.id.clone()) };
     let Some(instance) = builder.found.instances.get(&machine.id).and_then(|twins| twins.first()) else { return Some(reference) };
     let known = if public { instance.public_address.clone() } else { instance.private_address.clone() };
-    known.map(Ref::Known).or_else(|| (instance.state == "pending").then_some(reference))
+    known.map(Ref::Known).or_else(|| (instance.state == InstanceState::Pending).then_some(reference))
 }
 
 fn wanted(builder: &Builder<'_>, control_planes: &[&Machine]) -> Vec<RecordChange> {

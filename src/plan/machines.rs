@@ -8,6 +8,7 @@ use crate::change::{Change, Ref, RunInstance};
 use crate::cluster::Role;
 use crate::desired::{Machine, ResourceId, Slot, tags};
 use crate::observed::Instance;
+use crate::observed::InstanceState;
 use crate::plan::action::{Behind, Call, GroupSummary, Until};
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
 use crate::plan::drift::{BY_HAND, Drift};
@@ -300,7 +301,7 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
 
 /// A machine that an earlier run made has no public address before it runs.
 fn starting(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
-    if instance.state == "pending" {
+    if instance.state == InstanceState::Pending {
         let calls = vec![Call::Wait(Until::InstanceRunning, Ref::Known(instance.id.clone()))];
         builder.add(update("await", machine.id.clone(), calls, "it is starting".into()));
     }

@@ -7,6 +7,7 @@ use kubewright::change::{Change, Changed, Ref, Tags};
 use kubewright::cloud::{Cloud, CloudError, Scope};
 use kubewright::desired::{Peer, Rule, tags};
 use kubewright::observed::Instance;
+use kubewright::observed::InstanceState;
 
 pub struct Script<'a> {
     pub cloud: &'a dyn Cloud,
@@ -134,7 +135,7 @@ impl<'a> Script<'a> {
         let scope = self.scope();
         let mut seen = self.cloud.instances(&scope).await;
         for _ in 0..20 {
-            let moving = |one: &Instance| matches!(one.state.as_str(), "pending" | "shutting-down");
+            let moving = |one: &Instance| matches!(one.state, InstanceState::Pending | InstanceState::ShuttingDown);
             if !seen.as_ref().is_ok_and(|all| all.iter().any(moving)) {
                 break;
             }

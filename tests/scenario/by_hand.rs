@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kubewright::change::{Change, Ref};
 use kubewright::desired::{Peer, Protocol, ResourceId, Rule};
+use kubewright::observed::InstanceState;
 use kubewright::observed::*;
 
 use crate::world::*;
@@ -318,7 +319,7 @@ pub fn cases() -> Vec<Case> {
             "Instance",
             "state",
             |world| {
-                of_instance(world, "nodes-us-east-1a-1", |instance| instance.state = "stopped".into());
+                of_instance(world, "nodes-us-east-1a-1", |instance| instance.state = InstanceState::Stopped);
                 let instead = format!("instead of {}", world.instance("nodes-us-east-1a-1"));
                 vec!["is stopped".into(), "what is on its disk is lost".into(), instead]
             },
@@ -328,7 +329,7 @@ pub fn cases() -> Vec<Case> {
             "Instance",
             "state",
             |world| {
-                of_instance(world, "control-plane-us-east-1a-1", |instance| instance.state = "stopped".into());
+                of_instance(world, "control-plane-us-east-1a-1", |instance| instance.state = InstanceState::Stopped);
                 vec!["is stopped; start it".into()]
             },
             Said,

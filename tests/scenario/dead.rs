@@ -1,6 +1,7 @@
 //! Machines that are lost while nobody works on them: `update` shows what becomes of them, and does it.
 
 use kubewright::cloud::fake::Fault;
+use kubewright::observed::InstanceState;
 use kubewright::observed::Unreachable;
 use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
@@ -73,8 +74,8 @@ async fn the_node_of_a_machine_is_deleted_only_after_the_machine_has_ended() {
         world.nodes.inner.fail_at(NodeTask::Forget, slot, "forget", "no API server answers");
         let ran = world.run(&["update", "--yes"]).await;
         assert_eq!(ran.code, 7, "{slot} {how:?}\n{ran}");
-        let state = world.cloud.edit(|account| account.instances[&lost].seen.state.clone());
-        assert_eq!(state, "terminated", "{slot} {how:?}");
+        let state = world.cloud.edit(|account| account.instances[&lost].seen.state);
+        assert_eq!(state, InstanceState::Terminated, "{slot} {how:?}");
         let _ = world.run(&["update", "--yes"]).await.expect(0);
         assert!(!world.nodes.marks.lock().unwrap().contains_key(&lost), "{slot} {how:?}: its Node is left");
     }
@@ -186,7 +187,7 @@ async fn without_a_quorum_no_control_plane_is_touched_and_the_rest_is_done() {
         world.nodes.inner.hear(&back);
         world.cloud.edit(|account| {
             account.silent.remove(&back);
-            account.instances.get_mut(&back).unwrap().seen.state = "running".into();
+            account.instances.get_mut(&back).unwrap().seen.state = InstanceState::Running;
         });
         let _ = world.run(&["update", "--yes"]).await.expect(0);
         assert_eq!(world.instance(PLANE), back);
@@ -232,13 +233,15 @@ async fn a_machine_that_is_silent_for_a_moment_is_waited_for() {
 /// Somebody changes a machine's type, or AWS moves it to other hardware: it is started again in a minute.
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_was_stopped_just_now_is_waited_for() {
-    for (slot, state) in [WORKER, PLANE].into_iter().flat_map(|slot| ["stopping", "stopped"].map(|state| (slot, state))) {
+    for (slot, state) in
+        [WORKER, PLANE].into_iter().flat_map(|slot| [InstanceState::Stopping, InstanceState::Stopped].map(|state| (slot, state)))
+    {
         let world = World::of(&HA).await;
         let instance = world.lose(slot, Loss::Stopped);
         let since = kubewright::clock::Clock::now(world.clock.as_ref()).to_string();
         world.cloud.edit(|account| {
             let seen = &mut account.instances.get_mut(&instance).unwrap().seen;
-            seen.state = state.into();
+            seen.state = state;
             seen.unreachable = Some(Unreachable { since: since.clone(), lost: false });
         });
         let told = format!("is {state} since {since}; start it; it is replaced if that lasts");
@@ -298,12 +301,12 @@ async fn a_control_plane_that_comes_back_in_the_middle_stays() {
         let lost = slots.map(|slot| world.lose(slot, Loss::Stopped));
         world.cloud.edit(|account| account.options.reads_until_running = 5);
         let starts = async {
-            let stopped = |id: &&String| world.cloud.edit(|account| account.instances[*id].seen.state == "stopped");
+            let stopped = |id: &&String| world.cloud.edit(|account| account.instances[*id].seen.state == InstanceState::Stopped);
             while lost.iter().filter(stopped).count() == 2 {
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;
             }
             let back = lost.iter().find(stopped).expect("both are gone already").clone();
-            world.cloud.edit(|account| account.instances.get_mut(&back).unwrap().seen.state = "running".into());
+            world.cloud.edit(|account| account.instances.get_mut(&back).unwrap().seen.state = InstanceState::Running);
             if answers {
                 world.nodes.inner.hear(&back);
             }
@@ -356,7 +359,7 @@ async fn a_saved_plan_replaces_what_it_shows_or_is_refused() {
     assert_eq!(shown["totals"]["replace"], 1);
     let other = world.lose(WORKER, Loss::Stopped);
     let _ = world.run(&["update", "--plan", file, "--yes"]).await.expect(5).says(&[&format!("instance {other} was changed")]);
-    world.cloud.edit(|account| account.instances.get_mut(&other).unwrap().seen.state = "running".into());
+    world.cloud.edit(|account| account.instances.get_mut(&other).unwrap().seen.state = InstanceState::Running);
     world.nodes.inner.hear(&other);
     let _ = world.run(&["update", "--plan", file, "--yes"]).await.expect(0);
     assert_replaced(&world, &before, &lost, "a saved plan").await;

@@ -20,7 +20,7 @@ async fn a_whole_life_changes_nothing_of_the_network() {
     world.create(EXAMPLE).await;
     let groups = |world: &World| {
         world.cloud.edit(|account| {
-            let running = account.instances.values().filter(|one| one.seen.state == "running");
+            let running = account.instances.values().filter(|one| one.seen.runs());
             running.map(|one| one.seen.security_groups.len()).max().unwrap()
         })
     };

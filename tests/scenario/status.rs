@@ -2,6 +2,7 @@
 
 use kubewright::cloud::fake::{Fault, When};
 use kubewright::cloud::{CloudError, ErrorClass};
+use kubewright::observed::InstanceState;
 use kubewright::store::Objects as _;
 
 use crate::world::*;
@@ -28,7 +29,7 @@ async fn a_cluster_at_rest_with_changes_and_with_drift() {
 
     // One machine that is gone, one rule too many, one route that is left alone.
     let node = crate::by_hand::id(&world, "instance/nodes-us-east-1a-1");
-    world.cloud.edit(|account| account.instances.get_mut(&node).unwrap().seen.state = "terminated".into());
+    world.cloud.edit(|account| account.instances.get_mut(&node).unwrap().seen.state = InstanceState::Terminated);
     crate::by_hand::authorize(
         &world,
         "security-group/node",

@@ -16,6 +16,7 @@ use kubewright::cloud::fake::{Call, FakeCloud};
 use kubewright::cloud::{Cloud, CloudError};
 use kubewright::cluster::Marks;
 use kubewright::inspect::Query;
+use kubewright::observed::InstanceState;
 use kubewright::operation::{Env, Here, LockManners, OperationError};
 use kubewright::recipe::Fleet;
 use kubewright::store::{FileObjects, Location, MemoryObjects, Objects};
@@ -465,8 +466,7 @@ impl World {
             None => without_ids(word),
         };
         let snapshot = self.cloud.snapshot();
-        let lines = snapshot.lines().map(|line| line.split(' ').map(plain).collect::<Vec<_>>().join(" "));
-        let mut lines: Vec<String> = lines.collect();
+        let mut lines = Vec::from_iter(snapshot.lines().map(|line| line.split(' ').map(plain).collect::<Vec<_>>().join(" ")));
         lines.sort();
         lines
     }
@@ -500,11 +500,11 @@ impl World {
     pub fn lose(&self, slot: &str, how: Loss) -> String {
         let id = self.instance(slot);
         self.nodes.inner.silence(&id);
-        let state = [(Loss::Terminated, "shutting-down"), (Loss::Stopped, "stopped")].into_iter().find(|(of, _)| *of == how);
-        self.cloud.edit(|account| match state {
-            Some((_, state)) => account.instances.get_mut(&id).unwrap().seen.state = state.into(),
+        self.cloud.edit(|account| match how {
+            Loss::Terminated => account.instances.get_mut(&id).unwrap().seen.state = InstanceState::ShuttingDown,
+            Loss::Stopped => account.instances.get_mut(&id).unwrap().seen.state = InstanceState::Stopped,
             // Longer ago than anybody waits.
-            None => drop(account.silent.insert(id.clone(), "2025-12-31T23:00:00Z".into())),
+            Loss::Unreachable => drop(account.silent.insert(id.clone(), "2025-12-31T23:00:00Z".into())),
         });
         id
     }

@@ -21,6 +21,7 @@ use crate::change::RunInstance;
 use crate::change::{Changed, Ref};
 use crate::cloud::resolve::known;
 use crate::cloud::{NetworkInterface, Scope, calls};
+use crate::observed::InstanceState;
 use crate::observed::{Instance, Unreachable};
 
 /// Instances without a live console: AWS posts what was on it, and they are asked for nothing else.
@@ -209,7 +210,15 @@ fn seen(instance: &sdk::Instance) -> Option<Instance> {
     };
     Some(Instance {
         id: instance.instance_id()?.to_owned(),
-        state: instance.state()?.name()?.as_str().to_owned(),
+        state: match instance.state()?.name()? {
+            InstanceStateName::Running => InstanceState::Running,
+            InstanceStateName::Stopping => InstanceState::Stopping,
+            InstanceStateName::Stopped => InstanceState::Stopped,
+            InstanceStateName::ShuttingDown => InstanceState::ShuttingDown,
+            InstanceStateName::Terminated => InstanceState::Terminated,
+            // A state that is not known here counts as one that passes.
+            _ => InstanceState::Pending,
+        },
         image: instance.image_id().unwrap_or_default().to_owned(),
         machine_type: instance.instance_type().map_or("", InstanceType::as_str).to_owned(),
         zone: instance.placement().and_then(|place| place.availability_zone()).unwrap_or_default().to_owned(),

@@ -28,7 +28,7 @@ impl World {
         let each = self.target_groups.get(group).ok_or_else(no_group)?.registered.iter().filter_map(|(id, since)| {
             let instance = &self.instances.get(id).filter(|one| one.seen.is_live())?.seen;
             let unwell = match () {
-                () if !is_used || instance.state != "running" => Some("unused"),
+                () if !is_used || !instance.runs() => Some("unused"),
                 () if self.time < *since + REGISTERING => Some("initial"),
                 () => self.silent.contains_key(id).then_some("unhealthy"),
             };
@@ -155,7 +155,7 @@ impl World {
             Elb::SetAttributes { group, attributes } => self.group(group)?.seen.attributes.extend(attributes.clone()),
             Elb::Register { group, instances } => {
                 let (ids, now) = (self.existing(instances)?, self.time);
-                if let Some(id) = ids.iter().find(|id| self.instances.get(*id).is_none_or(|one| one.seen.state != "running")) {
+                if let Some(id) = ids.iter().find(|id| self.instances.get(*id).is_none_or(|one| !one.seen.runs())) {
                     return Err(no_target(id));
                 }
                 for id in ids {

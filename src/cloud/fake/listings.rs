@@ -6,6 +6,7 @@ use super::catalogue;
 use super::world::{Answer, FakeZone, Refusal, World, not_found};
 use crate::cloud::{NetworkInterface, Scope};
 use crate::desired::tags;
+use crate::observed::InstanceState;
 use crate::observed::{
     Address, Guest, GuestKind, HostedZone, Image, Instance, InternetGateway, KeyPair, MachineType, NatGateway, RecordSet,
     RouteTable, SecurityGroup, Subnet, Tags, Vpc,
@@ -89,7 +90,7 @@ impl World {
         for id in ids {
             let Some(instance) = self.instances.get(&id) else { continue };
             // A terminated instance has left its VPC.
-            let vpcs: &[&str] = if instance.seen.state == "terminated" { &[] } else { &[&instance.vpc] };
+            let vpcs: &[&str] = if instance.seen.state == InstanceState::Terminated { &[] } else { &[&instance.vpc] };
             if within(scope, &instance.seen.tags, vpcs) && self.shown(&id, scope) {
                 self.age_instance(&id);
                 found.extend(self.instances.get(&id).map(|instance| instance.seen.clone()));
@@ -100,7 +101,7 @@ impl World {
 
     /// Only machines that run are checked.
     pub(super) fn list_silent(&self) -> BTreeMap<String, String> {
-        let runs = |id: &String| self.instances.get(id).is_some_and(|instance| instance.seen.state == "running");
+        let runs = |id: &String| self.instances.get(id).is_some_and(|instance| instance.seen.runs());
         self.silent.iter().filter(|(id, _)| runs(id)).map(|(id, since)| (id.clone(), since.clone())).collect()
     }
 
@@ -141,7 +142,7 @@ impl World {
 
     pub(super) fn console_output(&mut self, id: &str) -> Answer<Option<Instance>> {
         let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
-        if instance.seen.state == "pending" {
+        if instance.seen.state == InstanceState::Pending {
             return Ok(None);
         }
         if instance.console_left > 1 {

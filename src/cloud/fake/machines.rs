@@ -8,6 +8,7 @@ use crate::change::RunInstance;
 use crate::change::{Changed, Ref};
 use crate::cloud::NetworkInterface;
 use crate::cloud::resolve::known;
+use crate::observed::InstanceState;
 use crate::observed::{Image, Instance};
 
 impl World {
@@ -15,7 +16,7 @@ impl World {
         let stored = serde_json::to_string(request).unwrap_or_default();
         if let Some(answer) = self.replay("RunInstances", token, &stored)? {
             let id = answer.id.clone().unwrap_or_default();
-            let ended = self.instances.get(&id).is_none_or(|instance| instance.seen.state == "terminated");
+            let ended = self.instances.get(&id).is_none_or(|instance| instance.seen.state == InstanceState::Terminated);
             if ended {
                 return Err(Refusal::new(
                     "IdempotentInstanceTerminated",
@@ -58,7 +59,7 @@ impl World {
         let launched = self.tick().to_string();
         let seen = Instance {
             id: id.clone(),
-            state: "pending".to_owned(),
+            state: InstanceState::Pending,
             image: request.image.clone(),
             machine_type: request.machine_type.clone(),
             zone: subnet.zone,
@@ -135,7 +136,10 @@ impl World {
 
     fn check_quota(&self, machine_type: &str) -> Answer<()> {
         let vcpus = |name: &str| self.catalogue.machine_types.iter().find(|kind| kind.name == name).map_or(0, |kind| kind.vcpus);
-        let running = self.instances.values().filter(|instance| matches!(instance.seen.state.as_str(), "pending" | "running"));
+        let running = self
+            .instances
+            .values()
+            .filter(|instance| matches!(instance.seen.state, InstanceState::Pending | InstanceState::Running));
         let used: u32 = running.map(|instance| vcpus(&instance.seen.machine_type)).sum();
         let quota = self.options.vcpu_quota;
         if used.saturating_add(vcpus(machine_type)) > quota {
@@ -172,7 +176,7 @@ impl World {
         let reads = self.options.reads_until_terminated;
         let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
         if instance.seen.is_live() {
-            instance.seen.state = "shutting-down".to_owned();
+            instance.seen.state = InstanceState::ShuttingDown;
             instance.reads_left = reads;
         }
         Ok(Changed::default())
@@ -191,18 +195,18 @@ impl World {
     /// Moves an instance on when a listing looks at it. A terminated one stays listed, without address, subnet and groups.
     pub(super) fn age_instance(&mut self, id: &str) {
         let Some(instance) = self.instances.get_mut(id) else { return };
-        if !matches!(instance.seen.state.as_str(), "pending" | "shutting-down") {
+        if !matches!(instance.seen.state, InstanceState::Pending | InstanceState::ShuttingDown) {
             return;
         }
         if instance.reads_left > 1 {
             instance.reads_left -= 1;
             return;
         }
-        let never = self.options.never_runs.filter(|_| instance.seen.state == "pending");
+        let never = self.options.never_runs.filter(|_| instance.seen.state == InstanceState::Pending);
         if let Some(reason) = never {
             instance.seen.reason = Some(reason.to_owned());
-        } else if instance.seen.state == "pending" {
-            instance.seen.state = "running".to_owned();
+        } else if instance.seen.state == InstanceState::Pending {
+            instance.seen.state = InstanceState::Running;
             if instance.request.public_address {
                 let address = self.public_address();
                 if let Some(instance) = self.instances.get_mut(id) {
@@ -211,7 +215,7 @@ impl World {
             }
             return;
         }
-        instance.seen.state = "terminated".to_owned();
+        instance.seen.state = InstanceState::Terminated;
         instance.seen.public_address = None;
         instance.seen.security_groups.clear();
         let (subnet, address) = (instance.seen.subnet.take(), instance.seen.private_address.take());
@@ -226,13 +230,15 @@ impl World {
     /// Every interface of the account: of instances, of NAT gateways, and those that were planted.
     pub(super) fn all_interfaces(&self) -> Vec<NetworkInterface> {
         let instances =
-            self.instances.values().filter(|instance| instance.seen.state != "terminated").map(|instance| NetworkInterface {
-                id: format!("eni-{}", instance.seen.id.trim_start_matches("i-")),
-                subnet: instance.seen.subnet.clone().unwrap_or_default(),
-                groups: instance.seen.security_groups.clone(),
-                description: String::new(),
-                instance: Some(instance.seen.id.clone()),
-                requester: None,
+            self.instances.values().filter(|instance| instance.seen.state != InstanceState::Terminated).map(|instance| {
+                NetworkInterface {
+                    id: format!("eni-{}", instance.seen.id.trim_start_matches("i-")),
+                    subnet: instance.seen.subnet.clone().unwrap_or_default(),
+                    groups: instance.seen.security_groups.clone(),
+                    description: String::new(),
+                    instance: Some(instance.seen.id.clone()),
+                    requester: None,
+                }
             });
         let gateways = self.nat_gateways.values().filter(|nat| nat.is_there()).map(|nat| NetworkInterface {
             id: format!("eni-a{}", nat.seen.id.trim_start_matches("nat-0")),

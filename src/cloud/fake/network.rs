@@ -6,6 +6,7 @@ use super::world::{Answer, FakeVpc, Refusal, World, check_tags, not_found};
 use crate::change::{Changed, Ref};
 use crate::cloud::resolve::known;
 use crate::desired::{Peer, Protocol, Rule};
+use crate::observed::InstanceState;
 use crate::observed::{Association, InternetGateway, Route, RouteTable, SecurityGroup, Subnet, Tags, Vpc};
 
 fn made(id: String) -> Changed {
@@ -167,11 +168,9 @@ impl World {
         if !attached.iter().any(|attached| attached == vpc) {
             return Err(Refusal::new("Gateway.NotAttached", format!("resource {id} is not attached to network {vpc}")));
         }
-        let mapped = self
-            .instances
-            .values()
-            .any(|instance| instance.vpc == vpc && instance.seen.state != "terminated" && instance.request.public_address)
-            || self.nat_gateways.values().any(|nat| nat.vpc == vpc && nat.is_there());
+        let mapped = self.instances.values().any(|instance| {
+            instance.vpc == vpc && instance.seen.state != InstanceState::Terminated && instance.request.public_address
+        }) || self.nat_gateways.values().any(|nat| nat.vpc == vpc && nat.is_there());
         if mapped {
             return Err(Refusal::new(
                 "DependencyViolation",

@@ -4,6 +4,7 @@ use std::fmt::{Display, Write as _};
 
 use super::world::World;
 use crate::desired::{Peer, Rule};
+use crate::observed::InstanceState;
 use crate::observed::Tags;
 
 impl World {
@@ -46,7 +47,7 @@ impl World {
         for pair in self.key_pairs.values() {
             lines.push(line("key-pair", &pair.id, [&pair.name as &dyn Display], &pair.tags));
         }
-        for instance in self.instances.values().filter(|instance| instance.seen.state != "terminated") {
+        for instance in self.instances.values().filter(|instance| instance.seen.state != InstanceState::Terminated) {
             let seen = &instance.seen;
             let (subnet, address) = (seen.subnet.clone().unwrap_or_default(), seen.private_address.clone().unwrap_or_default());
             let check = format!("source-dest-check={}", seen.source_dest_check.unwrap_or(true));

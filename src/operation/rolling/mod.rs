@@ -153,8 +153,7 @@ impl Site {
         let behind = behind.chain(dead).collect();
         let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
         let bastions = plan.behind.iter().filter(|behind| of_bastions(&behind.group)).map(|behind| behind.slot.clone()).collect();
-        let stopped =
-            site.observed.instances.iter().filter(|one| one.state.starts_with("stop")).map(|one| one.id.clone()).collect();
+        let stopped = site.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();
         (site.behind, site.stopped, site.bastions) = (behind, stopped, bastions);
         Ok(site)
     }

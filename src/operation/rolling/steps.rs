@@ -183,7 +183,7 @@ fn records(site: &Site, state: &State, observed: &Observed, slot: &Slot, publish
             let shown = if names.api_public { instance.public_address.clone() } else { Some(address.clone()) };
             public.extend(shown.map(Ref::Known));
             private.push(Ref::Known(address));
-            running.extend((instance.state == "running").then(|| Ref::Known(instance.id.clone())));
+            running.extend((instance.runs()).then(|| Ref::Known(instance.id.clone())));
         }
     }
     if private.is_empty() || public.is_empty() {

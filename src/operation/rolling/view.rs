@@ -9,6 +9,7 @@ use crate::cluster::{DrainEnd, InstanceGroup, Role, UpgradeBy};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot};
 use crate::inspect;
+use crate::observed::InstanceState;
 use crate::operation::session::Env;
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Address, Blocker, Cordon, Group, Health, Machine, Member, Stage, Time, View, Work};
@@ -100,8 +101,9 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
 
 /// A machine that lives is not replaced by an update, also where it was dead when that began; without its member it must go all the same.
 fn come_back(site: &Site, seen: &Seen, view: &mut View) {
-    let runs =
-        |id: &String| seen.instances.iter().any(|one| one.id == *id && matches!(one.state.as_str(), "pending" | "running"));
+    let runs = |id: &String| {
+        seen.instances.iter().any(|one| one.id == *id && matches!(one.state, InstanceState::Pending | InstanceState::Running))
+    };
     let members: BTreeSet<&String> = view.members.iter().flatten().map(|member| &member.instance).collect();
     for machine in view.machines.iter_mut().filter(|machine| members.contains(&machine.instance)) {
         let boots = site.stopped.contains(&machine.instance) && runs(&machine.instance) && !machine.is_leaving();
@@ -172,7 +174,7 @@ fn machine(
     let health = match (live, its_node) {
         _ if stage != Stage::Joined => Health::Ready,
         (None, _) if absent => Health::Unknown,
-        (Some(live), _) if live.state.starts_with("stop") => Health::NotReady(format!("its instance is {}", live.state)),
+        (Some(live), _) if live.is_stopped() => Health::NotReady(format!("its instance is {}", live.state)),
         // Its member tells the rest.
         _ if of_etcd => Health::Ready,
         (_, None) => Health::Unknown,

@@ -21,6 +21,7 @@ use crate::cluster::{Cni, Role};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, tags};
 use crate::inspect::{self, Look, Query, SeenNode, Vitals};
+use crate::observed::InstanceState;
 use crate::observed::{Instance, Observed};
 use crate::operation::OperationError;
 use crate::operation::asked::refuse_blind;
@@ -279,8 +280,8 @@ impl Site<'_> {
         let cause = |what: String, next: Option<String>| (None, Some(Cause { what, next }));
         let update = Some(format!("kubewright update {} --yes", self.state.cluster));
         match self.observed.instances.iter().find(|instance| instance.id == row.instance) {
-            Some(instance) if instance.state == "running" => {}
-            Some(instance) if instance.state == "stopped" || instance.state == "stopping" => {
+            Some(instance) if instance.runs() => {}
+            Some(instance) if instance.is_stopped() => {
                 let mut start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
                 if row.role == Role::Node.as_str() {
                     start += &format!("; or have another made:  kubewright update {} --yes", self.state.cluster);
@@ -385,11 +386,11 @@ fn machines(state: &State, observed: &Observed) -> Vec<Problem> {
             let next = (!group.role.serves_api()).then(|| format!("kubewright update {} --yes", state.cluster));
             problems.push(Problem { what, next });
         }
-        let still = live.iter().filter(|instance| instance.state != "running");
+        let still = live.iter().filter(|instance| !instance.runs());
         problems.extend(still.map(|instance| {
             let what = format!("instance {} of group {} is {}", instance.id, group.name, instance.state);
             let start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
-            Problem { what, next: (instance.state == "stopped").then_some(start) }
+            Problem { what, next: (instance.state == InstanceState::Stopped).then_some(start) }
         }));
     }
     problems

@@ -4,6 +4,7 @@ use crate::change::{Change, Ref};
 use crate::desired::ResourceId;
 use crate::desired::network::Subnet;
 use crate::observed;
+use crate::observed::InstanceState;
 use crate::plan::builder::Builder;
 
 /// AWS keeps the first four addresses of a subnet and the last (VPC user guide, "Subnet CIDR blocks").
@@ -69,7 +70,8 @@ fn free(builder: &Builder<'_>, subnet: &Subnet) -> Option<u32> {
         })
         .collect();
     let inside = builder.input.observed.instances.iter().filter(|instance| instance.subnet.as_ref() == Some(&seen.id));
-    let leaving = inside.filter(|instance| instance.state == "shutting-down" || ended.contains(&instance.id.as_str())).count();
+    let leaving =
+        inside.filter(|instance| instance.state == InstanceState::ShuttingDown || ended.contains(&instance.id.as_str())).count();
     Some(seen.free?.saturating_add(u32::try_from(leaving).unwrap_or(u32::MAX)))
 }
 

@@ -9,6 +9,7 @@ use crate::cloud::fake::{FakeCloud, Fault, Options, When, host_key};
 use crate::cloud::{Cloud, CloudError, ErrorClass};
 use crate::cluster::ImageAlias;
 use crate::desired::Peer;
+use crate::observed::InstanceState;
 use crate::observed::RecordSet;
 
 async fn network(fake: &FakeCloud) -> (String, String, String) {
@@ -136,12 +137,15 @@ async fn slow_objects_come_and_go_after_the_reads_that_were_asked_for() {
     let id = run(&fake, "t", &machine(&subnet, &group)).await.unwrap().id.unwrap();
     assert_eq!(fake.console_output(&id).await.unwrap(), None);
     let state = async || fake.instances(&uid()).await.unwrap().remove(0);
-    assert_eq!([state().await.state, state().await.state, state().await.state], ["pending", "pending", "running"]);
+    assert_eq!(
+        [state().await.state, state().await.state, state().await.state],
+        [InstanceState::Pending, InstanceState::Pending, InstanceState::Running]
+    );
     assert_eq!(state().await.public_address.as_deref(), Some("198.18.0.1"));
     assert_eq!(fake.console_output(&id).await.unwrap(), None);
     assert!(fake.console_output(&id).await.unwrap().unwrap().contains(&host_key(&id)));
     fake.change(&Change::TerminateInstance { instance: known(&id) }).await.unwrap();
-    assert_eq!([state().await.state, state().await.state], ["shutting-down", "terminated"]);
+    assert_eq!([state().await.state, state().await.state], [InstanceState::ShuttingDown, InstanceState::Terminated]);
     let zone = fake.plant_zone("example.com", false);
     let create = Change::ChangeRecords { zone, changes: vec![record(RecordVerb::Create, "10.0.0.4")] };
     let change = make(&fake, create).await;
