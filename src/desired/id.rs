@@ -87,28 +87,38 @@ impl Leftover {
     }
 }
 
+impl ResourceId {
+    /// Its kind, and which one of that kind it is; nothing where there is only one.
+    pub fn parts(&self) -> (&'static str, Option<&str>) {
+        match self {
+            Self::Vpc => ("vpc", None),
+            Self::InternetGateway => ("internet-gateway", None),
+            Self::Subnet(Audience::Machines, zone) => ("subnet", Some(zone)),
+            Self::Subnet(Audience::Utility, zone) => ("utility-subnet", Some(zone)),
+            Self::NatAddress(zone) => ("nat-address", Some(zone)),
+            Self::NatGateway(zone) => ("nat-gateway", Some(zone)),
+            Self::PublicRouteTable => ("route-table", Some("public")),
+            Self::PrivateRouteTable(zone) => ("route-table", Some(zone)),
+            Self::SecurityGroup(role) => ("security-group", Some(role.as_str())),
+            Self::DefaultSecurityGroup => ("security-group", Some("default")),
+            Self::KeyPair => ("key-pair", None),
+            Self::Instance(slot) => ("instance", Some(slot)),
+            Self::Records => ("records", None),
+            Self::ZoneAssociation => ("zone-association", None),
+            Self::LoadBalancer => ("api-load-balancer", None),
+            Self::TargetGroup => ("api-target-group", None),
+            Self::IamRole(role) => ("iam-role", Some(role.as_str())),
+            Self::InstanceProfile(role) => ("instance-profile", Some(role.as_str())),
+            Self::Leftover(kind, name) => (kind.as_str(), Some(name)),
+        }
+    }
+}
+
 impl fmt::Display for ResourceId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Vpc => f.write_str("vpc"),
-            Self::InternetGateway => f.write_str("internet-gateway"),
-            Self::Subnet(Audience::Machines, zone) => write!(f, "subnet/{zone}"),
-            Self::Subnet(Audience::Utility, zone) => write!(f, "utility-subnet/{zone}"),
-            Self::NatAddress(zone) => write!(f, "nat-address/{zone}"),
-            Self::NatGateway(zone) => write!(f, "nat-gateway/{zone}"),
-            Self::PublicRouteTable => f.write_str("route-table/public"),
-            Self::PrivateRouteTable(zone) => write!(f, "route-table/{zone}"),
-            Self::SecurityGroup(role) => write!(f, "security-group/{}", role.as_str()),
-            Self::DefaultSecurityGroup => f.write_str("security-group/default"),
-            Self::KeyPair => f.write_str("key-pair"),
-            Self::Instance(slot) => write!(f, "instance/{slot}"),
-            Self::Records => f.write_str("records"),
-            Self::ZoneAssociation => f.write_str("zone-association"),
-            Self::LoadBalancer => f.write_str("api-load-balancer"),
-            Self::TargetGroup => f.write_str("api-target-group"),
-            Self::IamRole(role) => write!(f, "iam-role/{}", role.as_str()),
-            Self::InstanceProfile(role) => write!(f, "instance-profile/{}", role.as_str()),
-            Self::Leftover(kind, name) => write!(f, "{}/{name}", kind.as_str()),
+        match self.parts() {
+            (kind, Some(name)) => write!(f, "{kind}/{name}"),
+            (kind, None) => f.write_str(kind),
         }
     }
 }

@@ -48,8 +48,7 @@ impl Recovery {
     pub fn kinds(&self) -> BTreeMap<String, usize> {
         let mut kinds = BTreeMap::new();
         for resource in self.state.resources.keys() {
-            let text = resource.to_string();
-            *kinds.entry(text.split('/').next().unwrap_or_default().to_owned()).or_default() += 1;
+            *kinds.entry(resource.parts().0.to_owned()).or_default() += 1;
         }
         kinds
     }

@@ -20,11 +20,13 @@ pub fn follow(builder: &mut Builder<'_>) {
     let planes = builder.control_planes();
     let Some(plane) = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first()) else { return };
     let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
-    let details = differences(cluster, builder.input.uid, &if is_new { BTreeMap::new() } else { state.addons.clone() });
+    let have = if is_new { BTreeMap::new() } else { state.addons.clone() };
+    let details = differences(cluster, builder.input.uid, &have);
     if details.is_empty() {
         return;
     }
-    if matches!(cluster.packages, Packages::Bundle(_)) && details.iter().any(|line| !line.starts_with('-')) {
+    let is_applied = || wanted(cluster, builder.input.uid).iter().any(|addon| have.get(&addon.name) != Some(&addon.digest));
+    if matches!(cluster.packages, Packages::Bundle(_)) && is_applied() {
         for machine in &builder.desired.machines {
             if builder.phase(machine).serves() && !builder.is_dead(&machine.name) {
                 let before = [NodeTask::Configure, NodeTask::Ready, NodeTask::Label, NodeTask::Maintain];

@@ -21,15 +21,10 @@ pub(super) fn next(view: &View) -> Decision {
         return Decision::Done;
     }
     if let Some(machine) = site.planes.iter().find(|machine| view.is_stuck(machine)) {
-        return failed(view, machine);
+        return super::failed(view, machine);
     }
     let Some(members) = &view.members else { return site.silent() };
     site.tidy(members).or_else(|| site.join(members)).or_else(|| site.restore(members)).unwrap_or_else(|| site.replace(members))
-}
-
-pub(super) fn failed(view: &View, machine: &Machine) -> Decision {
-    let abort = if view.to.is_none() { "; or --abort" } else { "" };
-    super::stuck(view, machine, &format!("mend that, then run the same command again{abort}"))
 }
 
 struct Site<'a> {
@@ -343,7 +338,7 @@ impl<'a> Site<'a> {
                 health => {
                     let is = if health.is_none() { "is silent" } else { "is not healthy" };
                     let what = format!("the etcd member of {name} {is}: {}", Quorum::of(members));
-                    return Some(Decision::blocked(what, MEND));
+                    return Some(Decision::blocked(what, self.view.mend()));
                 }
             }
         }
@@ -358,7 +353,7 @@ impl<'a> Site<'a> {
             true => Decision::Wait { what: format!("the etcd member of {name} to catch up"), until },
             false => Decision::blocked(
                 format!("the etcd member of {name} has been a learner for {} min", (self.view.now - member.since) / 60),
-                "look at the log of etcd there; or --abort, which takes it out again",
+                format!("look at the log of etcd there; or {}, which takes it out again", self.view.abort_flag()),
             ),
         }
     }
@@ -376,13 +371,10 @@ impl<'a> Site<'a> {
             true => {
                 Decision::Wait { what: format!("{} to be Ready: {why}", machine.slot), until: until.max(self.view.now + LOOK) }
             }
-            false => Decision::blocked(format!("control plane {} is not Ready: {why}", machine.slot), MEND),
+            false => Decision::blocked(format!("control plane {} is not Ready: {why}", machine.slot), self.view.mend()),
         })
     }
 }
-
-const MEND: &str =
-    "kubewright validate says what to do; --force goes on with what was unhealthy before, as far as the quorum allows";
 
 fn no_quorum(machine: &Machine, quorum: Quorum, does: &str) -> Decision {
     Decision::blocked(

@@ -2,7 +2,7 @@
 
 use crate::cluster::policy::etcd::is_short;
 use crate::rolling::upgrade::SETTLED;
-use crate::rolling::{Decision, Health, Machine, Member, PATIENCE, Stage, Step, View, Work, control, in_work};
+use crate::rolling::{Decision, Health, Machine, Member, PATIENCE, Stage, Step, View, Work, in_work};
 
 const MEND: &str = "kubewright etcd status names what is wrong; kubewright update --yes replaces a machine that is dead";
 
@@ -13,7 +13,7 @@ pub(super) fn next(view: &View) -> Decision {
         return in_work(view, machine, work);
     }
     if let Some(machine) = all().find(|machine| view.is_stuck(machine)) {
-        return control::failed(view, machine);
+        return super::failed(view, machine);
     }
     if let Some(retired) = all().find(|machine| machine.drained && !view.on_hosts) {
         return step(retired, Work::Replace);

@@ -134,3 +134,9 @@ fn in_work(view: &View, machine: &Machine, work: &Work) -> Decision {
     let until = (machine.since + work.limit()).max(view.now + LOOK);
     Decision::Wait { what: format!("{}: {}", machine.slot, work.doing()), until }
 }
+
+/// A roll stops at a machine whose step has failed.
+fn failed(view: &View, machine: &Machine) -> Decision {
+    let abort = view.or_abort();
+    stuck(view, machine, &format!("mend that, then run the same command again{abort}"))
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::desired::Slot;
 use crate::rolling::{
-    Cordon, Decision, FORCED, Group, Health, LOOK, Machine, PATIENCE, READY, Stage, Step, Time, View, Work, control, in_work,
+    Cordon, Decision, FORCED, Group, Health, LOOK, Machine, PATIENCE, READY, Stage, Step, Time, View, Work, in_work,
 };
 
 /// What a group asks for next; done where it is at rest.
@@ -82,7 +82,7 @@ impl<'a> Crew<'a> {
         let cordoned = self.idle().find(|machine| machine.stage == Stage::Joined && machine.cordon == Cordon::Ours);
         let undone = cordoned.map(|machine| self.step(machine, Work::Uncordon));
         undone.or_else(|| self.busy()).unwrap_or_else(|| match self.machines.iter().find(|machine| self.view.is_stuck(machine)) {
-            Some(machine) => control::failed(self.view, machine),
+            Some(machine) => super::failed(self.view, machine),
             None => Decision::Done,
         })
     }
@@ -221,7 +221,7 @@ impl<'a> Crew<'a> {
             return wait;
         }
         if let Some(machine) = self.machines.iter().find(|machine| self.view.is_stuck(machine)) {
-            return control::failed(self.view, machine);
+            return super::failed(self.view, machine);
         }
         let going = self.going();
         if going.is_empty() && self.live() == self.count() {
@@ -290,7 +290,7 @@ pub(super) fn drain(view: &View, machine: &Machine) -> Decision {
     let kept = machine.blockers.iter().find(|blocker| blocker.never && view.is_kept(machine));
     if let Some(blocker) = kept {
         let what = format!("{} would never be drained: {blocker}", machine.slot);
-        let abort = if view.to.is_none() { "; or --abort" } else { "" };
+        let abort = view.or_abort();
         let next = format!("change {}, or run one more replica of what it protects{abort}", blocker.budget);
         return Decision::blocked(what, next);
     }

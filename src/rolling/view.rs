@@ -35,6 +35,8 @@ pub struct View {
     pub on_hosts: bool,
     /// The API has a load balancer.
     pub balanced: bool,
+    /// The cluster's name, where the roll is part of an `update`: that has neither --force nor --abort.
+    pub in_update: Option<String>,
 }
 
 /// An instance group and how its machines are replaced.
@@ -178,6 +180,22 @@ impl View {
     /// When no client comes any more to a control plane that was withdrawn at this time.
     pub fn forgotten(&self, withdrawn: Time) -> Time {
         withdrawn + if self.balanced { super::DEREGISTERING } else { super::FORGETTING }
+    }
+
+    /// What to type to give up.
+    pub(super) fn abort_flag(&self) -> String {
+        self.in_update.as_ref().map_or_else(|| "--abort".into(), |name| format!("kubewright rolling-update {name} --abort --yes"))
+    }
+
+    /// The end of a piece of advice. An upgrade cannot be given up.
+    pub(super) fn or_abort(&self) -> String {
+        if self.to.is_none() { format!("; or {}", self.abort_flag()) } else { String::new() }
+    }
+
+    /// What to do about a machine or a member that is not well.
+    pub(super) fn mend(&self) -> String {
+        let force = "; --force goes on with what was unhealthy before, as far as the quorum allows";
+        format!("kubewright validate says what to do{}", if self.in_update.is_none() { force } else { "" })
     }
 
     pub fn is_of_etcd(&self, machine: &Machine) -> bool {

@@ -235,7 +235,7 @@ async fn apply(
         );
         return Ok(report::exit_code(&report.outcome));
     }
-    next(session, &report, &again, command);
+    next(session, &report, &again, request.create);
     Ok(report::exit_code(&report.outcome))
 }
 
@@ -246,10 +246,9 @@ fn name(request: &UpdateRequest) -> String {
     }
 }
 
-fn next(session: &Session<'_>, report: &Report, again: &str, command: &str) {
+fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
     let cluster = &report.cluster;
     if report.outcome.is_complete() {
-        let first = command.starts_with("kubewright create");
         let command =
             if first { format!("kubewright export kubeconfig {cluster}") } else { format!("kubewright validate {cluster}") };
         return session.next("Next:", &command, None);

@@ -294,13 +294,7 @@ pub(super) async fn replace_dead(
         dead: true,
         ..RollRequest::default()
     };
-    let mut rolled = rolled(run, &request, opened, recorder).await?;
-    if let End::Blocked(stop) = &mut rolled.end {
-        // An update has no such flags, and goes as far as the first one would.
-        let next = stop.next.split("; --force").next().unwrap_or_default();
-        stop.next = next.replace("--abort", &format!("kubewright rolling-update {} --abort --yes", opened.cluster.name));
-    }
-    Ok(rolled)
+    rolled(run, &request, opened, recorder).await
 }
 
 async fn rolled(

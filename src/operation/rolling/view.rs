@@ -65,6 +65,7 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
         etcd: site.etcd,
         on_hosts: site.cluster.is_on_hosts(),
         balanced: site.observed.behind_balancer().is_some(),
+        in_update: site.request.dead.then(|| site.cluster.name.clone()),
         ..View::default()
     };
     for (slot, instance, node) in machines(site, state) {

@@ -57,8 +57,8 @@ impl Seen<'_> {
         problems.extend(self.etcd());
         problems.extend(self.static_pods());
         let (addons, told) = self.addons();
-        let blind = addons.iter().any(|problem| problem.what.contains("coredns") || problem.what.contains("kube-proxy"));
-        problems.extend(addons);
+        let blind = addons.iter().any(|(name, _)| ["coredns", "kube-proxy"].contains(name));
+        problems.extend(addons.into_iter().map(|(_, problem)| problem));
         problems.extend(self.dns().filter(|_| !blind));
         problems.extend(self.other_pods(&told));
         problems.extend(self.requests());
@@ -141,8 +141,8 @@ impl Seen<'_> {
         problems
     }
 
-    /// DaemonSets and Deployments of the system, and the pods that are told with them.
-    fn addons(&self) -> (Vec<Problem>, BTreeSet<&str>) {
+    /// DaemonSets and Deployments of the system, each by its name, and the pods that are told with them.
+    fn addons(&self) -> (Vec<(&str, Problem)>, BTreeSet<&str>) {
         let (mut problems, mut told) = (vec![], BTreeSet::new());
         let Some(addons) = &self.vitals.addons else { return (problems, told) };
         let mut required = vec![("kube-system", "kube-proxy"), ("kube-system", "coredns")];
@@ -150,22 +150,24 @@ impl Seen<'_> {
         required.rotate_right(usize::from(self.cni != Cni::None));
         for (namespace, name) in required {
             if !addons.iter().any(|addon| (addon.namespace.as_str(), addon.name.as_str()) == (namespace, name)) {
-                problems.push(self.missing(namespace, name));
+                problems.push((name, self.missing(namespace, name)));
             }
         }
         for addon in addons.iter().filter(|addon| SYSTEM.contains(&addon.namespace.as_str())) {
             let own: Vec<&SeenPod> = self.pods.iter().filter(|pod| !pod.ready && belongs(pod, addon)).collect();
             let excused = own.iter().filter(|pod| self.is_down(&pod.node)).count() as u64;
             told.extend(own.iter().map(|pod| pod.name.as_str()));
-            let (kind, name) = (addon.kind.to_lowercase(), &addon.name);
+            let (kind, name) = (addon.kind.to_lowercase(), addon.name.as_str());
             if addon.wanted == 0 && addon.name == "coredns" {
-                problems.push(
+                problems.push((
+                    name,
                     Problem::new("coredns has no replicas, so no name in the cluster is found")
                         .next(format!("kubectl -n {} scale {kind}/{name} --replicas=2", addon.namespace)),
-                );
+                ));
             } else if addon.wanted.saturating_sub(addon.ready) > excused {
                 let why = own.iter().find(|pod| !self.is_down(&pod.node)).map(|pod| format!(": {} {}", pod.name, pod.reason));
-                problems.push(
+                problems.push((
+                    name,
                     Problem::new(format!(
                         "{name}: {} of {} pods are ready{}",
                         addon.ready,
@@ -173,7 +175,7 @@ impl Seen<'_> {
                         why.unwrap_or_default()
                     ))
                     .next(format!("kubectl -n {} describe {kind}/{name}", addon.namespace)),
-                );
+                ));
             }
         }
         (problems, told)

@@ -46,8 +46,6 @@ pub(super) fn next(view: &View) -> Decision {
 /// Seconds within which a kubelet of another version starts the static pods anew. Its Node is Ready meanwhile, and at first their old
 /// containers answer.
 pub const SETTLED: Time = 20;
-const MEND: &str =
-    "kubewright validate says what to do; --force goes on with what was unhealthy before, as far as the quorum allows";
 const AGAIN: &str = "mend that, then run the same command again";
 
 struct Site<'a> {
@@ -106,7 +104,7 @@ impl<'a> Site<'a> {
                     return Some(Decision::blocked(format!("{slot} has not joined"), "kubewright update --yes joins it first"));
                 }
                 (Stage::Joined, Health::NotReady(why)) if machine.ill_before && !begun && !self.view.force => {
-                    return Some(Decision::blocked(format!("{slot} is not Ready: {why}"), MEND));
+                    return Some(Decision::blocked(format!("{slot} is not Ready: {why}"), self.view.mend()));
                 }
                 _ => {}
             }
@@ -207,7 +205,7 @@ impl<'a> Site<'a> {
             // The only one is silent because it is being upgraded: that is gone on with.
             (Some(only), None) if only.cordon == Cordon::Ours && only.drained => self.upgrade(only),
             _ if self.view.now < until => Decision::Wait { what: "etcd to tell its members".into(), until },
-            _ => Decision::blocked("etcd does not tell its members, so no control plane may be stopped", MEND),
+            _ => Decision::blocked("etcd does not tell its members, so no control plane may be stopped", self.view.mend()),
         }
     }
 
@@ -227,7 +225,7 @@ impl<'a> Site<'a> {
             let until = member.since + patience;
             return Some(match self.view.now < until {
                 true => Decision::Wait { what: format!("the etcd member of {name}"), until },
-                false => Decision::blocked(format!("the etcd member of {name} {is}: {}", Quorum::of(members)), MEND),
+                false => Decision::blocked(format!("the etcd member of {name} {is}: {}", Quorum::of(members)), self.view.mend()),
             });
         }
         let during = Quorum::of(members).less(usize::from(own.is_some_and(|member| member.healthy == Some(true))));
