@@ -218,9 +218,42 @@ impl NodeTask {
         )
     }
 
+    /// Whether all its steps run on the machine itself, so that no control plane has to answer.
+    pub fn asks_nobody(self) -> bool {
+        match self {
+            Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
+            Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
+            Self::Point | Self::Divert => true,
+            Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
+            Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
+            Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
+            Self::Upgrade | Self::UpgradeFirst | Self::Refresh => false,
+        }
+    }
+
+    /// Whether it gives a machine that has joined the addresses of its peers.
+    pub fn points(self) -> bool {
+        matches!(self, Self::Point | Self::Divert)
+    }
+
+    /// Whether the machine never serves again once it has begun.
+    pub fn takes_out(self) -> bool {
+        matches!(self, Self::Drain | Self::Reset)
+    }
+
+    /// Whether it leaves the Node cordoned.
+    pub fn cordons(self) -> bool {
+        matches!(self, Self::Cordon | Self::Evict | Self::DeletePods)
+    }
+
+    /// Whether the machine has all of [`UPKEEP`] afterwards.
+    pub fn maintains(self) -> bool {
+        matches!(self, Self::JoinWorker | Self::Ready | Self::Maintain | Self::InitEtcd | Self::JoinEtcd)
+    }
+
     /// Whether the machine is afterwards what it was before.
     pub fn comes_back(self) -> bool {
         let upgrades = matches!(self, Self::Refresh | Self::PatchEtcd | Self::Upgrade | Self::UpgradeFirst);
-        upgrades || matches!(self, Self::Cordon | Self::Uncordon | Self::Evict | Self::DeletePods)
+        upgrades || self.cordons() || self == Self::Uncordon
     }
 }

@@ -23,8 +23,8 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         permit = wait::turn(world, &shared.node_permits, slot) => permit?,
         () = world.stop.cancelled() => return Ok(Performed::Untouched),
     };
-    let leaves = matches!(task, NodeTask::Drain | NodeTask::Reset);
-    if leaves || matches!(task, NodeTask::Cordon | NodeTask::Evict | NodeTask::DeletePods) {
+    let leaves = task.takes_out();
+    if leaves || task.cordons() {
         // First of all: a cordon that nobody has written down would be taken for somebody else's, and a machine whose Node is gone for
         // one that has joined.
         let slot = slot.to_owned();
@@ -46,7 +46,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     );
     let (peers, registries) =
         (machine.as_ref().map(|machine| machine.peers.clone()).unwrap_or_default(), registries(&fleet.cluster));
-    if matches!(task, NodeTask::Configure | NodeTask::Point | NodeTask::Divert | NodeTask::Registries) {
+    if task.points() || matches!(task, NodeTask::Configure | NodeTask::Registries) {
         // Until it is done nobody knows what the machine has.
         let (slot, begun) = (slot.to_owned(), told.clone().map(|told| Told { live: String::new(), ..told }));
         let edit = move |state: &mut State| {
@@ -169,14 +169,11 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
                 node.snapshot = Some(now.to_string());
             }
             node.cordoned &= task != NodeTask::Uncordon;
-            if matches!(
-                task,
-                NodeTask::JoinWorker | NodeTask::Ready | NodeTask::Maintain | NodeTask::InitEtcd | NodeTask::JoinEtcd
-            ) {
+            if task.maintains() {
                 node.upkeep = role.map_or(0, upkeep);
             }
             let joins = task.joins();
-            if joins || matches!(task, NodeTask::Point | NodeTask::Divert) {
+            if joins || task.points() {
                 (node.peers, node.unpointed) = (peers, false);
             }
             if joins || task == NodeTask::Registries {

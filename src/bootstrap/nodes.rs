@@ -271,18 +271,14 @@ impl SshNodes {
         let line = async {
             match task {
                 _ if task.is_about_machine() => Ok(None),
-                NodeTask::Maintain | NodeTask::Point | NodeTask::Divert => self.near(fleet, machine, events).await.map(Some),
+                _ if task == NodeTask::Maintain || task.points() => self.near(fleet, machine, events).await.map(Some),
                 _ => self.line(fleet, machine, events).await.map(Some),
             }
         };
         // The bundle is read while the machine boots.
         let (bundle, line) = tokio::try_join!(bundle, line)?;
         let control = match task {
-            NodeTask::Prepare | NodeTask::Init | NodeTask::Fetch | NodeTask::Maintain | NodeTask::Renew | NodeTask::Identify => {
-                None
-            }
-            NodeTask::Rekey | NodeTask::Encrypt | NodeTask::Network | NodeTask::Addons | NodeTask::AllAddons => None,
-            NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Reset => None,
+            _ if task.asks_nobody() => None,
             _ if group.role == Role::Etcd && task.is_on_machine() => None,
             // A control plane that has joined answers for itself.
             NodeTask::Label | NodeTask::Ready | NodeTask::Configure if group.role.serves_api() => None,

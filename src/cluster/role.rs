@@ -30,6 +30,12 @@ impl Role {
         self != Self::Bastion
     }
 
+    /// Whether its machines run kubeadm's static pods, with certificates that they sign themselves. Which of them runs etcd, says
+    /// [`Cluster::etcd_role`].
+    pub fn has_static_pods(self) -> bool {
+        matches!(self, Self::ControlPlane | Self::Etcd)
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             Self::ControlPlane => "control-plane",

@@ -87,7 +87,7 @@ pub(super) fn missing(cluster: &Cluster, plan: &Plan) -> Option<Problem> {
             Work::Node { task, .. } => task,
             Work::Calls(_) => return false,
         };
-        matches!(task, NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::JoinWorker)
+        task.joins()
     };
     let why = Bundle::version(folder).err().filter(|_| plan.actions.iter().any(installs))?;
     Some(Problem { what: format!("no machine can be made: {why}"), next: "say where it is: --bundle DIR".into() })

@@ -241,7 +241,7 @@ pub fn workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     let cluster = builder.input.recorded.with_leaving(builder.input.cluster);
     for (slot, node) in builder.input.recorded.nodes.iter().filter(|(_, node)| node.phase >= NodePhase::Joined) {
         let resource = ResourceId::Instance(slot.clone());
-        let of_plane = matches!(group_of(&cluster, slot), Some((_, Role::ControlPlane | Role::Etcd)));
+        let of_plane = group_of(&cluster, slot).is_some_and(|(_, role)| role.has_static_pods());
         if of_plane || builder.found.id(&resource) == Some(&node.instance) {
             continue;
         }

@@ -223,7 +223,7 @@ pub fn needed_images(version: KubernetesVersion, role: Role) -> Vec<String> {
     if role.serves_api() {
         names.extend(["kube-apiserver", "kube-controller-manager", "kube-scheduler"].map(own));
     }
-    names.extend(matches!(role, Role::ControlPlane | Role::Etcd).then(|| "registry.k8s.io/etcd:".into()));
+    names.extend(role.has_static_pods().then(|| "registry.k8s.io/etcd:".into()));
     names
 }
 

@@ -23,7 +23,7 @@ const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 /// All certificates of a machine, now.
 pub(super) fn renew(list: &mut List, role: Role) -> Result<(), String> {
-    if matches!(role, Role::ControlPlane | Role::Etcd) {
+    if role.has_static_pods() {
         timers(list, role)?;
         let script = body("renew", json!({"path": format!("{PROGRAMS}/certificates")}))?;
         list.named("renew", 30 * MINUTE, "kubeadm certs renew all", Work::Unit(script));

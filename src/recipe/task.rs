@@ -3,7 +3,6 @@
 use super::kubeadm::Place;
 use super::steps::{List, Step, steps};
 use super::{Bundle, Fleet, addons, hosts, members, peers, registries};
-use crate::cluster::Role;
 use crate::task::NodeTask;
 
 pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
@@ -28,7 +27,7 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         peers::loopback(&mut list, place)?;
     }
     // A join that is tried again empties the kubelet's folder.
-    if task.joins() && has_registries && group.role != Role::Etcd {
+    if task.joins() && has_registries && group.role.joins() {
         registries::write(&mut list, "registries", cluster)?;
     }
     Ok(list.0)

@@ -44,7 +44,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
             let packages = |programs: &[&str]| apt_packages(cluster, mirror.as_deref(), signing_key.as_deref(), programs);
             list.add("packages", 15 * MINUTE, Work::Unit(packages(&["kubeadm"])?));
             late = packages(&LATER)?.replacen("main()", "programs()", 1);
-            if place.group.role != Role::Node {
+            if place.group.role.has_static_pods() {
                 list.add("images", 15 * MINUTE, Work::Unit(pull(cluster)?));
             }
         }

@@ -40,7 +40,7 @@ fn page(validation: &Validation) -> Page {
     let mut table = Table::new(&["NODE", "INSTANCE", "ROLE", "READY", "VERSION"]);
     for row in &validation.nodes {
         let ready = if row.ready { "yes" } else { "no" };
-        table.row(vec![row.slot.clone(), row.instance.clone(), row.role.clone(), ready.into(), row.version.clone()]);
+        table.row(vec![row.slot.clone(), row.instance.clone(), row.role.as_str().into(), ready.into(), row.version.clone()]);
     }
     let mut page = if validation.nodes.is_empty() { Page::new(usize::MAX) } else { table.page() };
     if validation.is_valid() {

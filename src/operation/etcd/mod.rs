@@ -90,10 +90,7 @@ impl Site {
         let there: BTreeSet<String> = fleet.machines.keys().cloned().collect();
         fleet.ready_control_planes.retain(|slot| there.contains(slot));
         fleet.etcd_machines.retain(|slot| there.contains(slot) && state.nodes.get(slot).is_some_and(|node| node.phase.serves()));
-        let planes = fleet
-            .machines
-            .values()
-            .filter(|machine| role(&fleet, &machine.slot).is_some_and(|role| matches!(role, Role::ControlPlane | Role::Etcd)));
+        let planes = fleet.machines.values().filter(|machine| role(&fleet, &machine.slot).is_some_and(Role::has_static_pods));
         let unready = planes
             .map(|machine| machine.slot.clone())
             .filter(|slot| !fleet.ready_control_planes.contains(slot) && !fleet.etcd_machines.contains(slot));

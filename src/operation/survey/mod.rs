@@ -12,7 +12,7 @@ use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
 use crate::bootstrap::ssh::known_keys;
 use crate::cloud::none::NoAccount;
-use crate::cluster::{Cluster, Host, InstanceGroup, Role, SshServer};
+use crate::cluster::{Cluster, Host, InstanceGroup, SshServer};
 use crate::desired::Slot;
 use crate::inspect::Query;
 use crate::observed::{Observed, SeenHost};
@@ -126,11 +126,8 @@ fn with_keys(host: &Host, pinned: Option<&Host>, file: &str) -> Host {
 async fn endpoint(env: &Env, cluster: &Cluster, state: &State) -> Option<String> {
     let name = &cluster.api.endpoint.as_ref()?.address;
     let is_unknown = name.parse::<std::net::Ipv4Addr>().is_err() && env.resolver.finds(name).await == Some(false);
-    let planes = state
-        .hosts
-        .values()
-        .filter(|known| known.role == Role::ControlPlane)
-        .filter_map(|known| known.host.private_address.clone());
+    let planes =
+        state.hosts.values().filter(|known| known.role.serves_api()).filter_map(|known| known.host.private_address.clone());
     let planes = planes.collect::<Vec<_>>().join(", ");
     is_unknown.then(|| {
         format!("api.endpoint {name} does not resolve here; let it lead to {planes}, or to a load balancer in front of them")

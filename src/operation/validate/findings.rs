@@ -77,7 +77,7 @@ impl Seen<'_> {
     fn etcd(&self) -> Vec<Problem> {
         let Some(members) = self.vitals.etcd.as_ref().filter(|_| !self.has_etcd_apart) else { return vec![] };
         let mut problems = vec![];
-        let control_planes: Vec<&NodeRow> = self.rows.iter().filter(|row| row.role == "control-plane").collect();
+        let control_planes: Vec<&NodeRow> = self.rows.iter().filter(|row| row.role.serves_api()).collect();
         let asked = control_planes.iter().find(|row| row.slot == self.asked).map(|row| row.node()).unwrap_or_default();
         for member in members {
             let owner = control_planes
@@ -115,7 +115,7 @@ impl Seen<'_> {
     fn static_pods(&self) -> Vec<Problem> {
         let name = |part: &str, row: &NodeRow| format!("{part}-{}", row.node());
         let rows: Vec<&NodeRow> =
-            self.rows.iter().filter(|row| row.role == "control-plane" && row.ready && row.cause.is_none()).collect();
+            self.rows.iter().filter(|row| row.role.serves_api() && row.ready && row.cause.is_none()).collect();
         let is = |pod: &SeenPod, wanted: &str| pod.namespace == "kube-system" && pod.name == wanted;
         // An API server without a single mirror pod does not show them.
         if !self.pods.iter().any(|pod| rows.iter().any(|row| STATIC.iter().any(|part| is(pod, &name(part, row))))) {
@@ -183,7 +183,7 @@ impl Seen<'_> {
 
     fn missing(&self, namespace: &str, name: &str) -> Problem {
         let problem = Problem::new(format!("{name} is missing in the namespace {namespace}"));
-        let first = self.rows.iter().find(|row| row.role == "control-plane");
+        let first = self.rows.iter().find(|row| row.role.serves_api());
         let by = match name {
             "kube-proxy" | "coredns" => format!("kubeadm init phase addon {name} --config /etc/kubernetes/kubewright/init.yaml"),
             "cilium" => return problem,

@@ -75,7 +75,7 @@ impl Problem {
 pub struct NodeRow {
     pub slot: String,
     pub instance: String,
-    pub role: String,
+    pub role: Role,
     pub address: String,
     pub ready: bool,
     pub version: String,
@@ -283,14 +283,14 @@ impl Site<'_> {
             Some(instance) if instance.runs() => {}
             Some(instance) if instance.is_stopped() => {
                 let mut start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
-                if row.role == Role::Node.as_str() {
+                if !row.role.serves_api() {
                     start += &format!("; or have another made:  kubewright update {} --yes", self.state.cluster);
                 }
                 return cause(format!("its instance is {}", instance.state), Some(start));
             }
             Some(instance) if instance.is_live() => return cause(format!("its instance is {}", instance.state), None),
             // `update` makes no lost control plane anew.
-            _ => return cause("its instance is gone".into(), update.filter(|_| row.role != Role::ControlPlane.as_str())),
+            _ => return cause("its instance is gone".into(), update.filter(|_| !row.role.serves_api())),
         }
         // The host keys of a machine that nobody has spoken to would be waited for.
         let known = self.fleet.machines.get(&row.slot).is_some_and(|machine| !machine.host_keys.is_empty());
@@ -351,7 +351,7 @@ impl Site<'_> {
             rows.push(NodeRow {
                 slot: slot.clone(),
                 instance: record.id.clone(),
-                role: group.role.as_str().into(),
+                role: group.role,
                 address: machine.private_address.clone(),
                 ready: node.is_some_and(|node| node.ready),
                 version: node.map(|node| node.version.clone()).unwrap_or_default(),

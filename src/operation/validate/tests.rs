@@ -9,7 +9,7 @@ fn row(slot: &str, instance: &str, role: &str) -> NodeRow {
     NodeRow {
         slot: slot.into(),
         instance: instance.into(),
-        role: role.into(),
+        role: serde_json::from_value(role.into()).unwrap(),
         address: format!("10.0.0.{}", instance.trim_start_matches("i-")),
         ready: true,
         version: "v1.34.2".into(),

@@ -31,10 +31,10 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     list.add("cri", 2 * MINUTE, Work::Now(body("cri", json!({"pause": policy(cluster.kubernetes).sandbox_image()}))?));
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, false)?));
     list.mix(bundle.and_then(|bundle| bundle.sum("bin/kubelet")).unwrap_or_default());
-    if apt && place.group.role != Role::Node {
+    if apt && place.group.role.has_static_pods() {
         list.add("images", 15 * MINUTE, Work::Unit(pull(cluster)?));
     }
-    if place.group.role != Role::Node {
+    if place.group.role.has_static_pods() {
         list.add("certificates", MINUTE, Work::Now(certificates(pki, place.group.role)?));
     }
     if place.group.role.serves_api() {
