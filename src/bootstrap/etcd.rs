@@ -148,7 +148,7 @@ impl EtcdWork {
                 let machine = fleet.machines.get(of).ok_or(format!("there is no machine in slot {of}"))?;
                 let group = fleet.group_of(machine).ok_or(format!("no instance group `{}`", machine.group))?;
                 let had = Marks { taints: machine.marks.taints.clone(), ..Marks::default() };
-                steps::labels(Place { cluster: &fleet.cluster, group, machine }, &had)
+                crate::recipe::node::labels(Place { cluster: &fleet.cluster, group, machine }, &had)
             }
         }
     }

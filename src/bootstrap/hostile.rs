@@ -166,7 +166,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
             .chain([NodeTask::Refresh, NodeTask::Reset])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
-        for step in steps::steps(task, place, pki, None)? {
+        for step in crate::recipe::node::steps(task, place, pki, None)? {
             scripts += match &step.work {
                 steps::Work::Registered { .. } | steps::Work::Identity => "",
                 steps::Work::Upload { body, .. } => body,

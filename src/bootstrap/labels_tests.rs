@@ -7,7 +7,7 @@ use super::hostile::{cluster, machine};
 use crate::cluster::{Cluster, Marks, Taint, TaintEffect};
 use crate::recipe::Machine;
 use crate::recipe::kubeadm::Place;
-use crate::recipe::steps::labels;
+use crate::recipe::node::labels;
 
 fn marks(labels: &[(&str, &str)], taints: &[(&str, &str)]) -> Marks {
     let taint =

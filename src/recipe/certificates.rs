@@ -10,14 +10,12 @@ use serde_json::json;
 
 use super::kubeadm::{Place, encryption_file};
 use super::steps::{List, MINUTE, Work, body, etcd, files};
-use super::timers::{PROGRAMS, timers};
+use super::timers::{ADDRESS, PROGRAMS, approver, timers};
 use crate::cluster::Role;
 use crate::cluster::serving::can_sign_kubelets;
 use crate::pki::{Holder, Keyring, Pki, client_pair};
 use crate::secret::Secret;
 
-/// The label with a machine's address. The admission plugin NodeRestriction keeps kubelets from setting labels of this prefix.
-pub(super) const ADDRESS: &str = "node-restriction.kubernetes.io/kubewright-address";
 /// The life of a kubelet's client certificate.
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
@@ -43,11 +41,6 @@ pub(crate) fn identity(place: Place<'_>, pki: &Pki, now: Timestamp) -> Result<Se
     let user = format!("system:node:{}", place.machine.node);
     let (cert, key) = client_pair(pki, now, &Holder { user, group: Some("system:nodes".into()), validity: YEAR })?;
     body("identity", json!({"pair": cert + key.expose()})).map(Secret::new)
-}
-
-/// Defines `approve`.
-pub(super) fn approver() -> Result<String, String> {
-    body("approve", json!({"address_path": format!("jsonpath={{.metadata.labels.{}}}", ADDRESS.replace('.', "\\."))}))
 }
 
 /// Approves the first serving certificate of a kubelet that asks for one.

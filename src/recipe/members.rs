@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::Fleet;
 use super::kubeadm::{CRI_SOCKET, Place, document, etcd_urls, machine_file};
-use super::steps::{List, MINUTE, WATCH, Work, body, etcd, maintain};
+use super::steps::{List, MINUTE, WATCH, Work, body, etcd};
+use super::timers::maintain;
 use crate::cluster::components::lay_over;
 
 /// A script that may render, try and set back static pods.

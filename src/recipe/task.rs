@@ -1,7 +1,8 @@
 //! The steps of any task on any machine: those of a Node, and what a host, a machine of etcd or a registry adds.
 
 use super::kubeadm::Place;
-use super::steps::{List, Step, steps};
+use super::node::steps;
+use super::steps::{List, Step};
 use super::{Bundle, Fleet, addons, hosts, members, peers, registries};
 use crate::task::NodeTask;
 

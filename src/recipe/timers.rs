@@ -2,12 +2,27 @@
 
 use serde_json::{Value, json};
 
-use super::certificates::approver;
-use super::steps::{List, MINUTE, Work, body, etcd_tool};
+use super::kubeadm::Place;
+use super::steps::{List, MINUTE, Work, body, etcd_tool, updates};
 use super::template::render;
 use crate::cluster::{Role, SNAPSHOT_PART};
 
 pub(super) const PROGRAMS: &str = "/usr/local/lib/kubewright";
+/// The label with a machine's address. The admission plugin NodeRestriction keeps kubelets from setting labels of this prefix.
+pub(super) const ADDRESS: &str = "node-restriction.kubernetes.io/kubewright-address";
+
+pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    // No user data has held back the updates of a host.
+    if !place.cluster.is_on_hosts() {
+        list.add("updates", MINUTE, Work::Now(updates::let_in()?));
+    }
+    if place.group.role.has_kubelet() { timers(list, place.group.role) } else { Ok(()) }
+}
+
+/// Defines `approve`.
+pub(super) fn approver() -> Result<String, String> {
+    body("approve", json!({"address_path": format!("jsonpath={{.metadata.labels.{}}}", ADDRESS.replace('.', "\\."))}))
+}
 
 pub(super) fn timers(list: &mut List, role: Role) -> Result<(), String> {
     let program = |user: &str| render("program.sh.j2", json!({"kubeconfig": format!("/etc/kubernetes/{user}.conf")}));

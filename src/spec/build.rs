@@ -10,7 +10,7 @@ mod lost_nodes;
 
 use super::SpecFiles;
 use super::file::{ApiKeys, GroupKeys, PackageKeys, SpecFile, SshKeys};
-use super::place::{At, Span};
+use super::place::{At, Span, value};
 use super::problem::{Code, Fault, Findings, quoted};
 use super::public_key;
 use super::read::{List, Map};
@@ -29,11 +29,6 @@ pub(crate) struct Surroundings<'a> {
     /// Folder of the spec.
     pub base: &'a Path,
     pub files: &'a dyn SpecFiles,
-}
-
-/// The value of a key that was read without a problem.
-pub(super) fn value<T: Clone>(key: &Option<At<T>>) -> Option<T> {
-    key.as_ref().map(|at| at.value.clone())
 }
 
 /// `None` if a problem was reported, here or before.

@@ -68,3 +68,8 @@ pub(crate) fn line_around(text: &str, byte: usize) -> (usize, &str) {
     let line = rest.split('\n').next().unwrap_or_default();
     (start, line.strip_suffix('\r').unwrap_or(line))
 }
+
+/// The value of a key that was read without a problem.
+pub(super) fn value<T: Clone>(key: &Option<At<T>>) -> Option<T> {
+    key.as_ref().map(|at| at.value.clone())
+}

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::build::value;
 use super::file::{PatchKeys, SpecFile};
-use super::place::At;
+use super::place::{At, value};
 use super::problem::Findings;
 use super::read::List;
 use super::source;

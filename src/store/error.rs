@@ -5,9 +5,8 @@ use std::fmt;
 use jiff::Timestamp;
 
 use super::envelope::Unreadable;
-use super::lock::LockStatus;
 use super::objects::ObjectError;
-use super::previous::Earlier;
+use super::status::{Earlier, LockStatus};
 use crate::clean::marked;
 
 /// What went wrong with a cluster's store. Cloned where several waiting updates failed together.

@@ -14,6 +14,7 @@ use super::cluster::ClusterStore;
 use super::error::{StoreError, span};
 use super::objects::{Object, Version};
 use super::settle::Settled;
+use super::status::LockStatus;
 
 pub(super) const LOCK: &str = "lock.json";
 /// Newest format of a lock that this build understands, and the one it writes.
@@ -87,32 +88,6 @@ fn place() -> String {
         (Ok(boot), Ok(processes)) => format!("{} {}", boot.trim(), processes.display()),
         (Err(_), _) | (_, Err(_)) => String::new(),
     }
-}
-
-/// A lock that somebody holds, with ages by the store's clock.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LockStatus {
-    pub by: String,
-    pub host: String,
-    pub pid: u32,
-    pub command: String,
-    /// When the run began, by its own clock.
-    pub started: Option<Timestamp>,
-    /// When the lock was acquired, by the store's clock.
-    pub since: Option<Timestamp>,
-    pub age: Option<Duration>,
-    pub heartbeat_age: Duration,
-    /// No heartbeat for [`STALE`].
-    pub stale: bool,
-    /// Taken on this very machine, by a process that can be seen from here if it exists.
-    pub here: bool,
-    /// The process that took it does not exist any more, on the host of whoever asks; the store cannot know.
-    pub gone: bool,
-    /// kubewright wrote it, in a format that this build knows. Any other lock is left to people.
-    pub readable: bool,
-    /// The write that was looked at: another one after it means that the holder lives.
-    #[serde(skip)]
-    pub(super) version: Version,
 }
 
 impl LockStatus {

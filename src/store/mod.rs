@@ -29,6 +29,7 @@ mod revisions;
 mod secrets;
 mod settle;
 mod snapshots;
+mod status;
 mod takeover;
 
 pub use cluster::{ClusterStore, Held, clusters};
@@ -38,10 +39,10 @@ pub use foreign::foreign;
 pub use key::check_key;
 pub(crate) use key::folder_of;
 pub use location::Location;
-pub use lock::{Hold, Lock, LockStatus, Owner};
+pub use lock::{Hold, Lock, Owner};
 #[cfg(any(test, feature = "stand-ins"))]
 pub use memory::MemoryObjects;
 pub use objects::{Condition, Object, ObjectError, Objects, Version};
-pub use previous::Earlier;
 pub use recorder::Recorder;
 pub use snapshots::{Listed, PART, Restore, RestorePhase, Snapshot};
+pub use status::{Earlier, LockStatus};

@@ -1,24 +1,13 @@
 //! States that were replaced: what is offered when the present one is damaged.
 
-use jiff::Timestamp;
-
 use super::cluster::{ClusterStore, STATE};
 use super::envelope::{Document, Unreadable};
 use super::error::StoreError;
 use super::settle::Settled;
+use super::status::Earlier;
 
 /// How many replaced states are looked at.
 const LOOKED_AT: usize = 10;
-
-/// A whole state that another one has replaced.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Earlier {
-    pub serial: u64,
-    /// By its writer's clock.
-    pub written: Timestamp,
-    /// `user@host`.
-    pub writer: String,
-}
 
 impl ClusterStore {
     /// Whole states that were replaced, the newest first, as far as the store keeps them: a folder keeps one, a bucket with versioning

@@ -7,9 +7,10 @@
 
 use super::cluster::ClusterStore;
 use super::error::StoreError;
-use super::lock::{LOCK, Lock, LockStatus, Note, Owner, RACES};
+use super::lock::{LOCK, Lock, Note, Owner, RACES};
 use super::objects::Object;
 use super::settle::Settled;
+use super::status::LockStatus;
 
 /// How often a fence starts again because the old holder saved in between.
 const FENCES: u32 = 20;

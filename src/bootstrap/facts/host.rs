@@ -7,7 +7,8 @@ use super::{Facts, Problem, judge, missing};
 use crate::clean;
 use crate::cluster::{Cluster, Host, InstanceGroup, Packages};
 use crate::recipe::Bundle;
-use crate::recipe::steps::{containerd_sums, system};
+use crate::recipe::prepare::system;
+use crate::recipe::steps::containerd_sums;
 
 #[derive(Clone, Debug)]
 pub struct HostFacts {

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Output};
-use crate::cli::command::change::stopped_at_once;
+use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::etcd::age;
 use crate::cli::render::table::Table;

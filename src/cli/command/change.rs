@@ -2,12 +2,12 @@
 
 use std::path::Path;
 use std::sync::Mutex;
-use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::{Failure, is_for_the_owner};
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
+use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
 use crate::cli::command::{rolling, saved};
 use crate::cli::progress::Progress;
@@ -90,11 +90,7 @@ fn command_of(plan: &Path, verb: &str, file: Option<&Path>) -> String {
 /// `command` is what was typed, to be repeated with --yes.
 pub(super) async fn run(session: &Session<'_>, request: UpdateRequest, args: ApplyArgs, command: &str) -> Result<u8, Refusal> {
     let env = session.env().await?;
-    if args.yes {
-        apply(session, &env, &request, &args, command).await
-    } else {
-        dry_run(session, &env, &request, args, command).await
-    }
+    if args.yes { apply(session, &env, &request, &args).await } else { dry_run(session, &env, &request, args, command).await }
 }
 
 async fn dry_run(
@@ -180,13 +176,7 @@ fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
     page
 }
 
-async fn apply(
-    session: &Session<'_>,
-    env: &Env,
-    request: &UpdateRequest,
-    args: &ApplyArgs,
-    command: &str,
-) -> Result<u8, Refusal> {
+async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: &ApplyArgs) -> Result<u8, Refusal> {
     let recording = Recording::begin(session.outside.clock(), args.timeline.as_deref())?;
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
@@ -269,31 +259,4 @@ fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
     let skipped = report.outcome.skipped.len();
     let remark = place.or_else(|| (skipped > 0).then(|| format!("goes on with the {} left", count(skipped, "action"))));
     session.next("Next:", again, remark.as_deref());
-}
-
-/// How long the second interrupt may take to give the lock back.
-const GOODBYE: Duration = Duration::from_secs(3);
-
-/// The second interrupt: what was under way may or may not have happened, and the state knows what to ask AWS about.
-pub async fn stopped_at_once(session: &Session<'_>, env: &Env, cluster: &str, again: &str) -> u8 {
-    session.say(
-        "Stopped at once. Calls that were under way may have been carried out; the state lists them, and the next run settles \
-         them first.",
-    );
-    match tokio::time::timeout(GOODBYE, give_back(env, cluster)).await {
-        Ok(Ok(())) => session.next("Next:", again, Some("goes on where this run stopped")),
-        Ok(Err(_)) | Err(_) => {
-            session.next("Next:", again, Some("takes over the lock that this run leaves behind, and goes on"));
-        }
-    }
-    exit::INTERRUPTED
-}
-
-/// Breaks the lock of this very process: its work is over, and what is still under way is fenced by the break.
-async fn give_back(env: &Env, cluster: &str) -> Result<(), OperationError> {
-    let store = env.store(cluster)?;
-    match store.lock_status().await? {
-        Some(held) if held.pid == env.pid && held.host == env.host => store.lock_break().await.map(drop).map_err(Into::into),
-        Some(_) | None => Ok(()),
-    }
 }

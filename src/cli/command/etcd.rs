@@ -3,7 +3,7 @@
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{EtcdCommand, EtcdListArgs, EtcdStatusArgs, Output, RestoreArgs, SnapshotArgs};
-use crate::cli::command::change::stopped_at_once;
+use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};

@@ -7,6 +7,7 @@ pub mod edit;
 pub mod etcd;
 pub mod export;
 pub mod get;
+mod interrupt;
 pub mod lock;
 pub mod recording;
 pub mod recover;

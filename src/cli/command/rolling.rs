@@ -4,7 +4,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::Outcome;
 use crate::cli::args::{RollingArgs, cluster_in};
-use crate::cli::command::change::stopped_at_once;
+use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, rolling};
 use crate::cli::session::{Refusal, Session};

@@ -3,7 +3,7 @@
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{UpgradeArgs, cluster_in};
-use crate::cli::command::change::stopped_at_once;
+use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::rolling::{ended, planned};
 use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, upgrade};

@@ -10,7 +10,6 @@ use crate::recorded::State;
 use crate::rolling::{Blocked, Time};
 
 use super::look::{Eyes, Seen, live_planes};
-use super::view;
 
 /// A deprecated API that somebody has asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,7 +75,7 @@ pub(super) async fn asked(eyes: &Eyes<'_>, state: &State, seen: &Seen) -> ApiUse
     let fleet = Arc::new(fleet_of(state, &eyes.inputs, &addresses(&seen.instances)));
     let planes = live_planes(&fleet, &seen.instances);
     let each = planes.iter().map(|slot| async { (slot.clone(), eyes.ask(Query::Deprecated, slot, &fleet).await) });
-    let (now, mut all) = (view::now(eyes.env), ApiUses::default());
+    let (now, mut all) = (super::look::now(eyes.env), ApiUses::default());
     let mut uses = BTreeMap::<Api, ApiUse>::new();
     for (slot, said) in futures::future::join_all(each).await {
         let told = match said.and_then(|text| Deprecated::parse(&text)) {

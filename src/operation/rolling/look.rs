@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use jiff::Timestamp;
+
 use crate::apply::{NodeInputs, addresses, fleet_of, observe};
 use crate::bootstrap::Nodes;
 use crate::cloud::Cloud;
-use crate::cluster::{KubernetesVersion, Role};
+use crate::cluster::{InstanceGroup, KubernetesVersion, Role};
 use crate::desired::ResourceId;
 use crate::desired::machines::node_name;
 use crate::inspect::{self, Etcd, Kept, Query, SeenNode};
@@ -87,13 +89,13 @@ impl Eyes<'_> {
         let fleet = Arc::new(fleet_of(state, &self.inputs, &addresses(&instances)));
         let planes = live_planes(&fleet, &instances);
         let (answering, silent) = self.apis(&state.cluster, &planes, &fleet).await?;
-        let now = super::view::now(self.env);
+        let now = now(self.env);
         // Node by node the budgets matter only while pods are to go, or before the first are.
         let stale = memory.asked.is_none_or(|asked| now >= asked + BUDGETS);
         let going = memory.works.values().any(|(_, work, _)| matches!(work, Work::Drain { .. }))
             || memory.kept.iter().any(|kept| kept.never);
         let budgets = (site.to.is_some() || !site.behind.is_empty()) && (memory.asked.is_none() || (going && stale));
-        let is_selected = site.cluster.groups_of(Role::ControlPlane).any(|group| super::view::is_selected(site, group));
+        let is_selected = site.cluster.groups_of(Role::ControlPlane).any(|group| is_selected(site, group));
         let control = (is_selected || site.is_in_place()) && !site.cluster.has_etcd_apart();
         let (mut nodes, mut etcd) = (None, None);
         for slot in &answering {
@@ -192,4 +194,19 @@ pub(super) fn live_planes(fleet: &Fleet, instances: &[Instance]) -> Vec<String> 
     let live: BTreeSet<&str> = instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();
     let alive = |slot: &&String| fleet.machines.get(*slot).is_some_and(|machine| live.contains(machine.instance.as_str()));
     fleet.ready_control_planes.iter().filter(alive).cloned().collect()
+}
+
+pub(super) fn now(env: &Env) -> Time {
+    seconds(env.clock.now())
+}
+
+pub(super) fn seconds(time: Timestamp) -> Time {
+    Time::try_from(time.as_second()).unwrap_or_default()
+}
+
+/// Whether a group is asked for.
+pub(super) fn is_selected(site: &Site, group: &InstanceGroup) -> bool {
+    let request = &site.request;
+    let named = request.groups.is_empty() || request.groups.contains(&group.name);
+    named && (request.roles.is_empty() || request.roles.iter().any(|role| role == group.role.as_str()))
 }

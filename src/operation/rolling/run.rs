@@ -61,7 +61,7 @@ pub(super) async fn roll(
         refused = 0;
         site.observed.records.clone_from(&seen.records);
         site.observed.instances.clone_from(&seen.instances);
-        let mut view = view::view(site, &state, &seen, &mut memory, view::now(eyes.env));
+        let mut view = view::view(site, &state, &seen, &mut memory, super::look::now(eyes.env));
         let decision = begin(site, &world, &inputs, &mut view, &mut memory);
         let (begun, decision) = decision;
         for work in begun {

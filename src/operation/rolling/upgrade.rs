@@ -245,7 +245,7 @@ async fn way(
     let eyes = Eyes { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let mut memory = Memory::default();
     let seen = eyes.look(&site, state, &mut memory).await?;
-    let view = view::view(&site, state, &seen, &mut memory, view::now(env));
+    let view = view::view(&site, state, &seen, &mut memory, super::look::now(env));
     let oldest = view.machines.iter().flat_map(|machine| machine.kubelet.into_iter().chain(machine.api)).min();
     let hops = course(cluster, applied.kubernetes, oldest, request.to, &request.via, &known).map_err(no_way)?;
     let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&eyes, state, &seen).await };

@@ -10,30 +10,14 @@ use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot};
 use crate::inspect;
 use crate::observed::InstanceState;
-use crate::operation::session::Env;
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Address, Blocker, Cordon, Group, Health, Machine, Member, Stage, Time, View, Work};
 
-use super::look::{Memory, Seen};
+use super::look::{Memory, Seen, is_selected, seconds};
 use super::{Site, has_joined, slots};
-
-pub(super) fn now(env: &Env) -> Time {
-    seconds(env.clock.now())
-}
-
-fn seconds(time: Timestamp) -> Time {
-    Time::try_from(time.as_second()).unwrap_or_default()
-}
 
 /// Seconds for which an instance must be missing from listings before it counts as gone (EC2 developer guide, "Eventual consistency").
 const ABSENT: Time = 60;
-
-/// Whether a group is asked for.
-pub(super) fn is_selected(site: &Site, group: &InstanceGroup) -> bool {
-    let request = &site.request;
-    let named = request.groups.is_empty() || request.groups.contains(&group.name);
-    named && (request.roles.is_empty() || request.roles.iter().any(|role| role == group.role.as_str()))
-}
 
 pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory, now: Time) -> View {
     let of_spec: Vec<&InstanceGroup> = site.cluster.groups.iter().filter(|group| group.role.has_kubelet()).collect();

@@ -16,7 +16,6 @@ use crate::digest::sha256;
 use crate::pki::Pki;
 use crate::recipe::Machine;
 use crate::recipe::kubeadm::Place;
-use crate::recipe::steps;
 use crate::task::NodeTask;
 
 const NETWORKS: [Cni; 4] = [Cni::Calico, Cni::Cilium, Cni::Flannel, Cni::None];
@@ -105,7 +104,7 @@ fn the_step_is_another_one_when_pods_or_release_change() {
             marks: Default::default(),
         };
         let place = Place { cluster, group: &cluster.groups[0], machine: &machine };
-        let steps = steps::steps(NodeTask::Init, place, &pki, None).unwrap();
+        let steps = crate::recipe::node::steps(NodeTask::Init, place, &pki, None).unwrap();
         steps.into_iter().find(|step| step.name == "cni").map(|step| step.hash)
     };
     for cni in NETWORKS {

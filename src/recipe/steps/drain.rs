@@ -36,17 +36,17 @@ fn limit(place: Place<'_>, seconds: u32) -> Duration {
     Duration::from_secs(u64::from(seconds) + u64::from(detached(place))) + 2 * MINUTE
 }
 
-pub(super) fn forget(list: &mut List, place: Place<'_>) -> Result<(), String> {
+pub(in crate::recipe) fn forget(list: &mut List, place: Place<'_>) -> Result<(), String> {
     list.named("forget", 2 * MINUTE, "kubectl delete node", Work::Elsewhere(script("forget", place, json!({}))?));
     Ok(())
 }
 
-pub(super) fn mark(list: &mut List, place: Place<'_>, verb: &'static str) -> Result<(), String> {
+pub(in crate::recipe) fn mark(list: &mut List, place: Place<'_>, verb: &'static str) -> Result<(), String> {
     list.add(verb, MINUTE, Work::Elsewhere(script("cordon", place, json!({"verb": verb}))?));
     Ok(())
 }
 
-pub(super) fn evict(list: &mut List, place: Place<'_>, force: bool) -> Result<(), String> {
+pub(in crate::recipe) fn evict(list: &mut List, place: Place<'_>, force: bool) -> Result<(), String> {
     let seconds = place.group.rolling_update.drain_timeout;
     let (name, command, seconds) = match force {
         true => {
@@ -59,7 +59,7 @@ pub(super) fn evict(list: &mut List, place: Place<'_>, force: bool) -> Result<()
     Ok(())
 }
 
-pub(super) fn leave(list: &mut List, place: Place<'_>) -> Result<(), String> {
+pub(in crate::recipe) fn leave(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let rolling = &place.group.rolling_update;
     let (seconds, force) = (rolling.drain_timeout, rolling.on_drain_timeout == DrainEnd::Force);
     let forced = seconds.max(FORCED);

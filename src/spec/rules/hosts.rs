@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{API_PORT, Role};
-use crate::spec::build::value;
 use crate::spec::file::{ApiKeys, SpecFile};
+use crate::spec::place::value;
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::values::hosts::is_unicast;
 

@@ -1,6 +1,16 @@
 //! All that a machine needs before it joins.
 
-use super::*;
+use serde_json::json;
+
+use super::bundle::Bundle;
+use super::kubeadm::{self, FOLDER, File, Place};
+use super::packages::{PROGRAMS, apt_packages, bundled, pull};
+use super::steps::{
+    List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, container_runtime, files, identity, kubelet, own_name,
+};
+use crate::cluster::{Cluster, Packages, Role, policy};
+use crate::pki::Pki;
+use crate::secret::Secret;
 
 pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<(), String> {
     let cluster = place.cluster;

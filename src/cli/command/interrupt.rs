@@ -1,0 +1,34 @@
+//! The end of a run that was interrupted twice.
+
+use std::time::Duration;
+
+use crate::cli::session::Session;
+use crate::operation::{Env, OperationError};
+use crate::report::exit;
+
+/// How long the second interrupt may take to give the lock back.
+const GOODBYE: Duration = Duration::from_secs(3);
+
+/// The second interrupt: what was under way may or may not have happened, and the state knows what to ask AWS about.
+pub async fn stopped_at_once(session: &Session<'_>, env: &Env, cluster: &str, again: &str) -> u8 {
+    session.say(
+        "Stopped at once. Calls that were under way may have been carried out; the state lists them, and the next run settles \
+         them first.",
+    );
+    match tokio::time::timeout(GOODBYE, give_back(env, cluster)).await {
+        Ok(Ok(())) => session.next("Next:", again, Some("goes on where this run stopped")),
+        Ok(Err(_)) | Err(_) => {
+            session.next("Next:", again, Some("takes over the lock that this run leaves behind, and goes on"));
+        }
+    }
+    exit::INTERRUPTED
+}
+
+/// Breaks the lock of this very process: its work is over, and what is still under way is fenced by the break.
+async fn give_back(env: &Env, cluster: &str) -> Result<(), OperationError> {
+    let store = env.store(cluster)?;
+    match store.lock_status().await? {
+        Some(held) if held.pid == env.pid && held.host == env.host => store.lock_break().await.map(drop).map_err(Into::into),
+        Some(_) | None => Ok(()),
+    }
+}
