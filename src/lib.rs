@@ -10,7 +10,7 @@
 //! calls through [`cloud`], then records through [`store`]; node tasks go to [`bootstrap`], which brings machines over SSH what
 //! [`recipe`] has for them. [`rolling`] decides the next step of a rolling update. [`cli`] is one thin file per command.
 //!
-//! Invariants, kept by `tests/architecture.rs`: `spec`, `cluster`, `desired`, `observed`, `recorded`, `plan` and `rolling` contain no
+//! Invariants, kept by `tests/architecture`: `spec`, `cluster`, `desired`, `observed`, `recorded`, `plan` and `rolling` contain no
 //! `async`, no clock and no file access, and import nothing from the modules below them.
 
 #![forbid(unsafe_code)]
