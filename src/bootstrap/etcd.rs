@@ -1,4 +1,4 @@
-//! Saving and restoring etcd on control planes, piece by piece: each is idempotent, so that a run that was killed is gone on with.
+//! Saving and restoring etcd on control planes, piece by piece: each is idempotent, so that a killed run can be repeated.
 //!
 //! A restore does the same on every control plane, from the same snapshot and with the same list of members: that is how etcd's own manual does it, and no member has to
 //! be added to another one. It makes the new data beside that of the running etcd ([`EtcdWork::Stage`]), so that whatever can go wrong does so before anything is stopped.
@@ -17,7 +17,6 @@ use crate::clean;
 use crate::cluster::{Marks, Role};
 use crate::recipe::Fleet;
 use crate::recipe::kubeadm::{Place, encryption_file};
-use crate::recipe::steps;
 use crate::recipe::template::render;
 use crate::task::NodeTask;
 

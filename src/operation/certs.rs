@@ -11,7 +11,7 @@ use crate::apply::Sink;
 use crate::inspect::{Query, certificates};
 use crate::operation::OperationError;
 use crate::operation::asked::refuse_blind;
-use crate::operation::etcd::Site;
+use crate::operation::etcd::LiveCluster;
 use crate::operation::locked::LockedRun;
 use crate::operation::session::Env;
 use crate::pki::Phase;
@@ -84,10 +84,10 @@ impl CertsReport {
 
 /// Asks every machine, and changes nothing.
 pub async fn certs_status(env: &Env, name: Option<&str>) -> Result<CertsReport, OperationError> {
-    look(&Site::open(env, &env.name(name).await?).await?).await
+    look(&LiveCluster::open(env, &env.name(name).await?).await?).await
 }
 
-async fn look(site: &Site) -> Result<CertsReport, OperationError> {
+async fn look(site: &LiveCluster) -> Result<CertsReport, OperationError> {
     let planes = [site.fleet.etcd_machines.as_slice(), site.planes()].concat();
     let is_node = |slot: &&String| site.role(slot).is_some_and(|role| role.joins() && !role.serves_api());
     let slots: Vec<&String> = planes.iter().chain(site.fleet.machines.keys().filter(is_node)).collect();
@@ -113,8 +113,8 @@ async fn look(site: &Site) -> Result<CertsReport, OperationError> {
 
 /// One machine after the other; each goes on only while the other control planes work, unless all have ended.
 pub async fn renew_certs(env: &Env, name: &str, events: Sink, stop: CancellationToken) -> Result<CertsRenewed, OperationError> {
-    let open = async |env: &Env| Site::open(env, name).await;
-    let work = async |run: LockedRun<'_>, site: Site| {
+    let open = async |env: &Env| LiveCluster::open(env, name).await;
+    let work = async |run: LockedRun<'_>, site: LiveCluster| {
         let seen = look(&site).await?;
         let mut renewed = IndexSet::new();
         for (task, slot) in seen.renewals(run.env.clock.now()) {

@@ -238,7 +238,7 @@ async fn besides(
         let may_have =
             is_unknown || !state.leftovers.is_empty() || around.interfaces.iter().any(|one| one.description.starts_with("ELB "));
         if let Some(balancers) = asked(has_controller, may_have, cloud.balancers(vpc, &state.cluster)).await? {
-            let site = leftovers::Site { state, vpc, is_own: own_vpc.is_some(), own: &own, balancers: &balancers };
+            let site = leftovers::Premises { state, vpc, is_own: own_vpc.is_some(), own: &own, balancers: &balancers };
             proven = leftovers::balancers(plan, &site, &mut around);
         }
         if own_vpc.is_some() {

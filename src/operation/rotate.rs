@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::{Event, Sink};
 use crate::cluster::Role;
 use crate::operation::OperationError;
-use crate::operation::etcd::Site;
+use crate::operation::etcd::LiveCluster;
 use crate::operation::keys::set_keyring;
 use crate::operation::locked::LockedRun;
 use crate::operation::session::Env;
@@ -43,7 +43,7 @@ pub async fn apply_rotation(
     env.locked(&events, &stop, async |env: &Env| open(env, name).await, async |run, site| rotate(run, site).await).await
 }
 
-async fn rotate(run: LockedRun<'_>, mut site: Site) -> Result<(Rotation, f64), OperationError> {
+async fn rotate(run: LockedRun<'_>, mut site: LiveCluster) -> Result<(Rotation, f64), OperationError> {
     let rotation = rotation(&site)?;
     if !rotation.resumes {
         advance(&run, &mut site).await?;
@@ -63,13 +63,13 @@ async fn rotate(run: LockedRun<'_>, mut site: Site) -> Result<(Rotation, f64), O
     Ok((rotation, run.seconds()))
 }
 
-async fn advance(run: &LockedRun<'_>, site: &mut Site) -> Result<(), OperationError> {
+async fn advance(run: &LockedRun<'_>, site: &mut LiveCluster) -> Result<(), OperationError> {
     let next = site.fleet.pki.encryption.advanced().map_err(OperationError::Failed)?;
     Arc::make_mut(&mut site.fleet).pki = set_keyring(&site.store, run.lock, &site.fleet.pki, next).await?;
     Ok(())
 }
 
-fn rotation(site: &Site) -> Result<Rotation, OperationError> {
+fn rotation(site: &LiveCluster) -> Result<Rotation, OperationError> {
     let ring = &site.fleet.pki.encryption;
     Ok(Rotation {
         cluster: site.state.cluster.clone(),
@@ -81,8 +81,8 @@ fn rotation(site: &Site) -> Result<Rotation, OperationError> {
 }
 
 /// Refuses a cluster in which an API server would be left out: it could not read what the others write.
-async fn open(env: &Env, name: &str) -> Result<Site, OperationError> {
-    let site = Site::open(env, name).await?;
+async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
+    let site = LiveCluster::open(env, name).await?;
     let model = &site.state.model;
     let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.count).sum();
     let (what, next) = if model.components.api_server.extra_args.contains_key("encryption-provider-config") {

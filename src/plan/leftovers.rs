@@ -11,7 +11,7 @@ use crate::plan::action::{Action, Call, Plan, Verb, Work, delete_id};
 use crate::recorded::State;
 
 /// The VPC of a cluster that is deleted.
-pub struct Site<'a> {
+pub struct Premises<'a> {
     pub state: &'a State,
     pub vpc: &'a str,
     /// The VPC is the cluster's own.
@@ -21,7 +21,7 @@ pub struct Site<'a> {
     pub balancers: &'a [Balancer],
 }
 
-impl Site<'_> {
+impl Premises<'_> {
     /// Controllers tag by the cluster's name, which another cluster in a shared VPC may have as well. There the targets have to tell.
     fn is_proven(&self, one: &Balancer) -> bool {
         let groups = self.balancers.iter().filter(|group| group.balancers.contains(&one.id));
@@ -38,7 +38,7 @@ impl Site<'_> {
 }
 
 /// Adds balancers, target groups and their security groups to a plan, and takes them out of `around`. Gives what [`State::leftovers`] is to hold.
-pub fn balancers(plan: &mut Plan, site: &Site<'_>, around: &mut Around) -> BTreeSet<String> {
+pub fn balancers(plan: &mut Plan, site: &Premises<'_>, around: &mut Around) -> BTreeSet<String> {
     let cluster = &site.state.cluster;
     let (going, staying): (Vec<&Balancer>, Vec<&Balancer>) = site.balancers.iter().partition(|one| site.goes(one));
     let mut proven = site.state.leftovers.clone();

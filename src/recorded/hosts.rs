@@ -37,7 +37,7 @@ impl State {
         let before = self.applied_model.iter().chain([&self.model]).flat_map(|model| &model.groups);
         let before = before.filter(|group| matches!(group.role, Role::Node | Role::Etcd) || cluster.is_on_hosts());
         let before = before.map(|group| (group.name.clone(), group.role, group));
-        // Of a group that no applied spec had, only name and role are known.
+        // Only name and role are known of a group that no applied spec had.
         let known = self
             .hosts
             .iter()

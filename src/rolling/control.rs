@@ -11,7 +11,7 @@ use crate::rolling::{Health, nodes};
 
 /// What control planes ask for next; done where they are at rest.
 pub(super) fn next(view: &View) -> Decision {
-    let site = Site::new(view);
+    let site = Planes::new(view);
     for machine in &site.planes {
         if let Some(work) = &machine.work {
             return in_work(view, machine, work);
@@ -27,12 +27,12 @@ pub(super) fn next(view: &View) -> Decision {
     site.tidy(members).or_else(|| site.join(members)).or_else(|| site.restore(members)).unwrap_or_else(|| site.replace(members))
 }
 
-struct Site<'a> {
+struct Planes<'a> {
     view: &'a View,
     planes: Vec<&'a Machine>,
 }
 
-impl<'a> Site<'a> {
+impl<'a> Planes<'a> {
     fn new(view: &'a View) -> Self {
         let of_control = |machine: &&Machine| view.groups.get(machine.group).is_some_and(|group| group.control_plane);
         Self { view, planes: view.machines.iter().filter(of_control).collect() }

@@ -1,7 +1,7 @@
 //! Replacing machines that are behind, as one pure function: [`next_step`] decides from what is observed and from nothing else.
 //!
 //! The same function is shown as the list of a dry run ([`outline()`]), carried out by the runner, and beaten with random
-//! schedules by `tests/rolling`. It keeps no memory: a run that was killed is gone on with by the next one, because
+//! schedules by `tests/rolling`. It keeps no memory: the next run continues one that was killed, because
 //! everything that it needs to know is seen again or recorded.
 //!
 //! Where the view names a version ([`View::to`]), machines are brought there instead, in place or by new ones: [`upgrade`].
@@ -54,6 +54,7 @@ pub fn next_step(view: &View) -> Decision {
                 etcd: None,
                 groups: view.groups.clone(),
                 snapshot: view.snapshot.clone(),
+                in_update: view.in_update.clone(),
                 ..*view
             })
         }

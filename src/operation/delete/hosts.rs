@@ -5,7 +5,7 @@ use crate::apply::NodeInputs;
 use crate::operation::survey::{keys, survey};
 use crate::spec::Typed;
 
-/// Of a cluster without a state: no account is asked about one whose last spec had none.
+/// No account is asked about a cluster without a state whose last spec had none.
 pub(super) async fn was_on_hosts(store: &ClusterStore) -> Result<bool, OperationError> {
     let Some(last) = store.revisions().await?.pop() else { return Ok(false) };
     Ok(store.revision(last).await.is_ok_and(|bytes| Typed::of(&bytes).is_some_and(|typed| typed.is_on_hosts)))

@@ -16,7 +16,7 @@ use crate::recorded::NodePhase;
 use crate::store::{ClusterStore, Hold, Lock, Recorder};
 use crate::task::NodeTask;
 
-use super::Site;
+use super::LiveCluster;
 use super::save::{Order, store};
 
 /// Nodes whose snapshots go to the store. All other tasks go through.
@@ -66,7 +66,7 @@ pub(in crate::operation) fn saving_nodes(
 
 impl SavingNodes {
     async fn save(&self, slot: &str, fleet: Arc<Fleet>, events: &Events) -> Result<(), OperationError> {
-        let site = Site {
+        let site = LiveCluster {
             store: self.store.clone(),
             state: Arc::unwrap_or_clone(self.recorder.state()),
             nodes: Arc::clone(&self.nodes),

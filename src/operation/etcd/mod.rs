@@ -57,7 +57,7 @@ pub struct SnapshotList {
 }
 
 /// A cluster whose machines are worked on, whatever its API says.
-pub(in crate::operation) struct Site {
+pub(in crate::operation) struct LiveCluster {
     pub store: ClusterStore,
     pub state: State,
     pub nodes: Arc<dyn Nodes>,
@@ -67,13 +67,13 @@ pub(in crate::operation) struct Site {
     pub unready: Vec<String>,
 }
 
-impl Seen for Site {
+impl Seen for LiveCluster {
     fn store(&self) -> &ClusterStore {
         &self.store
     }
 }
 
-impl Site {
+impl LiveCluster {
     pub async fn open(env: &Env, name: &str) -> Result<Self, OperationError> {
         let (store, held) = env.reached(name).await?;
         let state = held.state;
@@ -159,7 +159,7 @@ fn role(fleet: &Fleet, slot: &str) -> Option<Role> {
 
 /// Looks, and changes nothing.
 pub async fn etcd_status(env: &Env, name: Option<&str>) -> Result<EtcdReport, OperationError> {
-    let site = Site::open(env, &env.name(name).await?).await?;
+    let site = LiveCluster::open(env, &env.name(name).await?).await?;
     let (told, listed, restore) = futures::join!(site.status(), site.store.snapshots(), site.store.restore());
     let (etcd, silent) = told?;
     let newest = newest(listed?, &site.state.uid);

@@ -24,7 +24,7 @@ use crate::operation::session::Env;
 use crate::store::{Restore, RestorePhase, Snapshot};
 use crate::task::NodeTask;
 
-use super::{Reader, Site, newest};
+use super::{LiveCluster, Reader, newest};
 
 /// The snapshot that is meant where no name is.
 const LATEST: &str = "latest";
@@ -72,7 +72,7 @@ pub struct RestoreReport {
 
 /// The dry run: reads the whole snapshot, and writes nothing.
 pub async fn prepare_restore(env: &Env, name: Option<&str>, id: &str) -> Result<RestorePlan, OperationError> {
-    let site = Site::open(env, &env.name(name).await?).await?;
+    let site = LiveCluster::open(env, &env.name(name).await?).await?;
     let (snapshot, revision) = chosen(&site, id).await?;
     Reader::new(&site.store, &snapshot).check().await.map_err(|trouble| damaged(&snapshot, trouble))?;
     Ok(RestorePlan {
@@ -86,7 +86,7 @@ pub async fn prepare_restore(env: &Env, name: Option<&str>, id: &str) -> Result<
     })
 }
 
-/// Locks, checks again, and restores; what an interruption leaves is gone on with by the same command.
+/// Locks, checks again, and restores; the same command continues after an interruption.
 pub async fn apply_restore(
     env: &Env,
     name: Option<&str>,
@@ -95,21 +95,21 @@ pub async fn apply_restore(
     stop: CancellationToken,
 ) -> Result<RestoreReport, OperationError> {
     let name = env.name(name).await?;
-    let open = async |env: &Env| Site::open(env, &name).await;
+    let open = async |env: &Env| LiveCluster::open(env, &name).await;
     env.locked(&events, &stop, open, async |run, site| locked(run, &site, id).await).await
 }
 
 /// A restore of the same snapshot onto the same machines.
-fn goes_on(begun: &Restore, site: &Site, snapshot: &Snapshot) -> bool {
+fn goes_on(begun: &Restore, site: &LiveCluster, snapshot: &Snapshot) -> bool {
     begun.snapshot == snapshot.id && begun.members == members(site)
 }
 
-fn members(site: &Site) -> Vec<String> {
+fn members(site: &LiveCluster) -> Vec<String> {
     site.fleet.members().iter().map(|slot| site.instance(slot)).collect()
 }
 
 /// The snapshot of that name, if it may be put into this cluster; and the revision that runs.
-async fn chosen(site: &Site, id: &str) -> Result<(Snapshot, Option<u64>), OperationError> {
+async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>), OperationError> {
     let listed = site.store.snapshots().await?;
     let names: Vec<String> = listed.iter().map(|listed| listed.id.clone()).collect();
     let found = match id {
@@ -171,7 +171,7 @@ fn damaged(snapshot: &Snapshot, trouble: Result<String, OperationError>) -> Oper
     }
 }
 
-async fn locked(locked: LockedRun<'_>, site: &Site, id: &str) -> Result<RestoreReport, OperationError> {
+async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<RestoreReport, OperationError> {
     let (snapshot, _) = chosen(site, id).await?;
     // Read whole before anything is recorded or sent.
     Reader::new(&site.store, &snapshot).check().await.map_err(|trouble| damaged(&snapshot, trouble))?;
@@ -234,7 +234,7 @@ async fn locked(locked: LockedRun<'_>, site: &Site, id: &str) -> Result<RestoreR
 
 struct Restoring<'a> {
     locked: &'a LockedRun<'a>,
-    site: &'a Site,
+    site: &'a LiveCluster,
     snapshot: &'a Snapshot,
 }
 

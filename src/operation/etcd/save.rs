@@ -16,7 +16,7 @@ use crate::operation::locked::LockedRun;
 use crate::operation::session::Env;
 use crate::store::{Hold, PART, Snapshot};
 
-use super::{Reader, Site};
+use super::{LiveCluster, Reader};
 
 /// A snapshot that was stored.
 #[derive(Debug)]
@@ -38,11 +38,11 @@ pub async fn etcd_snapshot(
     stop: CancellationToken,
 ) -> Result<SnapshotReport, OperationError> {
     let name = env.name(name).await?;
-    let open = async |env: &Env| Site::open(env, &name).await;
+    let open = async |env: &Env| LiveCluster::open(env, &name).await;
     env.locked(&events, &stop, open, async |run, site| locked(run, &site, keep).await).await
 }
 
-async fn locked(run: LockedRun<'_>, site: &Site, keep: Option<u32>) -> Result<SnapshotReport, OperationError> {
+async fn locked(run: LockedRun<'_>, site: &LiveCluster, keep: Option<u32>) -> Result<SnapshotReport, OperationError> {
     let env = &run.env;
     let tell = |text| (run.events)(Event::Note(text));
     let order = Order {
@@ -88,7 +88,7 @@ pub(super) struct Stored {
 }
 
 /// Takes a snapshot on the best control plane, stores and proves it, and drops older ones of its kind.
-pub(super) async fn store(site: &Site, order: &Order<'_>) -> Result<Stored, OperationError> {
+pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Stored, OperationError> {
     site.store.sweep_parts().await?;
     let (status, _) = site.status().await?;
     let mut warnings = vec![];
@@ -123,13 +123,13 @@ fn nobody() -> Events {
     Arc::new(|_| {})
 }
 
-async fn work(site: &Site, work: EtcdWork, slot: &str) -> Result<Vec<u8>, OperationError> {
+async fn work(site: &LiveCluster, work: EtcdWork, slot: &str) -> Result<Vec<u8>, OperationError> {
     let done = site.nodes.etcd(&work, slot, Arc::clone(&site.fleet), nobody()).await;
     done.map_err(|error| OperationError::Node(Box::new(error)))
 }
 
 /// Stores all parts and reads them back.
-async fn take(site: &Site, slot: &str, id: &str, order: &Order<'_>) -> Result<Snapshot, OperationError> {
+async fn take(site: &LiveCluster, slot: &str, id: &str, order: &Order<'_>) -> Result<Snapshot, OperationError> {
     let begun = order.clock.now();
     let name = id.to_owned();
     let text = work(site, EtcdWork::Save { name: name.clone() }, slot).await?;
@@ -176,7 +176,7 @@ async fn take(site: &Site, slot: &str, id: &str, order: &Order<'_>) -> Result<Sn
     Ok(snapshot)
 }
 
-async fn proven(site: &Site, snapshot: &Snapshot) -> Result<(), OperationError> {
+async fn proven(site: &LiveCluster, snapshot: &Snapshot) -> Result<(), OperationError> {
     Reader::new(&site.store, snapshot).check().await.map_err(|trouble| match trouble {
         Ok(why) => OperationError::Failed(format!("the snapshot was stored and cannot be read back; it does not count: {why}")),
         Err(error) => error,
@@ -185,7 +185,7 @@ async fn proven(site: &Site, snapshot: &Snapshot) -> Result<(), OperationError> 
 
 /// Older ones go only when the new one is listed, which it is only because all of it could be read. Damaged ones, and those of an earlier
 /// cluster of this name, are left to people.
-async fn retain(site: &Site, new: &Snapshot, order: &Order<'_>) -> Result<Vec<String>, OperationError> {
+async fn retain(site: &LiveCluster, new: &Snapshot, order: &Order<'_>) -> Result<Vec<String>, OperationError> {
     let listed = site.store.snapshots().await?;
     let kind = |snapshot: &Snapshot| {
         snapshot.uid == site.state.uid && snapshot.why.is_some() == new.why.is_some() && !Schedule::took(&snapshot.id)

@@ -12,7 +12,7 @@ use crate::rolling::{Blocked, View};
 /// What a hop asks of etcd's members before their next minor.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Patch {
-    /// What all of them need; `None`: nothing, or it is gone on without.
+    /// What all of them need; `None`: nothing, or --force does without it.
     pub least: Option<EtcdVersion>,
     /// What is told of it, where some lack it.
     pub tells: Option<String>,

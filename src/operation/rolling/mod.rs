@@ -1,7 +1,7 @@
 //! Rolling update: machines that are behind are replaced, one decision of [`crate::rolling::next_step`] after the other.
 //!
 //! Nothing but what the cluster needs to be found again is recorded: cordons, withdrawn addresses, snapshots, phases of nodes. Each
-//! decision is made from a fresh look, so a run that was killed is gone on with by the next one.
+//! decision is made from a fresh look, so the next run continues one that was killed.
 
 mod apis;
 mod climb;

@@ -11,7 +11,7 @@ use crate::clock::Clock;
 use crate::inspect::{Query, certificates};
 use crate::recipe::Fleet;
 
-use super::{Problem, Site};
+use super::{Examination, Problem};
 
 /// Nobody waits long for what is only told.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -55,7 +55,7 @@ pub async fn ends(nodes: &dyn Nodes, fleet: &Arc<Fleet>, clock: &dyn Clock) -> R
 /// Control planes renew theirs when a third of a year is left. What comes this close to its end is renewed by nobody.
 const LATE: i64 = 30 * 86_400;
 
-impl Site<'_> {
+impl Examination<'_> {
     /// Certificates that have ended, or will soon. Whatever else does not work then may be because of it.
     pub(super) fn ended(&self, ends: &[CertificateEnd]) -> Vec<Problem> {
         let now = self.env.clock.now();

@@ -144,7 +144,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
         in_place: true,
     };
     let fleet = Arc::new(fleet_of(&state, &inputs, &addresses(&observed.instances)));
-    let site = Site { env, state: &state, observed: &observed, nodes: env.nodes(Arc::clone(&cloud)), fleet };
+    let site = Examination { env, state: &state, observed: &observed, nodes: env.nodes(Arc::clone(&cloud)), fleet };
     let mut validation = site.validation().await?;
     if network {
         site.network(&mut validation).await;
@@ -153,7 +153,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
 }
 
 /// A cluster that is looked at.
-struct Site<'a> {
+struct Examination<'a> {
     env: &'a Env,
     state: &'a State,
     observed: &'a Observed,
@@ -161,7 +161,7 @@ struct Site<'a> {
     fleet: Arc<Fleet>,
 }
 
-impl Site<'_> {
+impl Examination<'_> {
     async fn validation(&self) -> Result<Validation, OperationError> {
         let ends = ends(self.nodes.as_ref(), &self.fleet, self.env.clock.as_ref());
         let (apis, certificates) = futures::join!(self.apis(), ends);

@@ -5,14 +5,14 @@ use std::net::Ipv4Addr;
 
 use futures::StreamExt as _;
 
-use super::{NodeRow, Problem, Site, Validation};
+use super::{Examination, NodeRow, Problem, Validation};
 use crate::inspect::Query;
 
 const WAYS: [&str; 3] = ["address", "service", "name"];
 /// Machines that each one tries: itself and those after it. The number of all pairs grows with the square.
 const NEIGHBOURS: usize = 100;
 
-impl Site<'_> {
+impl Examination<'_> {
     pub(super) async fn network(&self, validation: &mut Validation) {
         let rows: Vec<&NodeRow> = validation.nodes.iter().filter(|row| row.ready && row.cause.is_none()).collect();
         let Some(plane) = rows.iter().find(|row| self.fleet.ready_control_planes.contains(&row.slot)) else {

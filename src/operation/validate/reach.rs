@@ -1,11 +1,11 @@
 //! Whether names and addresses lead to the API, and the API servers to etcd.
 
-use super::{Problem, Site};
+use super::{Examination, Problem};
 use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::inspect::{Etcd, Query};
 
-impl Site<'_> {
+impl Examination<'_> {
     pub(super) async fn ways(&self, answering: &[String]) -> Vec<Problem> {
         let model = &self.state.model;
         let mut problems = match model.is_on_hosts() {

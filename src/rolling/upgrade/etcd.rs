@@ -3,12 +3,12 @@
 //!
 //! [`View::etcd`]: crate::rolling::View::etcd
 
-use super::{AGAIN, Site, member_of};
+use super::{AGAIN, Hop, member_of};
 use crate::cluster::policy::EtcdVersion;
 use crate::cluster::policy::etcd::is_short;
 use crate::rolling::{Cordon, Decision, Machine, Member, PATIENCE};
 
-impl Site<'_> {
+impl Hop<'_> {
     /// Its member needs a patch first.
     pub(super) fn is_short(&self, members: &[Member], machine: &Machine) -> bool {
         let has = version(members, machine);

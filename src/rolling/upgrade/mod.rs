@@ -27,7 +27,7 @@ use crate::rolling::{
 
 /// What comes next for machines that stay where they are.
 pub(super) fn next(view: &View) -> Decision {
-    let site = Site { view, to: view.to };
+    let site = Hop { view, to: view.to };
     if let Some((machine, work)) = site.planes().find_map(|machine| Some((machine, machine.work.as_ref()?))) {
         return in_work(view, machine, work);
     }
@@ -48,12 +48,12 @@ pub(super) fn next(view: &View) -> Decision {
 pub const SETTLED: Time = 20;
 const AGAIN: &str = "mend that, then run the same command again";
 
-struct Site<'a> {
+struct Hop<'a> {
     view: &'a View,
     to: Option<KubernetesVersion>,
 }
 
-impl<'a> Site<'a> {
+impl<'a> Hop<'a> {
     fn planes(&self) -> impl Iterator<Item = &'a Machine> + '_ {
         self.view.machines.iter().filter(|machine| self.is_control(machine))
     }
@@ -202,7 +202,7 @@ impl<'a> Site<'a> {
         let (only, more) = (planes.next(), planes.next());
         let until = self.view.told + PATIENCE;
         match (only, more) {
-            // The only one is silent because it is being upgraded: that is gone on with.
+            // The only one is silent because it is being upgraded: its upgrade continues.
             (Some(only), None) if only.cordon == Cordon::Ours && only.drained => self.upgrade(only),
             _ if self.view.now < until => Decision::Wait { what: "etcd to tell its members".into(), until },
             _ => Decision::blocked("etcd does not tell its members, so no control plane may be stopped", self.view.mend()),
