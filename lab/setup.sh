@@ -55,5 +55,5 @@ build() {
   cargo build --locked --workspace --features kubewright/lab --bins --test architecture
 }
 
-# The version of Kubernetes that the examples name.
-kubernetes() { sed -n 's/^kubernetes = "\(.*\)".*/\1/p' clusters/ha.toml; }
+# The version of Kubernetes that the lab can build from source. The examples name the newest patch of its minor.
+kubernetes() { echo 1.34.2; }

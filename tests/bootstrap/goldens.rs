@@ -47,7 +47,8 @@ impl SpecFiles for Everything {
 }
 
 fn cluster(text: &str, version: KubernetesVersion) -> Cluster {
-    let text = text.replace("1.34.2", &version.to_string());
+    let text = text
+        .replace(text.lines().find(|line| line.starts_with("kubernetes = ")).unwrap(), &format!("kubernetes = \"{version}\""));
     // The older configuration has no place for environment variables, and a spec that has them is refused; the kubelet's field came
     // with the same minor, and kubeadm refuses it before.
     let text: String = text

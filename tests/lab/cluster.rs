@@ -64,11 +64,11 @@ impl<'a> Cluster<'a> {
         self.lab.folder.join(self.bundle)
     }
 
-    /// An example under this cluster's name, with the lab's bundle and settings.
+    /// An example under this cluster's name, with the lab's Kubernetes, bundle and settings.
     pub fn spec(&self, example: &str) -> Spec {
         let own = example.lines().find_map(|line| line.strip_prefix("name = \"")?.split('"').next()).expect("a name");
         let text = example.replace(own, &self.name) + SETTINGS;
-        Spec(text).set("[packages]", "bundle", &format!("{:?}", self.bundle()))
+        Spec(text).set("schema", "kubernetes", "\"1.34.2\"").set("[packages]", "bundle", &format!("{:?}", self.bundle()))
     }
 
     pub fn write(&self, file: &str, spec: &Spec) -> String {

@@ -95,3 +95,11 @@ fn the_json_schema_accepts_the_examples() {
         assert_eq!(fits(&spec::schema(), &json, ""), Ok(()), "{name}");
     }
 }
+
+#[test]
+fn every_example_names_the_newest_patch_of_its_minor() {
+    for (name, text) in EXAMPLES {
+        let version = load(text).unwrap().cluster.kubernetes;
+        assert_eq!(Some(version), kubewright::cluster::policy::newest(version.minor), "{name}");
+    }
+}
