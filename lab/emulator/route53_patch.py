@@ -1,5 +1,6 @@
 """Route 53 as documented. moto checks changes against a journal of past requests instead of the records, applies
-half of a refused batch, answers INSYNC for any change id, and lists zones by exact name only."""
+half of a refused batch, answers INSYNC for any change id, lists zones by exact name only, and gives a zone an id
+that begins with any character."""
 
 import os
 import random
@@ -10,7 +11,7 @@ import time
 import route53_rules as rules
 from moto.core.responses import ActionResult
 from moto.route53.exceptions import Route53ClientError
-from moto.route53.models import RecordSet, Route53Backend, reverse_domain_name
+from moto.route53.models import HostedZoneIdentifier, RecordSet, Route53Backend, reverse_domain_name
 from moto.route53.responses import Route53
 
 SECONDS_PENDING = float(os.environ.get("LAB_ROUTE53_PENDING", "1"))
@@ -47,9 +48,13 @@ def change_resource_record_sets(self, zoneid, change_list):
         zone.rrsets = [RecordSet(record) for record in after]
 
 
+def _new_id(letter):
+    return letter + "".join(random.choices(string.ascii_uppercase + string.digits, k=20))
+
+
 def _new_change(result):
     """Gives an answer's ChangeInfo an id of its own, PENDING for a while."""
-    number = "C" + "".join(random.choices(string.ascii_uppercase + string.digits, k=20))
+    number = _new_id("C")
     _changes[number] = (time.monotonic(), result["ChangeInfo"]["SubmittedAt"])
     result["ChangeInfo"].update(Id=f"/change/{number}", Status="PENDING")
 
@@ -109,6 +114,7 @@ def list_hosted_zones_by_name(self):
 
 
 def install():
+    HostedZoneIdentifier.generate = lambda *_, **__: _new_id("Z")
     Route53Backend.change_resource_record_sets = change_resource_record_sets
     Route53Backend.create_hosted_zone = _create_hosted_zone(Route53Backend.create_hosted_zone)
     for name in (

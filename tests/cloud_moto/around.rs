@@ -10,11 +10,9 @@ use kubewright::observed::{Guest, GuestKind, HostedZone};
 use crate::script::{Script, known};
 use crate::{endpoint, sdk};
 
-/// For whom the private zone is made.
-const ELSEWHERE: &str = "vpc-0e15e44e4e0000001";
-
-/// The private zone serves [`ELSEWHERE`] alone.
+/// The private zone serves one VPC, which is somebody else's.
 async fn zones(script: &mut Script<'_>, public: &str, (private, name): (&str, &str), vpc: &str) {
+    let elsewhere = script.cloud.hosted_zones(private).await.unwrap().remove(0).vpcs.unwrap().remove(0);
     let tie = |zone: &str| Change::AssociateZone { zone: zone.to_owned(), vpc: known(vpc) };
     let untie = |vpc: &str| Change::DisassociateZone { zone: private.to_owned(), vpc: known(vpc) };
     let seen = |zone: &HostedZone| format!("{} {} {:?}", zone.name, zone.private, zone.vpcs);
@@ -25,7 +23,7 @@ async fn zones(script: &mut Script<'_>, public: &str, (private, name): (&str, &s
         script.show(step, found, seen);
     }
     script.change("disassociate it", untie(vpc)).await;
-    script.change("disassociate the last", untie(ELSEWHERE)).await;
+    script.change("disassociate the last", untie(&elsewhere)).await;
     let found = script.cloud.hosted_zones(name).await;
     script.show("the private zone in the end", found, seen);
 }
@@ -67,7 +65,7 @@ async fn clear(ec2: &aws_sdk_ec2::Client, vpc: &str, [endpoint, peering, vpn, eg
 
 #[tokio::test]
 async fn zones_and_guests_of_a_vpc_are_seen_alike() {
-    let Some(endpoint) = endpoint("zones_and_guests_of_a_vpc_are_seen_alike") else { return };
+    let Some(endpoint) = endpoint("around::zones_and_guests_of_a_vpc_are_seen_alike") else { return };
     let sdk = sdk(endpoint).await;
     let uid = uuid::Uuid::new_v4().simple().to_string();
     let name = format!("{uid}.example");
@@ -75,7 +73,8 @@ async fn zones_and_guests_of_a_vpc_are_seen_alike() {
     let made = route53.create_hosted_zone().name(&name).caller_reference(&uid).send().await.unwrap();
     let public = made.hosted_zone().unwrap().id().trim_start_matches("/hostedzone/").to_owned();
     let inside = format!("inside.{name}");
-    let elsewhere = Vpc::builder().vpc_region(VpcRegion::UsEast1).vpc_id(ELSEWHERE).build();
+    let theirs = ec2.create_vpc().cidr_block("10.76.0.0/16").send().await.unwrap().vpc.unwrap().vpc_id.unwrap();
+    let elsewhere = Vpc::builder().vpc_region(VpcRegion::UsEast1).vpc_id(&theirs).build();
     let config = HostedZoneConfig::builder().private_zone(true).build();
     let made = route53.create_hosted_zone().name(&inside).caller_reference(format!("{uid}-inside"));
     let made = made.vpc(elsewhere).hosted_zone_config(config).send().await.unwrap();
@@ -96,6 +95,7 @@ async fn zones_and_guests_of_a_vpc_are_seen_alike() {
     for zone in [&public, &private] {
         route53.delete_hosted_zone().id(zone).send().await.unwrap();
     }
+    ec2.delete_vpc().vpc_id(theirs).send().await.unwrap();
 
     let fake = FakeCloud::default();
     let (public, private) = (fake.plant_zone(&name, false), fake.plant_zone(&inside, true));

@@ -8,7 +8,7 @@ pub fn ran(test: &str) -> bool {
     let Some(mut command) = door("vpn") else { return false };
     let done = command.args(["--exact", test, "--nocapture"]).output().expect("the lab's program");
     let said = [done.stdout, done.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
-    assert!(done.status.success(), "{said}");
+    assert!(done.status.success() && said.contains(" 1 passed;"), "{said}");
     true
 }
 
