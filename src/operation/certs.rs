@@ -64,14 +64,14 @@ impl CertsReport {
     /// What `certs renew` does, in its order.
     ///
     /// Kubelets that cannot ask for another certificate get one first: no component starts without its kubelet. Control planes whose
-    /// certificates have ended follow, since a healthy one restarts nothing until they work. Silent ones are last, so that they hold nobody up.
+    /// other certificates have ended follow, since a healthy one restarts nothing until they work. Silent ones are last, so that they hold nobody up.
     fn renewals(&self, now: Timestamp) -> Vec<(NodeTask, &str)> {
         let has_ended = |machine: &MachineCertificates, is_meant: fn(&str) -> bool| {
             machine.certificates.iter().any(|one| is_meant(&one.name) && one.until <= now)
         };
         let kubelets = self.machines.iter().filter(|machine| has_ended(machine, |name| KUBELET.contains(&name)));
         let mut planes: Vec<&MachineCertificates> = self.machines.iter().filter(|machine| machine.control_plane).collect();
-        planes.sort_by_key(|machine| (machine.silent.is_some(), !has_ended(machine, |_| true)));
+        planes.sort_by_key(|machine| (machine.silent.is_some(), !has_ended(machine, |name| !name.starts_with("kubelet"))));
         let planes = planes.into_iter().map(|machine| (NodeTask::Renew, machine.slot.as_str()));
         kubelets.map(|machine| (NodeTask::Identify, machine.slot.as_str())).chain(planes).collect()
     }

@@ -121,7 +121,10 @@ async fn certificates_are_shown_machine_by_machine_and_renewed_one_control_plane
     // Its machine was off for a year.
     let (ended, _) = files(&world, -2);
     let worker = "nodes-us-east-1b-1";
-    let kubelet = ended.replace("== apiserver", "== kubelet-client-current.pem").replace("== scheduler.conf", "== kubelet.crt");
+    let kubelet = ended
+        .replace("== scheduler.conf", "== kubelet.crt")
+        .replace("== apiserver", "== kubelet-client-current.pem")
+        .replace("== scheduler.conf", "== kubelet.crt");
     world.nodes.inner.answer(Query::Certificates, worker, Ok(&kubelet));
     world.nodes.inner.answer(Query::Certificates, "nodes-us-east-1a-1", Err("no route to host"));
     let ran = world.run(&["certs", "status"]).await.expect(0);
@@ -158,14 +161,14 @@ async fn certificates_are_shown_machine_by_machine_and_renewed_one_control_plane
 #[tokio::test(start_paused = true)]
 async fn what_has_ended_is_renewed_first_and_a_silent_control_plane_holds_nobody_up() {
     let world = World::of(LARGE).await;
-    let (good, ended) = (files(&world, 300).0, files(&world, -2).0);
-    let kubelet = ended.replace("== apiserver", "== kubelet-client-current.pem");
-    for (slot, answer) in PLANES.into_iter().zip([Err("no route to host"), Ok(good.as_str()), Ok(kubelet.as_str())]) {
+    let ended = files(&world, -2).0;
+    let kubelet = ended.replace("== scheduler.conf", "== kubelet.crt").replace("== apiserver", "== kubelet-client-current.pem");
+    for (slot, answer) in PLANES.into_iter().zip([Err("no route to host"), Ok(kubelet.as_str()), Ok(ended.as_str())]) {
         world.nodes.inner.answer(Query::Certificates, slot, answer);
     }
     world.nodes.inner.fail_at(NodeTask::Renew, PLANES[0], "ssh", "no route to host");
     let since = world.nodes.inner.tasks().len();
     let _ = world.run(&["certs", "renew", "--yes"]).await.expect(7).says(&[PLANES[0], "no route to host"]);
-    let order = [(NodeTask::Identify, 2), (NodeTask::Renew, 2), (NodeTask::Renew, 1), (NodeTask::Renew, 0)];
+    let order = [(NodeTask::Identify, 1), (NodeTask::Renew, 2), (NodeTask::Renew, 1), (NodeTask::Renew, 0)];
     assert_eq!(world.nodes.inner.tasks().split_off(since), order.map(|(task, n)| (task, PLANES[n].to_owned())));
 }
