@@ -284,8 +284,9 @@ pub(super) fn user_data_of(cluster: &Cluster) -> Result<BTreeMap<String, String>
 }
 
 /// The name alone is no identity: whatever carries it with another uid belongs to somebody.
+/// Roles and balancers are read by their own names, and may be no cluster's.
 fn refuse_other_cluster(observed: &Observed, cluster: &Cluster, account: &Account) -> Result<(), OperationError> {
-    let found = objects(observed).into_iter().find(|object| object.live());
+    let found = objects(observed).into_iter().find(|object| object.live() && object.tags().contains_key(tags::CLUSTER));
     let Some(object) = found else { return Ok(()) };
     Err(OperationError::OtherCluster {
         name: cluster.name.clone(),
