@@ -1,6 +1,9 @@
 //! What is done to clusters: each life begins somewhere and is one command.
 
+use jiff::Timestamp;
 use kubewright::change::{Change, Ref};
+use kubewright::inspect::Query;
+use kubewright::pki::Pki;
 
 use crate::beside::*;
 use crate::gate::{At, Gate, Script, Site};
@@ -43,6 +46,8 @@ enum Hand {
     Deploys,
     /// Changes all that can be changed of the API's load balancer.
     Unbalances,
+    /// Leaves a machine off until the certificate of its kubelet has ended.
+    Forgets(&'static str),
     /// Installs a kernel on a host.
     Reboots(&'static str),
 }
@@ -108,7 +113,13 @@ pub const LIVES: [Life; 36] = [
         verb: "update",
     },
     Life { name: "settings", before: Some(|| LARGE.into()), after: settings, hand: Hand::Keeps, verb: "update" },
-    Life { name: "renew", before: Some(|| LARGE.into()), after: || None, hand: Hand::Keeps, verb: "certs renew" },
+    Life {
+        name: "renew",
+        before: Some(|| LARGE.into()),
+        after: || None,
+        hand: Hand::Forgets("nodes-us-east-1a-1"),
+        verb: "certs renew",
+    },
     Life {
         name: "rotate",
         before: Some(|| LARGE.into()),
@@ -227,6 +238,10 @@ impl Life {
         match self.hand {
             Hand::Keeps => {}
             Hand::Reboots(host) => rig.world.nodes.inner.tell(host, "fact reboot yes"),
+            Hand::Forgets(slot) => {
+                let ended = Pki::generate(Timestamp::UNIX_EPOCH).unwrap().ca_cert;
+                rig.world.nodes.inner.answer(Query::Certificates, slot, Ok(&format!("== kubelet-client-current.pem\n{ended}")));
+            }
             Hand::Trusts => {
                 rig.world.cloud.edit(|account| account.roles.values_mut().for_each(|role| role.trust = "everybody".into()))
             }

@@ -11,6 +11,7 @@ pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {
     let unseen = [
         NodeTask::Configure,
         NodeTask::Renew,
+        NodeTask::Identify,
         NodeTask::Rekey,
         NodeTask::Encrypt,
         NodeTask::Network,
