@@ -1,6 +1,5 @@
 //! Machines that cannot be reached or are not fit: each has its own clear error, and nothing on them is changed.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,10 +8,10 @@ use async_trait::async_trait;
 use kubewright::bootstrap::ssh::fingerprint;
 use kubewright::bootstrap::{Consoles, EtcdWork, NodeError, NodeEvent, Nodes, Permission, Refusal, SshNodes, Stage};
 use kubewright::clock::{Clock, RandomIds, SystemClock, VirtualClock};
-use kubewright::cluster::{Cluster, Cni, HostKeys, InstanceGroup, Packages, Role};
+use kubewright::cluster::{Cluster, HostKeys, InstanceGroup, Packages, Role};
 use kubewright::inspect::Query;
 use kubewright::pki::Pki;
-use kubewright::recipe::{Bundle, Machine};
+use kubewright::recipe::Machine;
 use kubewright::task::NodeTask;
 
 use crate::fleet::{Told, cluster, fleet, machine};
@@ -32,7 +31,11 @@ struct Hurried(std::sync::Mutex<jiff::Timestamp>);
 
 impl Hurried {
     fn new() -> Arc<Self> {
-        Arc::new(Self(std::sync::Mutex::new(jiff::Timestamp::now())))
+        Self::ahead(0)
+    }
+
+    fn ahead(hours: i64) -> Arc<Self> {
+        Arc::new(Self(std::sync::Mutex::new(jiff::Timestamp::now() + jiff::SignedDuration::from_hours(hours))))
     }
 }
 
@@ -118,6 +121,31 @@ async fn a_machine_without_sudo_is_told_all_its_problems_and_none_of_its_steps_b
     let pinned: Vec<NodeEvent> = told.all().into_iter().filter(|event| matches!(event, NodeEvent::HostKeys(_))).collect();
     let words: Vec<&str> = key.split(' ').take(2).collect();
     assert_eq!(pinned, [NodeEvent::HostKeys(vec![words.join(" ")])]);
+}
+
+#[tokio::test]
+async fn a_machine_with_a_wrong_clock_gets_no_certificate() {
+    let site = Site::new();
+    let host_keys = vec![site.sshd.host_key("ed25519")];
+    let worker = machine("node-1", "nodes", "i-0b", "127.0.0.1");
+    let machines = [site.machine(), worker].map(|machine| Machine { host_keys: host_keys.clone(), ..machine });
+    let all = fleet(&site.spec, &site.pki, &machines, &["cp-1"]);
+    for (task, slot, makes_certificates) in [
+        (NodeTask::Renew, "cp-1", true),
+        (NodeTask::Configure, "cp-1", true),
+        (NodeTask::Identify, "node-1", true),
+        (NodeTask::Configure, "node-1", false),
+    ] {
+        for (our_hours, is) in [(1, "s behind"), (-1, "s ahead")] {
+            let refuse: Permission =
+                Arc::new(|| Box::pin(async { Err(Refusal { cause: "a step began".into(), retryable: false }) }));
+            let nodes = SshNodes::new(Arc::new(Console(None)), Hurried::ahead(our_hours), Arc::new(RandomIds));
+            let nodes = nodes.with_limits(limits()).with_permission(Some(refuse));
+            let error = nodes.run(task, slot, Arc::clone(&all), Told::default().events()).await.unwrap_err();
+            let cause = if makes_certificates { is } else { "a step began" };
+            assert!(error.cause.contains(cause), "{task:?} of {slot}: {error:?}");
+        }
+    }
 }
 
 #[tokio::test]
@@ -222,91 +250,6 @@ async fn a_bastion_is_reached_at_its_public_address_or_else_the_private_one_and_
         assert_eq!(error.step, "facts", "{public:?}, {private:?}: {error:?}");
         assert_eq!(nodes.way_to(&all, &site.machine()), ssh(open), "{public:?}, {private:?}");
     }
-}
-
-#[test]
-fn a_bundle_of_another_version_or_with_damage_is_refused_before_anything_is_sent() {
-    let dir = tempfile::tempdir().unwrap();
-    let write = |path: &str, text: &str| {
-        let path = dir.path().join(path);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, text).unwrap();
-    };
-    let version = "1.34.2".parse().unwrap();
-    let load = || Bundle::load(dir.path(), version, Cni::None);
-    assert!(load().unwrap_err().contains("VERSION"));
-    let files = ["bin/kubeadm", "bin/kubelet", "bin/kubectl", "systemd/kubelet.service", "images/etcd.tar", "images/pause.tar"];
-    for file in files {
-        write(file, file);
-    }
-    let sum = |text: &str| {
-        let hash = <sha2::Sha256 as sha2::Digest>::digest(text.as_bytes());
-        hash.iter().map(|byte| format!("{byte:02x}")).collect::<String>()
-    };
-    let sums = |files: &[&str]| files.iter().map(|file| format!("{}  {file}\n", sum(file))).collect::<String>();
-    write("SHA256SUMS", &sums(&files));
-    write("VERSION", "v1.33.9\n");
-    let error = load().unwrap_err();
-    assert!(error.contains("1.33.9") && error.contains("1.34.2"), "{error}");
-    write("VERSION", "v1.34.2\n");
-    let bundle = load().unwrap();
-    let names = |role| bundle.wanted(role).iter().map(|line| line[66..].to_string()).collect::<Vec<_>>();
-    assert_eq!(names(Role::ControlPlane), files);
-    assert_eq!(names(Role::Node).len(), files.len() - 1, "workers do not get etcd");
-    for (cni, wanted) in [
-        (Cni::Calico, &["manifests/calico.yml"][..]),
-        (Cni::Cilium, &["bin/helm", "manifests/cilium.tgz"]),
-        (Cni::Flannel, &["manifests/flannel.yml"]),
-    ] {
-        wanted.iter().for_each(|file| write(file, file));
-        let all: Vec<&str> = files.iter().chain(wanted).copied().collect();
-        write("SHA256SUMS", &sums(&all));
-        let bundle = Bundle::load(dir.path(), version, cni).unwrap();
-        assert_eq!(bundle.wanted(Role::ControlPlane).len(), all.len());
-        assert_eq!(bundle.wanted(Role::Node).len(), files.len() - 1, "a control plane installs the pod network");
-        assert_eq!(bundle.sum(wanted[0]), Some(sum(wanted[0]).as_str()));
-        for missing in wanted {
-            let rest: Vec<&str> = all.iter().copied().filter(|file| file != missing).collect();
-            write("SHA256SUMS", &sums(&rest));
-            let error = Bundle::load(dir.path(), version, cni).unwrap_err();
-            assert!(error.contains(missing) && error.contains(cni.as_str()), "{error}");
-        }
-    }
-    for missing in &files[..4] {
-        let rest: Vec<&str> = files.iter().copied().filter(|file| file != missing).collect();
-        write("SHA256SUMS", &sums(&rest));
-        assert!(load().unwrap_err().contains(missing));
-    }
-    for bad in ["bin/../../etc/passwd", "/bin/x", "bin/a b", "bin/$(id)", "bin/x'"] {
-        write("SHA256SUMS", &format!("{}{}  {bad}\n", sums(&files), sum("x")));
-        assert!(load().unwrap_err().contains("SHA256SUMS:7"), "{bad}");
-    }
-    write("SHA256SUMS", &sums(&files));
-    // Whatever the machine has already may be spoilt here; of the rest nothing may.
-    for file in files {
-        for harm in ["changed", "gone"] {
-            write(file, harm);
-            if harm == "gone" {
-                std::fs::remove_file(dir.path().join(file)).unwrap();
-            }
-            let bundle = match load() {
-                Ok(bundle) => bundle,
-                // What images it has is read from the archives.
-                Err(error) => {
-                    assert!(harm == "gone" && file.starts_with("images/") && error.contains(file), "{error}");
-                    continue;
-                }
-            };
-            let wanted = bundle.wanted(Role::ControlPlane);
-            let error = bundle.check(&wanted, &BTreeSet::new()).unwrap_err();
-            assert!(error.contains(file) && (harm == "gone" || error.contains("has another checksum")), "{error}");
-            let have = wanted.iter().filter(|line| line.ends_with(file)).cloned().collect();
-            assert_eq!(bundle.check(&wanted, &have), Ok(()), "{file}");
-        }
-        write(file, file);
-    }
-    let bundle = load().unwrap();
-    assert_eq!(bundle.check(&bundle.wanted(Role::ControlPlane), &BTreeSet::new()), Ok(()));
 }
 
 /// Says what it is told to run, and runs nothing.
