@@ -61,11 +61,11 @@ async fn catalogue(script: &mut Script<'_>, image: &Image) {
     let account = script.cloud.account().await;
     script.note("account", account.map(|account| format!("{} {}", account.id, account.partition)));
     script.list("zones", script.cloud.zones().await);
-    let names = ["t3.medium".to_owned(), "t4g.small".to_owned(), "t9.nonsense".to_owned()];
+    let names = ["t2.medium", "t3.medium", "t4g.small", "t9.nonsense"].map(str::to_owned);
     let types = script.cloud.machine_types(&names).await;
     script.show("machine types", types, |kind: &MachineType| {
         let (arm, offered) = (kind.architectures.contains(&"arm64".to_owned()), kind.zones.contains(&"us-east-1a".to_owned()));
-        format!("{} {arm} {} {} {offered}", kind.name, kind.vcpus, kind.memory_mib)
+        format!("{} {arm} {} {} {offered} {:?}", kind.name, kind.vcpus, kind.memory_mib, kind.hypervisor)
     });
     let images = script.cloud.images_by_id(&[image.id.clone(), "ami-0123456789abcdef0".to_owned()]).await;
     script.note("images", images.map(|all| format!("{} {}", all.len(), all.iter().all(|one| one == image))));

@@ -34,7 +34,8 @@ impl Nodes for Machines {
         if let (NodeTask::Prepare, Some(machine)) = (task, fleet.machines.get(slot)) {
             let machine_type = &fleet.group_of(machine).unwrap().machine_type;
             let keys = self.watch.host_keys(&machine.instance, machine_type, &|_| {}).await;
-            assert!(!keys.unwrap().is_empty());
+            let keys = keys.map_err(|cause| NodeError::lost(slot, &machine.private_address, "ssh".into(), cause, 0))?;
+            assert!(!keys.is_empty());
         }
         self.fake.run(task, slot, fleet, events).await
     }
@@ -77,17 +78,33 @@ impl Outside for Booting<'_> {
     }
 }
 
+/// Creates a cluster whose consoles stay empty for `boots` seconds; gives the exit code and stderr.
+async fn create(world: &World, spec: &str, boots: u64) -> (u8, String) {
+    let clock = world.clock();
+    let ready = clock.now() + Duration::from_secs(boots);
+    world.cloud.set_console(move |instance| (clock.now() >= ready).then(|| console_text(instance)));
+    let (streams, captured) = Streams::captured();
+    let file = world.spec(spec);
+    let code = Box::pin(kubewright::cli::run(&["create", "-f", &file, "--yes"], streams, &Booting(world))).await;
+    (code, captured.err.text())
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_machines_on_xen_may_take_20_minutes_to_show_their_host_keys() {
+    let on_xen = SMALL.replace("t3.medium", "t2.medium").replace("t3.large", "t2.medium");
+    let (code, said) = create(&World::new(), &on_xen, 1200).await;
+    assert_eq!(code, 0, "{said}");
+    let (code, said) = create(&World::new(), SMALL, 1200).await;
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    assert!(code != 0 && said.contains("still empty after 10 minutes"), "{code}: {said}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn however_slowly_machines_boot_a_create_takes_less_than_100_calls() {
     for boots in [5, 60, 300, 590] {
         let world = World::new();
-        let clock = world.clock();
-        let ready = clock.now() + Duration::from_secs(boots);
-        world.cloud.set_console(move |instance| (clock.now() >= ready).then(|| console_text(instance)));
-        let (streams, captured) = Streams::captured();
-        let file = world.spec(LARGE);
-        let code = Box::pin(kubewright::cli::run(&["create", "-f", &file, "--yes"], streams, &Booting(&world))).await;
-        assert_eq!(code, 0, "{}", captured.err.text());
+        let (code, said) = create(&world, LARGE, boots).await;
+        assert_eq!(code, 0, "{said}");
         let calls: Vec<String> = world.cloud.log().into_iter().map(|call| call.action).collect();
         let looks = calls.iter().filter(|action| *action == "ec2:GetConsoleOutput").count();
         assert!(looks > 0 && calls.len() < 100, "{} calls for machines that boot in {boots} s: {calls:#?}", calls.len());
