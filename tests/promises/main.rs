@@ -2,7 +2,8 @@
 //! Whole commands, in this process, in virtual time, on the account and the store in memory. At the end a table: promise, points,
 //! violations.
 //!
-//! `KUBEWRIGHT_POINT='p1 create-1+1 37'` tries one point; a violation prints what to type.
+//! `KUBEWRIGHT_POINTS=all` also tries the troubles that `sample` leaves out. `KUBEWRIGHT_POINT='p1 create-1+1 37'` tries one point;
+//! a violation prints what to type.
 
 #[path = "../scenario/beside.rs"]
 mod beside;
@@ -20,6 +21,7 @@ mod paused;
 #[path = "../scenario/racks.rs"]
 mod racks;
 mod rig;
+mod sample;
 mod seeds;
 mod spoilt;
 mod tally;
@@ -40,7 +42,7 @@ use rig::Without;
 use tally::Tally;
 
 const P1: &str = "P1  killed at every call, the next run ends it";
-const P2: &str = "P2  every call with every trouble";
+const P2: &str = "P2  every place with every trouble";
 const PAIRS: &str = "P2  two troubles in one run, by seed";
 const P4: &str = "P4  a stopped process whose lock was taken over";
 const P5: &str = "P5  recover after a crash and a lost state";
@@ -85,21 +87,11 @@ fn main() -> ExitCode {
         let life = Life::named(name);
         trials.push(trial(P6, &format!("p6 {name}"), move || kill::p6(life)));
     }
-    for name in ["create-1+1", "scale-up", "scale-down", "change", "replace", "delete-private"] {
-        let life = Life::named(name);
-        trials.push(trial(P2, &format!("p2 {name}"), move || spoilt::p2(life, true)));
-        trials.push(trial(PAIRS, &format!("p2-pairs {name}"), move || spoilt::pairs(life, 60)));
+    for life in spoilt::lives() {
+        trials.push(trial(P2, &format!("p2 {}", life.name), move || spoilt::p2(life)));
     }
-    let with_features = ["create-tenant", "add-features", "change-roles", "all-addons", "delete-features", "delete-tenant"];
-    // Of these each place once, with every trouble.
-    for name in ["create-3+3", "create-private", "takeover", "roll", "settings", "renew", "rotate", "network"]
-        .into_iter()
-        .chain(with_features)
-        .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
-        .chain(["create-hosts", "swap-hosts", "roll-hosts", "delete-hosts"])
-    {
-        let life = Life::named(name);
-        trials.push(trial(P2, &format!("p2 {name}"), move || spoilt::p2(life, false)));
+    for life in spoilt::AT_EVERY_CALL.map(Life::named) {
+        trials.push(trial(PAIRS, &format!("p2-pairs {}", life.name), move || spoilt::pairs(life, 60)));
     }
     for life in LIVES.into_iter().filter(|life| !life.name.ends_with("hosts")) {
         trials.push(trial(P19, &format!("p19 {}", life.name), move || spoilt::p19(life)));

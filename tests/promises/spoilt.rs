@@ -9,11 +9,26 @@ use crate::calm::{Calm, converges, shown};
 use crate::gate::{Script, Site};
 use crate::lives::Life;
 use crate::rig::{Ended, Rig};
+use crate::sample::{is_drawn, is_first};
 use crate::tally::{Tally, hit, wanted};
 use crate::trouble::{TROUBLES, Trouble};
 
 /// What a run that met trouble may end with: done, an error, a node that failed, a refused plan, a blocked delete.
 const CLEAN: [u8; 5] = [0, 1, 5, 6, 7];
+
+/// Lives in which every call goes wrong.
+pub const AT_EVERY_CALL: [&str; 6] = ["create-1+1", "scale-up", "scale-down", "change", "replace", "delete-private"];
+
+/// These, and those in which the first call of each place goes wrong.
+pub fn lives() -> impl Iterator<Item = Life> {
+    AT_EVERY_CALL
+        .into_iter()
+        .chain(["create-3+3", "create-private", "takeover", "roll", "settings", "renew", "rotate", "network"])
+        .chain(["create-tenant", "add-features", "change-roles", "all-addons", "delete-features", "delete-tenant"])
+        .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
+        .chain(["create-hosts", "swap-hosts", "roll-hosts", "delete-hosts"])
+        .map(Life::named)
+}
 
 async fn survives(life: Life, calm: &Calm, script: Script) -> Result<Vec<(Site, Trouble)>, String> {
     let rig = Rig::at(&calm.start).await;
@@ -31,8 +46,8 @@ async fn survives(life: Life, calm: &Calm, script: Script) -> Result<Vec<(Site, 
     Ok(hits)
 }
 
-/// `every`: each call, otherwise the first of each place.
-pub async fn p2(life: Life, every: bool) -> Tally {
+pub async fn p2(life: Life) -> Tally {
+    let every = AT_EVERY_CALL.contains(&life.name);
     let calm = Calm::of(life, 1).await;
     let mut tally = Tally::default();
     for (n, site) in calm.sites.iter().enumerate() {
@@ -41,7 +56,7 @@ pub async fn p2(life: Life, every: bool) -> Tally {
         }
         for trouble in TROUBLES.into_iter().filter(|trouble| trouble.can_happen_to(site)) {
             let point = format!("p2 {} {} {site} {trouble:?}", life.name, n + 1).to_lowercase();
-            if !wanted(&point) {
+            if !(wanted(&point) && (is_drawn(&point) || is_first(life, n, site))) {
                 continue;
             }
             let script = Script { troubles: BTreeMap::from([(n + 1, trouble)]), ..Script::default() };
@@ -86,7 +101,7 @@ pub async fn p19(life: Life) -> Tally {
     let mut tally = Tally::default();
     for n in 1..=calm.sites.len() {
         let point = format!("p19 {} {n}", life.name);
-        if wanted(&point) {
+        if wanted(&point) && is_drawn(&point) {
             let script = Script { from: Some((n, Trouble::ExpiredToken)), ..Script::default() };
             tally.point(&point, survives(life, &calm, script).await.err());
         }

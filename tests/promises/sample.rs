@@ -1,0 +1,41 @@
+//! Which troubles `./test` tries. Most calls recur in every life: each place meets each trouble once, and its repeats are drawn.
+//! `KUBEWRIGHT_POINTS=all` tries them all.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use kubewright::cloud::fake::draw;
+
+use crate::calm::Calm;
+use crate::gate::Site;
+use crate::lives::Life;
+use crate::spoilt;
+
+/// The share of repeats that is tried.
+const SHARE: f64 = 0.2;
+
+/// For each place the life and the number of the call that reach it first.
+static FIRST: LazyLock<BTreeMap<Site, (&str, usize)>> = LazyLock::new(|| {
+    let find = || async {
+        let mut first = BTreeMap::new();
+        for life in spoilt::lives() {
+            for (n, site) in Calm::of(life, 1).await.sites.into_iter().enumerate() {
+                first.entry(site).or_insert((life.name, n));
+            }
+        }
+        first
+    };
+    // Whoever asks is in a runtime already.
+    std::thread::spawn(move || crate::virtually(find())).join().expect("a life fails without any trouble")
+});
+
+/// Whether a point that repeats another is tried. The same ones are in every run.
+pub fn is_drawn(point: &str) -> bool {
+    let all = std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "all");
+    all || std::env::var_os("KUBEWRIGHT_POINT").is_some() || draw(0, &[point]) < SHARE
+}
+
+/// Whether no earlier call of any life reaches this place.
+pub fn is_first(life: Life, n: usize, site: &Site) -> bool {
+    FIRST.get(site) == Some(&(life.name, n))
+}
