@@ -63,9 +63,8 @@ impl<'a> Run<'a> {
             _ => Ok(BTreeSet::new()),
         };
         let mut again = spoilt(&facts)?;
-        let is_done = |facts: &Facts, again: &BTreeSet<&str>, step: &Step| {
-            facts.journal.get(step.name) == Some(&step.hash) && !again.contains(step.name)
-        };
+        let is_done =
+            |facts: &Facts, again: &BTreeSet<&str>, step: &Step| step.is_in(&facts.journal) && !again.contains(step.name);
         // These may make certificates.
         if matches!(task, NodeTask::Renew | NodeTask::Identify)
             || (task == NodeTask::Configure && self.place.group.role.serves_api())

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::kubeadm::{Place, own_server};
-use super::prepare::system;
 use super::settings::configure;
 use super::steps::{List, MINUTE, Work, body, identity};
+use super::system::system;
 use super::template::render;
 use super::{Bundle, Fleet, members};
 use crate::cluster::{Cluster, Cni, Role};

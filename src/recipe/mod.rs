@@ -15,13 +15,14 @@ mod members;
 pub(crate) mod node;
 pub mod packages;
 mod peers;
-pub(crate) mod prepare;
+mod prepare;
 mod registries;
 mod render;
 mod settings;
 #[cfg(test)]
 mod settings_tests;
 pub mod steps;
+pub(crate) mod system;
 mod task;
 pub(crate) mod template;
 mod timers;

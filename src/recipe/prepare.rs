@@ -5,10 +5,9 @@ use serde_json::json;
 use super::bundle::Bundle;
 use super::kubeadm::{self, FOLDER, File, Place};
 use super::packages::{PROGRAMS, apt_packages, bundled, pull};
-use super::steps::{
-    List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, container_runtime, files, identity, kubelet, own_name,
-};
-use crate::cluster::{Cluster, Packages, Role, policy};
+use super::steps::{List, MINUTE, Work, body, files, identity, kubelet, own_name};
+use super::system::system;
+use crate::cluster::{Packages, Role, policy};
 use crate::pki::Pki;
 use crate::secret::Secret;
 
@@ -57,22 +56,6 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         list.add("patches", MINUTE, Work::Now(files(Some(&format!("{FOLDER}/patches")), patches)?));
     }
     Ok(())
-}
-
-/// What a machine gets only while no pod runs there. A host whose journal has others is behind.
-pub(crate) fn system(cluster: &Cluster) -> Result<Vec<Step>, String> {
-    let (mut list, apt) = (List(vec![]), matches!(cluster.packages, Packages::Apt { .. }));
-    list.add(
-        "kernel",
-        MINUTE,
-        Work::Now(body("kernel", json!({"modules": MODULES, "settings": SYSCTLS, "machine_settings": MACHINE_SYSCTLS}))?),
-    );
-    list.add("swap", MINUTE, Work::Now(body("swap", json!({}))?));
-    list.add("container-runtime", 15 * MINUTE, Work::Unit(container_runtime(cluster, apt)?));
-    if cluster.is_on_hosts() {
-        list.add("unit-order", MINUTE, Work::Now(body("order", json!({"units": cluster.network.underlay.after.join(" ")}))?));
-    }
-    Ok(list.0)
 }
 
 /// A machine of etcd gets etcd's authority alone.

@@ -4,6 +4,7 @@ mod containerd;
 pub(super) mod drain;
 pub(super) mod updates;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -23,10 +24,19 @@ pub(crate) struct Step {
     pub name: &'static str,
     /// Hash of everything that the step's result depends on. A journal line with the same hash means: done.
     pub hash: String,
+    /// Hashes that released versions wrote for the same result.
+    pub released: Vec<String>,
     pub limit: Duration,
     /// What a user would recognise of it, where that is one command.
     pub command: Option<&'static str>,
     pub work: Work,
+}
+
+impl Step {
+    /// Whether a machine's journal says that it is done.
+    pub fn is_in(&self, journal: &BTreeMap<String, String>) -> bool {
+        journal.get(self.name).is_some_and(|hash| *hash == self.hash || self.released.contains(hash))
+    }
 }
 
 /// How a step is carried out. Bodies are shell texts that define `main`; they may hold secrets, so they are never shown.
@@ -84,7 +94,7 @@ impl List {
             Work::Registered { ready, version: None } => digest(&format!("ready {ready}")),
             Work::Registered { ready, version: Some(version) } => digest(&format!("ready {ready} {version}")),
         };
-        self.0.push(Step { name, hash, limit, command: None, work });
+        self.0.push(Step { name, hash, released: vec![], limit, command: None, work });
     }
 
     pub(crate) fn named(&mut self, name: &'static str, limit: Duration, command: &'static str, work: Work) {

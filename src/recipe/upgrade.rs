@@ -11,7 +11,7 @@ use super::bundle::Bundle;
 use super::kubeadm::{self, FOLDER, Place};
 use super::members;
 use super::packages::{apt_packages, bundled, pull};
-use super::steps::{List, MINUTE, Work, body, container_runtime, kubelet};
+use super::steps::{List, MINUTE, Work, body, kubelet};
 use crate::cluster::{Cluster, Cni, Packages, Role, policy};
 
 /// Programs that follow kubeadm.
@@ -37,7 +37,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     let control_plane = place.group.role.serves_api();
     let version = format!("v{}", cluster.kubernetes);
     let apt = matches!(cluster.packages, Packages::Apt { .. });
-    list.add("container-runtime", 15 * MINUTE, Work::Unit(container_runtime(cluster, apt)?));
+    super::system::runtime(list, cluster)?;
     let mut late = String::new();
     match (&cluster.packages, bundle) {
         (Packages::Apt { mirror, signing_key }, _) => {

@@ -7,8 +7,8 @@ use super::{Facts, Problem, judge, missing};
 use crate::clean;
 use crate::cluster::{Cluster, Host, InstanceGroup, Packages};
 use crate::recipe::Bundle;
-use crate::recipe::prepare::system;
 use crate::recipe::steps::containerd_sums;
+use crate::recipe::system::system;
 
 #[derive(Clone, Debug)]
 pub struct HostFacts {
@@ -143,8 +143,7 @@ impl HostFacts {
             "swap" => *swap > 0 && matches!(container.as_str(), "" | "none"),
             _ => false,
         };
-        let steps =
-            system(cluster)?.into_iter().filter(|step| journal.get(step.name) != Some(&step.hash) || is_undone(step.name));
+        let steps = system(cluster)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name));
         Ok(steps
             .map(|step| format!("step {}", step.name))
             .chain((self.said("reboot") == "yes").then(|| "a reboot is wanted".into()))

@@ -1,8 +1,8 @@
 //! What hosts of the stand-in say of themselves: a fresh Debian, with what tasks and tests have written on it.
 
 use super::FakeNodes;
-use crate::recipe::prepare::system;
 use crate::recipe::steps::{containerd_sums, identity};
+use crate::recipe::system::system;
 use crate::recipe::{Fleet, Machine};
 use crate::task::NodeTask;
 
