@@ -195,6 +195,9 @@ pub struct Instance {
     /// The id of its instance profile. Not stored: saved plans of released versions lack it.
     #[serde(skip)]
     pub profile: Option<String>,
+    /// The ids of its root volume and its first network interface, which get its tags at the launch. Not stored either.
+    #[serde(skip)]
+    pub attached: Vec<String>,
 }
 
 /// EC2's states, under EC2's names.

@@ -208,7 +208,11 @@ fn seen(instance: &sdk::Instance) -> Option<Instance> {
         ([], Some(interface)) => interface.groups(),
         (groups, _) => groups,
     };
+    let root = instance.block_device_mappings().iter().find(|device| device.device_name() == instance.root_device_name());
+    let attached =
+        [root.and_then(|device| device.ebs()?.volume_id()), first.and_then(|interface| interface.network_interface_id())];
     Some(Instance {
+        attached: attached.into_iter().filter_map(some).collect(),
         id: instance.instance_id()?.to_owned(),
         state: match instance.state()?.name()? {
             InstanceStateName::Running => InstanceState::Running,

@@ -114,7 +114,14 @@ impl World {
                 }
             }
             Elb::SetSubnets { balancer, subnets } => {
-                self.balancer(balancer)?.subnets = self.existing(subnets)?;
+                let (old, new) = (self.balancer(balancer)?.subnets.clone(), self.existing(subnets)?);
+                let zone = |id: &String| self.subnets.get(id).map(|subnet| &subnet.zone);
+                if new.iter().any(|id| old.iter().any(|other| other != id && zone(other) == zone(id))) {
+                    let message =
+                        "You cannot change subnets for an existing Availability Zone of a load balancer of type 'network'";
+                    return Err(Refusal::new("ValidationError", message));
+                }
+                self.balancer(balancer)?.subnets = new;
                 self.attach(balancer)?;
             }
             Elb::SetSecurityGroup { balancer, security_group } => {

@@ -12,9 +12,8 @@ impl World {
         let Observed {
             roles,
             profiles,
-            // No released cluster has them.
-            load_balancers: _,
-            target_groups: _,
+            load_balancers,
+            target_groups,
             borrowed: _,
             hosts: _,
             vpcs,
@@ -29,6 +28,12 @@ impl World {
             hosted_zones,
             records,
         } = seen;
+        self.load_balancers.extend(load_balancers.into_iter().map(|balancer| (balancer.id.clone(), balancer)));
+        for mut seen in target_groups {
+            let registered =
+                std::mem::take(&mut seen.targets).into_iter().map(|target| (target.instance, Default::default())).collect();
+            self.target_groups.insert(seen.id.clone(), super::world::FakeTargetGroup { seen, registered });
+        }
         self.roles.extend(roles.into_iter().map(|role| (role.name.clone(), role)));
         self.profiles.extend(profiles.into_iter().map(|profile| (profile.name.clone(), profile)));
         let vpc_of = |subnet: &str| subnets.iter().find(|one| one.id == subnet).map(|one| one.vpc.clone()).unwrap_or_default();
@@ -42,7 +47,9 @@ impl World {
                 self.taken.entry(subnet.clone()).or_default().insert(address);
             }
             let request = request_of(&seen);
-            let instance = FakeInstance { vpc: vpc_of(&subnet), request, reads_left: 0, console_left: 0, seen };
+            let (public_key, attached) = Default::default();
+            let instance =
+                FakeInstance { vpc: vpc_of(&subnet), request, public_key, attached, reads_left: 0, console_left: 0, seen };
             self.instances.insert(instance.seen.id.clone(), instance);
         }
         let known = |seen| FakeVpc { seen, dns_support: true, dns_hostnames: true };

@@ -74,11 +74,15 @@ impl World {
             tags: request.tags.clone(),
             reason: None,
             profile,
+            attached: ["vol", "eni"].map(|kind| id.replacen('i', kind, 1)).into(),
         };
         let reads_left = self.options.reads_until_running;
         let console_left = self.options.reads_until_console;
-        self.instances
-            .insert(id.clone(), FakeInstance { seen, vpc: subnet.vpc, request: request.clone(), reads_left, console_left });
+        let public_key = self.key_pairs.get(&request.key_name).and_then(|pair| pair.public_key.clone()).unwrap_or_default();
+        let attached = seen.attached.iter().map(|id| (id.clone(), request.tags.clone())).collect();
+        let instance =
+            FakeInstance { seen, vpc: subnet.vpc, request: request.clone(), public_key, attached, reads_left, console_left };
+        self.instances.insert(id.clone(), instance);
         let answer = Changed { id: Some(id), private_address: Some(address.to_string()), public_address: None };
         self.remember("RunInstances", token, stored, &answer);
         Ok(answer)

@@ -34,6 +34,14 @@ impl World {
         let exists = Err(Refusal::new("EntityAlreadyExists", format!("{name} already exists.")));
         let in_use = Err(Refusal::new("DeleteConflict", "Cannot delete entity, must remove what belongs to it first."));
         let mut made = None;
+        if let Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags } | Iam::TagRole(tags) | Iam::TagProfile(tags) = edit
+            && tags.keys().any(|key| tags.keys().any(|other| other != key && other.eq_ignore_ascii_case(key)))
+        {
+            return Err(Refusal::new(
+                "InvalidInput",
+                "Duplicate tag keys found. Please note that Tag keys are case insensitive.",
+            ));
+        }
         match edit.clone() {
             Iam::CreateRole { .. } if self.roles.contains_key(name) => return exists,
             Iam::CreateProfile { .. } if self.profiles.contains_key(name) => return exists,

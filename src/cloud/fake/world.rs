@@ -59,6 +59,10 @@ pub struct FakeInstance {
     pub seen: Instance,
     pub vpc: String,
     pub request: RunInstance,
+    /// What the key pair held at the launch.
+    pub public_key: String,
+    /// The tags of its root volume and of its network interface, by id.
+    pub attached: BTreeMap<String, Tags>,
     /// Listings until the next state.
     pub reads_left: u32,
     /// Console calls until there is a text.
@@ -238,6 +242,7 @@ impl World {
             "rtb" => self.route_tables.get_mut(id).map(|table| &mut table.tags),
             "sg" => self.security_groups.get_mut(id).map(|group| &mut group.tags),
             "i" => self.instances.get_mut(id).map(|instance| &mut instance.seen.tags),
+            "vol" | "eni" => self.instances.values_mut().find_map(|instance| instance.attached.get_mut(id)),
             "key" => self.key_pairs.values_mut().find(|pair| pair.id == id).map(|pair| &mut pair.tags),
             _ => None,
         }
