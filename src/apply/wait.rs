@@ -96,7 +96,9 @@ pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id:
 /// Waits until the network interfaces of a deleted load balancer are gone.
 pub async fn interfaces(world: &World, action: &str, vpc: &str, description: &str) -> Result<(), Failure> {
     polled(world, action, || async {
-        let is_left = world.cloud.network_interfaces(vpc).await?.iter().any(|interface| interface.description == description);
+        // Where they may not be listed, the deletes that follow wait for them instead.
+        let (interfaces, _) = crate::cloud::optional::or_poorer(world.cloud.network_interfaces(vpc).await)?;
+        let is_left = interfaces.iter().any(|interface| interface.description == description);
         Ok(if is_left { Err(format!("the network interfaces of {description} to go")) } else { Ok(()) })
     })
     .await

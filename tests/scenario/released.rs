@@ -35,7 +35,7 @@ const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
 ];
 
 /// One folder each.
-pub const CLUSTERS: [&str; 2] = ["0.1.0/public", "0.1.0/private"];
+pub const CLUSTERS: [&str; 4] = ["0.1.0/public", "0.1.0/private", "e871d52/features", "e871d52/hosts"];
 
 /// What people type who have such a cluster, with the exit code. `HOME` is their home, `SPEC` a spec of its name, `OTHER` of another one.
 const COMMANDS: &[(&[&str], u8)] = &[
@@ -106,15 +106,31 @@ pub async fn released(of: &str) -> World {
     world.restore(&files(&folder(of).join("store"))).await;
     // Keys are not kept with the rest: fitting ones, in the layout that released versions wrote.
     let pki = Pki::generate(kubewright::clock::Clock::now(world.clock.as_ref())).unwrap();
-    let keys: BTreeMap<&str, String> = pki.to_files().into_iter().map(|(name, key)| (name, key.expose().to_owned())).collect();
+    let mut keys: BTreeMap<&str, String> =
+        pki.to_files().into_iter().map(|(name, key)| (name, key.expose().to_owned())).collect();
+    if of.ends_with("features") {
+        // Its encryption key was rotated once.
+        let key = keys.remove("encryption.key").unwrap();
+        keys.insert("encryption.keys", format!("done\n{key}\n{key}"));
+    }
     world.restore(&[(format!("{NAME}/secrets/pki.json"), serde_json::to_vec(&keys).unwrap())].into()).await;
 
+    if world.state().model.is_on_hosts() {
+        hosts(&world, of, pki).await;
+        return world;
+    }
     let listing = std::fs::read(folder(of).join("listing.json")).unwrap();
     let listing: Observed = serde_json::from_slice(&listing).unwrap();
     let state = world.state();
     world.cloud.edit(|account| {
         account.hosted_zones.clear();
         account.fill(listing);
+        // A listing does not store which profile an instance has.
+        for instance in account.instances.values_mut().map(|instance| &mut instance.seen) {
+            let of_role =
+                account.profiles.values().find(|profile| profile.name.starts_with(&instance.tags["kubewright.io/role"]));
+            instance.profile = of_role.map(|profile| profile.id.clone());
+        }
         for pinned in state.images.values() {
             let like = account.catalogue.images.iter().find(|image| image.architecture == pinned.architecture).unwrap().clone();
             let (id, name, root_device) = (pinned.id.clone(), pinned.name.clone(), pinned.root_device.clone());
@@ -125,20 +141,38 @@ pub async fn released(of: &str) -> World {
     world
 }
 
+/// The hosts have the journals and the configuration of containerd that the released version left on them.
+async fn hosts(world: &World, of: &str, pki: Pki) {
+    let owner = format!("{NAME} {}", kubewright::pki::ca_cert_hash(&pki.ca_cert).unwrap());
+    join(world, pki).await;
+    for (path, bytes) in files(&folder(of).join("machines")) {
+        let text = String::from_utf8(bytes).unwrap();
+        let (host, lines): (&str, String) = match path.split_once('/').unwrap() {
+            (host, "journal") => (host, text.lines().map(|line| format!("journal {line}\n")).collect()),
+            (host, "config.toml") => (host, format!("fact containerd_config {}", kubewright::digest::sha256(&text))),
+            _ => continue,
+        };
+        world.nodes.inner.tell(host, &format!("{lines}\nfact cluster {owner}\nfact uid {}", world.state().uid));
+    }
+}
+
 /// Has each machine do once more what it did when it joined, so that it is known here.
 async fn join(world: &World, pki: Pki) {
     let state = world.state();
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
     let fleet = Arc::new(fleet_of(&state, &inputs, &Addresses::new()));
     let mut planes = 0;
-    for (slot, machine) in &fleet.machines {
+    let mut machines = Vec::from_iter(&fleet.machines);
+    machines.sort_by_key(|(_, machine)| fleet.group_of(machine).unwrap().role != Role::Etcd);
+    for (slot, machine) in machines {
         let task = match fleet.group_of(machine).unwrap().role {
-            Role::Bastion | Role::Etcd => continue,
+            Role::Bastion => continue,
+            Role::Etcd => NodeTask::InitEtcd,
             Role::Node => NodeTask::JoinWorker,
             Role::ControlPlane if planes == 0 => NodeTask::Init,
             Role::ControlPlane => NodeTask::JoinControlPlane,
         };
-        planes += usize::from(task != NodeTask::JoinWorker);
+        planes += usize::from(task == NodeTask::Init);
         world.nodes.run(task, slot, Arc::clone(&fleet), Arc::new(|_| {})).await.unwrap();
     }
 }
@@ -209,9 +243,9 @@ async fn nothing_is_behind_and_nothing_is_planned_but_what_was_put_right() {
 }
 
 /// Runs all commands on all clusters in an account that refuses some calls; gives what was refused, and all that was said.
-async fn all_commands(refuses: impl Fn(&str) -> bool + Clone + Send + 'static) -> (BTreeSet<String>, String) {
+async fn all_commands(version: &str, refuses: impl Fn(&str) -> bool + Clone + Send + 'static) -> (BTreeSet<String>, String) {
     let (mut refused, mut said) = (BTreeSet::new(), String::new());
-    for of in CLUSTERS {
+    for of in CLUSTERS.into_iter().filter(|of| of.starts_with(version)) {
         let world = released(of).await;
         let refuses = refuses.clone();
         let hits = refuses.clone();
@@ -229,24 +263,46 @@ async fn all_commands(refuses: impl Fn(&str) -> bool + Clone + Send + 'static) -
 
 #[tokio::test(start_paused = true)]
 async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
-    let policy = std::fs::read_to_string(folder("0.1.0/iam-policy.json")).unwrap();
-    let policy: Value = serde_json::from_str(&policy).unwrap();
-    let statements = policy["Statement"].as_array().unwrap().iter().flat_map(|one| one["Action"].as_array().unwrap());
-    let allowed: BTreeSet<String> = statements.map(|action| action.as_str().unwrap().to_owned()).collect();
+    let allowed = allowed_by("0.1.0");
     for call in CALLS.iter().filter(|call| !allowed.contains(&call.name())) {
         let is_known = OPTIONAL.iter().any(|(optional, _)| *optional == *call)
             || matches!(call.grant, kubewright::cloud::calls::Grant::Apart(_))
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    let _ = all_commands(move |action| !allowed.contains(action)).await;
+    for version in ["0.1.0", "e871d52"] {
+        let allowed = allowed_by(version);
+        let _ = all_commands(version, move |action| !allowed.contains(action)).await;
+    }
+}
+
+/// The actions of all policies that a version came with.
+fn allowed_by(version: &str) -> BTreeSet<String> {
+    let policies = files(&folder(version)).into_iter().filter(|(name, _)| name.starts_with("iam-policy"));
+    let statements =
+        policies.flat_map(|(_, text)| serde_json::from_slice::<Value>(&text).unwrap()["Statement"].as_array().unwrap().clone());
+    statements
+        .flat_map(|one| one["Action"].as_array().unwrap().clone())
+        .map(|action| action.as_str().unwrap().to_owned())
+        .collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_spec_of_a_released_cluster_is_not_a_new_revision() {
+    for of in &CLUSTERS[2..] {
+        let world = released(of).await;
+        let _ = world.run(&["update", "--yes"]).await.expect(0);
+        let spec = world.home.path().join("clusters/spec.toml");
+        std::fs::copy(folder(of).join("store").join(NAME).join("spec.toml"), &spec).unwrap();
+        let _ = world.run(&["update", "-f", spec.to_str().unwrap(), "--detailed-exitcode"]).await.expect(0);
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_read_that_is_optional_makes_the_answer_poorer_and_no_command_fail() {
     for (call, missing) in OPTIONAL {
         let name = call.name();
-        let (refused, said) = all_commands({
+        let (refused, said) = all_commands("", {
             let name = name.clone();
             move |action| action == name
         })

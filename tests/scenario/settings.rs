@@ -89,7 +89,7 @@ async fn clusters_of_released_versions_follow_their_specs_too() {
         let since = world.nodes.inner.tasks().len();
         let text = format!("{spec}\n[controller_manager]\nextra_args = {{ v = \"3\" }}\n");
         let _ = world.run(&["update", "-f", &world.spec(&text), "--yes"]).await.expect(0);
-        let planes = world.state().nodes.into_keys().filter(|slot| slot.starts_with("control-plane")).count();
+        let planes = world.state().nodes.into_keys().filter(|slot| slot.contains("plane")).count();
         assert_eq!(told(&world, since).len(), planes, "{of}");
         let _ = world.settled().await;
     }
