@@ -40,3 +40,13 @@ pub fn plain(tags: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let fits = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || " _.:/=+-@".contains(c));
     tags.clone().into_iter().filter(|(key, value)| fits(key) && fits(value)).collect()
 }
+
+/// Those that IAM takes. It ignores case, so of keys that differ only in case one is kept: kubewright's own, or the first.
+pub fn for_iam(tags: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let mut taken = std::collections::BTreeSet::from(["name".to_owned()]);
+    let is_own_twin = |key: &str| is_reserved(&key.to_ascii_lowercase());
+    plain(tags)
+        .into_iter()
+        .filter(|(key, _)| is_reserved(key) || (!is_own_twin(key) && taken.insert(key.to_ascii_lowercase())))
+        .collect()
+}

@@ -33,9 +33,8 @@ pub fn existing(builder: &mut Builder<'_>) {
             ResourceId::Subnet(..) => Cow::Owned(network::subnet_tags(builder, resource)),
             ResourceId::SecurityGroup(_) => Cow::Owned(firewall::group_tags(builder, resource)),
             ResourceId::Instance(slot) => builder.live_tags(slot),
-            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::LoadBalancer | ResourceId::TargetGroup => {
-                Cow::Owned(tags::plain(&builder.shared_tags(&[])))
-            }
+            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => Cow::Owned(tags::for_iam(&builder.shared_tags(&[]))),
+            ResourceId::LoadBalancer | ResourceId::TargetGroup => Cow::Owned(tags::plain(&builder.shared_tags(&[]))),
             _ => Cow::Owned(builder.shared_tags(&[])),
         };
         let own = builder.own_tags(resource);
@@ -70,7 +69,10 @@ pub fn existing(builder: &mut Builder<'_>) {
         details.extend(surplus.iter().map(|key| format!("- tag {key}")));
         let drift = if builder.was_finished(resource) { drift(builder, resource, id, have, &missing) } else { vec![] };
         let all_by_hand = !drift.is_empty() && drift.len() == missing.len() && surplus.is_empty();
-        let calls = calls(builder, resource, id, missing, surplus);
+        // The instance comes last: its tags tell the next plan that all are done.
+        let instance = builder.found.instances.get(resource).and_then(|twins| twins.first()).filter(|_| !all_by_hand);
+        let attached = instance.iter().flat_map(|instance| &instance.attached).map(String::as_str);
+        let calls = attached.chain([id]).flat_map(|id| calls(builder, resource, id, missing.clone(), surplus.clone())).collect();
         let reason = if all_by_hand { BY_HAND } else { "tags differ" };
         let mut action = update("tag", resource.clone(), calls, reason.into());
         action.details = details;
@@ -80,19 +82,52 @@ pub fn existing(builder: &mut Builder<'_>) {
         builder.drifted(&mut action, drift);
         builder.add(action);
     }
+    unreached(builder);
+}
+
+/// Says where the spec's tags do not go, when they or the resources are new.
+fn unreached(builder: &mut Builder<'_>) {
+    let cluster = builder.input.cluster;
+    let is_edited = builder.input.previous.is_none_or(|previous| previous.tags != cluster.tags);
+    let is_due = |exists: bool, is_kind: fn(&ResourceId) -> bool| {
+        (exists && is_edited)
+            || builder.plan.actions.iter().any(|action| action.verb == Verb::Create && is_kind(&action.resource))
+    };
+    let roles = is_due(!builder.found.roles.is_empty(), |resource| matches!(resource, ResourceId::IamRole(_)));
+    let balancer = is_due(cluster.api.load_balancer.is_some(), |resource| *resource == ResourceId::LoadBalancer);
+    let plain = "only letters, digits, spaces and _.:/=+-@ are sent there";
+    let places = [
+        (roles, tags::for_iam(&cluster.tags), format!("IAM roles: {plain}, and IAM ignores the case of keys")),
+        (balancer, tags::plain(&cluster.tags), format!("the API's load balancer: {plain}")),
+    ];
+    for (_, reaching, place) in places.into_iter().filter(|(is_due, ..)| *is_due) {
+        let left: Vec<&str> = cluster.tags.keys().filter(|key| !reaching.contains_key(*key)).map(String::as_str).collect();
+        builder.plan.warnings.extend((!left.is_empty()).then(|| format!("the tags {} do not reach {place}", left.join(", "))));
+    }
+    if builder
+        .input
+        .previous
+        .is_some_and(|previous| is_edited && (previous.features.volumes || previous.features.cloud_controller))
+    {
+        builder
+            .plan
+            .warnings
+            .push("the volumes of PVCs and the load balancers of Services keep their tags: Kubernetes created them".into());
+    }
 }
 
 fn calls(builder: &Builder<'_>, resource: &ResourceId, id: &str, tags: Tags, keys: Vec<String>) -> Vec<Call> {
-    let needed = [!tags.is_empty(), !keys.is_empty()];
+    // Removal comes first: to IAM, a key in another case is the same key.
+    let needed = [!keys.is_empty(), !tags.is_empty()];
     let iam = |role, edits: [Iam; 2]| edits.map(|edit| Change::Iam { name: roles::name(builder, role), edit });
     let this = || Ref::Known(id.to_owned());
     let changes = match resource {
-        ResourceId::IamRole(role) => iam(*role, [Iam::TagRole(tags), Iam::UntagRole(keys)]),
-        ResourceId::InstanceProfile(role) => iam(*role, [Iam::TagProfile(tags), Iam::UntagProfile(keys)]),
+        ResourceId::IamRole(role) => iam(*role, [Iam::UntagRole(keys), Iam::TagRole(tags)]),
+        ResourceId::InstanceProfile(role) => iam(*role, [Iam::UntagProfile(keys), Iam::TagProfile(tags)]),
         ResourceId::LoadBalancer | ResourceId::TargetGroup => {
-            [Elb::Tag { resource: this(), tags }, Elb::Untag { resource: this(), keys }].map(|edit| Change::Elb { edit })
+            [Elb::Untag { resource: this(), keys }, Elb::Tag { resource: this(), tags }].map(|edit| Change::Elb { edit })
         }
-        _ => [Change::CreateTags { resource: this(), tags }, Change::DeleteTags { resource: this(), keys }],
+        _ => [Change::DeleteTags { resource: this(), keys }, Change::CreateTags { resource: this(), tags }],
     };
     changes.into_iter().zip(needed).filter(|(_, needed)| *needed).map(|(change, _)| Call::Change(change)).collect()
 }

@@ -49,6 +49,14 @@ pub fn grant(builder: &mut Builder<'_>) {
 /// The roles that [`grant`] has left for afterwards.
 pub fn withdraw(builder: &mut Builder<'_>) {
     for role in ROLES {
+        let is_dropped = builder.input.previous.is_some_and(|previous| roles::is_wanted(previous, role))
+            && !roles::is_wanted(builder.input.cluster, role);
+        if is_dropped && stays(builder, role) {
+            builder.plan.warnings.push(format!(
+                "the IAM role {} stays, without permissions, until the last machine that has it is replaced",
+                name(builder, role)
+            ));
+        }
         if stays(builder, role) && (addons::only_leave(builder) || !roles::is_wanted(builder.input.cluster, role)) {
             follow(builder, role, addons::ids(&builder.plan));
         }
@@ -69,7 +77,7 @@ fn new_role(builder: &mut Builder<'_>, role: Role) {
     }
     let (trust, boundary) = (roles::trust(&builder.input.recorded.partition), cluster.iam.permissions_boundary.clone());
     let empty = IamRole { trust: trust.clone(), boundary: boundary.clone(), ..IamRole::default() };
-    let mut all = vec![Iam::CreateRole { trust, boundary, tags: tags::plain(&builder.tags(&resource, &[])) }];
+    let mut all = vec![Iam::CreateRole { trust, boundary, tags: tags::for_iam(&builder.tags(&resource, &[])) }];
     all.extend(edits(builder, cluster, role, &empty));
     let details = [name.clone()].into_iter().chain(all.iter().filter_map(line)).collect();
     builder.add(Action { details, ..create(resource, calls(&name, all), vec![]) });
@@ -146,7 +154,7 @@ fn fill_profile(builder: &mut Builder<'_>, role: Role) {
     let (resource, name) = (ResourceId::InstanceProfile(role), name(builder, role));
     let after = vec![create_id(&ResourceId::IamRole(role))];
     let Some(have) = builder.found.profiles.get(&resource).and_then(|twins| twins.first()) else {
-        let edits = [Iam::CreateProfile { tags: tags::plain(&builder.tags(&resource, &[])) }, Iam::AddRole];
+        let edits = [Iam::CreateProfile { tags: tags::for_iam(&builder.tags(&resource, &[])) }, Iam::AddRole];
         return builder.add(create(resource, calls(&name, edits), after));
     };
     if have.role.as_ref() != Some(&name) {
