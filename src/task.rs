@@ -27,6 +27,8 @@ pub enum NodeTask {
     Label,
     /// What a machine that was made by an earlier version lacks of what new ones get; all that a bastion gets.
     Maintain,
+    /// Brings `authorized_keys` of a machine to the spec's keys. A new key has to log in before the old one is removed.
+    Authorize,
     /// Other settings of components on a machine that has joined: what differs is restarted, watched, and set back where it does not work.
     Configure,
     /// New certificates for all that kubeadm has signed on a control plane, and for a kubelet whose own has ended.
@@ -94,7 +96,8 @@ pub fn upkeep(role: Role) -> u32 {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 35] = [
+    pub const ALL: [Self; 36] = [
+        Self::Authorize,
         Self::Prepare,
         Self::Init,
         Self::JoinControlPlane,
@@ -141,6 +144,7 @@ impl NodeTask {
             Self::Ready => "ready",
             Self::Label => "label",
             Self::Maintain => "maintain",
+            Self::Authorize => "authorize",
             Self::Configure => "configure",
             Self::Renew => "renew",
             Self::Identify => "identify",
@@ -185,7 +189,7 @@ impl NodeTask {
         matches!(
             self,
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
-        ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset)
+        ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
             || self.applies_addons()
     }
 
@@ -223,7 +227,7 @@ impl NodeTask {
         match self {
             Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
-            Self::Point | Self::Divert => true,
+            Self::Point | Self::Divert | Self::Authorize => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,

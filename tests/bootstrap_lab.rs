@@ -191,6 +191,7 @@ impl Probe {
             user: "admin".into(),
             login: Login::KeyFile { path: key, passphrase: None },
             known: Known::FirstUse,
+            fallback: Default::default(),
             through: None,
         };
         Self { client, instance, target, fleet }

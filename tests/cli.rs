@@ -234,7 +234,7 @@ async fn a_life_from_create_to_delete() {
     let file = inside.spec(|text| text);
     let created = inside.run(&["create", "cluster", "-f", &file, "--yes"]).await.expect(0).fits();
     let created = created.says(&["Plan: ", "Applied in "]).tells(&["Next:  kubewright export kubeconfig demo"]);
-    assert!(created.out.contains("6 of 6 nodes Ready."), "{}", created.out);
+    assert!(created.out.contains("6 of 6 nodes joined."), "{}", created.out);
     for line in created.err.lines().filter(|line| !line.starts_with(' ') && !line.starts_with("Next:")) {
         assert!(line.starts_with("2026-01-01T00:"), "not dated: {line}");
     }
@@ -419,7 +419,7 @@ async fn a_node_that_fails_is_told_and_the_next_run_goes_on() {
     let file = inside.spec(|text| text);
     inside.nodes.fail_at(NodeTask::JoinWorker, "nodes-us-east-1b-1", "kubelet", "the \x1b[31mcgroup\x1b[0m driver differs");
     let failed = inside.run(&["create", "cluster", "-f", &file, "--yes"]).await.expect(7);
-    assert!(failed.out.contains("5 of 6 nodes Ready."), "{}", failed.out);
+    assert!(failed.out.contains("5 of 6 nodes joined."), "{}", failed.out);
     let _ = failed.says(&["Plan: ", "Failed in "]).tells(&[
         "error: node nodes-us-east-1b-1",
         "  command   kubelet --fake",
@@ -433,7 +433,7 @@ async fn a_node_that_fails_is_told_and_the_next_run_goes_on() {
     let again = inside.run(&["update"]).await.expect(0);
     let _ = again.says(&["An earlier run by ops@build-7", "This plan resumes it.", "    join                nodes-us-east-1b-1"]);
     let done = inside.run(&["update", "--yes"]).await.expect(0);
-    assert!(done.out.contains("6 of 6 nodes Ready."), "{}", done.out);
+    assert!(done.out.contains("6 of 6 nodes joined."), "{}", done.out);
 }
 
 #[tokio::test(start_paused = true)]
@@ -486,7 +486,7 @@ async fn one_interrupt_finishes_what_is_in_flight_and_two_stop_at_once() {
         inside.interrupts.forget_permits(interrupts);
         inside.cloud.set_options(|options| options.latency = std::time::Duration::ZERO);
         let done = inside.run(&["update", "--yes"]).await.expect(0);
-        assert!(done.out.contains("6 of 6 nodes Ready."), "{}", done.out);
+        assert!(done.out.contains("6 of 6 nodes joined."), "{}", done.out);
         let vpcs = inside.cloud.snapshot().lines().filter(|line| line.starts_with("vpc ")).count();
         assert!(vpcs <= 1, "{}", inside.cloud.snapshot());
     }

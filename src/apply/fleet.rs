@@ -34,6 +34,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
             peers: peers.get(&group.role).cloned().unwrap_or_default(),
             private_address: private.or_else(|| record.private_address.clone()).unwrap_or_default(),
             public_address: public.or_else(|| record.public_address.clone()),
+            login: state.login(node, group),
             host_keys: node.map(|node| node.host_keys.clone()).unwrap_or_default(),
             marks: node.and_then(|node| node.given(state.applied_model.as_ref(), &group.name)).unwrap_or_default(),
         };

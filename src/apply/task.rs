@@ -44,6 +44,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         group.zip(machine.as_ref()).map(|(group, machine)| group.marks_of(&machine.node)),
         group.map(|group| told(&fleet.cluster, group)),
     );
+    let key = fleet.cluster.ssh.key();
     let (peers, registries) =
         (machine.as_ref().map(|machine| machine.peers.clone()).unwrap_or_default(), registries(&fleet.cluster));
     if task.points() || matches!(task, NodeTask::Configure | NodeTask::Registries) {
@@ -142,7 +143,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     }
     let phase = NodePhase::after(task);
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
-        || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh);
+        || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize);
     if phase.is_none() && !is_recorded {
         return Ok(Performed::Done(None));
     }
@@ -169,6 +170,9 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
                 node.snapshot = Some(now.to_string());
             }
             node.cordoned &= task != NodeTask::Uncordon;
+            if task == NodeTask::Authorize {
+                node.authorize(key);
+            }
             if task.maintains() {
                 node.upkeep = role.map_or(0, upkeep);
             }

@@ -100,6 +100,10 @@ async fn perform_call(shared: &Shared, action: &Action, call: &Call) -> Result<O
             shared.balancer.get_or_init(|| listed);
             Ok(None)
         }
+        Call::Pause(seconds) => tokio::select! {
+        () = world.clock.wait(std::time::Duration::from_secs(u64::from(*seconds))) => Ok(None),
+        () = world.stop.cancelled() => Err(Failure::Stopped),
+        },
         Call::Retire | Call::Release => {
             let (ResourceId::Instance(slot), retires) = (action.resource.clone(), *call == Call::Retire) else {
                 return Err(Failure::Defect(format!("{} is no machine", action.resource)));

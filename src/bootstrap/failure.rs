@@ -38,6 +38,7 @@ impl Failure {
             NodeTask::Reset => "the host is out of the cluster and partly reset; the same command goes on with it",
             NodeTask::Ready => "it serves the API and is a member of etcd; its Node is not Ready",
             NodeTask::Label => "the node works on, with the labels and taints that it had",
+            NodeTask::Authorize => "the machine still lets in the old key, unless the new one has logged in",
             NodeTask::Maintain => "the machine works on as it did",
             NodeTask::Configure => "it has the settings that worked last; machines after it were not touched",
             NodeTask::Renew => "what was renewed works, and the old certificates are in /var/lib/kubewright/certificates",

@@ -47,6 +47,7 @@ pub(super) fn cluster() -> Value {
 
 pub(super) fn machine(group: &str) -> Machine {
     Machine {
+        login: Default::default(),
         host: Default::default(),
         peers: Default::default(),
         slot: format!("{group}-1"),
@@ -168,7 +169,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     {
         for step in crate::recipe::node::steps(task, place, pki, None)? {
             scripts += match &step.work {
-                steps::Work::Registered { .. } | steps::Work::Identity => "",
+                steps::Work::Registered { .. } | steps::Work::Identity | steps::Work::Login(_) => "",
                 steps::Work::Upload { body, .. } => body,
                 steps::Work::Now(body)
                 | steps::Work::Unit(body)

@@ -17,7 +17,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 /// Runs the script on its stdin as root, or as the login user where `sudo -n` is refused (the facts script then says so).
 pub(super) const PROBE: &str =
-    "if [ \"$(id -u)\" != 0 ] && sudo -n true 2>/dev/null; then exec sudo -n /bin/sh -s; else exec /bin/sh -s; fi";
+    "if [ \"$(id -u)\" -ne 0 ] && sudo -n true; then exec sudo -n /bin/sh -s; else exec /bin/sh -s; fi";
 /// Runs the script on its stdin as root.
 pub(super) const ROOT: &str = "if [ \"$(id -u)\" = 0 ]; then exec /bin/sh -s; else exec sudo -n /bin/sh -s; fi";
 /// Unpacks the tar stream on its stdin into the folder where a bundle arrives, without what an upload left there that was cut off (if that still
@@ -41,6 +41,8 @@ pub(super) struct Line {
     /// Bounds the connections through one bastion.
     permits: Option<Arc<Semaphore>>,
     permission: Option<Permission>,
+    /// Multiplies every time limit.
+    factor: u32,
     open: Mutex<Option<Open>>,
 }
 
@@ -52,7 +54,12 @@ struct Open {
 
 impl Line {
     pub fn new(target: Target, limits: Limits, clock: Arc<dyn Clock>, permits: Option<Arc<Semaphore>>) -> Self {
-        Self { target, limits, clock, permits, permission: None, open: Mutex::new(None) }
+        Self { target, limits, clock, permits, permission: None, factor: 1, open: Mutex::new(None) }
+    }
+
+    /// For a machine that is so many times slower.
+    pub fn slower(self, factor: u32) -> Self {
+        Self { limits: self.limits.times(factor), factor, ..self }
     }
 
     /// Asks before each command, but for [`PROBE`], which changes nothing.
@@ -63,6 +70,11 @@ impl Line {
     /// The machine's host key, once connected.
     pub async fn host_key(&self, waiting: Waiting<'_>) -> Result<String, SshError> {
         Ok(self.connection(waiting).await?.connection.host_key().to_string())
+    }
+
+    /// Logs in on a new connection with this public key alone.
+    pub async fn prove(&self, public_key: &str) -> Result<(), SshError> {
+        Connection::open(self.target.only_with(public_key), self.limits).await.map(drop)
     }
 
     /// One attempt to connect, without waiting for a machine that boots.
@@ -91,7 +103,7 @@ impl Line {
         if let Some(permission) = self.permission.as_ref().filter(|_| call.command != PROBE) {
             permission().await.map_err(|Refusal { cause, retryable }| SshError::NotAllowed { cause, retryable })?;
         }
-        open.connection.call(call).await
+        open.connection.call(Call { limit: call.limit.saturating_mul(self.factor), ..call }).await
     }
 
     /// Runs a script that may be repeated, again after a lost connection.
@@ -160,7 +172,7 @@ impl Line {
     }
 
     fn after(&self, duration: Duration) -> Timestamp {
-        let duration = SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
+        let duration = SignedDuration::try_from(duration.saturating_mul(self.factor)).unwrap_or(SignedDuration::MAX);
         self.clock.now().checked_add(duration).unwrap_or(Timestamp::MAX)
     }
 }

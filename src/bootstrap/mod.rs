@@ -166,7 +166,7 @@ pub trait Nodes: Send + Sync {
             return host.way();
         }
         let ssh = &fleet.cluster.ssh;
-        let user = |machine: &Machine| fleet.group_of(machine).map(|group| fleet.cluster.login_user(group)).unwrap_or_default();
+        let user = |machine: &Machine| fleet.users(machine).into_iter().next().unwrap_or_default();
         let (port, colon_port) = match ssh.port {
             22 => (String::new(), String::new()),
             port => (format!("-p {port} "), format!(":{port}")),

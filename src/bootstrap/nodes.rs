@@ -1,5 +1,6 @@
 //! The real [`Nodes`]: finds out how to reach a machine, and runs a task's steps on it.
 
+mod logins;
 mod questions;
 
 use std::collections::BTreeMap;
@@ -15,10 +16,10 @@ use super::console::Watch;
 use super::failure::Failure;
 use super::line::{Line, PROBE};
 use super::run::{Run, SHORT};
-use super::ssh::{Address, Known, Limits, Login, SshError, Target, usable};
+use super::ssh::{Address, Known, Limits, SshError, Target, usable};
 use super::{Barred, Consoles, EtcdWork, Events, NodeError, NodeEvent, Nodes, Permission, UNPINNED};
 use crate::clock::{Clock, Ids};
-use crate::cluster::{HostKeys, Packages, Role, Ssh, SshAddress, SshAuth, SshServer};
+use crate::cluster::{HostKeys, Packages, Role, Ssh, SshAddress};
 use crate::inspect::Query;
 use crate::recipe::bundle::Bundle;
 use crate::recipe::kubeadm::Place;
@@ -42,6 +43,8 @@ pub struct SshNodes {
     ids: Arc<dyn Ids>,
     limits: Limits,
     passphrase: Option<Secret>,
+    /// Resolves hosts as `ssh` would; `None`: they are taken as the spec has them.
+    openssh: Option<super::ssh::OpenSsh>,
     permission: Option<Permission>,
     /// Owner of the nodes' fences.
     pub(super) run: String,
@@ -68,6 +71,7 @@ impl SshNodes {
             limits: Limits::default(),
             passphrase: std::env::var("KUBEWRIGHT_SSH_PASSPHRASE").ok().filter(|phrase| !phrase.is_empty()).map(Secret::new),
             permission: None,
+            openssh: None,
             run,
             lines: Mutex::default(),
             host_keys: Mutex::default(),
@@ -82,6 +86,11 @@ impl SshNodes {
     /// Other time limits of connections.
     pub fn with_limits(self, limits: Limits) -> Self {
         Self { limits, ..self }
+    }
+
+    /// Follows the configuration of OpenSSH's client for hosts.
+    pub fn with_openssh(self, openssh: super::ssh::OpenSsh) -> Self {
+        Self { openssh: Some(openssh), ..self }
     }
 
     /// Asks before each script that may change a machine.
@@ -100,16 +109,8 @@ impl SshNodes {
             return Ok(line.clone());
         }
         if let Some(host) = &machine.host {
-            let target = |server: &SshServer, key, through| Target {
-                address: server.address.as_str().into(),
-                port: server.port,
-                user: server.user.clone(),
-                login: self.login(&fleet.cluster.ssh),
-                known: if server.host_keys.is_empty() { Known::Nothing(key) } else { Known::Keys(server.host_keys.clone()) },
-                through,
-            };
-            let bastion = host.bastion.as_ref().map(|bastion| Box::new(target(bastion, "bastion_host_key", None)));
-            let line = Line::new(target(&host.ssh, "host_key", bastion), self.limits, self.clock.clone(), None);
+            let target = self.host_target(host, &fleet.cluster.ssh).await;
+            let line = Line::new(target, self.limits, self.clock.clone(), None).slower(fleet.cluster.timeout_factor);
             return Ok(locked(&self.lines)
                 .entry(place)
                 .or_insert(Arc::new(line.with_permission(self.permission.clone())))
@@ -131,7 +132,7 @@ impl SshNodes {
             Role::Node | Role::Bastion => self.permits[1].clone(),
         });
         let line = Line::new(target, self.limits, self.clock.clone(), permits).with_permission(self.permission.clone());
-        let line = Arc::new(line);
+        let line = Arc::new(line.slower(fleet.cluster.timeout_factor));
         if fleet.cluster.ssh.host_keys == HostKeys::TrustOnFirstUse && machine.host_keys.is_empty() {
             let key = line.host_key(&|text| events(NodeEvent::Waiting(text))).await?;
             locked(&self.host_keys).insert(machine.instance.clone(), vec![key.clone()]);
@@ -155,18 +156,9 @@ impl SshNodes {
             Some(public) if ssh.address == SshAddress::Public && !private => public.as_str().into(),
             _ => machine.private_address.as_str().into(),
         };
-        let (login, known) = (self.login(ssh), self.known(fleet, machine, events, own).await?);
-        Ok(Target { address, port: ssh.port, user: fleet.cluster.login_user(group).into(), login, known, through: None })
-    }
-
-    fn login(&self, ssh: &Ssh) -> Login {
-        match &ssh.auth {
-            SshAuth::Agent => Login::Agent {
-                socket: std::env::var_os("SSH_AUTH_SOCK").filter(|path| !path.is_empty()).map(Into::into),
-                public_key: ssh.public_key.clone(),
-            },
-            SshAuth::KeyFile(path) => Login::KeyFile { path: path.clone(), passphrase: self.passphrase.clone() },
-        }
+        let known = self.known(fleet, machine, events, own).await?;
+        let (user, login, fallback) = self.instance_logins(&machine.login, fleet.users(machine), ssh);
+        Ok(Target { address, port: ssh.port, user, login, known, fallback, through: None })
     }
 
     /// A bastion is reached from anywhere at its public address, and through a VPN perhaps only at the private one.
@@ -331,7 +323,7 @@ impl Nodes for SshNodes {
     }
 
     async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
-        let (login, public_key) = (self.login(ssh), ssh.public_key.clone());
+        let (login, public_key) = (self.login(&ssh.key()), ssh.public_key.clone());
         let tried = tokio::task::spawn_blocking(move || usable(&login, &public_key));
         let error = tokio::select! {
             tried = tried => tried.ok()?.err()?,

@@ -73,7 +73,7 @@ impl<'a> Run<'a> {
         }
         // What can change under a machine that was prepared before is looked at again until it has joined.
         let judged = facts.kubernetes.is_empty() || !steps.iter().all(|step| is_done(&facts, &again, step));
-        if task == NodeTask::Prepare && judged && !steps.is_empty() {
+        if task == NodeTask::Prepare && judged && self.place.group.role.has_kubelet() {
             facts = self.settle(facts).await?;
             self.same_machine(&facts)?;
             self.all_programs(&facts)?;
@@ -234,6 +234,7 @@ impl<'a> Run<'a> {
                 let script = identity(self.place, self.pki, self.clock.now()).map_err(Failure::plain)?;
                 self.short(&[(step, script.expose())], (0, 1)).await
             }
+            Work::Login(key) => Ok(self.own_line()?.prove(key).await?),
             Work::Reboot(body) => self.reboot(step, body).await,
             Work::Reset(body) => self.reset(step, body).await,
             Work::Drain(body) => {
@@ -377,7 +378,8 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn after(&self, duration: Duration) -> Timestamp {
-        let duration = SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
+        let duration =
+            SignedDuration::try_from(duration.saturating_mul(self.place.cluster.timeout_factor)).unwrap_or(SignedDuration::MAX);
         self.clock.now().checked_add(duration).unwrap_or(Timestamp::MAX)
     }
 
@@ -397,7 +399,7 @@ impl<'a> Run<'a> {
 
     fn prelude_with(&self, step: &Step, take: bool) -> Result<String, Failure> {
         let take = if take { "yes" } else { "no" };
-        self.part("prelude", json!({"step": step.name, "hash": step.hash, "run": self.run, "take": take}))
+        self.part("prelude", json!({"step": step.name, "hash": step.hash, "run": self.run, "take": take, "factor": self.place.cluster.timeout_factor}))
     }
 }
 

@@ -71,16 +71,19 @@ impl Outside for Process {
         let user = ["USER", "LOGNAME"].iter().find_map(|name| self.variable(name)).unwrap_or_else(|| "unknown".into());
         let ids: Arc<dyn Ids> = Arc::new(RandomIds);
         let (nodes_clock, nodes_ids) = (Arc::clone(&clock), Arc::clone(&ids));
+        let openssh = crate::bootstrap::ssh::OpenSsh::new(self.home());
+        let resolver = SystemResolver(openssh.clone());
         Ok(Env {
             objects,
             connect: Arc::new(|region| Box::pin(open(region))),
             accounts: Arc::default(),
             make_nodes: Arc::new(move |cloud, permission| {
                 let consoles = Arc::new(CloudConsoles(cloud));
-                let nodes = SshNodes::new(consoles, Arc::clone(&nodes_clock), Arc::clone(&nodes_ids));
+                let nodes =
+                    SshNodes::new(consoles, Arc::clone(&nodes_clock), Arc::clone(&nodes_ids)).with_openssh(openssh.clone());
                 Arc::new(nodes.with_permission(permission))
             }),
-            resolver: Arc::new(SystemResolver),
+            resolver: Arc::new(resolver),
             clock,
             ids,
             by: format!("{user}@{host}"),

@@ -29,6 +29,28 @@ pub struct SshServer {
     pub user: String,
     /// OpenSSH lines; empty: the spec pins none.
     pub host_keys: Vec<String>,
+    #[serde(default, skip_serializing_if = "Explicit::is_empty")]
+    pub explicit: Explicit,
+}
+
+/// Whether the spec itself says `root` and port 22. Only a default gives way to `~/.ssh/config`.
+#[derive(Clone, Copy, Debug, Default, Eq, Serialize, Deserialize)]
+pub struct Explicit {
+    pub user: bool,
+    pub port: bool,
+}
+
+impl Explicit {
+    fn is_empty(&self) -> bool {
+        !self.user && !self.port
+    }
+}
+
+/// Released states lack it, and their specs must not count as changed for that.
+impl PartialEq for Explicit {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 /// Where clients reach the API. Machines of the cluster do not depend on it.
@@ -49,6 +71,18 @@ pub struct Underlay {
     pub after: Vec<String>,
 }
 
+impl SshServer {
+    /// The user, unless it is left to the default.
+    pub fn given_user(&self) -> Option<&str> {
+        (self.user != "root" || self.explicit.user).then_some(&self.user)
+    }
+
+    /// The port, unless it is left to the default.
+    pub fn given_port(&self) -> Option<u16> {
+        (self.port != 22 || self.explicit.port).then_some(self.port)
+    }
+}
+
 impl Host {
     pub const ZONE: &str = "topology.kubernetes.io/zone";
 
@@ -58,8 +92,8 @@ impl Host {
 
     /// What a person types to get there.
     pub fn way(&self) -> String {
-        let SshServer { address, port, user, .. } = &self.ssh;
-        let port = if *port == 22 { String::new() } else { format!("-p {port} ") };
+        let SshServer { address, user, .. } = &self.ssh;
+        let port = self.ssh.given_port().filter(|port| *port != 22).map(|port| format!("-p {port} ")).unwrap_or_default();
         let through = self.bastion.as_ref().map(|jump| format!("-J {}@{}:{} ", jump.user, jump.address, jump.port));
         format!("ssh {port}{}{user}@{address}", through.unwrap_or_default())
     }

@@ -14,6 +14,7 @@ mod existing;
 mod features;
 mod hosts;
 mod image;
+mod login;
 mod marks;
 mod peers;
 pub mod policy;
@@ -26,8 +27,9 @@ pub mod version;
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};
 pub use existing::{Existing, Selector};
 pub use features::{Addon, Bucket, Features, Iam, Manifest, Schedule};
-pub use hosts::{API_PORT, Endpoint, Host, SshServer, Underlay};
+pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
+pub use login::{Login, SshKey, without_comment};
 pub use marks::{Marks, Taint, TaintEffect};
 pub use peers::{Peers, Registry};
 pub use policy::{KubeadmApi, Policy, policy};
@@ -75,6 +77,17 @@ pub struct Cluster {
     pub iam: Iam,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub registries: Vec<Registry>,
+    /// Multiplies every time limit of work on machines.
+    #[serde(default = "one", skip_serializing_if = "is_one")]
+    pub timeout_factor: u32,
+}
+
+fn one() -> u32 {
+    1
+}
+
+fn is_one(factor: &u32) -> bool {
+    *factor == 1
 }
 
 /// What a spec leaves out is not stored: the digest of a model is in saved plans.
@@ -173,6 +186,9 @@ pub struct Ssh {
     /// One line of OpenSSH format: `ssh-ed25519 AAAA... comment`.
     pub public_key: String,
     pub auth: SshAuth,
+    /// More keys that the machines let in, as OpenSSH lines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub authorized_keys: Vec<String>,
     /// CIDRs that may reach tcp 22 of machines (private topology with bastion: of the bastion only).
     pub access: Vec<Ipv4Net>,
     pub address: SshAddress,
@@ -280,6 +296,7 @@ impl Cluster {
         let nothing = Ipv4Net::default();
         Self {
             registries: Default::default(),
+            timeout_factor: 1,
             name: name.to_owned(),
             kubernetes: KubernetesVersion { major: 0, minor: 0, patch: 0 },
             region: String::new(),
@@ -300,6 +317,7 @@ impl Cluster {
                 port: 22,
                 public_key: String::new(),
                 auth: SshAuth::Agent,
+                authorized_keys: vec![],
                 access: vec![],
                 address: SshAddress::Public,
                 host_keys: HostKeys::Console,

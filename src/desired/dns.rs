@@ -51,3 +51,7 @@ pub fn owner_uid(cluster: &str, value: &str) -> Option<String> {
 pub fn owner_value(cluster: &str, uid: &str) -> String {
     format!("kubewright cluster={cluster} uid={uid}")
 }
+
+/// Seconds that a load balancer may send new connections to a target that was taken out: two minutes, and room
+/// (kubernetes-sigs/aws-load-balancer-controller#2366).
+pub const DEREGISTERING: u32 = 150;

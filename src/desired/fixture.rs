@@ -13,6 +13,7 @@ pub fn cluster() -> Cluster {
     let office = vec!["203.0.113.0/24".parse().unwrap()];
     Cluster {
         registries: Default::default(),
+        timeout_factor: 1,
         name: "demo.k8s.example.com".into(),
         kubernetes: KubernetesVersion { major: 1, minor: 34, patch: 2 },
         region: "us-east-1".into(),
@@ -32,6 +33,7 @@ pub fn cluster() -> Cluster {
             port: 22,
             public_key: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGv0 ops".into(),
             auth: SshAuth::Agent,
+            authorized_keys: vec![],
             access: office,
             address: SshAddress::Public,
             host_keys: HostKeys::Console,

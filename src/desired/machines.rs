@@ -168,7 +168,7 @@ pub fn machines(
 ) -> Vec<Machine> {
     let public_topology = cluster.network.topology == Topology::Public;
     // Without the comment, which is nothing to a machine.
-    let key = digest(&cluster.ssh.public_key.split_whitespace().take(2).collect::<Vec<_>>().join(" "));
+    let key = digest(&cluster.ssh.key().public);
     // Most groups have the same text.
     let mut digests = BTreeMap::new();
     cluster

@@ -6,9 +6,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hickory_resolver::proto::rr::RecordType;
 
+use crate::bootstrap::ssh::OpenSsh;
 use crate::clean::line as clean;
 use crate::cloud::calls::GET_HOSTED_ZONE;
 use crate::cloud::optional::unknown_without;
+use crate::cluster::{SshAuth, SshServer};
 use crate::observed::HostedZone;
 
 const LIMIT: Duration = Duration::from_secs(5);
@@ -20,13 +22,21 @@ pub trait Resolver: Send + Sync {
     async fn name_servers(&self, zone: &str) -> Result<Vec<String>, String>;
     /// Whether a name leads to an address from here; `None`: nobody could be asked.
     async fn finds(&self, name: &str) -> Option<bool>;
+    /// The host keys that OpenSSH's client on this machine trusts for a server.
+    async fn host_keys(&self, _: &SshServer, _: Option<&SshServer>, _: &SshAuth) -> Vec<String> {
+        vec![]
+    }
 }
 
 /// The resolver of this machine.
-pub struct SystemResolver;
+pub struct SystemResolver(pub OpenSsh);
 
 #[async_trait]
 impl Resolver for SystemResolver {
+    async fn host_keys(&self, server: &SshServer, bastion: Option<&SshServer>, auth: &SshAuth) -> Vec<String> {
+        self.0.host_keys(server, bastion, auth).await
+    }
+
     async fn name_servers(&self, zone: &str) -> Result<Vec<String>, String> {
         let resolver = hickory_resolver::TokioResolver::builder_tokio()
             .map_err(|error| error.to_string())?

@@ -3,7 +3,7 @@
 
 use crate::bootstrap::Barred;
 use crate::change::Change;
-use crate::cluster::{Cluster, Image};
+use crate::cluster::{Cluster, Image, Ssh, SshAuth};
 use crate::desired::tags;
 use crate::operation::OperationError;
 use crate::operation::opened::Opened;
@@ -15,10 +15,15 @@ use crate::task::NodeTask;
 pub(super) async fn check(env: &Env, opened: &Opened, plan: &mut Plan, applies: bool) {
     // Upkeep waits for the next update by somebody who gets in.
     let needs_key = |action: &Action| matches!(action.work, Work::Node { task, .. } if task != NodeTask::Maintain);
-    if !plan.actions.iter().any(needs_key) && plan.dead.is_empty() {
+    // The survey has logged in to every host, perhaps with a key of `~/.ssh/config`.
+    if plan.on_hosts || (!plan.actions.iter().any(needs_key) && plan.dead.is_empty()) {
         return;
     }
-    let Some(barred) = barred(env, opened).await else { return };
+    if let Some(problem) = rotation(env, opened, plan).await {
+        return plan.errors.push(problem);
+    }
+    let is_rotating = opened.state.model.ssh.key().public != opened.cluster.ssh.key().public && !opened.state.nodes.is_empty();
+    let Some(barred) = barred(env, opened).await.filter(|_| !is_rotating) else { return };
     let refuses = refuses(&barred, &opened.cluster, plan.actions.iter().flat_map(|action| action.changes()));
     match (refuses, applies) {
         (true, true) => plan.errors.push(problem(&barred)),
@@ -37,6 +42,25 @@ pub(super) async fn before_settling(env: &Env, opened: &Opened) -> Result<(), Op
         Some(barred) if refuses(&barred, &opened.cluster, left()) => Err(OperationError::Refused(vec![problem(&barred)])),
         _ => Ok(()),
     }
+}
+
+/// A change of the key needs both private keys: the old one to log in, and the new one to prove it.
+async fn rotation(env: &Env, opened: &Opened, plan: &Plan) -> Option<Problem> {
+    let (old, new) = (&opened.state.model.ssh, &opened.cluster.ssh);
+    let authorizes = plan.actions.iter().any(|action| matches!(action.work, Work::Node { task: NodeTask::Authorize, .. }));
+    if !authorizes || old.key().public == new.key().public {
+        return None;
+    }
+    let nodes = env.nodes(std::sync::Arc::clone(&opened.cloud));
+    for (which, ssh, other) in [("old", old, new), ("new", new, old)] {
+        let Some(barred) = nodes.barred(ssh).await else { continue };
+        let elsewhere = [SshAuth::Agent, other.auth.clone()].map(|auth| Ssh { auth, ..ssh.clone() });
+        if futures::future::join_all(elsewhere.iter().map(|ssh| nodes.barred(ssh))).await.iter().all(Option::is_some) {
+            let what = format!("ssh.public_key changes, and the {which} private key is not here: {}", barred.cause);
+            return Some(Problem { what, next: "add it to the SSH agent with ssh-add, then run the same command again".into() });
+        }
+    }
+    None
 }
 
 async fn barred(env: &Env, opened: &Opened) -> Option<Barred> {

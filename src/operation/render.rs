@@ -60,6 +60,7 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
                 public_address: record.and_then(|record| record.public_address.clone()),
                 group: machine.group,
                 zone: machine.slot.zone,
+                login: Default::default(),
                 host_keys: vec![],
                 marks: Default::default(),
                 slot,

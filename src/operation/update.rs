@@ -164,7 +164,7 @@ async fn register(
             if let Some(revision) = revision {
                 state.revision = revision;
             }
-            state.model = model;
+            state.register(model);
             state.images = pinned;
             hosts.into_iter().for_each(|(slot, known)| state.enlist(&slot, known));
             state.last_run = Some(begun);
@@ -190,6 +190,7 @@ async fn finish(recorder: &Recorder, prepared: &Prepared, outcome: &Outcome, rol
                 state.applied = state.revision;
                 state.applied_model = Some(model);
             }
+            state.forget_empty_groups();
             if let Some(run) = &mut state.last_run {
                 run.finished = complete;
                 run.actions_done = Some(done);

@@ -157,6 +157,8 @@ pub enum Call {
     },
     /// Poll until the new load balancer of the API is listed, and note its names for the alias.
     AwaitBalancer,
+    /// Wait so many seconds.
+    Pause(u32),
     /// Note that a resource without an AWS object of its own is there: the records of the cluster, by their hosted zone.
     Record(String),
     /// Note that all calls of the resource's creation are done.
@@ -198,6 +200,12 @@ impl Plan {
         let change = of(Verb::Update).difference(&create).count();
         let nodes = of(Verb::Node).iter().filter(|subject| !create.contains(*subject) && !delete.contains(*subject)).count();
         Totals { create: create.len(), change, replace: self.dead.len(), delete: delete.len(), nodes }
+    }
+
+    /// Whether a rolling update has machines to replace. It replaces no bastion.
+    pub fn needs_roll(&self) -> bool {
+        let is_bastion = |name: &String| self.groups.iter().any(|group| group.name == *name && group.role == "bastion");
+        self.behind.iter().any(|machine| !is_bastion(&machine.group))
     }
 
     /// Nothing to do and nothing wrong.
@@ -260,7 +268,7 @@ impl Action {
             (Work::Node { task: NodeTask::Configure | NodeTask::Snapshot | NodeTask::Network, .. }, _) => "settings",
             (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control plane",
             (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control plane",
-            (Work::Node { task: NodeTask::Point | NodeTask::Registries, .. }, _) => "settings",
+            (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize, .. }, _) => "settings",
             (Work::Node { task: NodeTask::JoinWorker, .. }, _) => "join nodes",
             (Work::Node { task: NodeTask::Label, .. }, _) => "labels",
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",
@@ -278,7 +286,7 @@ impl Action {
         };
         calls.iter().filter_map(|call| match call {
             Call::Change(change) => Some(change),
-            Call::AwaitInterfaces { .. } | Call::Wait(..) | Call::EmptyDefaultGroup(_) | Call::Record(_) => None,
+            Call::Pause(_) | Call::AwaitInterfaces { .. } | Call::Wait(..) | Call::EmptyDefaultGroup(_) | Call::Record(_) => None,
             Call::AwaitTarget { .. } | Call::AwaitBalancer | Call::Complete | Call::Retire | Call::Release => None,
         })
     }

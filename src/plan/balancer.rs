@@ -12,6 +12,8 @@ use crate::plan::{dns, firewall, zone};
 use crate::recorded::NodePhase;
 use crate::task::NodeTask;
 
+use super::balancer_subnets;
+
 const BALANCER: ResourceId = ResourceId::LoadBalancer;
 const GROUP: ResourceId = ResourceId::TargetGroup;
 
@@ -25,7 +27,12 @@ fn targets_id() -> String {
 
 /// Ids of the actions after which the balancer leads to the control planes.
 pub fn ready() -> Vec<String> {
-    let updates = [format!("settings {GROUP}"), format!("settings {BALANCER}"), targets_id()];
+    let updates = [
+        format!("settings {GROUP}"),
+        format!("settings {BALANCER}"),
+        targets_id(),
+        format!("{} {BALANCER}", balancer_subnets::NARROW),
+    ];
     [create_id(&GROUP), create_id(&BALANCER)].into_iter().chain(updates).collect()
 }
 
@@ -75,12 +82,6 @@ fn group_settings(builder: &mut Builder<'_>, have: &TargetGroup) {
     set(builder, GROUP, calls, drift, vec![]);
 }
 
-fn subnets(builder: &Builder<'_>) -> Vec<Ref> {
-    let mut all: Vec<Ref> = balancer::subnets(builder.input.cluster).iter().map(|subnet| builder.id_of(subnet)).collect();
-    all.sort();
-    all
-}
-
 fn security_group(builder: &Builder<'_>) -> Ref {
     builder.id_of(&ResourceId::SecurityGroup(Role::ControlPlane))
 }
@@ -97,7 +98,13 @@ fn new_balancer(builder: &mut Builder<'_>, scheme: Scheme) {
     let (name, tags) = (balancer::name(&builder.input.cluster.name), tags::plain(&builder.tags(&BALANCER, &[])));
     let details = vec![format!("{name}, {}", scheme.as_str())];
     let calls = vec![
-        call(Elb::CreateBalancer { name, scheme, subnets: subnets(builder), security_group: security_group(builder), tags }),
+        call(Elb::CreateBalancer {
+            name,
+            scheme,
+            subnets: balancer_subnets::wanted(builder),
+            security_group: security_group(builder),
+            tags,
+        }),
         call(Elb::CreateListener { balancer: Ref::Id(BALANCER), group: builder.id_of(&GROUP) }),
         Call::AwaitBalancer,
     ];
@@ -114,11 +121,10 @@ fn balancer_settings(builder: &mut Builder<'_>, scheme: Scheme, have: &LoadBalan
     let known = |ids: &[String]| ids.iter().cloned().map(Ref::Known).collect::<Vec<_>>();
     let words = |ids: &[Ref]| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let differs = |what: &str, is: &[String], want: &[Ref]| Drift::new(&BALANCER, &have.name, what, is.join(", "), words(want));
-    let (mut calls, mut drift) = (vec![], vec![]);
-    let (subnets, security_group) = (subnets(builder), security_group(builder));
-    if known(&have.subnets) != subnets {
-        drift.push(differs("subnets", &have.subnets, &subnets));
-        calls.push(call(Elb::SetSubnets { balancer: this(), subnets }));
+    let (mut calls, mut drift) = (balancer_subnets::calls(builder, have), vec![]);
+    let security_group = security_group(builder);
+    if !calls.is_empty() {
+        drift.push(differs("subnets", &have.subnets, &balancer_subnets::wanted(builder)));
     }
     if known(&have.security_groups) != [security_group.clone()] {
         drift.push(differs("security groups", &have.security_groups, std::slice::from_ref(&security_group)));
@@ -138,8 +144,10 @@ fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differ
     if calls.is_empty() {
         return;
     }
-    let zones = &builder.input.cluster.zones;
-    let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(|spec| spec.zones == *zones);
+    let cluster = builder.input.cluster;
+    let has_its_subnets =
+        |spec: &&crate::cluster::Cluster| spec.zones == cluster.zones && spec.network.existing == cluster.network.existing;
+    let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(has_its_subnets);
     let mut action =
         Action { after, ..update("settings", resource, calls, if by_hand { BY_HAND } else { "settings differ" }.into()) };
     if by_hand {

@@ -62,6 +62,8 @@ pub struct Builder<'a> {
     pub revoked: Vec<Action>,
     /// Changes of etcd's members and of the control planes: settings and joins wait for them.
     pub members: Vec<String>,
+    /// What opens the way to the machines: work on them waits for it.
+    pub way_in: Vec<String>,
     pub plan: Plan,
 }
 
@@ -86,6 +88,7 @@ impl<'a> Builder<'a> {
             ids: BTreeSet::new(),
             revoked: vec![],
             members: vec![],
+            way_in: vec![],
             borrowed: BTreeMap::new(),
             their_groups: BTreeMap::new(),
             input,
@@ -108,6 +111,9 @@ impl<'a> Builder<'a> {
 
     /// Adds an action; of `after`, what is not in the plan is already so and is left out.
     pub fn add(&mut self, mut action: Action) {
+        if action.verb == Verb::Node {
+            action.after.extend(self.way_in.iter().cloned());
+        }
         action.after = self.planned(action.after);
         self.push(action);
     }

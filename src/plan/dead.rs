@@ -65,8 +65,9 @@ impl<'a> Lost<'a> {
     fn control_planes(&mut self, input: &Input<'a>, found: &Found<'a>) -> bool {
         let (mut serves, mut there) = (false, false);
         let of_etcd = input.recorded.nodes.iter().filter(|(_, node)| node.phase >= NodePhase::Serving);
+        let whole = input.recorded.with_leaving(input.cluster);
         for (slot, node) in of_etcd {
-            let Some((group, Role::ControlPlane)) = group_of(input.cluster, slot) else { continue };
+            let Some((group, Role::ControlPlane)) = group_of(&whole, slot) else { continue };
             self.of_etcd.insert(&node.instance);
             let instance = first(found, &ResourceId::Instance(slot.clone())).filter(|instance| instance.id == node.instance);
             there |= instance.is_some();
@@ -259,7 +260,7 @@ pub fn workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
 }
 
 /// The end of the machine that had a slot, waited for.
-fn end(resource: &ResourceId, instance: &str, mut calls: Vec<Call>) -> Action {
+pub(super) fn end(resource: &ResourceId, instance: &str, mut calls: Vec<Call>) -> Action {
     calls.push(Call::Wait(Until::InstanceTerminatedFirst, Ref::Known(instance.to_owned())));
     Action {
         id: end_id(resource, instance),

@@ -35,6 +35,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         addons: _,
         iam: _,
         registries: _,
+        timeout_factor: _,
     } = previous;
     let crate::cluster::Network { cidr, pods, services, cni, ports: _, topology, existing, underlay } = network;
     let kind = |topology: &crate::cluster::Topology| match topology {

@@ -2,6 +2,9 @@
 
 mod room;
 
+use super::logins;
+use crate::cluster::without_comment;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Change, Ref, RunInstance};
@@ -70,10 +73,10 @@ pub fn key_pair(builder: &mut Builder<'_>) {
             let by_hand = !asked && builder.was_finished(&resource);
             let reason = if by_hand { BY_HAND } else { "ssh.public_key changed" };
             let mut action = update("replace", resource.clone(), calls, reason.into());
-            action.details = vec!["~ public key; machines that live keep the old one".into()];
+            action.details = vec!["~ public key of new machines".into()];
             if let (true, Some(before)) = (by_hand, builder.input.previous) {
-                let is = short_key(have.public_key.as_deref().unwrap_or_default());
-                let drift = Drift::new(&resource, &have.id, "public key", is, short_key(&before.ssh.public_key));
+                let is = logins::short(have.public_key.as_deref().unwrap_or_default());
+                let drift = Drift::new(&resource, &have.id, "public key", is, logins::short(&before.ssh.public_key));
                 builder.drifted(&mut action, vec![drift]);
             }
             builder.add(action);
@@ -82,18 +85,8 @@ pub fn key_pair(builder: &mut Builder<'_>) {
     }
 }
 
-/// Compares type and key, not the comment: AWS replaces it by the key pair's name.
 fn same_key(one: &str, other: &str) -> bool {
-    let parts = |line: &str| line.split_whitespace().take(2).map(str::to_owned).collect::<Vec<_>>();
-    parts(one) == parts(other)
-}
-
-/// `ssh-ed25519 ...ZGhscHR4f`: keys of one kind begin alike.
-fn short_key(line: &str) -> String {
-    let mut parts = line.split_whitespace();
-    let (kind, key) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    let end = key.char_indices().rev().nth(8).map_or(0, |(at, _)| at);
-    format!("{kind} ...{}", key.get(end..).unwrap_or_default())
+    without_comment(one) == without_comment(other)
 }
 
 /// Tags of instances that live, by group; launch settings are not among them, they tell what was true at launch.
@@ -184,6 +177,7 @@ pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
         create_instance(builder, machine, after, reason);
     }
     room::check(builder);
+    room::spread(builder);
     summarise(builder);
 }
 
@@ -291,7 +285,14 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
     if let Some(tag) = instance.tags.get(tags::MADE_FROM) {
         // The tag tells only the settings of the first day.
         let is_live = matches!(follows(builder, machine), Follows::Already | Follows::Live);
-        let differences = machine.made_from.differences(tag).into_iter().filter(|(key, ..)| key != "settings" || !is_live);
+        // Nor does it tell a key that was changed on the running machine.
+        let state = builder.input.recorded;
+        let is_rekeyed = state
+            .nodes
+            .get(&machine.name)
+            .is_some_and(|node| node.login.is_some() || state.has_other_keys(node, builder.input.cluster));
+        let differences = machine.made_from.differences(tag).into_iter();
+        let differences = differences.filter(|(key, ..)| !((key == "settings" && is_live) || (key == "key" && is_rekeyed)));
         reasons.extend(differences.map(|(key, was, is)| format!("{key} {was} -> {is}")));
     }
     if !reasons.is_empty() {

@@ -42,6 +42,15 @@ impl<'a> Builder<'a> {
         (self.exists(&machine.id) || self.has(&create_id(&machine.id))) && !is_dead_host
     }
 
+    /// Whether the API server of an instance answers, be it one that leaves the spec.
+    fn has_serving_instance(&self) -> bool {
+        let (state, whole) = (self.input.recorded, self.input.recorded.with_leaving(self.input.cluster));
+        let runs = |slot: &String| {
+            super::dead::first(self.found, &ResourceId::Instance(slot.clone())).is_some_and(|one| super::dead::why(one).is_none())
+        };
+        !self.plan.on_hosts && state.served(&whole, Role::ControlPlane).any(|(slot, ..)| runs(slot))
+    }
+
     pub fn control_planes(&self) -> Vec<&'a Machine> {
         let is_plane = |machine: &&Machine| machine.role.serves_api() && !self.is_dead(&machine.name);
         let all = self.desired.machines.iter().filter(is_plane);
@@ -129,17 +138,20 @@ fn evicts(have: &Marks, want: &Marks) -> bool {
     want.taints.iter().any(|taint| taint.effect == TaintEffect::NoExecute && !have.taints.contains(taint))
 }
 
+/// Other rules of the firewall, or a new bastion, may be what lets the operator in.
+pub fn way_in(builder: &mut Builder<'_>) {
+    builder.way_in =
+        builder.planned(builder.desired.security_groups.iter().map(|group| super::firewall::rules_id(group.role)).collect());
+    prepare(builder, |role| role == Role::Bastion);
+    let bastions = builder.desired.machines.iter().filter(|machine| machine.role == Role::Bastion);
+    builder.way_in.extend(bastions.map(|machine| task_id(NodeTask::Prepare, &machine.name)));
+}
+
 /// Prepares the machines of these roles that have not joined.
 pub(super) fn prepare(builder: &mut Builder<'_>, is_for: fn(Role) -> bool) {
     let machines: Vec<&Machine> =
         builder.desired.machines.iter().filter(|machine| is_for(machine.role) && builder.will_exist(machine)).collect();
-    // A bastion only has its host keys learnt; everybody else is reached through it.
-    let (bastions, others): (Vec<&Machine>, Vec<&Machine>) =
-        machines.iter().copied().partition(|machine| machine.role == Role::Bastion);
-    let through: Vec<String> = bastions.iter().map(|machine| task_id(NodeTask::Prepare, &machine.name)).collect();
-    for (machine, mut after) in
-        bastions.into_iter().map(|machine| (machine, vec![])).chain(others.into_iter().map(|machine| (machine, through.clone())))
-    {
+    for machine in machines {
         // A machine that has not joined is prepared again, although it may have been before: the packages' source may hold something
         // else by now, which a join needs. Where nothing differs this is one question to the machine.
         let enough = match machine.role {
@@ -148,7 +160,7 @@ pub(super) fn prepare(builder: &mut Builder<'_>, is_for: fn(Role) -> bool) {
             Role::Node | Role::Etcd => NodePhase::Joined,
         };
         if builder.phase(machine) < enough && !builder.has(&task_id(NodeTask::Prepare, &machine.name)) {
-            after.extend([create_id(&machine.id), await_id(&machine.id)]);
+            let mut after = vec![create_id(&machine.id), await_id(&machine.id)];
             // Its way out.
             after.extend(builder.desired.network.nat_zones.iter().map(|zone| await_id(&ResourceId::NatGateway(zone.clone()))));
             builder.add(task(NodeTask::Prepare, &machine.name, after));
@@ -188,7 +200,11 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
         if builder.waits_for_roll(&machine.slot) {
             continue;
         }
-        let kind = if ready.is_empty() && !builder.has_serving_host() { NodeTask::Init } else { NodeTask::JoinControlPlane };
+        let kind = if ready.is_empty() && !builder.has_serving_host() && !builder.has_serving_instance() {
+            NodeTask::Init
+        } else {
+            NodeTask::JoinControlPlane
+        };
         let mut after = vec![task_id(NodeTask::Prepare, slot)];
         after.extend(previous.take().into_iter().chain(told.clone()));
         builder.add(task(kind, slot, after));
@@ -223,8 +239,9 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
 /// What the drain of this machine ends with, where its group does not stop at budgets.
 pub(super) fn forced_drain(builder: &Builder<'_>, slot: &str) -> Option<String> {
     let group = Slot::read(slot, &builder.input.cluster.region)?.group;
-    let clusters = [Some(builder.input.cluster), builder.input.previous];
-    let rolling = clusters.into_iter().flatten().find_map(|cluster| cluster.group(&group))?.rolling_update;
+    let clusters = [Some(builder.input.cluster), builder.input.previous].into_iter().flatten();
+    let mut groups = clusters.flat_map(|cluster| &cluster.groups).chain(&builder.input.recorded.former_groups);
+    let rolling = groups.find(|known| known.name == group)?.rolling_update;
     let forces = rolling.on_drain_timeout == DrainEnd::Force;
     forces.then(|| format!("pods that budgets keep for {} s are deleted (on_drain_timeout = \"force\")", rolling.drain_timeout))
 }

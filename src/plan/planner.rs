@@ -8,8 +8,8 @@ use crate::plan::builder::{Builder, Input, Slots};
 use crate::plan::dead::Lost;
 use crate::plan::found::Found;
 use crate::plan::{
-    addons, balancer, dead, deletion, dns, existing, firewall, hosts, images, immutable, machines, members, network, nodes,
-    peers, retag, roles, settings, versions, zone,
+    addons, balancer, balancer_subnets, dead, deletion, departures, dns, existing, firewall, hosts, images, immutable, logins,
+    machines, members, network, nodes, peers, retag, roles, settings, versions, zone,
 };
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
@@ -49,9 +49,11 @@ fn on_hosts(builder: &mut Builder<'_>) {
 /// What is done over SSH, whatever the machines are. Tells whether addresses are published.
 fn kubernetes(builder: &mut Builder<'_>) -> bool {
     versions::check(builder);
+    nodes::way_in(builder);
     members::follow(builder);
     settings::tell(builder);
     let publishing = nodes::bootstrap(builder);
+    logins::authorize(builder);
     nodes::labels(builder);
     nodes::upkeep(builder);
     peers::registries(builder);
@@ -76,11 +78,13 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     zone::association(builder);
     dns::ownership(builder);
     dead::workers(builder, lost);
+    departures::dead_control_planes(builder);
     machines::instances(builder, lost.all_planes);
     let publishing = kubernetes(builder);
     roles::withdraw(builder);
     balancer::targets(builder);
     balancer::alias(builder);
+    balancer_subnets::narrow(builder);
     dns::refresh(builder, publishing);
     deletion::surplus(builder);
     retag::existing(builder);

@@ -11,6 +11,7 @@ mod dns_tests;
 mod drain_tests;
 pub(crate) mod hosts;
 pub mod kubeadm;
+mod logins;
 mod members;
 pub(crate) mod node;
 pub mod packages;
@@ -59,6 +60,8 @@ pub struct Machine {
     /// `None`: it is an instance.
     pub host: Option<Host>,
     pub peers: Peers,
+    /// The user and the keys that it is known to let in. The spec may say others by now.
+    pub login: crate::cluster::Login,
 }
 
 /// All that a task may use beside its machine.
@@ -85,9 +88,27 @@ impl Fleet {
         self.cluster.group(&machine.group)
     }
 
+    /// The users that are tried on an instance: the one that is recorded, then the spec's, then that of its image's alias.
+    pub fn users(&self, machine: &Machine) -> Vec<String> {
+        let group = self.group_of(machine);
+        let of_alias =
+            group.and_then(|group| if let crate::cluster::Image::Alias(alias) = group.image { Some(alias.user()) } else { None });
+        let mut users: Vec<String> = vec![];
+        for user in
+            [Some(machine.login.user.as_str()), group.map(|group| self.cluster.login_user(group)), of_alias].into_iter().flatten()
+        {
+            if !user.is_empty() && users.iter().all(|known| known != user) {
+                users.push(user.to_owned());
+            }
+        }
+        users
+    }
+
     /// The bastion through which a machine is reached.
     pub fn bastion_of(&self, machine: &Machine) -> Option<&Machine> {
         let is_bastion = |machine: &Machine| self.group_of(machine).is_some_and(|group| group.role == Role::Bastion);
-        self.machines.values().find(|other| is_bastion(other) && !is_bastion(machine))
+        // One that replaces another may still boot.
+        let bastions = self.machines.values().filter(|other| is_bastion(other) && !is_bastion(machine));
+        bastions.min_by_key(|bastion| bastion.host_keys.is_empty())
     }
 }

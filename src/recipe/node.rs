@@ -61,6 +61,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         }
         NodeTask::Ready => settled(&mut list, place)?,
         NodeTask::Maintain => maintain(&mut list, place)?,
+        NodeTask::Authorize => super::logins::authorize(&mut list, place)?,
         NodeTask::Point => peers::point(&mut list, place)?,
         NodeTask::Divert => peers::planes(&mut list, place, false)?,
         NodeTask::Registries => registries::write(&mut list, "registries", cluster)?,

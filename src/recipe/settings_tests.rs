@@ -192,6 +192,7 @@ impl Plane {
         let cluster = crate::desired::fixture::cluster();
         let group = &crate::cluster::InstanceGroup { role, ..cluster.groups_of(Role::ControlPlane).next().unwrap().clone() };
         let machine = Machine {
+            login: Default::default(),
             host: Default::default(),
             peers: Default::default(),
             slot: "control-plane-us-east-1a-1".into(),

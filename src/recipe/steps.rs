@@ -58,6 +58,8 @@ pub(crate) enum Work {
     Registered { ready: bool, version: Option<KubernetesVersion> },
     /// In a unit on a ready control plane.
     Drain(String),
+    /// A new connection logs in with this public key, and with no other.
+    Login(String),
     /// Another client certificate for the kubelet, where its own has ended.
     Identity,
     /// Repeated, over as many connections as it takes, until it prints nothing.
@@ -87,6 +89,7 @@ impl List {
             | Work::Join(body)
             | Work::Elsewhere(body)
             | Work::Reboot(body)
+            | Work::Login(body)
             | Work::Reset(body)
             | Work::Drain(body) => digest(body),
             Work::Upload { body, .. } => digest(body),

@@ -24,6 +24,9 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         NodeTask::InitEtcd | NodeTask::JoinEtcd => members::join(&mut list, fleet, place, task == NodeTask::InitEtcd)?,
         _ => list.0.extend(steps(task, place, &fleet.pki, bundle)?),
     }
+    if task == NodeTask::Prepare && !cluster.ssh.authorized_keys.is_empty() {
+        super::logins::others(&mut list, place)?;
+    }
     if task.joins() && place.machine.peers.loopback.is_some() {
         peers::loopback(&mut list, place)?;
     }

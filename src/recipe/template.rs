@@ -50,6 +50,7 @@ embedded!(
     "steps/approve.sh.j2",
     "steps/apt.sh.j2",
     "steps/ask-endpoint.sh.j2",
+    "steps/authorize.sh.j2",
     "steps/budgets.sh.j2",
     "steps/bundle.sh.j2",
     "steps/certificates.sh.j2",

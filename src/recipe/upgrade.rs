@@ -113,6 +113,7 @@ mod tests {
     fn steps(cluster: &Cluster, role: Role, first: bool, bundle: Option<&Bundle>) -> Vec<Step> {
         let group = cluster.groups_of(role).next().unwrap();
         let machine = Machine {
+            login: Default::default(),
             host: Default::default(),
             peers: Default::default(),
             slot: "x-1".into(),

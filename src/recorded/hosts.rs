@@ -34,8 +34,9 @@ impl State {
     /// The cluster, and the groups that leave it: their machines are still to be worked on.
     pub fn with_leaving(&self, cluster: &Cluster) -> Cluster {
         let mut whole = cluster.clone();
-        let before = self.applied_model.iter().chain([&self.model]).flat_map(|model| &model.groups);
-        let before = before.filter(|group| matches!(group.role, Role::Node | Role::Etcd) || cluster.is_on_hosts());
+        let before = self.applied_model.iter().chain([&self.model]).flat_map(|model| &model.groups).chain(&self.former_groups);
+        // Without a bastion in the spec, the firewall lets none through any more.
+        let before = before.filter(|group| group.role != Role::Bastion || cluster.has_bastion());
         let before = before.map(|group| (group.name.clone(), group.role, group));
         // Only name and role are known of a group that no applied spec had.
         let known = self

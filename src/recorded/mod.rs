@@ -1,8 +1,10 @@
 //! What the state store remembers: ids, intents, node progress. The envelope around it (format, checksum, write id) is the store's.
 
 mod hosts;
+mod logins;
 
 pub use hosts::KnownHost;
+pub use logins::RecordedLogin;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Changed};
-use crate::cluster::{Cluster, Marks, Peers, is_default};
+use crate::cluster::{Cluster, InstanceGroup, Marks, Peers, is_default};
 use crate::desired::ResourceId;
 use crate::desired::settings::Told;
 use crate::task::NodeTask;
@@ -54,6 +56,9 @@ pub struct State {
     /// By slot. Each is among `resources` and `nodes` as well.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<String, KnownHost>,
+    /// Groups that have left the spec and still have machines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_groups: Vec<InstanceGroup>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -85,6 +90,7 @@ impl State {
             addons: BTreeMap::new(),
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
+            former_groups: vec![],
         }
     }
 }
@@ -159,6 +165,9 @@ pub struct Node {
     /// The digest of the registries that it has. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registries: Option<String>,
+    /// `None`: it has the user and the keys of the registered spec.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login: Option<RecordedLogin>,
 }
 
 fn is_none(number: &u32) -> bool {
@@ -183,6 +192,7 @@ impl Node {
             peers: Peers::default(),
             unpointed: false,
             registries: None,
+            login: None,
         }
     }
 
@@ -242,7 +252,7 @@ impl NodePhase {
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
             NodeTask::Drain => Some(Self::Leaving),
-            NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon => None,
+            NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,
             NodeTask::Configure
             | NodeTask::Renew
             | NodeTask::Identify

@@ -31,9 +31,8 @@ pub const PATIENCE: Time = 300;
 pub const READY: Time = 600;
 /// Seconds that clients may remember a withdrawn address: the records' TTL.
 pub const FORGETTING: Time = crate::desired::dns::TTL as Time;
-/// Seconds that a load balancer may send new connections to a target that was taken out: two minutes, and room
-/// (kubernetes-sigs/aws-load-balancer-controller#2366).
-pub const DEREGISTERING: Time = 150;
+/// The same where the API has a load balancer.
+pub const DEREGISTERING: Time = crate::desired::dns::DEREGISTERING as Time;
 /// Seconds that pods which are deleted have at least, to end as they like to.
 pub const FORCED: Time = 300;
 /// Seconds until the next look where nothing of our own is in work.

@@ -81,9 +81,10 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         api: spec.api.as_ref().map_or(Some(Api::default()), |keys| api(&keys.value))?,
         ssh: Ssh {
             user: value(&ssh.user).map(|user| user.0),
-            port: u16::try_from(value(&ssh.port)?.0).ok()?,
+            port: u16::try_from(value(&ssh.port).map_or(22, |port| port.0)).ok()?,
             public_key: public_key?,
             auth: auth?,
+            authorized_keys: ssh.authorized_keys.as_ref()?.value.values().map(|key| key.0.clone()).collect(),
             access: cidrs(&ssh.access)?,
             address: match reach {
                 Reach::Public => value(&ssh.address).unwrap_or(SshAddress::Public),
@@ -97,6 +98,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         packages: packages?,
         components: Box::new(components),
         prevent_destroy: value(&spec.prevent_destroy)?,
+        timeout_factor: value(&spec.timeout_factor)?.0,
         snapshots_kept: value(&spec.etcd.as_ref()?.value.snapshots_kept)?.0,
         schedule: value(&spec.etcd.as_ref()?.value.snapshot_every).map(|every| Schedule { every: every.0, bucket: None }),
         features: features::of(&spec.features.as_ref()?.value)?,
@@ -189,11 +191,11 @@ fn tags(map: &Option<At<Map<TagKey, TagValue>>>) -> Option<BTreeMap<String, Stri
 fn public_key_line(ssh: &SshKeys, around: &Surroundings, findings: &mut Findings) -> Option<String> {
     let at = ssh.public_key.as_ref()?;
     let read = match &at.value {
-        KeyText::Line(line) => public_key::one_line(line, line),
+        KeyText::Line(line) => public_key::one_line(line, line, findings.ground),
         KeyText::File(path) => {
             let file = resolve(path, &at.span, around, findings)?;
             match around.files.read(&file).map(String::from_utf8) {
-                Ok(Ok(text)) => public_key::one_line(&text, &path.0),
+                Ok(Ok(text)) => public_key::one_line(&text, &path.0, findings.ground),
                 Ok(Err(_)) => {
                     Err(Fault::new(Code::PublicKey, format!("{} is not an OpenSSH public key, but binary", quoted(&path.0))))
                 }

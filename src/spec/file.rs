@@ -7,6 +7,7 @@ use toml::de::DeTable;
 
 use super::nearest;
 use super::problem::{Code, Fault, Findings};
+use super::public_key::AuthorizedKey;
 use super::read::{Fields, Int, List, Map};
 use super::table::{Ground, Key, Shape, table};
 use super::values::account::{AddonName, KmsKey, PolicyArn, SecurityGroupName, Sha256, SubnetName, VpcName};
@@ -35,6 +36,8 @@ table! {
         kubernetes: KubernetesVersion = required;
         /// `delete cluster` refuses while this is true.
         prevent_destroy: bool = default(false);
+        /// Multiplies every time limit of work on the machines, kubeadm's included. Raise it for slow machines or links.
+        timeout_factor: Int<1, 20> = default(1);
         /// Extra tags of everything that is created; at most 40 together with those of a group.
         tags: Map<TagKey, TagValue> = default({}) on Ec2;
         /// Where the cluster runs.
@@ -146,14 +149,16 @@ table! {
     SshKeys {
         /// Login user of hosts, and of images that are given by their ids; those of an alias have their own.
         user: User = optional;
-        /// Port of the machines' SSH server.
-        port: Int<1, 65535> = default(22);
-        /// Public key that the machines let in: the path of an OpenSSH file, or its one line. ed25519 or RSA.
+        /// Port of the machines' SSH server. Default: 22; for a host, what ~/.ssh/config says.
+        port: Int<1, 65535> = optional;
+        /// Public key that the machines let in: the path of an OpenSSH file, or its one line. ed25519 or RSA; on hosts also ECDSA.
         public_key: KeyText = required;
         /// Path of the private key. A passphrase comes from KUBEWRIGHT_SSH_PASSPHRASE, never from here.
         private_key: PathText = optional;
         /// Use the agent at SSH_AUTH_SOCK. Default: true if there is no `private_key`.
         agent: bool = optional;
+        /// More public keys that the machines let in as the login user, each as its one OpenSSH line.
+        authorized_keys: List<AuthorizedKey> = default([]);
         /// CIDRs that may reach SSH; where there is a bastion, of the bastion only. Empty: nobody.
         access: List<Cidr> = default([]) on Ec2;
         /// Which address of a machine is used. Default: that of the topology.
@@ -374,11 +379,11 @@ table! {
     MachineKeys {
         /// Name of its Node. The machine keeps its hostname.
         name: HostName = required;
-        /// Name or IPv4 address for SSH.
+        /// Name, IPv4 address, or alias of ~/.ssh/config.
         address: Whereabouts = required;
         /// Address at which the other hosts reach it. Default: found on the host, and then pinned.
         private_address: Unicast = optional;
-        /// Login user, with sudo without a password. Default: `ssh_user` of the group, `user` of [ssh], or root.
+        /// Login user, with sudo without a password. Default: `ssh_user` of the group, `user` of [ssh], the user that `ssh` would take, or root.
         user: User = optional;
         /// Port of its SSH server. Default: that of [ssh].
         port: Int<1, 65535> = optional;

@@ -37,6 +37,7 @@ pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
 pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
     Cluster {
         registries: Default::default(),
+        timeout_factor: 1,
         schedule: None,
         addons: Default::default(),
         features: Default::default(),
@@ -61,6 +62,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
             port: 22,
             public_key: public_key.into(),
             auth: SshAuth::KeyFile(key.into()),
+            authorized_keys: vec![],
             access: vec![],
             address: SshAddress::Private,
             host_keys: HostKeys::Console,
@@ -77,6 +79,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
 
 pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machine {
     Machine {
+        login: Default::default(),
         host: Default::default(),
         peers: Default::default(),
         slot: slot.into(),

@@ -105,6 +105,7 @@ impl Sshd {
             user: user(),
             login: Login::KeyFile { path: key.into(), passphrase: passphrase.map(Secret::new) },
             known: Known::Keys(vec![self.host_key("ed25519")]),
+            fallback: Default::default(),
             through: None,
         }
     }

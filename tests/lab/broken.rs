@@ -279,7 +279,7 @@ done"#,
         "step `join` failed".to_owned(),
         "the bootstrap token has expired or was revoked; joining again".to_owned(),
         format!("Next: kubewright update {} --yes", site.cluster.name),
-        "4 of 8 nodes Ready".to_owned(),
+        "4 of 8 nodes joined".to_owned(),
     ] {
         assert!(said.contains(&text), "`{text}` is not said: {}", site.cluster.said());
     }

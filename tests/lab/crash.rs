@@ -67,7 +67,7 @@ pub fn ended(lab: &Lab) {
             true => cluster.ok(&["update", &cluster.name, "--yes"]),
             false => cluster.ok(&["create", "cluster", "-f", &file, "--yes"]),
         }
-        .says(&["1 of 1 node Ready"]);
+        .says(&["1 of 1 node joined"]);
     });
     let each = of_one_zone(1, 0).into_iter().map(|(kind, count)| (kind, count * ENDS.len()));
     let now = account(lab).without("object");

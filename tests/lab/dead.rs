@@ -17,7 +17,7 @@ pub fn replaced(lab: &Lab) {
     let name = cluster.name.as_str();
     cluster
         .ok(&["create", "cluster", "-f", &cluster.write("dead.toml", &cluster.spec(HA)), "--yes"])
-        .says(&["6 of 6 nodes Ready"]);
+        .says(&["6 of 6 nodes joined"]);
     cluster.assert_ready(6);
     let nodes = || cluster.kubectl_nodes().into_iter().map(|(node, _)| node).collect::<BTreeSet<String>>();
     let old = nodes();

@@ -26,7 +26,7 @@ pub fn thirteen(lab: &Lab) {
         "\n[[instance_group]]\nname = \"own\"\nrole = \"node\"\ncount = 1\nmachine_type = \"t3.large\"\nimage = \"{OWN}\"\n"
     );
     let file = cluster.write("thirteen.toml", &spec);
-    cluster.ok(&["create", "cluster", "-f", &file, "--yes"]).says(&["3 of 3 nodes Ready"]);
+    cluster.ok(&["create", "cluster", "-f", &file, "--yes"]).says(&["3 of 3 nodes joined"]);
     cluster.assert_ready(3);
     cluster.assert_no_op();
     for (slot, containerd) in

@@ -18,7 +18,7 @@ pub fn restores(lab: &Lab) {
     let cluster = Cluster::real(lab, "saved", true);
     let name = cluster.name.as_str();
     let spec = cluster.spec(HA).count("nodes", 1);
-    cluster.ok(&["create", "cluster", "-f", &cluster.write("saved.toml", &spec), "--yes"]).says(&["4 of 4 nodes Ready"]);
+    cluster.ok(&["create", "cluster", "-f", &cluster.write("saved.toml", &spec), "--yes"]).says(&["4 of 4 nodes joined"]);
     cluster.assert_ready(4);
     kubernetes::deploy(&cluster);
     cluster.ok(&["etcd", "status", name]).says(&["3 of 3 voting members healthy, quorum 2, 1 may be lost", "leader"]);

@@ -83,7 +83,7 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
     cluster.env.push(("MIRROR".into(), "me:sesame".into()));
     let registries =
         "[[registries]]\nname = \"docker.io\"\nmirrors = [\"https://mirror.example.com\"]\ncredentials_env = \"MIRROR\"\n";
-    applied(&cluster, "create", &Spec(spec.0.clone() + registries), &["step packages"]).says(&["2 of 2 nodes Ready"]);
+    applied(&cluster, "create", &Spec(spec.0.clone() + registries), &["step packages"]).says(&["2 of 2 nodes joined"]);
     assert!(worker.sh("cat /etc/containerd/certs.d/docker.io/hosts.toml").contains("Basic bWU6c2VzYW1l"));
     assert!(!lab.exec(&["grep", "-rE", "sesame|bWU6c2VzYW1l", &cluster.path("")]).status.success(), "in the state or the output");
     cluster.ok(&["update", "--detailed-exitcode"]);
@@ -102,7 +102,7 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
     plane.sh("! test -e /etc/containerd/certs.d/docker.io/hosts.toml");
     done(&cluster, &["delete", "cluster", &cluster.name], &[]).says(&["1 host released, 0 remain"]);
     assert_as_before(plane, &before[0]);
-    applied(&other, "create", &theirs, &[]).says(&["2 of 2 nodes Ready"]);
+    applied(&other, "create", &theirs, &[]).says(&["2 of 2 nodes joined"]);
     let blind =
         worker.sh("cd /var/lib/kubewright; mv before lost; sh reset 2>&1 || true; mv lost before; systemctl is-active kubelet");
     assert!(blind.contains("nothing was deleted"), "{blind}");
@@ -161,7 +161,7 @@ pub fn live(lab: &Lab) {
     let before = hosts.each_ref().map(inventory);
     let spec = on_cgroup_v1(&cluster.spec(HOME_LAB)).0;
     let spec = Spec(spec.replace("[network]", "[network]\ninterface = \"wg0\"\nafter = [\"overlay.service\"]"));
-    applied(&cluster, "create", &spec, &["step init", "step join"]).says(&["4 of 4 nodes Ready"]);
+    applied(&cluster, "create", &spec, &["step init", "step join"]).says(&["4 of 4 nodes joined"]);
     cluster.assert_ready(4);
     assert!(worker.sh("ip -d link show flannel.1").contains("local 10.8.0.14 dev wg0"));
     cluster.ok(&["validate", "--network"]).says(&["48 ways tried"]);
@@ -176,7 +176,7 @@ pub fn live(lab: &Lab) {
     assert_as_before(third, &before[2]);
     assert!(!worker.sh("cat /etc/hosts").contains("10.8.0.13"));
     let spec = Spec(spec.0 + "[api]\nendpoint = \"10.9.9.9\"\nloopback = true\n");
-    applied(&cluster, "update", &spec, &[]).says(&["4 of 4 nodes Ready"]);
+    applied(&cluster, "update", &spec, &[]).says(&["4 of 4 nodes joined"]);
     cluster.ok(&["validate", "--wait", "3m"]).says(&["etcd has 3 members"]);
 
     let boots = hosts.each_ref().map(Machine::first_process);

@@ -20,7 +20,7 @@ pub fn minimal(lab: &Lab) {
     dry.says(&["Plan: 10 to create, 0 to change", "Nothing was changed"]);
     account(lab).assert_same_as(&before);
     let created = cluster.ok(&["create", "cluster", "-f", &file, "--yes"]);
-    created.says(&["2 of 2 nodes Ready", "Next:", "export kubeconfig"]);
+    created.says(&["2 of 2 nodes joined", "Next:", "export kubeconfig"]);
     terminal::assert_plain(&created);
     assert_eq!(of_one_zone(1, 1), account(lab).without("object").more_than_but_rules(&before));
     cluster.assert_ready(2);
@@ -45,7 +45,7 @@ pub fn minimal(lab: &Lab) {
     let untouched = machine(lab, "nodes-us-east-1a-1");
     let trace = untouched.trace();
     let journal = machine(lab, "control-plane-us-east-1a-1").journal();
-    race::one_applies(&cluster, &["update", name, "-f", &more, "--yes"]).says(&["1 created, 1 changed", "3 of 3 nodes Ready"]);
+    race::one_applies(&cluster, &["update", name, "-f", &more, "--yes"]).says(&["1 created, 1 changed", "3 of 3 nodes joined"]);
     assert_eq!(untouched.trace(), trace, "a machine that the change does not concern was touched");
     assert_eq!(machine(lab, "control-plane-us-east-1a-1").journal(), journal, "steps were done again");
     assert_eq!(of_one_zone(1, 2), account(lab).without("object").more_than_but_rules(&before));
@@ -72,7 +72,7 @@ pub fn ha(lab: &Lab) {
     let spec = cluster.spec(HA);
     let file = cluster.write("ha.toml", &spec);
     let created = terminal::on_a_terminal(&cluster, &["create", "cluster", "-f", &file, "--yes"]).expect(0);
-    created.says(&["6 of 6 nodes Ready"]);
+    created.says(&["6 of 6 nodes joined"]);
     cluster.assert_ready(6);
     cluster.assert_no_op();
     let zones: Vec<String> = machines(lab).into_iter().map(|machine| machine.slot).collect();
@@ -88,7 +88,7 @@ pub fn ha(lab: &Lab) {
     let all: Vec<_> = machines(lab).into_iter().map(|machine| (machine.journal(), machine)).collect();
     let workers: Vec<_> = all.iter().filter(|(_, machine)| machine.slot.starts_with("nodes")).collect();
     let traces: Vec<_> = workers.iter().map(|(_, machine)| machine.trace()).collect();
-    race::one_applies(&cluster, &["update", name, "-f", &more, "--yes"]).says(&["1 created, 1 changed", "7 of 7 nodes Ready"]);
+    race::one_applies(&cluster, &["update", name, "-f", &more, "--yes"]).says(&["1 created, 1 changed", "7 of 7 nodes joined"]);
     assert_eq!(workers.iter().map(|(_, machine)| machine.trace()).collect::<Vec<_>>(), traces);
     for (journal, machine) in &all {
         assert_eq!(machine.journal(), *journal, "{}: steps were done again", machine.slot);

@@ -14,7 +14,7 @@ pub fn live(lab: &Lab) {
     let has = |members: u32| cluster.ok(&["etcd", "status"]).says(&[&format!("{members} of {members} voting members healthy")]);
     let spec = on_cgroup_v1(&cluster.spec(include_str!("../../clusters/external-etcd.toml"))).count("nodes", 1);
     let spec = Spec(spec.0 + "[etcd]\nsnapshot_every = \"1h\"\n").count("control-plane", 1);
-    applied(&cluster, "create", &spec.count("etcd", 1), &["step member", "step init"]).says(&["2 of 2 nodes Ready"]);
+    applied(&cluster, "create", &spec.count("etcd", 1), &["step member", "step init"]).says(&["2 of 2 nodes joined"]);
     cluster.assert_ready(2);
     cluster.ok(&["validate", "--network"]).says(&["12 ways tried", "etcd has 1 member"]);
     let [member, plane, worker] = ["etcd", "control-plane", "nodes"].map(|group| machine(lab, &format!("{group}-us-east-1a-1")));
@@ -40,7 +40,7 @@ pub fn live(lab: &Lab) {
     assert!(machines(lab).iter().all(|machine| machine.instance != member.instance));
     lab.ask(&["cut", &machine(lab, "etcd-us-east-1b-1").instance, "--since", "10m"]);
     // A control plane that joins finds the members of today.
-    applied(&cluster, "update", &spec.count("control-plane", 2), &[]).says(&["has answered nothing", "3 of 3 nodes Ready"]);
+    applied(&cluster, "update", &spec.count("control-plane", 2), &[]).says(&["has answered nothing", "3 of 3 nodes joined"]);
     has(3);
     restores(&cluster, &["stopping the control planes", "starting etcd"]);
     applied(&cluster, "update", &spec, &[]).says(&["1 deleted"]);

@@ -50,7 +50,7 @@ pub fn policy(lab: &Lab) {
         done.says(&[action]);
     }
     user_without(&mut cluster, "whole", None);
-    cluster.ok(create).says(&["2 of 2 nodes Ready"]);
+    cluster.ok(create).says(&["2 of 2 nodes joined"]);
     cluster.assert_ready(2);
     let more = cluster.write("more.toml", &spec.api_access(&["203.0.113.0/24", "198.51.100.0/24"]));
     cluster.ok(&["update", &name, "-f", &more, "--yes"]);

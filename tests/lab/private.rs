@@ -13,7 +13,7 @@ pub fn private(lab: &Lab) {
     let spec = cluster.spec(PRIVATE).count("control-plane", 1).count("nodes", 1);
     let spec = spec.set("[aws]", "zones", r#"["us-east-1a"]"#).set("[network]", "nat", r#""one""#);
     let file = cluster.write("private.toml", &spec);
-    cluster.ok(&["create", "cluster", "-f", &file, "--yes"]).says(&["2 of 2 nodes Ready"]);
+    cluster.ok(&["create", "cluster", "-f", &file, "--yes"]).says(&["2 of 2 nodes joined"]);
     cluster.ok(&["validate", "cluster", name, "--wait", "3m"]);
     cluster.assert_no_op();
     // The API has private addresses only.

@@ -31,7 +31,7 @@ pub fn rolls(lab: &Lab) {
     let cluster = Cluster::real(lab, "roll", false);
     let name = cluster.name.as_str();
     let spec = Spec(cluster.spec(HA).count("nodes", 4).0 + WATCH);
-    cluster.ok(&["create", "cluster", "-f", &cluster.write("roll.toml", &spec), "--yes"]).says(&["8 of 8 nodes Ready"]);
+    cluster.ok(&["create", "cluster", "-f", &cluster.write("roll.toml", &spec), "--yes"]).says(&["8 of 8 nodes joined"]);
     cluster.assert_ready(8);
     kubernetes::deploy(&cluster);
     kubernetes::deploy_steady(&cluster);

@@ -89,7 +89,7 @@ fn late_console_and_two_failed_joins(cluster: &Cluster<'_>, file: &str) {
     cluster.lab.ask(&["fault", "console-delay", "20"]);
     let done = cluster.run(&["create", "cluster", "-f", file, "--yes"]).expect(7);
     cluster.lab.ask(&["fault", "console-delay", "0"]);
-    done.says(&["waiting: host keys in the console", "1 of 3 nodes Ready", "started cluster on control-plane-us-east-1a-1"]);
+    done.says(&["waiting: host keys in the console", "1 of 3 nodes joined", "started cluster on control-plane-us-east-1a-1"]);
     for slot in WORKERS {
         let address = machine(cluster.lab, slot).private;
         done.says(&[&format!("error: node {slot} ({address}): step `join` failed after")]);
@@ -166,7 +166,7 @@ fn no_sshd_and_a_cut_cable(cluster: &Cluster<'_>, file: &str, [silent, slow]: &[
     cluster.lab.ask(&["uncut", &slow.instance]);
     let status = wait(&mut run, Duration::from_secs(180));
     assert_eq!(status.code(), Some(0), "{}", cluster.said());
-    assert!(says("3 of 3 nodes Ready"), "{}", cluster.said());
+    assert!(says("3 of 3 nodes joined"), "{}", cluster.said());
 
     assert_eq!(slow.sh("cat /var/log/lab-joins"), "\n", "what ran on without a connection was begun again");
     let now = slow.journal();

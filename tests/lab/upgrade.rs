@@ -28,7 +28,7 @@ pub fn upgrades(lab: &Lab) {
     let cluster = Cluster::real(lab, "minor", false);
     let name = cluster.name.as_str();
     let spec = on_cgroup_v1(&cluster.spec(HA));
-    cluster.ok(&["create", "cluster", "-f", &cluster.write("minor.toml", &spec), "--yes"]).says(&["6 of 6 nodes Ready"]);
+    cluster.ok(&["create", "cluster", "-f", &cluster.write("minor.toml", &spec), "--yes"]).says(&["6 of 6 nodes joined"]);
     cluster.assert_ready(6);
     kubernetes::deploy_steady(&cluster);
 

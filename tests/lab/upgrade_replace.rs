@@ -33,7 +33,7 @@ pub fn replaces(lab: &Lab) {
     let spec = on_cgroup_v1(&cluster.spec(HA).count("nodes", 2));
     let spec = Spec(spec.0.replacen("[packages]\n", WITH_OLD_APIS, 1));
     let spec = spec.set("name = \"nodes\"", "rolling_update", "{ max_surge = 1, max_unavailable = 0, upgrade = \"replace\" }");
-    cluster.ok(&["create", "cluster", "-f", &cluster.write("replaced.toml", &spec), "--yes"]).says(&["5 of 5 nodes Ready"]);
+    cluster.ok(&["create", "cluster", "-f", &cluster.write("replaced.toml", &spec), "--yes"]).says(&["5 of 5 nodes joined"]);
     cluster.assert_ready(5);
     kubernetes::deploy_steady(&cluster);
     let kept = cluster.path("kept");

@@ -126,8 +126,8 @@ pub fn missing(parts: &[String], real: &str) -> Option<String> {
 
 /// What is a placeholder, and what is not.
 pub fn check() {
-    let one = "Applied in 1 min 43 s: 16 created. 6 of 6 nodes Ready. 148 calls, 0 throttled.";
-    let other = "Applied in 22 s: 16 created. 6 of 6 nodes Ready. 23\n  calls, 2 throttled.";
+    let one = "Applied in 1 min 43 s: 16 created. 6 of 6 nodes joined. 148 calls, 0 throttled.";
+    let other = "Applied in 22 s: 16 created. 6 of 6 nodes joined. 23\n  calls, 2 throttled.";
     assert_eq!(words(one), words(other));
     assert_ne!(words(one), words(&one.replace("16", "15")), "what was done is no placeholder");
     assert_ne!(words(one), words(&one.replace("6 of 6", "5 of 6")));

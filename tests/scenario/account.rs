@@ -300,7 +300,7 @@ async fn a_machine_that_was_terminated_by_hand_is_made_anew() {
     world.cloud.plant(&Change::TerminateInstance { instance: kubewright::change::Ref::Known(gone.clone()) }).unwrap();
     let _ = world.run(&["get", "instances"]).await;
     let _ = world.run(&["update"]).await.expect(0).says(&["nodes-us-east-1b-1", &format!("{gone} is gone"), "1 to create"]);
-    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["6 of 6 nodes Ready"]);
+    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["6 of 6 nodes joined"]);
     let _ = world.settled().await;
 
     let gone = world.instance("control-plane-us-east-1b-1");
@@ -308,6 +308,6 @@ async fn a_machine_that_was_terminated_by_hand_is_made_anew() {
     let _ = world.run(&["get", "instances"]).await;
     let shown = ["control-plane-us-east-1b-1", &format!("{gone} is gone"), "etcd member is removed", "1 to replace"];
     let _ = world.run(&["update"]).await.expect(0).says(&shown);
-    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["6 of 6 nodes Ready"]);
+    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["6 of 6 nodes joined"]);
     let _ = world.settled().await;
 }

@@ -157,8 +157,8 @@ pub fn cases() -> Vec<Case> {
             "ssh.public_key",
             THIS,
             OTHER,
-            Behind(&["replace key-pair"]),
-            &["ssh.public_key changed", "key ", "needs: new machines in their place"],
+            Does(&["replace key-pair", "authorize "]),
+            &["ssh.public_key changed", "logs in with it before it removes the old one"],
         ),
         ("ssh.public_key", "demo@example", "somebody@else", Registers, &["ssh.public_key"]),
         ("ssh.private_key", "private_key = \"~/.ssh/id_ed25519\"\n", "", Registers, &["ssh.auth"]),
@@ -447,6 +447,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         addons: _,
         iam: _,
         registries: _,
+        // `tests/promises/edits` changes it, and every key that has no case here.
+        timeout_factor: _,
     } = cluster;
     let Components {
         api_server: _,
@@ -463,7 +465,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
     let Network { cidr: _, pods: _, services: _, cni: _, ports: _, topology: _, existing: _, underlay: _ } = network;
     // `balancer.rs` changes the last.
     let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _ } = api;
-    let Ssh { user: _, port: _, public_key: _, auth: _, access: _, address: _, host_keys: _ } = ssh;
+    let Ssh { user: _, port: _, public_key: _, auth: _, authorized_keys: _, access: _, address: _, host_keys: _ } = ssh;
     for group in groups {
         let InstanceGroup {
             name: _,

@@ -259,7 +259,7 @@ async fn failed_nodes_are_7_each_is_told_the_others_finish_and_the_next_run_goes
         let runs = world.cloud.log().iter().filter(|call| call.action == "ec2:RunInstances").count();
         let _ =
             world.run(&["update"]).await.expect(0).says(&["An earlier run by ops@build-7 (create -f", "This plan resumes it."]);
-        let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["6 of 6 nodes Ready"]);
+        let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["6 of 6 nodes joined"]);
         assert_eq!(
             world.cloud.log().iter().filter(|call| call.action == "ec2:RunInstances").count(),
             runs,

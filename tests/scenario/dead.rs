@@ -55,7 +55,7 @@ async fn a_machine_that_is_lost_in_any_way_is_shown_and_replaced() {
         let asked = world.nodes.inner.asked().len();
         let ran = world.run(&["update", "--yes"]).await;
         assert_eq!(ran.code, 0, "{what}\n{ran}");
-        let _ = ran.says(&["Applied", "6 of 6 nodes Ready"]);
+        let _ = ran.says(&["Applied", "6 of 6 nodes joined"]);
         assert_replaced(&world, &before, &lost, &what).await;
         let tasks = world.nodes.inner.asked().split_off(asked);
         let removed = tasks.iter().position(|asked| asked.task == NodeTask::RemoveMember);
@@ -146,7 +146,7 @@ async fn several_dead_control_planes_are_replaced_one_after_the_other() {
         let before = machines(&world);
         let lost = [world.lose(PLANE, how), world.lose("control-plane-us-east-1c-1", Loss::Unreachable)];
         let begun = tokio::time::Instant::now();
-        let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["8 of 8 nodes Ready"]);
+        let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["8 of 8 nodes joined"]);
         assert!(begun.elapsed().as_secs() < 300, "{how:?}: {:?}", begun.elapsed());
         let after = machines(&world);
         assert_eq!(after.len(), before.len(), "{how:?}: {after:?}");

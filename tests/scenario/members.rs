@@ -111,7 +111,7 @@ async fn the_example_loses_and_drops_control_planes_without_touching_etcd() {
     let before = world.account();
     world.create(example).await;
     world.lose("control-plane-us-east-1b-1", Loss::Unreachable);
-    let _ = updated(&world, example).await.says(&["4 of 4 nodes Ready"]);
+    let _ = updated(&world, example).await.says(&["4 of 4 nodes joined"]);
     let _ = updated(&world, &edit(example, "count = 2  ", "count = 1  ")).await.says(&["1 deleted"]);
     let _ = world.run(&["validate", "--network"]).await.expect(0).says(&["27 ways tried"]);
     assert!(world.nodes.inner.tasks().iter().all(|(task, _)| *task != NodeTask::RemoveMember));

@@ -125,7 +125,7 @@ async fn a_key_of_ones_own_does_not_become_the_clusters() {
     let _ = ran.says(&["No changes", "~/.ssh/id_ed25519.pub is not the key"]).silent_about("behind");
     // Written out it is meant.
     bob.has("clusters/demo.toml", &WITH_FILES.replace("~/.ssh/id_ed25519.pub", OTHER_KEY));
-    let _ = bob.types(&["update", "-f", "SPEC"]).await.expect(0).says(&["ssh.public_key changed", "behind"]);
+    let _ = bob.types(&["update", "-f", "SPEC"]).await.expect(0).says(&["ssh.public_key changed", "authorize"]);
 }
 
 #[tokio::test(start_paused = true)]

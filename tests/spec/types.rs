@@ -12,6 +12,7 @@ const FULL: &str = r#"schema = 1
 name = "demo.k8s.example.com"
 kubernetes = "1.34.2"
 prevent_destroy = false
+timeout_factor = 2
 ignore_preflight_errors = ["NumCPU"]
 tags.team = "platform"
 [aws]
@@ -36,6 +37,7 @@ port = 22
 public_key = "~/.ssh/id_ed25519.pub"
 private_key = "~/.ssh/id_ed25519"
 agent = false
+authorized_keys = ["ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPIdMxaDYhlCwc8ZfbIQVEJxpL0IX39CPxuS0Bg5dCu5 ops"]
 access = ["203.0.113.0/24"]
 address = "private"
 host_keys = "trust-on-first-use"

@@ -42,7 +42,7 @@ pub(super) fn dial(target: &Target, limits: &Limits) -> Result<Link, SshError> {
     };
     let mut failed = vec![];
     for (rank, address) in addresses {
-        match dial_at(target, address, &limits) {
+        match as_any_user(target, address, &limits) {
             Ok(link) => {
                 target.address.answered(rank);
                 return Ok(link);
@@ -62,6 +62,16 @@ pub(super) fn dial(target: &Target, limits: &Limits) -> Result<Link, SshError> {
     }
 }
 
+/// sshd takes one user on a connection, so each gets its own. Where none is let in, the error is that of the first.
+fn as_any_user(target: &Target, address: &str, limits: &Limits) -> Result<Link, SshError> {
+    let first = dial_at(target, &target.user, address, limits);
+    if !first.as_ref().is_err_and(SshError::is_here) {
+        return first;
+    }
+    let mut others = target.fallback.users.iter().filter(|user| **user != target.user);
+    others.find_map(|user| dial_at(target, user, address, limits).ok()).map_or(first, Ok)
+}
+
 /// Outside its own network a private address may belong to another machine: that says nothing of ours.
 fn is_stranger(error: &SshError, target: &Target) -> bool {
     match error {
@@ -79,7 +89,7 @@ fn place(target: &Target, address: &str) -> String {
     }
 }
 
-fn dial_at(target: &Target, address: &str, limits: &Limits) -> Result<Link, SshError> {
+fn dial_at(target: &Target, user: &str, address: &str, limits: &Limits) -> Result<Link, SshError> {
     if let Known::Keys(lines) = &target.known
         && !lines.iter().any(|line| hostkey::is_public_key(line))
     {
@@ -99,7 +109,7 @@ fn dial_at(target: &Target, address: &str, limits: &Limits) -> Result<Link, SshE
     let no_key = || SshError::Handshake { at: at.clone(), detail: "no host key was offered".into() };
     let host_key = hostkey::check(&at, &target.known, session.host_key().ok_or_else(no_key)?.0)?;
     session.set_timeout(milliseconds(limits.auth));
-    auth::log_in(&session, target, &at)?;
+    auth::log_in(&session, target, user, &at)?;
     session.set_timeout(0);
     session.set_blocking(false);
     // Without an interval libssh2 sends no keepalive at all. Half of ours: when one is due is our own decision.
@@ -133,6 +143,7 @@ fn shake(target: &Target, address: &str, limits: &Limits, known: &Known) -> Resu
     let at = &place(target, address);
     let wire = match bastion {
         Some(bastion) => jump::through(bastion, address, target.port, limits, at)?,
+        None if !target.fallback.proxy.is_empty() => jump::by_command(&target.fallback.proxy, at)?,
         None => Wire::Tcp(socket(address, target.port, limits.connect, at)?),
     };
     let io_error = |error: io::Error| SshError::Unreachable { at: at.into(), detail: error.to_string() };

@@ -8,9 +8,7 @@ use std::time::Duration;
 pub enum SshError {
     #[error("{at} refuses SSH connections: sshd is not running there, or a firewall rejects them")]
     Refused { at: String },
-    #[error(
-        "{at} did not answer within {limit:?} ({during}): the machine is down, or a security group or route drops the packets"
-    )]
+    #[error("{at} did not answer within {limit:?} ({during}): the machine is down, or a firewall or route drops the packets")]
     TimedOut { at: String, during: &'static str, limit: Duration },
     #[error("{at} cannot be reached: {detail}")]
     Unreachable { at: String, detail: String },
@@ -44,7 +42,9 @@ pub enum SshError {
     OtherPair { path: PathBuf, fingerprint: String },
     #[error("the connection to {at} was lost: {detail}")]
     Lost { at: String, detail: String },
-    #[error("the command did not end within {limit:?}")]
+    #[error("the login at {at} does not run commands: {said}")]
+    NoShell { at: String, said: String },
+    #[error("the command did not end within {limit:?}; if the machine is just slow, raise timeout_factor in the spec")]
     TooSlow { limit: Duration },
     #[error("cannot read what is to be uploaded: {detail}")]
     Source { detail: String },
@@ -72,6 +72,7 @@ impl SshError {
             | Self::KeyFile { .. }
             | Self::OtherPair { .. }
             | Self::TooSlow { .. }
+            | Self::NoShell { .. }
             | Self::Source { .. } => false,
         }
     }
@@ -79,7 +80,8 @@ impl SshError {
     /// The key, the agent or the login of whoever connects is at fault.
     pub fn is_here(&self) -> bool {
         match self {
-            Self::Denied { .. }
+            Self::NoShell { .. }
+            | Self::Denied { .. }
             | Self::NoAgent { .. }
             | Self::AgentLacksKey { .. }
             | Self::KeyFile { .. }

@@ -12,7 +12,8 @@ use super::error::again;
 use super::wire::{interest, wait_ready};
 use super::{Call, Output, SshError, Stdin};
 
-const STDOUT_KEPT: usize = 4 << 20;
+/// A part of a snapshot, and room for what a login shell prints around it.
+const STDOUT_KEPT: usize = 5 << 20;
 const STDERR_KEPT: usize = 1 << 20;
 const CHUNK: usize = 128 * 1024;
 /// How often a wait looks whether it is still wanted.
@@ -25,11 +26,13 @@ pub(super) fn run(link: &Link, call: Call, keepalive: Duration, unwanted: &Atomi
         limit: call.limit,
         unwanted,
         begun: Instant::now(),
+        moved: Instant::now(),
         heard: Instant::now(),
         asked: Instant::now(),
     };
     let mut channel = wait.until(|| link.session.channel_session())?;
-    wait.until(|| channel.exec(call.command))?;
+    let command = super::frame::command(call.command);
+    wait.until(|| channel.exec(&command))?;
     let mut source = Source::new(call.stdin);
     let mut output = Output::default();
     let mut chunk = vec![0; CHUNK];
@@ -45,7 +48,7 @@ pub(super) fn run(link: &Link, call: Call, keepalive: Duration, unwanted: &Atomi
             break;
         }
         match moved {
-            true => wait.heard = Instant::now(),
+            true => (wait.heard, wait.moved) = (Instant::now(), Instant::now()),
             false => wait.once()?,
         }
         wait.check()?;
@@ -54,7 +57,7 @@ pub(super) fn run(link: &Link, call: Call, keepalive: Duration, unwanted: &Atomi
     wait.until(|| channel.wait_close())?;
     let signalled = channel.exit_signal().ok().and_then(|signal| signal.exit_signal).is_some();
     output.status = channel.exit_status().ok().filter(|_| !signalled);
-    Ok(output)
+    super::frame::unframe(output, &link.at)
 }
 
 struct Wait<'a> {
@@ -63,6 +66,8 @@ struct Wait<'a> {
     limit: Duration,
     unwanted: &'a AtomicBool,
     begun: Instant,
+    /// When the command last read or wrote something.
+    moved: Instant,
     heard: Instant,
     asked: Instant,
 }
@@ -82,7 +87,7 @@ impl Wait<'_> {
         if self.unwanted.load(Ordering::Relaxed) {
             return Err(lost(self.link, "it is no longer wanted"));
         }
-        if self.begun.elapsed() > self.limit {
+        if self.moved.elapsed() > self.limit || self.begun.elapsed() > self.limit.saturating_mul(super::WITH_PROGRESS) {
             return Err(SshError::TooSlow { limit: self.limit });
         }
         Ok(())

@@ -5,10 +5,12 @@
 
 mod address;
 mod auth;
+mod config;
 mod connection;
 mod dial;
 mod error;
 mod exec;
+mod frame;
 mod hostkey;
 mod jump;
 mod known;
@@ -20,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use address::Address;
+pub use config::{OpenSsh, SshConfig};
 pub use connection::Connection;
 pub use error::SshError;
 pub use hostkey::{fingerprint, is_public_key};
@@ -36,12 +39,22 @@ pub struct Target {
     pub user: String,
     pub login: Login,
     pub known: Known,
+    pub fallback: Fallback,
     /// Bastion that the connection goes through; its own `through` is followed as well.
     pub through: Option<Box<Target>>,
 }
 
+/// What is tried after [`Target::user`] and [`Target::login`], and how else the machine is reached.
+#[derive(Clone, Debug, Default)]
+pub struct Fallback {
+    pub users: Vec<String>,
+    pub logins: Vec<Login>,
+    /// A program with its arguments that carries the connection on its stdin and stdout, as a `ProxyCommand` does. Empty: TCP.
+    pub proxy: Vec<String>,
+}
+
 /// How kubewright proves who it is.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Login {
     Agent {
         /// What `SSH_AUTH_SOCK` names.
@@ -53,6 +66,27 @@ pub enum Login {
         path: PathBuf,
         passphrase: Option<Secret>,
     },
+    /// A key file that offers this public key or certificate, and so gets in only if it is the other half of that.
+    Pair {
+        path: PathBuf,
+        passphrase: Option<Secret>,
+        public_key: String,
+    },
+}
+
+impl Target {
+    /// The same, logged in to with this public key alone.
+    #[must_use]
+    pub fn only_with(&self, public_key: &str) -> Self {
+        let pinned = |login: &Login| match login.clone() {
+            Login::Agent { socket, .. } => Login::Agent { socket, public_key: public_key.to_owned() },
+            Login::KeyFile { path, passphrase } | Login::Pair { path, passphrase, .. } => {
+                Login::Pair { path, passphrase, public_key: public_key.to_owned() }
+            }
+        };
+        let logins = self.fallback.logins.iter().map(pinned).collect();
+        Self { login: pinned(&self.login), fallback: Fallback { logins, ..self.fallback.clone() }, ..self.clone() }
+    }
 }
 
 /// What is known of the far end's host key before the connection.
@@ -76,6 +110,16 @@ pub struct Limits {
     pub keepalive: Duration,
 }
 
+impl Limits {
+    /// For machines that are so many times slower.
+    #[must_use]
+    pub fn times(self, factor: u32) -> Self {
+        let [connect, handshake, auth, keepalive] =
+            [self.connect, self.handshake, self.auth, self.keepalive].map(|limit| limit.saturating_mul(factor));
+        Self { connect, handshake, auth, keepalive }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {
@@ -86,6 +130,9 @@ impl Default for Limits {
         }
     }
 }
+
+/// A command that goes on reading or writing gets up to so many times its time limit.
+pub const WITH_PROGRESS: u32 = 6;
 
 /// One command on a machine.
 pub struct Call {
@@ -111,7 +158,7 @@ pub enum Stdin {
 pub struct Output {
     /// `None`: ended by a signal, or the far end sent no status.
     pub status: Option<i32>,
-    /// At most 4 MiB are kept.
+    /// At most 5 MiB are kept. What the login shell prints is not part of it.
     pub stdout: Vec<u8>,
     /// At most 1 MiB is kept.
     pub stderr: Vec<u8>,

@@ -18,7 +18,7 @@ pub fn usable(login: &Login, public_key: &str) -> Result<(), SshError> {
             let session = ssh2::Session::new().map_err(|error| no_agent(&error))?;
             held(&session, socket.as_deref(), public_key).map(drop)
         }
-        Login::KeyFile { path, passphrase } => {
+        Login::KeyFile { path, passphrase } | Login::Pair { path, passphrase, .. } => {
             let text = private(path, passphrase.is_some())?;
             match belongs(&text, public_key) {
                 Some(false) => {
@@ -31,12 +31,12 @@ pub fn usable(login: &Login, public_key: &str) -> Result<(), SshError> {
     }
 }
 
-/// The agent, and the one identity in it that is this public key.
+/// The agent, and its identities for this public key: the key itself and its certificates. There is at least one.
 pub(super) fn held(
     session: &ssh2::Session,
     socket: Option<&Path>,
     public_key: &str,
-) -> Result<(ssh2::Agent, ssh2::PublicKey), SshError> {
+) -> Result<(ssh2::Agent, Vec<ssh2::PublicKey>), SshError> {
     let mut agent = session.agent().map_err(|error| no_agent(&error))?;
     let path = socket.ok_or_else(|| SshError::NoAgent { detail: "SSH_AUTH_SOCK is not set".into() })?;
     // libssh2 closes its socket twice where nobody listens (`agent_connect_unix`), and the second time that may be another thread's file.
@@ -46,13 +46,20 @@ pub(super) fn held(
     agent.list_identities().map_err(|error| no_agent(&error))?;
     let blob = hostkey::blob(public_key);
     let identities = agent.identities().map_err(|error| no_agent(&error))?;
-    match identities.into_iter().find(|identity| blob.as_deref() == Some(identity.blob())) {
-        Some(identity) => Ok((agent, identity)),
-        None => {
-            let fingerprint = hostkey::fingerprint(public_key).unwrap_or_else(|| "(unreadable)".into());
-            Err(SshError::AgentLacksKey { fingerprint })
-        }
+    let identities: Vec<_> =
+        identities.into_iter().filter(|identity| blob.as_ref().is_some_and(|key| is_for(identity.blob(), key))).collect();
+    if identities.is_empty() {
+        let fingerprint = hostkey::fingerprint(public_key).unwrap_or_else(|| "(unreadable)".into());
+        return Err(SshError::AgentLacksKey { fingerprint });
     }
+    Ok((agent, identities))
+}
+
+/// Whether an identity is this key, or a certificate of it. That has a nonce between the type and the key (openssh, PROTOCOL.certkeys).
+fn is_for(identity: &[u8], key: &[u8]) -> bool {
+    let (mut rest, mut fields) = (identity, key);
+    let is_certificate = string(&mut rest).is_some_and(|kind| kind.ends_with(b"-cert-v01@openssh.com"));
+    identity == key || (is_certificate && string(&mut rest).and(string(&mut fields)).is_some() && rest.starts_with(fields))
 }
 
 fn no_agent(error: &ssh2::Error) -> SshError {
@@ -87,7 +94,7 @@ pub(super) fn is_encrypted(text: &str) -> bool {
 }
 
 /// Whether a private key is the other half of a public one. `None`: only its passphrase would tell.
-fn belongs(text: &str, public_key: &str) -> Option<bool> {
+pub(super) fn belongs(text: &str, public_key: &str) -> Option<bool> {
     let wanted = hostkey::blob(public_key)?;
     if let Some(bytes) = openssh(text) {
         // Cipher, derivation and its salt, the number of keys; then the public half, never encrypted (openssh, PROTOCOL.key).

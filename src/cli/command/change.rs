@@ -134,7 +134,11 @@ async fn dry_run(
         return Ok(pending(plan, &args));
     }
     if plan.is_empty() && !prepared.new_revision && prepared.new_images.is_empty() {
-        session.next("Next:", &format!("kubewright validate {}", plan.cluster), None);
+        if plan.needs_roll() {
+            next_roll(session, &plan.cluster, plan.on_hosts);
+        } else {
+            session.next("Next:", &format!("kubewright validate {}", plan.cluster), None);
+        }
         return Ok(exit::DONE);
     }
     session.next("Nothing was changed. To apply:", &format!("{command} --yes"), None);
@@ -209,7 +213,7 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     if !failures.is_empty() {
         session.ui.status(&failures);
     }
-    let is_behind = request.images == Images::Newest && planned.as_ref().is_some_and(|(plan, ..)| !plan.behind.is_empty());
+    let needs_roll = planned.as_ref().is_some_and(|(plan, ..)| plan.needs_roll());
     let plan = planned.map(|(plan, location, reads)| json::plan(&plan, &location, reads));
     session.show(&serde_json::json!({ "plan": plan, "report": json::applied(&report), "timeline": timeline }), || {
         outcome::applied(&report, width)
@@ -217,16 +221,17 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     if let Some(end @ (End::Blocked(_) | End::Stopped)) = &report.rolled {
         return Ok(rolling::ended(session, &report.cluster, end, &report.outcome, &again, ""));
     }
-    if is_behind && report.outcome.is_complete() {
-        session.next(
-            "Next:",
-            &format!("kubewright rolling-update {}", report.cluster),
-            Some(if report.on_hosts { "refreshes the hosts that are behind" } else { "replaces the machines that are behind" }),
-        );
+    if needs_roll && report.outcome.is_complete() {
+        next_roll(session, &report.cluster, report.on_hosts);
         return Ok(report::exit_code(&report.outcome));
     }
     next(session, &report, &again, request.create);
     Ok(report::exit_code(&report.outcome))
+}
+
+fn next_roll(session: &Session<'_>, cluster: &str, on_hosts: bool) {
+    let remark = if on_hosts { "refreshes the hosts that are behind" } else { "replaces the machines that are behind" };
+    session.next("Next:", &format!("kubewright rolling-update {cluster}"), Some(remark));
 }
 
 fn name(request: &UpdateRequest) -> String {

@@ -42,7 +42,7 @@ pub fn applied(report: &Report, width: usize) -> Page {
     let nodes = count(total, "node");
     let calls = if report.on_hosts { String::new() } else { format!(" {}.", calls(report.calls)) };
     let stands = match report.waits_for_network {
-        false => format!("{ready} of {nodes} Ready.{calls}"),
+        false => format!("{ready} of {nodes} joined.{calls}"),
         true => format!("{ready} of {nodes} registered, NotReady until you install a pod network (cni = \"none\").{calls}"),
     };
     plan::unreset(&mut page, &report.unreset);

@@ -205,11 +205,12 @@ impl PlanView<'_> {
         }
         rest(page, behind.len(), limit);
         if !behind.is_empty() {
-            page.flow(
-                6,
-                8,
-                vec![if self.plan.on_hosts { "needs: a rolling update" } else { "needs: new machines in their place" }.into()],
-            );
+            let needs = match group.role.as_str() {
+                "bastion" => "a rolling update does not replace a bastion: terminate it, and the next update launches another",
+                _ if self.plan.on_hosts => "needs: a rolling update",
+                _ => "needs: new machines in their place",
+            };
+            page.flow(6, 8, vec![needs.into()]);
         }
     }
 
@@ -224,9 +225,9 @@ impl PlanView<'_> {
         rest(page, entries.len(), limit);
     }
 
-    /// What is done over SSH, by task.
+    /// What is done over SSH, by task, in the order in which the tasks are first due.
     fn node_work(&self, page: &mut Page) {
-        let mut by_task: BTreeMap<NodeTask, Vec<&str>> = BTreeMap::new();
+        let mut by_task: indexmap::IndexMap<NodeTask, Vec<&str>> = indexmap::IndexMap::new();
         let mut inside: BTreeMap<NodeTask, Vec<&str>> = BTreeMap::new();
         for action in &self.plan.actions {
             if let Work::Node { task, slot, .. } = &action.work {

@@ -59,6 +59,12 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::JoinControlPlane | NodeTask::JoinWorker, .. }, _) => of("joining", "joined", "joined"),
         (Work::Node { task: NodeTask::Ready, .. }, _) => of("waiting for", "Ready", "seen Ready"),
         (Work::Node { task: NodeTask::Label, .. }, _) => of("labelling", "labelled", "labelled"),
+        (Work::Node { task: NodeTask::Authorize, .. }, _) => {
+            of("updating SSH keys of", "updated SSH keys of", "given its SSH keys")
+        }
+        (Work::Calls(calls), _) if matches!(calls[..], [Call::Pause(_)]) => {
+            of("waiting for clients of", "waited for clients of", "waited for")
+        }
         (Work::Node { task: NodeTask::Maintain, .. }, _) => of("maintaining", "maintained", "maintained"),
         (Work::Node { task: NodeTask::Configure, .. }, _) => of("configuring", "configured", "given its settings"),
         (Work::Node { task: NodeTask::Renew | NodeTask::Identify, .. }, _) => of("renewing", "renewed", "given new certificates"),

@@ -141,7 +141,14 @@ impl Site {
             return Err(OperationError::Refused(plan.errors));
         }
         // New machines would get what the cluster keeps, which is the old until a control plane has proven the new.
-        let is_untold = |action: &Action| matches!(action.work, Does::Node { task: NodeTask::Configure | NodeTask::Reset, .. });
+        // They would also get the old key pair, and machines that leave the spec are an update's to remove.
+        let is_untold = |action: &Action| match action.work {
+            Does::Node { task, .. } => {
+                matches!(task, NodeTask::Configure | NodeTask::Reset | NodeTask::Authorize)
+                    || (task == NodeTask::Drain && state.applied != state.revision)
+            }
+            Does::Calls(_) => action.id == "replace key-pair" && state.applied != state.revision,
+        };
         if plan.actions.iter().any(is_untold) && !request.dead && !request.abort {
             return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
         }

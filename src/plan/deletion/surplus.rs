@@ -1,22 +1,20 @@
 //! What `update` deletes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::{Doomed, actions, leaving};
-use crate::desired::ResourceId;
+use crate::desired::{ResourceId, Slot};
 use crate::plan::builder::Builder;
+use crate::plan::departures::{self, Departure};
 use crate::plan::leaving::release_id;
-use crate::plan::{balancer, firewall, machines, nodes, roles};
+use crate::plan::{Action, Verb, balancer, firewall, roles};
 use crate::recorded::NodePhase;
-use crate::task::NodeTask;
 
 /// Objects with the cluster's uid that the cluster does not call for: twins of interrupted runs, machines beyond the count,
 /// zones that left the spec.
 pub fn surplus(builder: &mut Builder<'_>) {
     let wanted = wanted(builder);
-    let mut drains = BTreeMap::new();
-    let mut doomed = vec![];
-    let mut refused = vec![];
+    let (mut doomed, mut workers, mut planes, mut bastions) = (vec![], vec![], vec![], vec![]);
     for (resource, id, object_tags, twin) in builder.found.all() {
         let stays = match resource {
             ResourceId::Instance(slot) => builder.is_wanted(slot),
@@ -28,19 +26,15 @@ pub fn surplus(builder: &mut Builder<'_>) {
             continue;
         }
         if let (ResourceId::Instance(slot), false) = (resource, twin) {
+            let departure = departure(builder, slot, id);
             match object_tags.get("kubewright.io/role").map(String::as_str) {
                 // Its member goes first.
                 Some("etcd") if builder.has(&release_id(slot)) => continue,
-                Some("control-plane") if builder.input.cluster.has_etcd_apart() && is_joined(builder, slot, id) => {
-                    drains.insert(slot.clone(), reason(builder, slot));
-                }
-                Some("control-plane")
-                    if builder.input.recorded.nodes.get(slot).is_some_and(|node| node.phase >= NodePhase::Prepared) =>
-                {
-                    refused.push(slot.clone());
-                    continue;
-                }
-                Some("node") if is_joined(builder, slot, id) => drop(drains.insert(slot.clone(), reason(builder, slot))),
+                Some("control-plane") if builder.ends(resource, id) => continue,
+                // One that was prepared may have a member of etcd.
+                Some("control-plane") => planes.extend(departure.filter(|plane| plane.phase >= NodePhase::Prepared)),
+                Some("node") => workers.extend(departure.filter(|worker| worker.phase >= NodePhase::Joined)),
+                Some("bastion") if builder.input.cluster.has_bastion() => bastions.push(resource.clone()),
                 _ => {}
             }
         }
@@ -49,37 +43,31 @@ pub fn surplus(builder: &mut Builder<'_>) {
     if doomed.iter().any(|doomed| !matches!(doomed.resource, ResourceId::Instance(_))) {
         doomed.extend(leaving(builder.input.observed, builder.input.uid));
     }
-    for slot in refused {
-        builder.error(
-            format!("control plane {slot} is to go; its etcd member must be removed first"),
-            format!(
-                "set the count back; or, if a roll was interrupted:  kubewright rolling-update {} --abort --yes",
-                builder.input.cluster.name
-            ),
-        );
-    }
-    // A control plane without a member goes like a worker, once the API's names lead to the others.
-    let names = builder.plan.actions.iter().filter(|action| action.resource == ResourceId::Records);
-    let names: Vec<String> = names.map(|action| action.id.clone()).chain(balancer::ready()).collect();
-    let records = names.iter().filter(|_| builder.input.cluster.has_etcd_apart());
-    let records: Vec<String> = records.chain(&builder.members).cloned().collect();
-    let mut why = BTreeMap::new();
-    for (slot, reason) in &drains {
-        let mut drain = nodes::task(NodeTask::Drain, slot, records.clone());
-        drain.reasons = vec![reason.clone()];
-        drain.disruptive = Some("its pods move to other nodes".into());
-        drain.details.extend(nodes::forced_drain(builder, slot));
-        why.insert(ResourceId::Instance(slot.clone()), (drain.id.clone(), reason.clone()));
-        builder.add(drain);
-    }
+    let mut departed = departures::workers(builder, &workers);
+    departed.extend(departures::control_planes(builder, &planes));
+    // A plan that is refused does not show the termination of a control-plane node that has not left.
+    doomed.retain(|doomed| {
+        let stays = |plane: &Departure| {
+            doomed.resource == ResourceId::Instance(plane.name.clone()) && !departed.contains_key(&doomed.resource)
+        };
+        doomed.twin || !planes.iter().any(stays)
+    });
+    let ids = |is_meant: fn(&Action) -> bool| {
+        builder.plan.actions.iter().filter(|action| is_meant(action)).map(|action| action.id.clone()).collect()
+    };
+    let [records, node_work]: [Vec<String>; 2] =
+        [ids(|action| action.resource == ResourceId::Records), ids(|action| action.verb == Verb::Node)];
+    let names = [records, balancer::ready()].concat();
     let tables: Vec<String> = builder.desired.network.route_tables.iter().map(|table| format!("routes {}", table.id)).collect();
     let rules: Vec<String> = builder.desired.security_groups.iter().map(|group| firewall::rules_id(group.role)).collect();
-    for mut action in actions(doomed, builder.found, builder.input.observed, &why, None) {
+    for mut action in actions(doomed, builder.found, builder.input.observed, &departed, None) {
         // What stays lets go of it first.
         match action.resource {
             ResourceId::NatGateway(_) => action.after.extend(tables.clone()),
             ResourceId::SecurityGroup(_) => action.after.extend(rules.clone()),
-            ResourceId::Subnet(..) => action.after.extend(balancer::ready()),
+            ResourceId::Subnet(..) => action.after.extend(balancer::ready().into_iter().chain(builder.members.clone())),
+            // Connections may lead through it until the last machine is done.
+            ResourceId::Instance(_) if bastions.contains(&action.resource) => action.after.extend(node_work.clone()),
             ResourceId::LoadBalancer => {
                 action.after.extend(names.clone());
                 action.disruptive = Some("connections through it end, and clients may remember it for a minute".into());
@@ -90,22 +78,18 @@ pub fn surplus(builder: &mut Builder<'_>) {
     }
 }
 
-fn is_joined(builder: &Builder<'_>, slot: &str, id: &str) -> bool {
-    builder.input.recorded.nodes.get(slot).is_some_and(|node| node.instance == id && node.phase >= NodePhase::Joined)
-}
-
-fn reason(builder: &Builder<'_>, slot: &str) -> String {
-    let resource = ResourceId::Instance(slot.to_owned());
-    let instance = builder.found.instances.get(&resource).and_then(|twins| twins.first());
-    let group = instance.and_then(|instance| machines::slot_of(&resource, instance)).map(|slot| slot.group);
-    let group = group.unwrap_or_default();
-    let count =
-        |cluster: Option<&crate::cluster::Cluster>| cluster.and_then(|cluster| cluster.group(&group)).map(|group| group.count);
-    match (count(builder.input.previous), count(Some(builder.input.cluster))) {
-        (_, None) => format!("instance group {group} left the spec"),
-        (Some(before), Some(now)) if before != now => format!("count {before} -> {now}"),
-        (_, Some(now)) => format!("beyond the count of {now}"),
-    }
+/// How far the instance in a slot has come, and why it leaves.
+fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
+    let phase = builder.input.recorded.nodes.get(name).filter(|node| node.instance == id)?.phase;
+    let slot = Slot::read(name, &builder.input.cluster.region)?;
+    let before = builder.input.previous.and_then(|cluster| cluster.group(&slot.group)).map(|group| group.count);
+    let reason = match (before, builder.input.cluster.group(&slot.group)) {
+        (_, None) => format!("instance group {} left the spec", slot.group),
+        _ if departures::has_left(builder, &slot) => format!("zone {} left the instance group", slot.zone),
+        (Some(before), Some(now)) if before != now.count => format!("count {before} -> {}", now.count),
+        (_, Some(now)) => format!("beyond the count of {}", now.count),
+    };
+    Some(Departure { name: name.to_owned(), slot, phase, reason })
 }
 
 /// But for machines.

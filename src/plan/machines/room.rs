@@ -1,4 +1,4 @@
-//! Whether subnets have an address for each machine that is to be made in them.
+//! Whether subnets have an address for each machine that is to be made in them, and how machines are spread over the zones.
 
 use crate::change::{Change, Ref};
 use crate::desired::ResourceId;
@@ -7,6 +7,10 @@ use crate::observed;
 use crate::observed::InstanceState;
 use crate::plan::builder::Builder;
 
+use crate::desired::machines::slots;
+
+/// A load balancer needs so many free addresses in each of its subnets (Network Load Balancers guide, "Availability Zones").
+const FOR_LOAD_BALANCER: usize = 8;
 /// AWS keeps the first four addresses of a subnet and the last (VPC user guide, "Subnet CIDR blocks").
 const KEPT: u32 = 5;
 /// AWS's largest VPC.
@@ -42,15 +46,19 @@ fn seen<'a>(builder: &Builder<'a>, subnet: &ResourceId) -> Option<&'a observed::
     observed.subnets.iter().chain(&observed.borrowed.subnets).find(|seen| id.known() == Some(&seen.id))
 }
 
-/// Machines and NAT gateways of this plan that are made in a subnet.
+/// Addresses that the machines, NAT gateways and load balancer of this plan need in a subnet.
 fn wanted(builder: &Builder<'_>, subnet: &Subnet) -> u32 {
     let id = builder.id_of(&subnet.id);
-    let takes = |change: &&Change| match change {
-        Change::RunInstance { request, .. } => request.subnet == id,
-        Change::CreateNatGateway { subnet, .. } => *subnet == id,
-        _ => false,
+    let is_balanced =
+        builder.found.load_balancers.values().flatten().any(|have| have.subnets.iter().any(|one| id.known() == Some(one)));
+    let takes = |change: &Change| match change {
+        Change::RunInstance { request, .. } => usize::from(request.subnet == id),
+        Change::CreateNatGateway { subnet, .. } => usize::from(*subnet == id),
+        _ => 0,
     };
-    let all = builder.plan.actions.iter().flat_map(|action| action.changes()).filter(takes).count();
+    let names_it = |change: &Change| matches!(change, Change::Elb { edit: crate::change::Elb::CreateBalancer { subnets, .. } | crate::change::Elb::SetSubnets { subnets, .. } } if subnets.contains(&id));
+    let changes = || builder.plan.actions.iter().flat_map(|action| action.changes());
+    let all = changes().map(takes).sum::<usize>() + if !is_balanced && changes().any(names_it) { FOR_LOAD_BALANCER } else { 0 };
     u32::try_from(all).unwrap_or(u32::MAX)
 }
 
@@ -79,4 +87,26 @@ fn free(builder: &Builder<'_>, subnet: &Subnet) -> Option<u32> {
 fn larger(wanted: u32) -> Option<u32> {
     let bits = wanted.saturating_add(KEPT).checked_next_power_of_two()?.trailing_zeros();
     28_u32.checked_sub(bits).filter(|prefix| *prefix >= LARGEST)
+}
+
+/// Says so where an edit leaves a group in other zones than a new cluster would have it in.
+pub(super) fn spread(builder: &mut Builder<'_>) {
+    let Some(previous) = builder.input.previous else { return };
+    for group in &builder.input.cluster.groups {
+        if previous.group(&group.name).is_none_or(|before| (&before.zones, before.count) == (&group.zones, group.count)) {
+            continue;
+        }
+        let zones = |taken| slots(group, taken, builder.slots.closed).into_iter().map(|slot| slot.zone).collect::<Vec<_>>();
+        let none = Default::default();
+        let is = zones(builder.slots.taken);
+        if is != zones(&none) {
+            let counts: Vec<String> =
+                group.zones.iter().map(|zone| format!("{} in {zone}", is.iter().filter(|is| *is == zone).count())).collect();
+            builder.plan.warnings.push(format!(
+                "instance group {}: machines stay in their zones ({}); new machines go to the zone that has the fewest",
+                group.name,
+                counts.join(", ")
+            ));
+        }
+    }
 }

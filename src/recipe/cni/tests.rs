@@ -91,6 +91,7 @@ fn the_step_is_another_one_when_pods_or_release_change() {
     let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
     let hash = |cluster: &Cluster| {
         let machine = Machine {
+            login: Default::default(),
             host: Default::default(),
             peers: Default::default(),
             slot: "control-plane-1".into(),

@@ -1,16 +1,21 @@
 //! Hosts with the defaults of their group, the endpoint, and registries.
 
 use super::value;
-use crate::cluster::{API_PORT, Endpoint, Host, Registry, SshServer, Underlay};
+use crate::cluster::{API_PORT, Endpoint, Explicit, Host, Registry, SshServer, Underlay};
 use crate::spec::file::{ApiKeys, GroupKeys, MachineKeys, NetworkKeys, RegistryKeys, SshKeys};
 
 pub(super) fn host(keys: &MachineKeys, group: &GroupKeys, ssh: &SshKeys) -> Option<Host> {
-    let user =
-        [&keys.user, &group.ssh_user, &ssh.user].into_iter().find_map(value).map_or_else(|| "root".to_owned(), |user| user.0);
+    let named = [&keys.user, &group.ssh_user, &ssh.user].into_iter().find_map(value).map(|user| user.0);
+    let (user_is_set, user) = (named.as_deref() == Some("root"), named.unwrap_or_else(|| "root".to_owned()));
+    let port = value(&keys.port).or(value(&ssh.port)).and_then(|port| u16::try_from(port.0).ok());
     let labels = keys.labels.as_ref()?.value.0.iter().map(|(key, value)| (key.value.0.clone(), value.value.0.clone()));
     Some(Host {
         name: value(&keys.name)?.0,
         bastion: value(&keys.bastion).map(|jump| SshServer {
+            explicit: Explicit {
+                user: jump.user.as_ref().map_or(user_is_set, |user| user == "root"),
+                port: jump.socket.port == Some(22),
+            },
             address: jump.socket.address,
             port: jump.socket.port.unwrap_or(22),
             user: jump.user.unwrap_or_else(|| user.clone()),
@@ -18,7 +23,8 @@ pub(super) fn host(keys: &MachineKeys, group: &GroupKeys, ssh: &SshKeys) -> Opti
         }),
         ssh: SshServer {
             address: value(&keys.address)?.0,
-            port: u16::try_from(value(&keys.port).or(value(&ssh.port))?.0).ok()?,
+            port: port.unwrap_or(22),
+            explicit: Explicit { user: user_is_set, port: port == Some(22) },
             user,
             host_keys: Vec::from_iter(value(&keys.host_key).map(|key| key.0)),
         },

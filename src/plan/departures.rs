@@ -1,0 +1,165 @@
+//! Instances that the spec no longer calls for, in an order that keeps the cluster working.
+//!
+//! A worker is drained once the worker that replaces it has joined. Control-plane nodes leave after all other work, one at a time and by
+//! the steps of a rolling update.
+
+use std::collections::BTreeMap;
+
+use crate::change::{Change, Ref};
+use crate::cluster::Role;
+use crate::cluster::rolling::resolve;
+use crate::desired::dns::{DEREGISTERING, TTL};
+use crate::desired::{ResourceId, Slot};
+use crate::plan::builder::{Builder, update};
+use crate::plan::nodes::{forced_drain, task};
+use crate::plan::{Action, Call, Dead, Work, dead};
+use crate::recorded::NodePhase;
+use crate::task::NodeTask;
+
+/// A machine that is in the cluster and has to leave it.
+pub(super) struct Departure {
+    pub name: String,
+    pub slot: Slot,
+    pub phase: NodePhase,
+    pub reason: String,
+}
+
+/// By instance, the action after which it may be terminated, and why it is.
+pub(super) type Departed = BTreeMap<ResourceId, (String, String)>;
+
+impl Departure {
+    fn drain(&self, builder: &Builder<'_>, after: Vec<String>) -> Action {
+        Action {
+            reasons: vec![self.reason.clone()],
+            details: Vec::from_iter(forced_drain(builder, &self.name)),
+            disruptive: Some("its pods move to other nodes".into()),
+            ..task(NodeTask::Drain, &self.name, after)
+        }
+    }
+
+    fn done(&self, last: String) -> (ResourceId, (String, String)) {
+        (ResourceId::Instance(self.name.clone()), (last, self.reason.clone()))
+    }
+}
+
+/// Each worker that joins stands for one that leaves, first within a group. So a launch or a join that fails costs no capacity.
+pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Departed {
+    let region = &builder.input.cluster.region;
+    let mut joins = BTreeMap::<String, Vec<String>>::new();
+    for action in builder.plan.actions.iter().rev() {
+        if let Work::Node { task: NodeTask::JoinWorker, slot, .. } = &action.work {
+            joins.entry(Slot::read(slot, region).map(|slot| slot.group).unwrap_or_default()).or_default().push(action.id.clone());
+        }
+    }
+    // A drain that has begun is finished at once.
+    let waits = |worker: &Departure| worker.phase != NodePhase::Leaving;
+    let within: Vec<Option<String>> =
+        leaving.iter().map(|worker| joins.get_mut(&worker.slot.group).filter(|_| waits(worker))?.pop()).collect();
+    let mut others = joins.into_values().flat_map(|ids| ids.into_iter().rev());
+    let whole = builder.input.recorded.with_leaving(builder.input.cluster);
+    let mut drains = BTreeMap::<&str, Vec<String>>::new();
+    let mut departed = Departed::new();
+    for (worker, join) in leaving.iter().zip(within) {
+        let mut drain = worker.drain(builder, builder.members.clone());
+        if let Some(join) = join.or_else(|| waits(worker).then(|| others.next()).flatten()) {
+            // As many at once as a rolling update of the group would drain.
+            let earlier = drains.entry(&worker.slot.group).or_default();
+            let group = builder.applied_or_begun().group(&worker.slot.group).or(whole.group(&worker.slot.group));
+            let amounts =
+                group.map(|group| resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable));
+            let at_once = amounts.map_or(1, |(surge, unavailable)| surge.saturating_add(unavailable) as usize);
+            drain.after.extend(earlier.len().checked_sub(at_once).and_then(|place| earlier.get(place)).cloned());
+            drain.after.push(join);
+            drain.details.push("each after the node that replaces it has joined".into());
+            earlier.push(drain.id.clone());
+        }
+        departed.extend([worker.done(drain.id.clone())]);
+        builder.add(drain);
+    }
+    departed
+}
+
+pub(super) fn control_planes(builder: &mut Builder<'_>, leaving: &[Departure]) -> Departed {
+    if leaving.is_empty() || refuse(builder, leaving) {
+        return Departed::new();
+    }
+    let cluster = builder.input.cluster;
+    let mut last: Vec<String> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
+    if leaving.iter().any(|plane| (NodePhase::Serving..NodePhase::Leaving).contains(&plane.phase)) {
+        let seconds = if builder.input.observed.behind_balancer().is_some() { DEREGISTERING } else { TTL };
+        let why = format!("clients get {seconds} s to forget the control-plane nodes that leave");
+        builder.then(&mut last, update("await", ResourceId::Records, vec![Call::Pause(seconds)], why));
+    }
+    let mut departed = Departed::new();
+    for plane in leaving {
+        let mut drain = plane.drain(builder, vec![]);
+        drain.details.push("control-plane nodes leave last, one at a time".into());
+        builder.then(&mut last, drain);
+        if !cluster.has_etcd_apart() {
+            // One that was only prepared may be in the middle of its join: it may have a member, and it leads nobody.
+            let leads = plane.phase.serves().then_some(NodeTask::MoveLeader);
+            for kind in [NodeTask::Snapshot].into_iter().chain(leads).chain([NodeTask::RemoveMember]) {
+                builder.then(&mut last, task(kind, &plane.name, vec![]));
+            }
+        }
+        departed.extend(last.first().cloned().map(|id| plane.done(id)));
+    }
+    departed
+}
+
+/// Whether no control-plane node may leave now. The plan says why.
+fn refuse(builder: &mut Builder<'_>, leaving: &[Departure]) -> bool {
+    let (cluster, state) = (builder.input.cluster, builder.input.recorded);
+    let is_explained = |plane: &Departure| {
+        let counts = |spec: &&crate::cluster::Cluster| spec.group(&plane.slot.group).map(|group| group.count);
+        let has_shrunk = [builder.applied_or_begun(), &state.model].iter().map(counts).any(|count| count != counts(&cluster));
+        has_left(builder, &plane.slot) || has_shrunk || plane.phase == NodePhase::Leaving
+    };
+    // A roll may have removed the member of another node than the one that the count leaves over.
+    let is_rolling = state
+        .nodes
+        .iter()
+        .any(|(slot, node)| Slot::role(slot, cluster) == Some(Role::ControlPlane) && (node.cordoned || node.withdrawn.is_some()));
+    let surplus = leaving.iter().find(|plane| is_rolling || !is_explained(plane)).filter(|_| !cluster.has_etcd_apart());
+    let name = &cluster.name;
+    if let Some(plane) = surplus {
+        let what = format!("a rolling update was interrupted, and has left control-plane node {} beyond the count", plane.name);
+        let next =
+            format!("finish it:  kubewright rolling-update {name} --yes; or:  kubewright rolling-update {name} --abort --yes");
+        builder.error(what, next);
+    } else if let Some(dead) = builder.plan.dead.first() {
+        let what = format!("no control-plane node can leave while {} {}", dead.slot, dead.why);
+        builder.error(what, format!("replace it with the stored spec first:  kubewright update {name} --yes"));
+    } else {
+        return false;
+    }
+    true
+}
+
+/// Whether the spec no longer has the group or the zone of a slot.
+pub(super) fn has_left(builder: &Builder<'_>, slot: &Slot) -> bool {
+    builder.input.cluster.group(&slot.group).is_none_or(|group| !group.zones.contains(&slot.zone))
+}
+
+/// Dead control-plane nodes whose group or zone has left the spec, as after the loss of a zone. They go before others join: etcd takes
+/// no member while one is missing.
+pub(super) fn dead_control_planes(builder: &mut Builder<'_>) {
+    let region = &builder.input.cluster.region;
+    let is_unwanted = |dead: &Dead| Slot::read(&dead.slot, region).is_some_and(|slot| has_left(builder, &slot));
+    let (unwanted, replaced): (Vec<Dead>, Vec<Dead>) = builder.plan.dead.iter().cloned().partition(is_unwanted);
+    builder.plan.dead = replaced;
+    let mut last = vec![];
+    for Dead { slot, instance, why, .. } in unwanted {
+        if !builder.input.cluster.has_etcd_apart() {
+            builder.remove_member(&mut last, &slot);
+        }
+        let resource = ResourceId::Instance(slot.clone());
+        if builder.exists(&resource) {
+            let terminate = Call::Change(Change::TerminateInstance { instance: Ref::Known(instance.clone()) });
+            builder.then(&mut last, Action { reasons: vec![why], ..dead::end(&resource, &instance, vec![terminate]) });
+        }
+        let work = Work::Node { task: NodeTask::Forget, slot: slot.clone(), instance: Some(instance) };
+        builder.then(&mut last, Action { work, ..task(NodeTask::Forget, &slot, vec![]) });
+    }
+    builder.members = last;
+}

@@ -1,0 +1,58 @@
+//! Machines that get other SSH keys while they run.
+
+use crate::cluster::without_comment;
+use crate::plan::Action;
+use crate::plan::builder::Builder;
+use crate::plan::nodes::{task, task_id};
+use crate::task::NodeTask;
+
+/// Every machine that stays gets the spec's keys. New machines are launched with them.
+pub fn authorize(builder: &mut Builder<'_>) {
+    let (cluster, state) = (builder.input.cluster, builder.input.recorded);
+    let details = differences(builder);
+    // The key that opens a host is its owner's, so only the other keys are kubewright's to change.
+    let is_owners = cluster.is_on_hosts() && cluster.ssh.authorized_keys == state.model.ssh.authorized_keys;
+    for machine in &builder.desired.machines {
+        let slot = &machine.name;
+        let node = state.nodes.get(slot).filter(|node| builder.found.id(&machine.id) == Some(&node.instance));
+        let is_pending = node.and_then(|node| node.login.as_ref()).is_some_and(|login| login.pending);
+        let is_due = is_pending || (!is_owners && node.is_some_and(|node| state.has_other_keys(node, cluster)));
+        if is_due && !builder.is_dead(slot) {
+            let after = vec![task_id(NodeTask::Prepare, slot)];
+            builder.add(Action {
+                details: details.clone(),
+                reasons: vec!["the spec's SSH keys changed".into()],
+                ..task(NodeTask::Authorize, slot, after)
+            });
+        }
+    }
+    if cluster.is_on_hosts() && state.model.ssh.key().public != cluster.ssh.key().public {
+        let old = short(&state.model.ssh.public_key);
+        builder
+            .plan
+            .warnings
+            .push(format!("the hosts still let the old key {old} in; remove it from their ~/.ssh/authorized_keys"));
+    }
+}
+
+fn differences(builder: &Builder<'_>) -> Vec<String> {
+    let (was, is) = (&builder.applied_or_begun().ssh, &builder.input.cluster.ssh);
+    let mut lines = vec![];
+    if was.key().public != is.key().public && !builder.plan.on_hosts {
+        lines.push(format!("+ key {}; kubewright logs in with it before it removes the old one", short(&is.public_key)));
+        lines.push(format!("- key {}", short(&was.public_key)));
+    }
+    for (sign, these, those) in [('+', is, was), ('-', was, is)] {
+        let lacks = |line: &&String| those.authorized_keys.iter().all(|other| without_comment(other) != without_comment(line));
+        lines.extend(these.authorized_keys.iter().filter(lacks).map(|line| format!("{sign} key {}", short(line))));
+    }
+    lines
+}
+
+/// `ssh-ed25519 ...ZGhscHR4f`: keys of one kind begin alike.
+pub(super) fn short(line: &str) -> String {
+    let mut parts = line.split_whitespace();
+    let (kind, key) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let end = key.char_indices().rev().nth(8).map_or(0, |(at, _)| at);
+    format!("{kind} ...{}", key.get(end..).unwrap_or_default())
+}

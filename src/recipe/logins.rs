@@ -1,0 +1,30 @@
+//! Steps that change which SSH keys a machine lets in.
+
+use serde_json::json;
+
+use super::kubeadm::Place;
+use super::steps::{List, MINUTE, Work, body};
+
+/// The new key is added, then proven by a login of its own, and only then do the old ones go. The key of a host is its owner's.
+pub(super) fn authorize(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    let key = place.cluster.ssh.key().public;
+    let old = place.machine.login.keys.iter().filter(|old| old.public != key);
+    let retired: Vec<&str> = old.filter_map(|old| old.public.split(' ').nth(1)).collect();
+    if place.cluster.is_on_hosts() || retired.is_empty() {
+        return others(list, place);
+    }
+    list.add("add-key", MINUTE, edit(place, &key, "")?);
+    list.add("prove-key", MINUTE, Work::Login(key.clone()));
+    list.add("authorized-keys", MINUTE, edit(place, &key, &retired.join(" "))?);
+    Ok(())
+}
+
+/// The keys of `ssh.authorized_keys`.
+pub(super) fn others(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    list.add("authorized-keys", MINUTE, edit(place, "", "")?);
+    Ok(())
+}
+
+fn edit(place: Place<'_>, key: &str, retired: &str) -> Result<Work, String> {
+    body("authorize", json!({"key": key, "retired": retired, "others": place.cluster.ssh.authorized_keys})).map(Work::Now)
+}
