@@ -1,4 +1,4 @@
-//! What kubewright promises whatever goes wrong, each promise tried at every point that there is (research: reliability, P1 to P20).
+//! What kubewright promises whatever goes wrong, each promise tried at every point that there is .
 //! Whole commands, in this process, in virtual time, on the account and the store in memory. At the end a table: promise, points,
 //! violations.
 //!
@@ -9,6 +9,7 @@
 mod beside;
 mod budget;
 mod calm;
+mod edits;
 mod gate;
 mod idle;
 mod kill;
@@ -53,6 +54,8 @@ const FEW: &str = "P8  whole commands within a number of calls";
 const P10: &str = "P10 one seed, one run";
 const P11: &str = "P11 random sequences agree with a model";
 const P19: &str = "P19 credentials that end between two calls";
+
+const P21: &str = "P21 every edit of a spec is refused or safe";
 
 /// In virtual time, on one thread.
 fn virtually<T>(work: impl Future<Output = T>) -> T {
@@ -99,6 +102,10 @@ fn main() -> ExitCode {
     for part in 0..idle::PARTS {
         trials.push(trial(P7, &format!("p7 {part}"), move || idle::p7(part)));
     }
+    for part in 0..edits::PARTS {
+        trials.push(trial(P21, &format!("p21 {part}"), move || edits::p21(part)));
+    }
+    trials.push(Trial::test("p21 keys", || Ok(edits::every_key_has_an_edit()?)));
     for scale in [1.0, 0.5] {
         trials.push(trial(P8, &format!("p8 {scale}"), move || seeds::p8(scale)));
     }

@@ -29,10 +29,14 @@ static FIRST: LazyLock<BTreeMap<Site, (&str, usize)>> = LazyLock::new(|| {
     std::thread::spawn(move || crate::virtually(find())).join().expect("a life fails without any trouble")
 });
 
+/// Whether all points are asked for, or one by its name.
+pub fn is_whole() -> bool {
+    std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "all") || std::env::var_os("KUBEWRIGHT_POINT").is_some()
+}
+
 /// Whether a point that repeats another is tried. The same ones are in every run.
 pub fn is_drawn(point: &str) -> bool {
-    let all = std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "all");
-    all || std::env::var_os("KUBEWRIGHT_POINT").is_some() || draw(0, &[point]) < SHARE
+    is_whole() || draw(0, &[point]) < SHARE
 }
 
 /// Whether no earlier call of any life reaches this place.

@@ -1,0 +1,260 @@
+//! P21: every edit of a spec is refused with nothing changed, or it is safe at every moment and ends as a fresh create does.
+//!
+//! A cluster A gets the spec B by `update --yes`, and then whatever `Next:` says. This runs again with launches and with joins that fail.
+
+mod specs;
+mod watch;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::AssertUnwindSafe;
+
+use futures::FutureExt;
+use kubewright::apply::{Addresses, NodeInputs, fleet_of};
+use kubewright::change::{Change, Ref};
+use kubewright::cli::ui::Streams;
+use kubewright::cluster::rolling::resolve;
+use kubewright::cluster::{Cluster, Role};
+use kubewright::pki::Pki;
+
+use self::specs::{OTHERS, STRUCTURAL, Spec, clusters, keys, spelled};
+use self::watch::{Failing, Truth, Watched, bare};
+use crate::beside::{tagged, their_network};
+use crate::tally::{Tally, wanted};
+use crate::world::{Ran, World, flat};
+
+/// The points are dealt out to so many tests.
+pub const PARTS: usize = 4;
+
+/// Pairs of edits that `./test` draws, and that `./test promises` draws.
+const PAIRS: [usize; 2] = [100, 1500];
+
+/// A cluster, and the spec that it gets.
+struct Point {
+    name: String,
+    from: Spec,
+    to: Spec,
+}
+
+fn points() -> Vec<Point> {
+    let (all, clusters) = (crate::sample::is_whole(), clusters());
+    let edits: Vec<&str> = STRUCTURAL.iter().chain(OTHERS).copied().collect();
+    let mut points = vec![];
+    for (number, edit) in edits.iter().enumerate() {
+        let mut platforms = BTreeSet::new();
+        for (name, from) in &clusters {
+            let Some(to) = from.edited(&spelled(edit)).filter(|to| loads(to) || edit.starts_with("schema")) else { continue };
+            if platforms.insert(name.starts_with("hosts")) || all || number < STRUCTURAL.len() {
+                points.push(Point { name: format!("p21 {name} {number} back"), from: to.clone(), to: from.clone() });
+                points.push(Point { name: format!("p21 {name} {number} forth"), from: from.clone(), to });
+            }
+        }
+        assert!(!platforms.is_empty(), "no cluster takes the edit {edit}");
+    }
+    // One of each pair is structural. The strides are primes, so that the pairs do not repeat.
+    let pairs = (0..).filter_map(|n: usize| {
+        let (one, other, (name, from)) = (n * 37 % STRUCTURAL.len(), n * 101 / 7 % edits.len(), &clusters[n % clusters.len()]);
+        let to = from.edited(&spelled(edits[other]))?.edited(&spelled(edits[one])).filter(loads)?;
+        Some(Point { name: format!("p21 {name} {one}+{other}"), from: from.clone(), to })
+    });
+    points.extend(pairs.take(PAIRS[usize::from(all)]));
+    points
+}
+
+/// Files that edits name. Everything else is missing.
+struct Files;
+
+impl kubewright::spec::SpecFiles for Files {
+    fn read(&self, path: &std::path::Path) -> Result<Vec<u8>, String> {
+        match path.file_name().and_then(|name| name.to_str()) {
+            Some("patch.yaml") => Ok(b"maxPods: 60\n".into()),
+            Some("addon.yaml") => Ok(ADDON.into()),
+            Some("VERSION") => Ok(b"v1.34.2\n".into()),
+            _ => Err("no such file".into()),
+        }
+    }
+
+    fn home(&self) -> Option<std::path::PathBuf> {
+        None
+    }
+}
+
+const ADDON: &str = "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: own\n";
+
+fn model(spec: &Spec) -> Option<Cluster> {
+    kubewright::spec::load("spec.toml".as_ref(), spec.text().as_bytes(), "/".as_ref(), &Files).ok().map(|loaded| loaded.cluster)
+}
+
+fn loads(spec: &Spec) -> bool {
+    model(spec).is_some()
+}
+
+/// A key that no edit changes fails the test.
+pub fn every_key_has_an_edit() -> Result<(), String> {
+    let edited: BTreeSet<String> = points().iter().flat_map(|point| point.from.differences(&point.to)).collect();
+    let missing: Vec<String> = keys(&kubewright::spec::schema()).into_iter().filter(|key| !edited.contains(key)).collect();
+    if missing.is_empty() { Ok(()) } else { Err(format!("tests/promises/edits/specs.rs has no edit of {missing:?}")) }
+}
+
+pub async fn p21(part: usize) -> Tally {
+    let mut tally = Tally::default();
+    for point in points().iter().skip(part).step_by(PARTS).filter(|point| wanted(&point.name)) {
+        for failing in [None, Some(Failing::Launch), Some(Failing::Join)] {
+            // The way back from an edit that no cluster can have is no point.
+            let Some(watched) = created(&point.from).await else { break };
+            let broken = match AssertUnwindSafe(edit(&watched, point, failing)).catch_unwind().await {
+                Ok(held) => held.err(),
+                Err(panic) => Some(panic.downcast_ref::<String>().cloned().unwrap_or_default()),
+            };
+            tally.point(&point.name, broken.map(|what| format!("{:?}, {failing:?}: {what}", point.from.differences(&point.to))));
+            if !watched.machines.truth.lock().unwrap().has_grown {
+                break;
+            }
+        }
+    }
+    tally
+}
+
+/// A new account with this cluster, if it can be created.
+async fn created(spec: &Spec) -> Option<Watched> {
+    let watched = Watched::new(World::new(), Truth::default());
+    let world = &watched.world;
+    let vpc = Ref::Known(their_network(&world.cloud));
+    for (n, zone, set) in [(16, "us-east-1a", "one"), (32, "us-east-1b", "one"), (48, "us-east-1b", "two")] {
+        let (cidr, mut tags) = (format!("10.50.{n}.0/20").parse().unwrap(), tagged(set, "yes"));
+        tags.extend(tagged("two", "yes").into_iter().filter(|_| n == 16));
+        let subnet = world.cloud.plant(&Change::CreateSubnet { vpc: vpc.clone(), cidr, zone: zone.into(), tags }).unwrap().id;
+        let public = world.cloud.edit(|account| {
+            let mut tables = account.route_tables.values();
+            tables.find(|table| table.routes.iter().any(|route| route.target.starts_with("igw"))).unwrap().id.clone()
+        });
+        world.cloud.plant(&Change::AssociateRouteTable { table: Ref::Known(public), subnet: Ref::Known(subnet?) }).unwrap();
+    }
+    std::fs::write(world.home.path().join("clusters/addon.yaml"), ADDON).unwrap();
+    let ran = run(&watched, &["create", "cluster", "-f", &world.spec(&spec.text()), "--yes"]).await;
+    (ran.code == 0 && world.state_if_any().is_some()).then_some(watched)
+}
+
+async fn run(watched: &Watched, args: &[&str]) -> Ran {
+    let (streams, captured) = Streams::captured();
+    let code = Box::pin(kubewright::cli::run(args, streams, watched)).await;
+    let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
+    ran.is_decent(false);
+    ran
+}
+
+/// The fewest Ready workers that are promised, by group and in all. A host is refreshed where it stands, so one may be missing then.
+fn floors(from: &Cluster, to: &Cluster, is_rolling: bool) -> BTreeMap<String, usize> {
+    let workers = |cluster: &Cluster, name: &str| {
+        let groups = cluster.groups_of(Role::Node).filter(|group| name.is_empty() || group.name == name);
+        groups.fold((0, 0), |(count, missing), group| {
+            let (_, unavailable) = resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
+            (count + group.count, missing + unavailable.max(u32::from(is_rolling && cluster.is_on_hosts())))
+        })
+    };
+    let floor = |name: &str| {
+        let ((before, missing), (after, missing_after)) = (workers(from, name), workers(to, name));
+        (name.to_owned(), before.min(after).saturating_sub(missing.max(missing_after)) as usize)
+    };
+    from.groups_of(Role::Node).map(|group| group.name.as_str()).chain([""]).map(floor).collect()
+}
+
+async fn edit(watched: &Watched, point: &Point, failing: Option<Failing>) -> Result<(), String> {
+    let (world, truth) = (&watched.world, &watched.machines.truth);
+    let (from, before) = (world.state().model, world.everything().await);
+    let to = model(&point.to).unwrap_or_else(|| from.clone());
+    let promised = |is_rolling| floors(&from, &to, is_rolling);
+    {
+        let mut truth = truth.lock().unwrap();
+        (truth.floors, truth.failing, truth.has_grown) = (promised(false), failing, false);
+    }
+    let calls = world.nodes.calls();
+    let mut ran = run(watched, &["update", "-f", &world.spec(&point.to.text()), "--yes"]).await;
+    if ran.code != 0 && world.everything().await == before && world.nodes.calls() == calls {
+        return Ok(());
+    }
+    truth.lock().unwrap().failing = None;
+    let mut said = String::new();
+    for _ in 0..5 {
+        said += &flat(&ran.out);
+        locked_out(watched)?;
+        if let Some(violation) = truth.lock().unwrap().violations.first() {
+            return Err(format!("{violation}\n{ran}"));
+        }
+        let next = next(&ran).ok_or_else(|| format!("no next command\n{ran}"))?;
+        if next[0] == "validate" {
+            return ends_as_new(watched, point, &to, &said).await;
+        }
+        truth.lock().unwrap().floors = promised(next[0] == "rolling-update");
+        ran = run(watched, &Vec::from_iter(next.iter().map(String::as_str))).await;
+    }
+    Err(format!("the next commands lead nowhere\n{ran}"))
+}
+
+/// The words of the command that a run ends with.
+fn next(ran: &Ran) -> Option<Vec<String>> {
+    let text = format!("{}{}", ran.out, ran.err);
+    let at = ["Next:", "Nothing was changed."].iter().filter_map(|label| text.rfind(label)).max()?;
+    let (_, command) = text[at..].split_once("kubewright ")?;
+    Some(command.lines().next()?.split("  ").next()?.split(' ').map(str::to_owned).collect())
+}
+
+/// A later command can log in to every machine that is recorded.
+fn locked_out(watched: &Watched) -> Result<(), String> {
+    let state = watched.world.state();
+    let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
+    let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: false };
+    let fleet = fleet_of(&state, &inputs, &Addresses::new());
+    let is_live = |instance: &str| watched.machines.truth.lock().unwrap().is_live(instance);
+    let opens = |slot: &String| fleet.machines.get(slot).is_some_and(|machine| watched.machines.opens(&fleet, machine));
+    match state.nodes.iter().find(|(slot, node)| is_live(&node.instance) && !opens(slot)) {
+        Some((slot, _)) => Err(format!("kubewright cannot log in to {slot}")),
+        None => Ok(()),
+    }
+}
+
+/// What a plan says where a cluster does not become what a fresh create makes.
+const ZONES_STAY: &str = "machines stay in their zones";
+const ROLE_STAYS: &str = "stays, without permissions, until the last machine";
+const BASTION_STAYS: &str = "a rolling update does not replace a bastion";
+
+async fn ends_as_new(watched: &Watched, point: &Point, to: &Cluster, said: &str) -> Result<(), String> {
+    let again = run(watched, &["update", "--detailed-exitcode"]).await;
+    if again.code != 0 {
+        return Err(format!("there is more to do\n{again}"));
+    }
+    let Some(fresh) = created(&point.to).await else {
+        // The bundle of these tests has no programs, which a new host notices.
+        let needs_bundle = to.is_on_hosts() && matches!(to.packages, kubewright::cluster::Packages::Bundle(_));
+        return if needs_bundle { Ok(()) } else { Err("no cluster can be created of this spec".into()) };
+    };
+    let [is, wanted] = [&watched.world, &fresh.world].map(|world| account(world, said));
+    if is != wanted {
+        let only = |these: &[String], those: &[String]| Vec::from_iter(these.iter().filter(|one| !those.contains(one)).cloned());
+        return Err(format!("the account has {:#?}\nand a new one {:#?}", only(&is, &wanted), only(&wanted, &is)));
+    }
+    let [is, wanted] = [watched, &fresh].map(|watched| {
+        let truth = watched.machines.truth.lock().unwrap();
+        let live = truth.logins.iter().filter(|(instance, _)| truth.is_live(instance));
+        (truth.ready(""), live.map(|(_, (_, keys))| keys.clone()).collect::<BTreeSet<_>>())
+    });
+    let has_key = is.1.iter().all(|keys| keys.contains(&bare(&to.ssh.public_key)));
+    if is == wanted && has_key { Ok(()) } else { Err(format!("workers and keys are {is:?}, and in a new cluster {wanted:?}")) }
+}
+
+/// The account without what tells how it came to be: the numbers of slots, and the tag that records a machine's launch.
+fn account(world: &World, said: &str) -> Vec<String> {
+    let uid = world.state().uid;
+    let plain = |word: &str| match word.rsplit_once("-us-east-1") {
+        Some((group, _)) if said.contains(ZONES_STAY) => group.to_owned(),
+        Some((group, slot)) => format!("{group}-{}", &slot[..1]),
+        None if word.starts_with("key=") || word.starts_with("settings=") => String::new(),
+        None => word.replace(&uid, "").replace(&uid[..8], ""),
+    };
+    let lines = world.account().into_iter().filter(|line| {
+        let named = [(BASTION_STAYS, "role=bastion"), (ROLE_STAYS, "iam-role "), (ROLE_STAYS, "instance-profile ")];
+        !named.iter().any(|(words, kind)| said.contains(words) && line.contains(kind))
+    });
+    let mut lines = Vec::from_iter(lines.map(|line| line.split(' ').map(plain).collect::<Vec<_>>().join(" ")));
+    lines.sort();
+    lines
+}

@@ -1,0 +1,220 @@
+//! The clusters that are edited, the edits, and which keys of the schema they reach.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use crate::racks::{apart, rack};
+use crate::world::{LARGE, OTHER_KEY, PRIVATE, SMALL};
+
+/// A spec as a tree.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Spec(pub Value);
+
+impl Spec {
+    fn parse(text: &str) -> Self {
+        Self(toml::from_str(text).unwrap_or_else(|error| panic!("{error}\n{text}")))
+    }
+
+    pub fn text(&self) -> String {
+        toml::to_string(&self.0).unwrap()
+    }
+
+    /// Applies the parts of an edit, which `;` separates: `PATH = VALUE` sets, `PATH += VALUE` appends, `-PATH` removes. In a path,
+    /// `@NAME` is an instance group, and an entry of a list goes by its name. `None`: the spec lacks what the edit is about.
+    pub fn edited(&self, edit: &str) -> Option<Self> {
+        let mut tree = self.0.clone();
+        for part in edit.replace("OTHER_KEY", OTHER_KEY).split(';').map(str::trim) {
+            let (path, value) =
+                part.split_once(" = ").filter(|(path, _)| !path.contains(' ')).or(part.split_once(" += ")).unzip();
+            let path = path.unwrap_or_else(|| &part[1..]).replace('@', "instance_group.");
+            let mut names: Vec<&str> = path.split('.').collect();
+            let last = names.pop()?;
+            let parent = names.into_iter().try_fold(&mut tree, child)?;
+            match value.map(|value| Self::parse(&format!("value = {value}")).0["value"].take()) {
+                Some(value) if part.contains(" += ") => child(parent, last)?.as_array_mut()?.push(value),
+                Some(value) => drop(parent.as_object_mut()?.insert(last.into(), value)),
+                None => match parent {
+                    Value::Array(list) => drop(list.remove(list.iter().position(|entry| entry["name"] == last)?)),
+                    table => drop(table.as_object_mut()?.remove(last)?),
+                },
+            }
+        }
+        Some(Self(tree)).filter(|edited| edited != self)
+    }
+
+    /// The keys of the schema in which two specs differ.
+    pub fn differences(&self, other: &Self) -> BTreeSet<String> {
+        let schema = kubewright::spec::schema();
+        keys(&schema).into_iter().filter(|key| values(&self.0, key) != values(&other.0, key)).collect()
+    }
+}
+
+fn child<'a>(parent: &'a mut Value, name: &str) -> Option<&'a mut Value> {
+    match parent {
+        Value::Array(list) => list.iter_mut().find(|entry| entry["name"] == name),
+        table => Some(table.as_object_mut()?.entry(name).or_insert_with(|| Map::new().into())),
+    }
+}
+
+/// The values of a key, in every entry of the lists above it.
+fn values<'a>(tree: &'a Value, key: &str) -> Vec<&'a Value> {
+    match (tree, key.split_once('.')) {
+        (Value::Array(list), _) => list.iter().flat_map(|entry| values(entry, key)).collect(),
+        (table, Some((first, rest))) => table.get(first).map(|below| values(below, rest)).unwrap_or_default(),
+        (table, None) => Vec::from_iter(table.get(key)),
+    }
+}
+
+/// Every key of a schema that holds a value: `instance_group.volume.size_gib`.
+pub fn keys(schema: &Value) -> Vec<String> {
+    let table = schema.get("items").unwrap_or(schema);
+    let each = table["properties"].as_object().into_iter().flatten().flat_map(|(name, schema)| match keys(schema) {
+        below if below.is_empty() => vec![name.clone()],
+        below => below.into_iter().map(|key| format!("{name}.{key}")).collect(),
+    });
+    each.collect()
+}
+
+/// The clusters on EC2 come first. An edit that keeps to one platform is tried on the first cluster that takes it.
+pub fn clusters() -> Vec<(&'static str, Spec)> {
+    let of = |text: &str, edit: &str| Spec::parse(text).edited(edit).unwrap();
+    let shared = "network = { vpc = 'tag:Name=shared', subnets = ['tag:one=yes'] }; aws.zones = ['us-east-1a', 'us-east-1b']; \
+                  api.load_balancer = 'public'; @nodes.count = 2";
+    let hosts = |etcd, planes| {
+        Spec::parse(&rack("ssh.user = 'admin'", etcd, planes, &[7, 8])).edited("@planes.name = 'control-plane'").unwrap()
+    };
+    vec![
+        ("small", of(SMALL, "tags.team = 'blue'; @nodes.count = 2")),
+        ("large", of(LARGE, "api.load_balancer = 'public'; features.cloud_controller = true; tags.team = 'blue'")),
+        ("private", Spec::parse(PRIVATE)),
+        ("shared", of(SMALL, shared)),
+        ("external-etcd", of(&apart(3, "t3.medium"), "aws.zones = ['us-east-1a', 'us-east-1b']")),
+        ("hosts", hosts(&[], &[1, 2, 3])),
+        ("hosts-etcd", hosts(&[4, 5, 6], &[1])),
+    ]
+}
+
+/// Edits that move, replace or lock machines, or that reach every resource. They are tried on every cluster.
+pub const STRUCTURAL: &[&str] = &[
+    "@nodes.name = 'workers'",
+    "@nodes.count = 1; @nodes.name = 'workers'",
+    "@control-plane.name = 'masters'",
+    "@bastion.name = 'gate'",
+    "@etcd.name = 'store'",
+    "aws.zones = ['us-east-1b', 'us-east-1c']",
+    "aws.zones = ['us-east-1b']; @bastion.zones = ['us-east-1b']",
+    "aws.zones += 'us-east-1d'",
+    "@nodes.zones = ['us-east-1b']",
+    "@control-plane.zones = ['us-east-1b']",
+    "@bastion.zones = ['us-east-1b']",
+    "@nodes.count = 4",
+    "@control-plane.count = 5",
+    "@etcd.count = 5",
+    "-@nodes",
+    "-@bastion",
+    "instance_group += { name = 'more', role = 'node', count = 2, machine_type = 't3.large' }",
+    "@nodes.role = 'control-plane'",
+    "@nodes.image = 'ubuntu-24.04'",
+    "@control-plane.image = 'ubuntu-24.04'",
+    "@bastion.image = 'ubuntu-24.04'",
+    "@nodes.machine_type = 't3.xlarge'",
+    "@control-plane.machine_type = 't3.large'",
+    "ssh.public_key = 'OTHER_KEY'",
+    "ssh.authorized_keys = ['OTHER_KEY']",
+    "tags = { team = 'red', cost-center = '42' }",
+    "tags = { name = 'x', Team = 'a', team = 'b', owner = 'R&D' }",
+    "@nodes.tags = { team = 'green' }",
+    "api.load_balancer = 'internal'",
+    "-api.load_balancer",
+    "network.nat = 'one'",
+    "network.subnets = ['tag:two=yes']",
+    "@nodes.hosts += { name = 'h9', address = '10.1.0.9' }",
+    "-@nodes.hosts.h7; @nodes.hosts += { name = 'h9', address = '10.1.0.9' }",
+    "-@control-plane.hosts.h1; @control-plane.hosts += { name = 'h9', address = '10.1.0.9' }",
+    "-@etcd.hosts.h4; @etcd.hosts += { name = 'h9', address = '10.1.0.9' }",
+    "@nodes.hosts.h7.name = 'renamed'",
+];
+
+/// An edit of every other key.
+pub const OTHERS: &[&str] = &[
+    "schema = 2",
+    "name = 'other.k8s.example.com'",
+    "kubernetes = '1.34.3'",
+    "prevent_destroy = true",
+    "timeout_factor = 3",
+    "aws.region = 'us-west-2'; aws.zones = ['us-west-2a']",
+    "network.cidr = '10.30.0.0/16'",
+    "network.pods = '10.244.0.0/16'",
+    "network.services = '10.112.0.0/12'",
+    "network.cni = 'flannel'",
+    "network.ports = ['ipip']",
+    "network.topology = 'private'",
+    "network.vpc = 'tag:Name=shared'; network.subnets = ['tag:tier=public']",
+    "network.vpc = 'tag:Name=shared'; network.topology = 'private'; network.subnets = ['tag:tier=private']; \
+     network.utility_subnets = ['tag:tier=public']",
+    "network.interface = 'eth0'",
+    "network.mtu = 1400",
+    "network.after = ['wg-quick@wg0.service']",
+    "api.dns_zone = 'example.com'",
+    "api.sans = ['k8s.corp.example.com']",
+    "api.endpoint = 'k8s.home.arpa'",
+    "api.endpoint = '10.1.0.100'; api.loopback = true",
+    "api.access = ['198.51.100.0/24']",
+    "ssh.user = 'nobody'",
+    "ssh.port = 2222",
+    "ssh.private_key = 'id_ed25519'",
+    "ssh.agent = true",
+    "ssh.access += '198.51.100.0/24'",
+    "ssh.address = 'private'",
+    "ssh.host_keys = 'trust-on-first-use'",
+    "node_ports.access = ['198.51.100.0/24']",
+    "packages = { source = 'bundle', bundle = '../.lab/bundle' }",
+    "packages = { mirror = 'https://apt.example.com', signing_key = '0123456789ABCDEF0123456789ABCDEF01234567' }",
+    "api_server = { extra_args.v = '4', extra_envs.GOGC = '50', files.'a.yaml' = 'patch.yaml', extra_volumes = [VOLUME] }",
+    "controller_manager = { extra_args.v = '4', extra_envs.GOGC = '50', files.'a.yaml' = 'patch.yaml', extra_volumes = [VOLUME] }",
+    "scheduler = { extra_args.v = '4', extra_envs.GOGC = '50', files.'a.yaml' = 'patch.yaml', extra_volumes = [VOLUME] }",
+    "etcd = { extra_args.log-level = 'warn', extra_envs.GOGC = '50' }",
+    "etcd.snapshots_kept = 3",
+    "etcd.snapshot_every = '1h'",
+    "kubelet.maxPods = 60",
+    "kubelet.cpuManagerPolicy = 'static'",
+    "kube_proxy.mode = 'ipvs'",
+    "lost_nodes = { noticed_after = '30s', evicted_after = '1m' }",
+    "patches = [{ target = 'kubeletconfiguration', kind = 'merge', file = 'patch.yaml' }]",
+    "ignore_preflight_errors = ['NumCPU']",
+    "features.cloud_controller = true",
+    "features.volumes = true; features.volume_snapshots = true",
+    "features.metrics_server = true",
+    "addons = [{ name = 'own', file = 'addon.yaml' }]",
+    "addons = [{ name = 'own', url = 'https://example.com/a.yaml', sha256 = 'SHA256' }]",
+    "iam = { permissions_boundary = 'POLICY', control_plane_policies = ['POLICY'], node_policies = ['POLICY'] }",
+    "registries = [{ name = 'docker.io', mirrors = ['https://mirror.example.com'] }]",
+    "registries = [{ name = 'docker.io', credentials_env = 'NOT_SET_ANYWHERE' }]",
+    "@nodes.ssh_user = 'nobody'",
+    "@nodes.volume = { size_gib = 80, kind = 'gp3', iops = 4000, throughput = 250, kms_key = 'alias/ebs' }",
+    "@nodes.labels = { tier = 'web' }",
+    "@nodes.taints = ['dedicated=web:NoSchedule']",
+    "@nodes.security_groups = ['tag:Name=database-clients']",
+    "@nodes.instance_profile = 'own'",
+    "@nodes.metadata_hop_limit = 2",
+    "@nodes.rolling_update = { max_surge = 0, max_unavailable = 1, upgrade = 'replace' }; @nodes.machine_type = 'm5.large'",
+    "@nodes.rolling_update = { drain_timeout = '1m', on_drain_timeout = 'force' }",
+    "@nodes.kubelet.cpuManagerPolicy = 'static'",
+    "@nodes.kubelet_args.v = '4'",
+    "@nodes.patches = [{ target = 'kubeletconfiguration', kind = 'merge', file = 'patch.yaml' }]",
+    "@nodes.ignore_preflight_errors = ['NumCPU']",
+    "@nodes.hosts.h7.address = '10.1.0.77'",
+    "@nodes.hosts.h7.private_address = '10.1.0.77'",
+    "@nodes.hosts.h7.user = 'nobody'",
+    "@nodes.hosts.h7.port = 2222",
+    "@nodes.hosts.h7.host_key = 'OTHER_KEY'",
+    "@nodes.hosts.h7.bastion = 'gate.example.com'; @nodes.hosts.h7.bastion_host_key = 'OTHER_KEY'",
+    "@nodes.hosts.h7.zone = 'cellar'; @nodes.hosts.h7.labels = { disk = 'ssd' }",
+];
+
+/// The edit with its long values written out.
+pub fn spelled(edit: &str) -> String {
+    let volume = "{ name = 'a', host_path = '/srv/a', mount_path = '/a', read_only = false, path_type = 'DirectoryOrCreate' }";
+    edit.replace("VOLUME", volume).replace("SHA256", &"0".repeat(64)).replace("POLICY", crate::beside::SSM)
+}
