@@ -39,15 +39,14 @@ impl Ssh {
     pub fn key(&self) -> SshKey {
         SshKey { public: without_comment(&self.public_key), private: self.auth.clone() }
     }
-
-    /// Whether both let the same keys in.
-    pub fn has_keys_of(&self, other: &Self) -> bool {
-        let others = |ssh: &Self| ssh.authorized_keys.iter().map(|line| without_comment(line)).collect::<BTreeSet<_>>();
-        self.key().public == other.key().public && others(self) == others(other)
-    }
 }
 
 impl Cluster {
+    /// Whether both have the same keys put on their machines. The key that opens a host is put there by its owner.
+    pub fn has_keys_of(&self, other: &Self) -> bool {
+        let others = |ssh: &Ssh| ssh.authorized_keys.iter().map(|line| without_comment(line)).collect::<BTreeSet<_>>();
+        (self.is_on_hosts() || self.ssh.key().public == other.ssh.key().public) && others(&self.ssh) == others(&other.ssh)
+    }
     /// What a new machine of a group gets.
     pub fn login(&self, group: &InstanceGroup) -> Login {
         Login { user: self.login_user(group).to_owned(), keys: vec![self.ssh.key()] }

@@ -232,13 +232,21 @@ fn by_hand(builder: &Builder<'_>, name: &str, values: Option<&Vec<String>>, is: 
     let names = &builder.desired.names;
     let recorded = builder.input.recorded;
     let role = if names.bastion.as_deref() == Some(name) { Role::Bastion } else { Role::ControlPlane };
-    let machines = builder.desired.machines.iter().filter(|machine| machine.role == role);
-    let was = machines.filter_map(|machine| {
-        let record = recorded.resources.get(&machine.id)?;
+    // Those that leave the spec are in the record until this plan takes them out.
+    let whole = recorded.with_leaving(builder.input.cluster);
+    let was = recorded.resources.iter().filter_map(|(id, record)| {
+        let ResourceId::Instance(slot) = id else { return None };
+        (crate::desired::Slot::role(slot, &whole) == Some(role)).then_some(())?;
         let public = role == Role::Bastion || (name == names.api && names.api_public);
         if public { record.public_address.clone() } else { record.private_address.clone() }
     });
     let was = sorted(was.collect());
-    let explained = values == Some(&was) || was.is_empty() || !builder.was_finished(&ResourceId::Records);
+    let is_leaving = |address: &&String| {
+        let mut records = builder.desired.machines.iter().filter_map(|machine| recorded.resources.get(&machine.id));
+        !records.any(|record| [&record.public_address, &record.private_address].contains(&&Some((*address).clone())))
+    };
+    let staying: Vec<String> = was.iter().filter(|address| !is_leaving(address)).cloned().collect();
+    let explained =
+        values == Some(&was) || values == Some(&staying) || staying.is_empty() || !builder.was_finished(&ResourceId::Records);
     (!explained).then(|| Drift::new(&ResourceId::Records, name, name, is, was.join(", ")))
 }

@@ -10,14 +10,10 @@ use crate::task::NodeTask;
 pub fn authorize(builder: &mut Builder<'_>) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let details = differences(builder);
-    // The key that opens a host is its owner's, so only the other keys are kubewright's to change.
-    let is_owners = cluster.is_on_hosts() && cluster.ssh.authorized_keys == state.model.ssh.authorized_keys;
     for machine in &builder.desired.machines {
         let slot = &machine.name;
         let node = state.nodes.get(slot).filter(|node| builder.found.id(&machine.id) == Some(&node.instance));
-        let is_pending = node.and_then(|node| node.login.as_ref()).is_some_and(|login| login.pending);
-        let is_due = is_pending || (!is_owners && node.is_some_and(|node| state.has_other_keys(node, cluster)));
-        if is_due && !builder.is_dead(slot) {
+        if node.is_some_and(|node| state.has_other_keys(node, cluster)) && !builder.is_dead(slot) {
             let after = vec![task_id(NodeTask::Prepare, slot)];
             builder.add(Action {
                 details: details.clone(),

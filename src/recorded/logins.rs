@@ -20,7 +20,7 @@ impl State {
     /// Makes this the registered model, and keeps what is needed to reach the machines of the one before.
     pub fn register(&mut self, model: Cluster) {
         let before = self.with_leaving(&self.model);
-        let keys_change = !self.model.ssh.has_keys_of(&model.ssh);
+        let keys_change = !self.model.has_keys_of(&model);
         for (slot, node) in &mut self.nodes {
             let Some(group) = Slot::read(slot, &before.region).and_then(|slot| before.group(&slot.group)) else { continue };
             let user_changes = model.group(&group.name).is_none_or(|now| model.login_user(now) != before.login_user(group));
@@ -50,7 +50,7 @@ impl State {
 
     /// Whether a machine may let in other keys than those of this spec.
     pub fn has_other_keys(&self, node: &Node, cluster: &Cluster) -> bool {
-        node.login.as_ref().is_some_and(|login| login.pending) || !self.model.ssh.has_keys_of(&cluster.ssh)
+        node.login.as_ref().is_some_and(|login| login.pending) || !self.model.has_keys_of(cluster)
     }
 }
 

@@ -133,10 +133,7 @@ async fn a_changed_key_is_planned_with_its_reason_applied_and_then_at_rest() {
 
         // And back again.
         let file = world.spec(BASE);
-        if key == "group.count" && to.contains("= 3") {
-            let _ = world.run(&["update", "-f", &file]).await.expect(5).says(&["control plane", "set the count back"]);
-            continue;
-        }
+
         let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(0);
         let _ = world.settled().await.silent_about("behind");
         // Machines do not move because a zone comes back.
