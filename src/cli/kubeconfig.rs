@@ -1,9 +1,10 @@
 //! A kubeconfig merged into another: of entries of the same name, what leads to the cluster and into it is replaced. Everything else stays.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
+
+use super::output_file::OutputFile;
 
 /// Lists of named entries, with the field that holds what an entry says.
 const LISTS: [(&str, &str); 3] = [("clusters", "cluster"), ("users", "user"), ("contexts", "context")];
@@ -104,15 +105,8 @@ pub fn merge_into(path: &Path, new: &str) -> Result<PathBuf, KubeconfigError> {
         Err(error) => return Err(KubeconfigError::Unreadable { path: shown, why: error.to_string() }),
     };
     let merged = merge(&existing, new).map_err(|why| KubeconfigError::Unreadable { path: shown.clone(), why })?;
-    let folder = match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder,
-        _ => Path::new("."),
-    };
-    std::fs::create_dir_all(folder).map_err(unwritable)?;
-    // tempfile makes files of mode 0600.
-    let mut file = tempfile::NamedTempFile::new_in(folder).map_err(unwritable)?;
-    file.write_all(merged.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(unwritable)?;
-    file.persist(&path).map_err(|error| unwritable(error.error))?;
+    path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(unwritable)?;
+    OutputFile::reserve(&path, 0o600).and_then(|file| file.write(&merged)).map_err(unwritable)?;
     Ok(path)
 }
 

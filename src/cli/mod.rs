@@ -6,6 +6,7 @@ pub mod advice;
 pub mod args;
 pub mod command;
 pub mod kubeconfig;
+mod output_file;
 pub mod outside;
 pub mod progress;
 pub mod render;

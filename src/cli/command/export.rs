@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::cli::args::{ExportCommand, KubeconfigArgs};
 use crate::cli::kubeconfig::{merge_into, target};
+use crate::cli::output_file::Destination;
 use crate::cli::session::{Refusal, Session};
 use crate::desired::Slot;
 use crate::operation::{ADMIN_VALIDITY, Access, kubeconfig};
@@ -40,7 +41,24 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
     };
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
     let Access { cluster, kubeconfig, until, instead } = access;
-    // The file of mode 0600 is the one place where the client's key may go.
+    match Destination::of(&path) {
+        Destination::File(_) => {}
+        Destination::Stdout => {
+            session.ui.data(kubeconfig.expose());
+            return Ok(exit::DONE);
+        }
+        Destination::Stream if args.kubeconfig.is_none() => {
+            let trouble = Trouble::new(format!("KUBECONFIG names {}, which is no file; nothing was written", path.display()));
+            return Err(trouble.next(format!("kubewright export kubeconfig {cluster} --kubeconfig kubeconfig")).into());
+        }
+        // A pipe has nothing to merge with.
+        Destination::Stream => {
+            let written = std::fs::write(&path, kubeconfig.expose()).map(|()| exit::DONE);
+            let trouble = Trouble::new(format!("{} cannot be written", path.display()));
+            return written.map_err(|error| trouble.row("why", error.to_string()).into());
+        }
+    }
+    // The file of mode 0600 keeps the client's key from other users.
     let written = merge_into(&path, kubeconfig.expose()).map_err(failed)?;
     if !session.is_for_people() {
         let machine = instead.as_ref().map(|(slot, address)| json!({ "name": slot, "address": address }));

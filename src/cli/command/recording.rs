@@ -1,14 +1,12 @@
 //! `--timeline`: listens to a run, and leaves its picture however the run ends.
 
-use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
-use tempfile::NamedTempFile;
 
 use crate::apply::Sink;
+use crate::cli::output_file::OutputFile;
 use crate::cli::session::{Refusal, Session};
 use crate::clock::{Clock, in_words};
 use crate::report::timeline::Timeline;
@@ -18,13 +16,14 @@ pub struct Recording {
     clock: Arc<dyn Clock>,
     begun: Timestamp,
     timeline: Arc<Mutex<Timeline>>,
-    file: Option<(PathBuf, NamedTempFile)>,
+    file: Option<OutputFile>,
 }
 
 impl Recording {
     /// Refuses a path that could not be written at the end.
     pub fn begin(clock: Arc<dyn Clock>, path: Option<&Path>) -> Result<Self, Refusal> {
-        let file = path.map(|path| Ok::<_, Refusal>((path.to_owned(), reserve(path)?))).transpose()?;
+        let refuse = |path, error: std::io::Error| unwritable(path, error.to_string()).row("left", "nothing was changed");
+        let file = path.map(|path| OutputFile::reserve(path, 0o644).map_err(|error| refuse(path, error))).transpose()?;
         Ok(Self { begun: clock.now(), clock, timeline: Arc::default(), file })
     }
 
@@ -44,30 +43,16 @@ impl Recording {
     pub fn end(self, session: &Session<'_>, cluster: &str) -> Timeline {
         let mut timeline = std::mem::take(&mut *self.timeline.lock().unwrap_or_else(PoisonError::into_inner));
         timeline.close(self.clock.now().duration_since(self.begun).as_secs_f64());
-        if let Some((path, mut file)) = self.file {
+        if let Some(file) = self.file {
+            let path = file.path().to_owned();
             let title = format!("{cluster}: {}", in_words(timeline.seconds));
-            let written = file.write_all(picture::svg(&timeline, &title).as_bytes());
-            let written = written.and_then(|()| file.persist(&path).map(drop).map_err(|error| error.error));
-            match written {
+            match file.write(&picture::svg(&timeline, &title)) {
                 Ok(()) => session.say(&format!("Timeline: {}", path.display())),
                 Err(error) => session.complain(&unwritable(&path, error.to_string()).into()),
             }
         }
         timeline
     }
-}
-
-/// A new file beside the one that is meant: it takes that one's place when it is whole.
-fn reserve(path: &Path) -> Result<NamedTempFile, Refusal> {
-    if path.symlink_metadata().is_ok_and(|there| !there.is_file()) {
-        return Err(unwritable(path, "it is there, and no file".into()).row("left", "nothing was changed").into());
-    }
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let made = tempfile::Builder::new()
-        .prefix(".kubewright-timeline-")
-        .permissions(std::fs::Permissions::from_mode(0o644))
-        .tempfile_in(folder);
-    made.map_err(|error| unwritable(path, error.to_string()).row("left", "nothing was changed").into())
 }
 
 fn unwritable(path: &Path, why: String) -> Trouble {

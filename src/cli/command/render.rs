@@ -5,6 +5,7 @@ use std::path::{Component, Path};
 use serde_json::json;
 
 use crate::cli::args::RenderArgs;
+use crate::cli::output_file::OutputFile;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::count;
 use crate::operation::render_files;
@@ -12,6 +13,9 @@ use crate::report::{Trouble, exit};
 use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: RenderArgs) -> Result<u8, Refusal> {
+    if args.out == Path::new("-") {
+        return Err(Refusal::Usage("--out needs a directory; write ./- for one of that name".into()));
+    }
     let spec = match &args.file {
         Some(file) => Some(session.next_spec(file).await?),
         None => None,
@@ -39,6 +43,7 @@ fn write(folder: &Path, path: &str, bytes: &[u8]) -> Result<(), Refusal> {
         return Err(Trouble::new(format!("{path} is no path inside the folder; this is a defect of kubewright")).into());
     }
     let whole = folder.join(inside);
-    let written = whole.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(&whole, bytes));
+    let made = whole.parent().map_or(Ok(()), std::fs::create_dir_all);
+    let written = made.and_then(|()| OutputFile::reserve(&whole, 0o666)?.write(&String::from_utf8_lossy(bytes)));
     written.map_err(|error| Trouble::new(format!("{} cannot be written", whole.display())).row("why", error.to_string()).into())
 }

@@ -1,10 +1,11 @@
 //! `--plan-out` and `--plan`: plans as files.
 
 use std::fs::File;
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::cli::output_file::OutputFile;
 use crate::cli::render::plan::PlanView;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::DiskFiles;
@@ -105,12 +106,5 @@ pub fn write(path: &Path, text: &str) -> Result<(), Refusal> {
         let trouble = Trouble::new(format!("the plan {} cannot be written", path.display()));
         Refusal::Trouble(trouble.row("why", why).row("left", "nothing was changed"))
     };
-    if path.symlink_metadata().is_ok_and(|there| !there.is_file()) {
-        return Err(failed("it is there, and no file".into()));
-    }
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    // Such a file has mode 0600 from the start.
-    let mut file = tempfile::Builder::new().prefix(".kubewright-plan-").tempfile_in(folder).map_err(|e| failed(e.to_string()))?;
-    file.write_all(text.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(|error| failed(error.to_string()))?;
-    file.persist(path).map(drop).map_err(|error| failed(error.error.to_string()))
+    OutputFile::reserve(path, 0o600).and_then(|file| file.write(text)).map_err(|error| failed(error.to_string()))
 }
