@@ -166,6 +166,9 @@ pub fn class(code: &str, message: &str) -> Option<ErrorClass> {
         "InvalidChangeBatch" if message.contains("not found") || message.contains("do not match") => {
             return Some(ErrorClass::NotFound);
         }
+        // Load balancers learn of a new VPC, and of its internet gateway, after EC2.
+        "InvalidSubnet" if message.contains("has no internet gateway") => return Some(ErrorClass::NotFound),
+        "ValidationError" if message.contains("VPC ID") && message.contains("is not found") => return Some(ErrorClass::NotFound),
         // A profile has its role already; an instance has its profile.
         "LimitExceeded" if message.contains("InstanceSessionsPerInstanceProfile") => return Some(ErrorClass::Exists),
         "IncorrectState" if message.contains("existing association") => return Some(ErrorClass::Exists),

@@ -3,10 +3,13 @@
 //! An object's version is its ETag, taken as opaque (with KMS it is no digest). Conditions are S3's `If-Match` and
 //! `If-None-Match`, evaluated by the bucket. The SDK retries by itself, so a conflict may be with its own first attempt: the
 //! store's own code reads back and compares. Encryption headers go with every object, the lock too: bucket policies refuse
-//! what comes without them.
+//! what comes without them. A compatible store without a key service refuses them, and gets none unless a KMS key is named.
 
+use aws_sdk_s3::operation::put_object::builders::PutObjectFluentBuilder;
+use aws_sdk_s3::operation::put_object::{PutObjectError, PutObjectOutput};
 use std::fmt;
 use std::future::Future;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -53,6 +56,8 @@ pub struct S3Objects {
     prefix: String,
     kms_key: Option<String>,
     body: Duration,
+    /// The store has said that it cannot encrypt.
+    is_plain: AtomicBool,
 }
 
 /// A call's failure, or where the bucket really is.
@@ -67,7 +72,7 @@ impl S3Objects {
     pub fn new(client: Client, bucket: &str, prefix: &str, kms_key: Option<String>) -> Self {
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
         let body = Patience::default().operation;
-        Self { client: RwLock::new(client), bucket: bucket.into(), prefix, kms_key, body }
+        Self { client: RwLock::new(client), bucket: bucket.into(), prefix, kms_key, body, is_plain: AtomicBool::new(false) }
     }
 
     /// Makes the client from the settings of the whole process. Where those name an endpoint, buckets are addressed by path:
@@ -110,6 +115,24 @@ impl S3Objects {
             (Some(tag), Some(modified)) => Ok(Some(Object { bytes: body.into_bytes().into(), version: Version(tag), modified })),
             _ => Err(Trouble::Error(lacks(key, "ETag or Last-Modified"))),
         }
+    }
+
+    async fn encrypted(
+        &self,
+        put: impl Fn() -> PutObjectFluentBuilder,
+    ) -> Result<PutObjectOutput, SdkError<PutObjectError, HttpResponse>> {
+        if let Some(kms) = &self.kms_key {
+            return put().server_side_encryption(ServerSideEncryption::AwsKms).ssekms_key_id(kms).send().await;
+        }
+        if !self.is_plain.load(Ordering::Relaxed) {
+            match put().server_side_encryption(ServerSideEncryption::Aes256).send().await {
+                Err(SdkError::ServiceError(answer)) if answer.raw().status().as_u16() == 501 => {}
+                done => return done,
+            }
+            tracing::warn!("the state store has no server-side encryption; the cluster's keys are stored as they are");
+            self.is_plain.store(true, Ordering::Relaxed);
+        }
+        put().send().await
     }
 
     fn name(&self, key: &str) -> String {
@@ -168,6 +191,9 @@ impl S3Objects {
             (_, "NoSuchBucket") => ObjectError::Failed { key, message: format!("bucket {bucket} does not exist") },
             // A condition on an object that is gone is answered with 404.
             (409 | 412, _) | (404, "NoSuchKey") => ObjectError::Conflict { key },
+            (501, _) => {
+                ObjectError::Failed { key, message: format!("the store cannot do {action} as it is needed: {code}: {text}") }
+            }
             (500.., _) | (_, "RequestTimeout") => ObjectError::Ambiguous { key, message: format!("{status} {code}: {text}") },
             (403, "InvalidAccessKeyId" | "SignatureDoesNotMatch" | "RequestTimeTooSkewed" | "ExpiredToken" | "InvalidToken") => {
                 ObjectError::Denied { key, message: format!("{code}: {text}") }
@@ -233,17 +259,15 @@ impl Objects for S3Objects {
         check_key(key)?;
         let (bytes, condition) = (&bytes, &condition);
         self.call(key, |client| async move {
-            let call = client.put_object().bucket(&self.bucket).key(self.name(key)).body(ByteStream::from(bytes.clone()));
-            let call = match condition {
-                Condition::Always => call,
-                Condition::Absent => call.if_none_match("*"),
-                Condition::Is(version) => call.if_match(&version.0),
+            let call = || {
+                let call = client.put_object().bucket(&self.bucket).key(self.name(key)).body(ByteStream::from(bytes.clone()));
+                match condition {
+                    Condition::Always => call,
+                    Condition::Absent => call.if_none_match("*"),
+                    Condition::Is(version) => call.if_match(&version.0),
+                }
             };
-            let call = match &self.kms_key {
-                None => call.server_side_encryption(ServerSideEncryption::Aes256),
-                Some(kms) => call.server_side_encryption(ServerSideEncryption::AwsKms).ssekms_key_id(kms),
-            };
-            let done = call.send().await.map_err(|error| self.sort(&client, key, "s3:PutObject", error))?;
+            let done = self.encrypted(call).await.map_err(|error| self.sort(&client, key, "s3:PutObject", error))?;
             done.e_tag().map(|tag| Version(tag.to_owned())).ok_or_else(|| Trouble::Error(lacks(key, "ETag")))
         })
         .await

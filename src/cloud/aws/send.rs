@@ -36,7 +36,7 @@ where
     E: ProvideErrorMetadata + Error + 'static,
 {
     let start = Instant::now();
-    let mut tries = 0;
+    let (mut tries, mut knows_skew) = (0, false);
     loop {
         tries += 1;
         pace.turn(call).await;
@@ -55,7 +55,7 @@ where
             ErrorClass::Throttled | ErrorClass::Retryable => true,
             ErrorClass::Ambiguous => repeat == Repeat::Harmless,
             // The first refusal taught the SDK how far the local clock is off.
-            ErrorClass::Credentials => tries == 1 && SKEW.contains(&error.code.as_str()),
+            ErrorClass::Credentials => SKEW.contains(&error.code.as_str()) && !std::mem::replace(&mut knows_skew, true),
             _ => false,
         };
         let wait = backoff(tries);
