@@ -113,6 +113,7 @@ calls! {
 
     DESCRIBE_ADDRESSES = Ec2 Read "DescribeAddresses" LISTING;
     DESCRIBE_AVAILABILITY_ZONES = Ec2 Read "DescribeAvailabilityZones" LISTING;
+    DESCRIBE_DHCP_OPTIONS = Ec2 Read "DescribeDhcpOptions" LISTING;
     DESCRIBE_EGRESS_ONLY_GATEWAYS = Ec2 Read "DescribeEgressOnlyInternetGateways" LISTING;
     DESCRIBE_IMAGES = Ec2 Read "DescribeImages" LISTING;
     DESCRIBE_INSTANCES = Ec2 Read "DescribeInstances" LISTING;
@@ -169,6 +170,7 @@ calls! {
     DELETE_TAGS = Ec2 Change "DeleteTags" Grant::Owned;
 
     LIST_HOSTED_ZONES_BY_NAME = Route53 Read "ListHostedZonesByName" LISTING;
+    LIST_HOSTED_ZONES_BY_VPC = Route53 Read "ListHostedZonesByVPC" LISTING;
     GET_HOSTED_ZONE = Route53 Read "GetHostedZone" Grant::HostedZone;
     LIST_RESOURCE_RECORD_SETS = Route53 Read "ListResourceRecordSets" Grant::HostedZone;
     GET_CHANGE = Route53 Read "GetChange" Grant::RecordChange;
@@ -239,6 +241,8 @@ calls! {
 pub static OPTIONAL: &[(&Call, &str)] = &[
     (&DESCRIBE_INSTANCE_STATUS, "machines that run and answer nothing are not found"),
     (&GET_HOSTED_ZONE, "whether the hosted zone is delegated is not known"),
+    (&DESCRIBE_DHCP_OPTIONS, "which DNS servers the machines will ask is not known"),
+    (&LIST_HOSTED_ZONES_BY_VPC, "whether a private hosted zone hides the API's name is not known"),
     (&DESCRIBE_NETWORK_INTERFACES, IN_THE_WAY),
     (&DESCRIBE_VPC_ENDPOINTS, IN_THE_WAY),
     (&DESCRIBE_VPC_PEERING_CONNECTIONS, IN_THE_WAY),

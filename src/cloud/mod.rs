@@ -89,6 +89,8 @@ pub trait Cloud: Send + Sync {
 
     /// Whether AWS's resolver answers in a VPC.
     async fn resolves(&self, vpc: &str) -> Result<bool, CloudError>;
+    /// What else decides which names are found there: four actions.
+    async fn vpc_dns(&self, vpc: &str) -> Result<crate::observed::VpcDns, CloudError>;
     /// An IAM role with its policies: up to four actions.
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError>;
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError>;

@@ -51,6 +51,7 @@ empty! {
     network_interfaces(_: &str) -> Vec<NetworkInterface>;
     guests(_: GuestKind, _: &str) -> Vec<Guest>;
     resolves(_: &str) -> bool;
+    vpc_dns(_: &str) -> crate::observed::VpcDns;
     role(_: &str) -> Option<IamRole>;
     profile(_: &str) -> Option<InstanceProfile>;
     load_balancer(_: &str) -> Option<LoadBalancer>;

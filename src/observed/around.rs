@@ -64,6 +64,20 @@ pub struct Borrowed {
     pub security_groups: Vec<SecurityGroup>,
     /// AWS's resolver answers in it.
     pub resolves: bool,
+    /// Read only until the cluster has been created.
+    pub dns: Option<VpcDns>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VpcDns {
+    /// `enableDnsHostnames`
+    pub hostnames: bool,
+    /// Of its DHCP options.
+    pub name_servers: Vec<String>,
+    /// Ids and names of the private hosted zones that are associated with it.
+    pub private_zones: Vec<(String, String)>,
+    /// What a policy has refused to tell.
+    pub unknown: Vec<String>,
 }
 
 impl Borrowed {

@@ -11,7 +11,7 @@ mod around;
 mod balancer;
 mod leftovers;
 mod roles;
-pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface};
+pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};
 pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
 pub use leftovers::{Balancer, Claimed, is_made_in};
 pub use roles::{IamRole, InstanceProfile};

@@ -218,6 +218,10 @@ impl Cloud for Guarded {
         self.cloud.resolves(vpc).await
     }
 
+    async fn vpc_dns(&self, vpc: &str) -> Result<crate::observed::VpcDns, CloudError> {
+        self.cloud.vpc_dns(vpc).await
+    }
+
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError> {
         self.cloud.role(name).await
     }

@@ -40,6 +40,7 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
         let what = format!("DNS resolution is off in {}: machines would not find {}", vpc.id, cluster.api_internal_name());
         unfit(builder, "network.vpc", what, format!("aws ec2 modify-vpc-attribute --vpc-id {} --enable-dns-support", vpc.id));
     }
+    super::vpc_dns::check(builder);
     let is_public = cluster.network.topology == Topology::Public;
     let of_bastions = cluster.groups_of(Role::Bastion).filter(|_| !is_public).flat_map(|group| &group.zones);
     let of_balancer = cluster.zones.iter().filter(|_| balancer::audience(cluster) == Audience::Utility);

@@ -32,6 +32,7 @@ mod retag;
 mod roles;
 mod settings;
 mod versions;
+mod vpc_dns;
 pub mod zone;
 
 pub use action::{Action, Behind, Call, Dead, GroupSummary, PHASES, Plan, Problem, Totals, Until, Verb, Work};

@@ -112,7 +112,8 @@ async fn a_refused_call_of_any_kind_is_named_and_costs_nothing_but_another_run()
     }
     let mut hit = BTreeSet::new();
     // `tests/promises` refuses the calls of features and of a VPC that exists.
-    let is_plain = |call: &calls::Call| !matches!(call.grant, Grant::Apart(_)) && call.action != "DescribeVpcAttribute";
+    let of_their_vpc = ["DescribeVpcAttribute", "DescribeDhcpOptions", "ListHostedZonesByVPC"];
+    let is_plain = |call: &calls::Call| !matches!(call.grant, Grant::Apart(_)) && !of_their_vpc.contains(&call.action);
     let in_account: Vec<_> = CALLS.iter().filter(|call| call.service != Service::S3 && is_plain(call)).collect();
     for call in &in_account {
         let code = if call.service == Service::Ec2 { "UnauthorizedOperation" } else { "AccessDenied" };

@@ -258,6 +258,17 @@ async fn all_commands(version: &str, refuses: impl Fn(&str) -> bool + Clone + Se
         }
         refused.extend(world.cloud.log().into_iter().map(|call| call.action).filter(|action| hits(action)));
     }
+    // Some reads are made only before a cluster moves into a VPC of others.
+    let world = World::new();
+    crate::beside::their_network(&world.cloud);
+    let hits = refuses.clone();
+    let is_new = move |action: &str| ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == action);
+    world.cloud.fail_with(move |call| {
+        (refuses(&call.action) && !is_new(&call.action)).then(|| Fault::refused("UnauthorizedOperation", "no"))
+    });
+    let spec = world.spec(include_str!("../../clusters/existing-vpc.toml"));
+    said += &flat(&world.run(&["create", "-f", &spec]).await.expect(0).to_string());
+    refused.extend(world.cloud.log().into_iter().map(|call| call.action).filter(|action| hits(action)));
     (refused, said)
 }
 

@@ -50,7 +50,8 @@ pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
         .read_timeout(Duration::from_secs(1))
         .operation_timeout(Duration::from_secs(5))
         .build();
-    let http = http_client();
+    let profiles = profiles().await;
+    let http = http_client(super::trust::context(profiles.as_ref())?);
     let mut chain = DefaultCredentialsChain::builder()
         .configure(ProviderConfig::default().with_http_client(http.clone()))
         .imds_client(metadata);
@@ -83,7 +84,7 @@ pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
         Ok(Err(CredentialsError::CredentialsNotLoaded(_))) => {
             Err(no_credentials("none", "nothing in the environment, the profile files, the container or the instance metadata"))
         }
-        Ok(Err(error)) => match profiles().await.as_ref().and_then(profile_with_mfa) {
+        Ok(Err(error)) => match profiles.as_ref().and_then(profile_with_mfa) {
             Some(profile) => Err(CloudError {
                 class: ErrorClass::Credentials,
                 action: "credentials".to_owned(),
@@ -133,9 +134,10 @@ fn no_credentials(code: &str, why: &str) -> CloudError {
 
 /// One for all services, as the SDK makes one for each client: each reads the system's certificates anew, which takes longer than a dry
 /// run's calls.
-fn http_client() -> SharedHttpClient {
-    Builder::new().build_with_connector_fn(|settings, components| {
-        let mut connector = ConnectorBuilder::default().tls_provider(Provider::Rustls(CryptoMode::AwsLc));
+fn http_client(trust: aws_smithy_http_client::tls::TlsContext) -> SharedHttpClient {
+    Builder::new().build_with_connector_fn(move |settings, components| {
+        let mut connector =
+            ConnectorBuilder::default().tls_provider(Provider::Rustls(CryptoMode::AwsLc)).tls_context(trust.clone());
         connector.set_connector_settings(settings.cloned());
         connector.set_sleep_impl(components.and_then(|components| components.sleep_impl()));
         connector.set_proxy_config(Some(ProxyConfig::from_env()));

@@ -22,6 +22,8 @@ mod roles;
 mod routing;
 mod security;
 mod send;
+mod trust;
+mod vpc_dns;
 #[cfg(test)]
 mod wire_tests;
 
@@ -204,7 +206,11 @@ impl Cloud for AwsCloud {
     }
 
     async fn resolves(&self, vpc: &str) -> Result<bool> {
-        self.vpc_resolves(vpc).await
+        self.vpc_has(vpc, aws_sdk_ec2::types::VpcAttributeName::EnableDnsSupport).await
+    }
+
+    async fn vpc_dns(&self, vpc: &str) -> Result<crate::observed::VpcDns> {
+        self.read_vpc_dns(vpc).await
     }
 
     async fn role(&self, name: &str) -> Result<Option<IamRole>> {

@@ -1,6 +1,6 @@
 //! VPCs, subnets and internet gateways.
 
-use aws_sdk_ec2::types::{AttributeBooleanValue, ResourceType, VpcAttributeName};
+use aws_sdk_ec2::types::{AttributeBooleanValue, ResourceType};
 use ipnet::Ipv4Net;
 
 use super::pages::{PAGE, pages, scoped, sdk_tags, seen_tags, tagged, within};
@@ -20,12 +20,6 @@ impl AwsCloud {
             Some(Vpc { id: vpc.vpc_id()?.to_owned(), cidr: vpc.cidr_block()?.parse().ok()?, tags: seen_tags(vpc.tags()) })
         });
         Ok(seen.filter(|one| within(scope, &one.tags)).collect())
-    }
-
-    pub(super) async fn vpc_resolves(&self, vpc: &str) -> Result<bool> {
-        let request = self.ec2.describe_vpc_attribute().vpc_id(vpc).attribute(VpcAttributeName::EnableDnsSupport);
-        let answer = send(&self.pace, &calls::DESCRIBE_VPC_ATTRIBUTE, Repeat::Harmless, || request.clone().send()).await?;
-        Ok(answer.enable_dns_support().and_then(AttributeBooleanValue::value) == Some(true))
     }
 
     pub(super) async fn list_subnets(&self, scope: &Scope) -> Result<Vec<Subnet>> {

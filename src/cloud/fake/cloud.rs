@@ -131,6 +131,17 @@ impl Cloud for FakeCloud {
         self.perform("ec2:DescribeVpcAttribute", None, |world| Ok(world.vpcs.get(vpc).is_some_and(|vpc| vpc.dns_support))).await
     }
 
+    async fn vpc_dns(&self, vpc: &str) -> Result<crate::observed::VpcDns> {
+        let of = |world: &mut super::world::World| {
+            Ok(world.vpcs.get(vpc).map(|vpc| (vpc.dns_hostnames, vpc.name_servers.clone())).unwrap_or_default())
+        };
+        let (hostnames, servers) = self.perform("ec2:DescribeVpcAttribute", None, of).await?;
+        let (name_servers, first) = or_poorer(self.perform("ec2:DescribeDhcpOptions", None, |_| Ok(servers)).await)?;
+        let zones = self.perform("route53:ListHostedZonesByVPC", None, |world| Ok(world.zones_of(vpc))).await;
+        let (private_zones, second) = or_poorer(zones)?;
+        Ok(crate::observed::VpcDns { hostnames, name_servers, private_zones, unknown: first.into_iter().chain(second).collect() })
+    }
+
     async fn role(&self, name: &str) -> Result<Option<IamRole>> {
         let role = self.perform("iam:GetRole", None, |world| Ok(world.roles.get(name).cloned())).await?;
         if role.is_some() {

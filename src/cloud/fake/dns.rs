@@ -31,6 +31,13 @@ impl World {
         id
     }
 
+    /// Ids and names of the private zones of a VPC.
+    pub(super) fn zones_of(&self, vpc: &str) -> Vec<(String, String)> {
+        let zones =
+            self.hosted_zones.values().map(|zone| &zone.seen).filter(|zone| zone.private && zone.serves(vpc) == Some(true));
+        zones.map(|zone| (zone.id.clone(), zone.name.clone())).collect()
+    }
+
     pub(super) fn change_records(&mut self, zone: &str, changes: &[RecordChange]) -> Answer<Changed> {
         let held = self
             .hosted_zones

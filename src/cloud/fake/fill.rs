@@ -52,7 +52,7 @@ impl World {
                 FakeInstance { vpc: vpc_of(&subnet), request, public_key, attached, reads_left: 0, console_left: 0, seen };
             self.instances.insert(instance.seen.id.clone(), instance);
         }
-        let known = |seen| FakeVpc { seen, dns_support: true, dns_hostnames: true };
+        let known = |seen| FakeVpc { seen, name_servers: vec![], dns_support: true, dns_hostnames: true };
         self.vpcs.extend(vpcs.into_iter().map(|vpc| (vpc.id.clone(), known(vpc))));
         self.subnets.extend(subnets.into_iter().map(|subnet| (subnet.id.clone(), subnet)));
         self.internet_gateways.extend(internet_gateways.into_iter().map(|gateway| (gateway.id.clone(), gateway)));

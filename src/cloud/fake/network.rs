@@ -51,7 +51,12 @@ impl World {
         );
         self.vpcs.insert(
             id.clone(),
-            FakeVpc { seen: Vpc { id: id.clone(), cidr, tags: tags.clone() }, dns_support: true, dns_hostnames: false },
+            FakeVpc {
+                seen: Vpc { id: id.clone(), cidr, tags: tags.clone() },
+                name_servers: vec![],
+                dns_support: true,
+                dns_hostnames: false,
+            },
         );
         Ok(made(id))
     }

@@ -44,6 +44,8 @@ pub struct FakeVpc {
     pub seen: Vpc,
     pub dns_support: bool,
     pub dns_hostnames: bool,
+    /// Of its DHCP options.
+    pub name_servers: Vec<String>,
 }
 
 #[derive(Clone, Debug)]

@@ -146,6 +146,9 @@ async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State
     let newer = async { Ok(images::newer(request.images, cloud.as_ref(), cluster, state).await) };
     let (mut observed, catalogue, (silent, unasked), newer) = futures::try_join!(reading, selling, silent, newer)?;
     mark_unreachable(&mut observed.instances, &silent, env.clock.now());
+    if let Some(vpc) = observed.borrowed.vpc().filter(|_| state.applied == 0) {
+        observed.borrowed.dns = Some(cloud.vpc_dns(&vpc.id).await?);
+    }
     if is_new {
         refuse_other_cluster(&observed, cluster, &opened.account)?;
     }
