@@ -21,6 +21,20 @@ pub enum Protocol {
     Other(u8),
 }
 
+impl Protocol {
+    /// `IpProtocol`
+    pub fn as_aws(self) -> String {
+        match self {
+            Self::All => "-1".into(),
+            Self::Tcp => "tcp".into(),
+            Self::Udp => "udp".into(),
+            Self::Icmp => "icmp".into(),
+            Self::IpInIp => "4".into(),
+            Self::Other(number) => number.to_string(),
+        }
+    }
+}
+
 /// The other end of a rule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

@@ -22,7 +22,7 @@ use crate::operation::locked::LockedRun;
 use crate::operation::opened::Seen;
 use crate::operation::session::{Env, same_account};
 use crate::plan::found::objects;
-use crate::plan::{Blocker, Plan, Problem, Verb, blockers, delete, going, leftovers};
+use crate::plan::{Blocker, Plan, Problem, Verb, blockers, delete, foreign_rules, going, leftovers};
 use crate::recorded::State;
 use crate::store::{ClusterStore, Held, Recorder};
 
@@ -244,6 +244,8 @@ async fn besides(
         if own_vpc.is_some() {
             plan.blockers = blockers(state, &own, &around, vpc);
             plan.warnings.extend(unknown);
+        } else {
+            plan.blockers = foreign_rules(&own, &around);
         }
     }
     let claimed =

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::desired::Peer;
+use crate::desired::rule::Protocol;
 use crate::observed::{Around, Guest, GuestKind, NetworkInterface, SecurityGroup};
 use crate::recorded::State;
 
@@ -20,6 +21,15 @@ pub struct Blocker {
     pub whose: String,
     /// What takes it away, to be typed.
     pub next: String,
+}
+
+const RULE: &str = "rule of security group";
+
+impl Blocker {
+    /// It keeps a security group, and not the VPC.
+    pub fn is_rule(&self) -> bool {
+        self.kind == RULE
+    }
 }
 
 /// Where the VPC is, for the commands that name what is in it.
@@ -77,6 +87,28 @@ pub fn blockers(state: &State, own: &BTreeSet<String>, around: &Around, vpc: &st
     let is_main = |table: &&crate::observed::RouteTable| table.associations.iter().any(|one| one.subnet.is_none());
     let tables = around.route_tables.iter().filter(|table| !is_own(&table.id) && !is_main(table));
     found.extend(tables.map(|table| simple("route table", "route-table-id", &table.id)));
+    found
+}
+
+/// In a VPC of others: their rules that name one of the cluster's security groups, which AWS keeps for as long as that is so.
+pub fn foreign_rules(own: &BTreeSet<String>, around: &Around) -> Vec<Blocker> {
+    let mut found = vec![];
+    for group in around.security_groups.iter().filter(|group| !own.contains(&group.id)) {
+        for rule in &group.rules {
+            let Peer::Foreign(named) = &rule.peer else { continue };
+            let number = |port: u16| if port == u16::MAX && rule.protocol == Protocol::Icmp { -1 } else { i32::from(port) };
+            let ports = rule.ports.or((rule.protocol == Protocol::Icmp).then_some((u16::MAX, u16::MAX)));
+            let ports = ports.map(|(from, to)| format!("FromPort={},ToPort={},", number(from), number(to))).unwrap_or_default();
+            let (id, way, protocol) = (&group.id, if rule.egress { "egress" } else { "ingress" }, rule.protocol.as_aws());
+            let permission = format!("'IpProtocol={protocol},{ports}UserIdGroupPairs=[{{GroupId={named}}}]'");
+            found.extend(own.contains(named).then(|| Blocker {
+                kind: RULE.into(),
+                id: id.clone(),
+                whose: format!("{}, names the cluster's {named}", group.name),
+                next: format!("aws ec2 revoke-security-group-{way} --group-id {id} --ip-permissions {permission}"),
+            }));
+        }
+    }
     found
 }
 

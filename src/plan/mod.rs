@@ -36,7 +36,7 @@ mod vpc_dns;
 pub mod zone;
 
 pub use action::{Action, Behind, Call, Dead, GroupSummary, PHASES, Plan, Problem, Totals, Until, Verb, Work};
-pub use blockers::{Blocker, blockers};
+pub use blockers::{Blocker, blockers, foreign_rules};
 pub use builder::Input;
 pub use deletion::{delete, going};
 pub use document::{Document, NoPlan};

@@ -83,6 +83,52 @@ async fn what_keeps_a_cluster_from_working_there_is_told_before_anything_is_made
 }
 
 #[tokio::test(start_paused = true)]
+async fn what_keeps_machines_from_finding_the_api_by_its_name_is_told() {
+    let zone = |world: &World, name: &str| {
+        let id = world.cloud.plant_zone(name, true);
+        world
+            .cloud
+            .edit(|account| account.hosted_zones.get_mut(&id).unwrap().seen.vpcs = Some(account.vpcs.keys().cloned().collect()));
+        id
+    };
+    let plan = async |world: &World, spec: &str| world.run(&["create", "-f", &world.spec(spec)]).await;
+    let world = shared();
+    zone(&world, "example.com");
+    let _ = plan(&world, EXAMPLE).await.expect(5).says(&["private hosted zone example.com", "answers for it there"]);
+
+    let own = edit(EXAMPLE, "dns_zone = \"k8s.example.com\"", &format!("dns_zone = \"{}\"", zone(&world, "k8s.example.com")));
+    let _ = plan(&world, &own).await.expect(5).says(&["--enable-dns-hostnames"]);
+    world.cloud.edit(|account| account.vpcs.values_mut().for_each(|vpc| vpc.dns_hostnames = true));
+    let _ = plan(&world, &own).await.expect(0).silent_about("DHCP");
+    world.cloud.edit(|account| account.vpcs.values_mut().for_each(|vpc| vpc.name_servers = vec!["10.9.0.1".into()]));
+    let _ = plan(&world, &own).await.expect(0).says(&["name the DNS servers 10.9.0.1", "forward k8s.example.com to 10.50.0.2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_of_others_that_names_a_group_of_the_cluster_is_in_the_way_of_a_delete() {
+    use kubewright::desired::{Peer, Protocol, Rule};
+    let world = shared();
+    world.create(EXAMPLE).await;
+    let ours = world.cloud.edit(|account| {
+        let ours = account.security_groups.values().find(|group| group.name.starts_with("node.")).unwrap().id.clone();
+        let theirs =
+            account.security_groups.values_mut().find(|group| group.tags.values().any(|name| name == "database-clients"));
+        let rule = Rule {
+            egress: false,
+            protocol: Protocol::Tcp,
+            ports: Some((5432, 5432)),
+            peer: Peer::Foreign(ours.clone()),
+            description: String::new(),
+        };
+        theirs.unwrap().rules.push(rule);
+        ours
+    });
+    let permission = format!("'IpProtocol=tcp,FromPort=5432,ToPort=5432,UserIdGroupPairs=[{{GroupId={ours}}}]'");
+    let _ =
+        world.run(&["delete", "cluster", name_of(EXAMPLE)]).await.expect(0).says(&["revoke-security-group-ingress", &permission]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_tag_that_comes_to_name_another_vpc_moves_no_cluster() {
     let world = shared();
     world.create(&tenant()).await;

@@ -79,8 +79,9 @@ async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, comma
         session.say("Nothing was changed.");
         return Ok(exit::DELETE_BLOCKED);
     }
-    let blocked = !prepared.plan.blockers.is_empty();
-    session.next("Nothing was changed. To delete:", command, blocked.then_some("all but the VPC, while something is in the way"));
+    let stays = prepared.plan.blockers.first().map(|blocker| if blocker.is_rule() { "that security group" } else { "the VPC" });
+    let remark = stays.map(|what| format!("all but {what}, while something is in the way"));
+    session.next("Nothing was changed. To delete:", command, remark.as_deref());
     Ok(exit::DONE)
 }
 

@@ -49,7 +49,11 @@ impl PlanView<'_> {
         self.earlier(&mut page);
         self.sections(&mut page);
         self.node_work(&mut page);
-        staying(&mut page, "in the way", "; the VPC stays until this is gone, which is not the cluster's", &self.plan.blockers);
+        let stays = match self.plan.blockers.iter().all(crate::plan::Blocker::is_rule) {
+            true => "; the cluster's security group stays until this is gone",
+            false => "; the VPC stays until this is gone, which is not the cluster's",
+        };
+        staying(&mut page, "in the way", stays, &self.plan.blockers);
         match self.plan.on_hosts {
             true => unreset(&mut page, &self.plan.kept),
             false => {

@@ -141,7 +141,7 @@ fn permissions(call: &'static calls::Call, rules: &[Rule], groups: &BTreeMap<Str
 fn permission(rule: &Rule) -> IpPermission {
     let text = (!rule.description.is_empty()).then(|| rule.description.clone());
     let (from, to) = sdk_ports(rule);
-    let builder = IpPermission::builder().ip_protocol(sdk_protocol(rule.protocol)).set_from_port(from).set_to_port(to);
+    let builder = IpPermission::builder().ip_protocol(rule.protocol.as_aws()).set_from_port(from).set_to_port(to);
     match &rule.peer {
         Peer::Cidr(cidr) => builder.ip_ranges(IpRange::builder().cidr_ip(cidr.trunc().to_string()).set_description(text).build()),
         Peer::Foreign(id) if id.contains(':') => {
@@ -157,17 +157,6 @@ fn permission(rule: &Rule) -> IpPermission {
         }
     }
     .build()
-}
-
-fn sdk_protocol(protocol: Protocol) -> String {
-    match protocol {
-        Protocol::All => "-1".to_owned(),
-        Protocol::Tcp => "tcp".to_owned(),
-        Protocol::Udp => "udp".to_owned(),
-        Protocol::Icmp => "icmp".to_owned(),
-        Protocol::IpInIp => "4".to_owned(),
-        Protocol::Other(number) => number.to_string(),
-    }
 }
 
 /// For ICMP the ports are type and code, -1 for all of them.
