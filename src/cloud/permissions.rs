@@ -72,9 +72,12 @@ pub fn balancer_policy() -> Value {
     let own = || json!(kinds.map(|kind| format!("arn:*:elasticloadbalancing:*:*:{kind}/api-*")));
     let shared =
         [&calls::DESCRIBE_LOAD_BALANCERS, &calls::DESCRIBE_TAGS, &calls::DESCRIBE_TARGET_GROUPS, &calls::DESCRIBE_TARGET_HEALTH];
-    // AWS asks for the account's attributes, and makes its own role with the first balancer, in the caller's name.
-    let reads =
-        shared.map(calls::Call::name).into_iter().chain(of(Part::ReadApi)).chain(["ec2:DescribeAccountAttributes".into()]);
+    // AWS asks for the account's attributes and the VPC's groups, and makes its own role with the first balancer, in the caller's name.
+    let reads = shared
+        .map(calls::Call::name)
+        .into_iter()
+        .chain(of(Part::ReadApi))
+        .chain(["ec2:DescribeAccountAttributes".into(), "ec2:GetSecurityGroupsForVpc".into()]);
     let of_service = json!({"StringEquals": {"iam:AWSServiceName": "elasticloadbalancing.amazonaws.com"}});
     let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
     let in_create = json!({"Null": {"elasticloadbalancing:CreateAction": "false"}});

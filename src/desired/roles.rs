@@ -81,14 +81,26 @@ fn actions(service: &str, names: &str) -> Vec<String> {
     names.split_whitespace().map(|name| format!("{service}:{name}")).collect()
 }
 
+/// A policy as released versions wrote it, so that a role which still has that is not taken for changed by hand.
+pub fn as_released(policy: &Value) -> Value {
+    let added = actions("ec2", "DescribeAccountAttributes DescribeAddresses DescribeInternetGateways GetSecurityGroupsForVpc");
+    let mut policy = policy.clone();
+    let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
+    for list in statements.filter_map(|statement| statement.get_mut("Action")?.as_array_mut()) {
+        list.retain(|action| added.iter().all(|new| action != new));
+    }
+    policy
+}
+
 /// It changes only what has the cluster's tag.
 fn cloud_controller(cluster: &str, partition: &str) -> Vec<Value> {
     let both = |ec2, balancing| [actions("ec2", ec2), actions("elasticloadbalancing", balancing)].concat();
     let equals = |key: &str, value: &str| Some(json!({"StringEquals": {key: value}}));
     let tagged = |by: &str| equals(&format!("aws:{by}/{}", tags::of_kubernetes(cluster)), "owned");
+    // Until an account has had a load balancer, ELB reads EC2 in the caller's name (kubernetes/cloud-provider-aws#59).
     let reads = both(
-        "DescribeAvailabilityZones DescribeInstances DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSubnets
-         DescribeVpcs",
+        "DescribeAccountAttributes DescribeAddresses DescribeAvailabilityZones DescribeInstances DescribeInternetGateways
+         DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSubnets DescribeVpcs GetSecurityGroupsForVpc",
         "DescribeListeners DescribeLoadBalancerAttributes DescribeLoadBalancerPolicies DescribeLoadBalancers
          DescribeTargetGroupAttributes DescribeTargetGroups DescribeTargetHealth",
     );

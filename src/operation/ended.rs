@@ -22,6 +22,10 @@ pub(super) fn check(prepared: &mut Prepared, request: &UpdateRequest) {
     }
 }
 
+/// EBS user guide, "Requirements for Amazon EBS encryption".
+const KMS: &str = "if volumes have a KMS key of yours, enable it and allow these credentials kms:CreateGrant, kms:Decrypt, \
+    kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext and kms:ReEncrypt* on it";
+
 /// One for each reason. AWS lists what was ended for about an hour.
 fn problems(plan: &Plan, observed: &Observed) -> Vec<Problem> {
     let made = plan.actions.iter().flat_map(|action| action.changes()).filter_map(|change| match change {
@@ -38,10 +42,12 @@ fn problems(plan: &Plan, observed: &Observed) -> Vec<Problem> {
     let one = |(reason, instances): (&str, Vec<&Instance>)| {
         let name = |instance: &&Instance| format!("{} ({})", instance.tags.get("Name").unwrap_or(&instance.id), instance.id);
         let names = instances.iter().map(name).collect::<Vec<_>>().join(" and ");
+        let is_of_key = ["Client.InvalidKMSKey", "Client.InternalError"].iter().any(|code| reason.contains(code));
+        let fix = if is_of_key { KMS } else { "mend that" };
         let (they, them) = if instances.len() == 1 { ("it", "it") } else { ("they", "them") };
         Problem {
             what: format!("AWS ended {names} before {they} ran: {reason}"),
-            next: format!("mend that, then have {them} made again:  kubewright update {} --retry --yes", plan.cluster),
+            next: format!("{fix}, then have {them} made again:  kubewright update {} --retry --yes", plan.cluster),
         }
     };
     by_reason.into_iter().map(one).collect()

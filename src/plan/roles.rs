@@ -137,9 +137,12 @@ fn follow(builder: &mut Builder<'_>, role: Role, after: Vec<String>) {
     if all.is_empty() {
         return;
     }
-    let by_hand =
-        builder.was_finished(&resource) && builder.applied().into_iter().all(|spec| edits(builder, spec, role, have) == all);
-    let (details, reason) = (all.iter().filter_map(line).collect(), if by_hand { BY_HAND } else { BY_SPEC });
+    let is_older = matches!(all.as_slice(), [Iam::PutPolicy(wanted)] if have.policy == Some(roles::as_released(wanted)));
+    let by_hand = !is_older
+        && builder.was_finished(&resource)
+        && builder.applied().into_iter().all(|spec| edits(builder, spec, role, have) == all);
+    let why = if is_older { "the cloud controller needs more permissions in a new account" } else { BY_SPEC };
+    let (details, reason) = (all.iter().filter_map(line).collect(), if by_hand { BY_HAND } else { why });
     let mut action = Action { details, after, ..update("permissions", resource.clone(), calls(&have.name, all), reason.into()) };
     if by_hand {
         builder.drifted(

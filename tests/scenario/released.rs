@@ -23,6 +23,7 @@ use crate::world::*;
 /// place for it.** New machines are never right, nor is one that is behind.
 const PUT_RIGHT: &[(&str, &str)] = &[
     ("rules security-group/control-plane", "control planes took nothing from other machines but what was listed"),
+    ("permissions iam-role/control-plane", "the cloud controller could make no load balancer in a new account"),
     ("maintain ", "security updates were held back for good, and certificates ended after a year"),
     ("rules security-group/node", "NodePorts and pods on the host network of other machines could not be reached"),
 ];
