@@ -10,12 +10,13 @@ import socket
 import ssl
 import threading
 import time
+from collections.abc import Callable
 from socketserver import ThreadingTCPServer
 
 import balancers
 from listings import ACCOUNT, regions
 from moto.elbv2 import models
-from moto.elbv2.exceptions import DuplicateLoadBalancerName
+from moto.elbv2.exceptions import DuplicateLoadBalancerName, ELBClientError
 from volumes import around
 
 # Seconds until a new target is checked, and for which one that was taken out still gets new connections. AWS takes minutes for both.
@@ -71,6 +72,15 @@ def create_load_balancer(original, backend, name, **kwargs):
         for interface in made.interfaces:
             interface.description = interface.description.replace("ELB app/", "ELB net/")
     return made
+
+
+def set_subnets(original: Callable[..., object], backend: models.ELBv2Backend, arn: str, subnets: list[str], mappings: list[object]) -> object:
+    """A network load balancer cannot change the subnet of a zone in one call."""
+    has = {subnet.availability_zone: subnet.id for subnet in getattr(backend.load_balancers.get(arn), "subnets", [])}
+    for subnet in map(backend.ec2_backend.get_subnet, subnets):
+        if has.get(subnet.availability_zone, subnet.id) != subnet.id:
+            raise ELBClientError("InvalidConfigurationRequest", "You cannot change the subnet of an enabled Availability Zone")
+    return original(backend, arn, subnets, mappings)
 
 
 def register(original, group, targets):
@@ -164,5 +174,6 @@ def into(world):
 
 def install():
     around(models.ELBv2Backend, create_load_balancer)
+    around(models.ELBv2Backend, set_subnets)
     for patch in (register, deregister, health_for):
         around(models.FakeTargetGroup, patch)

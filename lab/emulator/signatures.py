@@ -46,9 +46,17 @@ def expected(environ, body, secret):
     return key.hex(), fields["Signature"]
 
 
+def unsigned(environ: dict[str, str]) -> list[str]:
+    """S3 refuses a request with x-amz-* headers that its signature does not cover."""
+    authorization = _header(environ, "authorization")
+    signed = authorization.partition("SignedHeaders=")[2].partition(",")[0].split(";")
+    sent = [key[5:].lower().replace("_", "-") for key in environ if key.startswith("HTTP_X_AMZ_")]
+    return [name for name in sent if name not in signed and "/s3/aws4_request" in authorization]
+
+
 def check_signature(self):
     wanted, given = expected(current.environ, current.body, self._access_key.create_credentials().secret_key)
-    if not hmac.compare_digest(wanted, given):
+    if not hmac.compare_digest(wanted, given) or unsigned(current.environ):
         self._raise_signature_does_not_match()
 
 

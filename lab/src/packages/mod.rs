@@ -32,8 +32,7 @@ const REVISION: &str = "1.1";
 /// As the community's repository has it; the plugins themselves are Debian's.
 const CNI_VERSION: &str = "1.7.1";
 /// What kubelet's official package needs of Debian, all of it in the base image.
-const KUBELET_NEEDS: &str =
-    "conntrack, ebtables, ethtool, iproute2, iptables (>= 1.4.21), kubernetes-cni (>= 1.2.0), mount, socat, util-linux";
+const KUBELET_NEEDS: &str = "iptables (>= 1.4.21), kubernetes-cni (>= 1.2.0), mount, util-linux";
 const UNIT: &str = include_str!("../../stand-ins/kubelet.service");
 /// kubeadm's own drop-in; kubewright's comes over it.
 const DROP_IN: &str = include_str!("../../base/10-kubeadm.conf");
@@ -100,7 +99,11 @@ fn assemble(lab: &Lab, release: &Release) -> Result<Vec<PathBuf>> {
             "kubelet",
             &version,
             KUBELET_NEEDS,
-            vec![program("kubelet")?, text("kubelet.service", "usr/lib/systemd/system/kubelet.service", UNIT)?],
+            vec![
+                program("kubelet")?,
+                text("kubelet.service", "usr/lib/systemd/system/kubelet.service", UNIT)?,
+                text("kubelet-keep", "etc/kubernetes/manifests/.kubelet-keep", "")?,
+            ],
         ),
         package("kubeadm", &version, "cri-tools (>= 1.30.0)", {
             let path = "usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf";
