@@ -3,13 +3,16 @@
 use serde::{Deserialize, Serialize};
 
 /// The add-ons that kubewright brings along.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Features {
     pub cloud_controller: bool,
     pub volumes: bool,
     /// Only with `volumes`.
     pub volume_snapshots: bool,
     pub metrics_server: bool,
+    /// Images that take the place of pinned ones, by the last part of the pinned name.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub images: std::collections::BTreeMap<String, String>,
 }
 
 /// A manifest of the user's own.

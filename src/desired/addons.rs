@@ -25,8 +25,22 @@ pub struct Wanted {
     pub images: BTreeMap<&'static str, String>,
 }
 
-/// Patches of the cloud controller, from Kubernetes 1.29 on: it has a release for each minor.
-const CONTROLLERS: [u32; 9] = [10, 10, 9, 8, 4, 4, 3, 2, 1];
+/// Patches of the cloud controller, from Kubernetes 1.29 on. Its images are published by hand, some of them never: pin only what
+/// somebody has pulled (kubernetes/k8s.io, `registry.k8s.io/images/k8s-staging-provider-aws`).
+const CONTROLLERS: [u32; 9] = [10, 10, 9, 8, 4, 3, 2, 1, 0];
+
+/// The keys of `features.images`.
+pub const IMAGES: [&str; 9] = [
+    "aws-ebs-csi-driver",
+    "cloud-controller-manager",
+    "csi-attacher",
+    "csi-node-driver-registrar",
+    "csi-provisioner",
+    "csi-resizer",
+    "csi-snapshotter",
+    "metrics-server",
+    "snapshot-controller",
+];
 
 const DEFINITIONS: &str =
     "https://raw.githubusercontent.com/kubernetes-csi/external-snapshotter/refs/tags/client/v8.6.0/client/config/crd";
@@ -37,13 +51,18 @@ const SNAPSHOT_KINDS: [(&str, &str); 3] = [
 ];
 
 pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
-    let (features, minor) = (cluster.features, cluster.kubernetes.minor);
-    let own = |name: &str, template, values: Value, images: &[(&'static str, &str)]| Wanted {
-        name: name.to_owned(),
-        digest: digest(&format!("{minor} {values}")),
-        manifests: vec![],
-        template: Some((template, values)),
-        images: images.iter().map(|(name, image)| (*name, format!("registry.k8s.io/{image}"))).collect(),
+    let (features, minor) = (&cluster.features, cluster.kubernetes.minor);
+    let instead = |pinned: &str| features.images.get(pinned.rsplit('/').next()?.split(':').next()?);
+    let own = |name: &str, template, values: Value, images: &[(&'static str, &str)]| {
+        let chosen: String = images.iter().filter_map(|(_, image)| instead(image)).map(|image| format!(" {image}")).collect();
+        let image = |pinned: &str| instead(pinned).cloned().unwrap_or_else(|| format!("registry.k8s.io/{pinned}"));
+        Wanted {
+            name: name.to_owned(),
+            digest: digest(&format!("{minor} {values}{chosen}")),
+            manifests: vec![],
+            template: Some((template, values)),
+            images: images.iter().map(|(name, pinned)| (*name, image(pinned))).collect(),
+        }
     };
     let mut all = vec![];
     if let Some(Schedule { every, bucket: Some(bucket) }) = &cluster.schedule {

@@ -305,7 +305,7 @@ async fn locked(
     (run.events)(Event::Phase("delete"));
     let before = world.record.state();
     let mut outcome = Outcome::default();
-    let features = before.model.features;
+    let features = &before.model.features;
     if features.cloud_controller || features.volumes || !prepared.leftovers.is_empty() {
         // Controllers go on making things until the machines have ended; only then does a look show all.
         let proven = prepared.leftovers.clone();

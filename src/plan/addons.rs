@@ -66,7 +66,7 @@ fn refuse(builder: &mut Builder<'_>) {
 
 /// Whether a controller that calls AWS leaves, and none comes.
 pub(super) fn only_leave(builder: &Builder<'_>) -> bool {
-    let (features, have) = (builder.input.cluster.features, &builder.input.recorded.addons);
+    let (features, have) = (&builder.input.cluster.features, &builder.input.recorded.addons);
     let moves = [(CLOUD_CONTROLLER, features.cloud_controller), (VOLUMES, features.volumes)]
         .map(|(name, is)| (have.contains_key(name), is));
     moves.contains(&(true, false)) && !moves.contains(&(false, true))

@@ -57,7 +57,13 @@ mod tests {
             Some(Schedule { every: 300, bucket: Some(Bucket { name: odd.into(), prefix: String::new(), kms_key: None }) });
         for (minor, volume_snapshots) in (29..=37).flat_map(|minor| [(minor, false), (minor, true)]) {
             cluster.kubernetes.minor = minor;
-            cluster.features = Features { cloud_controller: true, volumes: true, volume_snapshots, metrics_server: true };
+            cluster.features = Features {
+                cloud_controller: true,
+                volumes: true,
+                volume_snapshots,
+                metrics_server: true,
+                images: Default::default(),
+            };
             for addon in wanted(&cluster, "0123456789") {
                 let Some(Manifest::Text(text)) = manifests(&addon).unwrap().pop() else { panic!("{}", addon.name) };
                 let objects: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();

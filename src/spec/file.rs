@@ -15,6 +15,7 @@ use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
 use super::values::hosts::{HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts};
+use super::values::images::{FeatureImage, ImageName};
 use super::values::kube::{LabelKey, LabelValue, Period};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
@@ -345,6 +346,8 @@ table! {
         volume_snapshots: bool = default(false) on Ec2;
         /// metrics-server, for `kubectl top` and autoscalers.
         metrics_server: bool = default(false);
+        /// Images in place of the pinned ones, by the last part of their names, such as `metrics-server`.
+        images: Map<FeatureImage, ImageName> = default({});
     }
 }
 

@@ -5,7 +5,7 @@ go 1.26.0
 
 tool k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager
 
-require k8s.io/cloud-provider-aws v1.34.4 // indirect
+require k8s.io/cloud-provider-aws v1.34.3 // indirect
 
 require (
 	cel.dev/expr v0.25.2 // indirect

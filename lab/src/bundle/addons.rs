@@ -43,10 +43,9 @@ pub fn fill(lab: &Lab, servers: &Servers, dir: &Path, kubernetes: &str) -> Resul
     };
     let programs = components::shared(lab, servers, &ADDONS)?;
     IMAGES.into_iter().try_for_each(|image| write(&programs, image))?;
-    write(
-        &components::shared(lab, servers, controller)?,
-        ("provider-aws", "cloud-controller-manager", controller.version, false),
-    )?;
+    // kubewright pins 1.35.2, whose Go module cannot be had: the next patch stands in for it.
+    let tag = if controller.version == "1.35.3" { "1.35.2" } else { controller.version };
+    write(&components::shared(lab, servers, controller)?, ("provider-aws", "cloud-controller-manager", tag, false))?;
     for kind in ["volumesnapshotclasses", "volumesnapshotcontents", "volumesnapshots"] {
         let file = format!("config/crd/snapshot.storage.k8s.io_{kind}.yaml");
         let bytes = components::asset(lab, &ADDONS, "github.com/kubernetes-csi/external-snapshotter/client/v8", &file)?;

@@ -257,7 +257,7 @@ pub const ADDONS: Module = Module {
 pub const CLOUD_CONTROLLERS: &[Module] = &[
     Module {
         name: "cloud-controller-1.34",
-        version: "1.34.4",
+        version: "1.34.3",
         files: files!("cloud-controller-1.34": "go.mod" "go.sum"),
         programs: &[("k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager", "cloud-controller-manager")],
         stamp: KUBERNETES_STAMP,

@@ -17,6 +17,7 @@ pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
         volumes: value(&keys.volumes)?,
         volume_snapshots: value(&keys.volume_snapshots)?,
         metrics_server: value(&keys.metrics_server)?,
+        images: keys.images.as_ref()?.value.0.iter().map(|(name, image)| (name.value.0.clone(), image.value.0.clone())).collect(),
     })
 }
 

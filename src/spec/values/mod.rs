@@ -3,6 +3,7 @@
 pub(crate) mod account;
 pub(crate) mod components;
 pub(crate) mod hosts;
+pub(crate) mod images;
 pub(crate) mod kube;
 pub(crate) mod machine;
 pub(crate) mod names;
