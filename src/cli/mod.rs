@@ -3,6 +3,8 @@
 //! [`ui`] is the only door to the terminal; [`outside`] is what commands take from the process.
 
 pub mod advice;
+#[cfg(test)]
+mod advice_tests;
 pub mod args;
 pub mod command;
 pub mod kubeconfig;

@@ -19,6 +19,7 @@ mod marks;
 mod peers;
 pub mod policy;
 pub mod ports;
+pub mod ranges;
 mod role;
 pub mod rolling;
 pub mod serving;

@@ -26,7 +26,7 @@ pub(crate) struct At<T> {
 /// Starts of the lines of a text.
 #[derive(Debug)]
 pub(crate) struct Lines<'t> {
-    text: &'t str,
+    pub text: &'t str,
     starts: Vec<usize>,
     /// The last place asked for, as (line, byte, columns before it): many problems in one long line stay linear.
     last: Cell<(usize, usize, usize)>,

@@ -1,5 +1,7 @@
 //! What is wrong with a spec, where, and what would be right.
 
+use std::panic::Location;
+
 use serde_json::{Value as Json, json};
 
 use super::place::{Lines, Place, Span};
@@ -96,6 +98,8 @@ pub struct Problem {
     pub message: String,
     /// What to write instead, where the message does not already say so.
     pub help: Option<String>,
+    /// Where in kubewright's source the help stands. A test follows every help, and finds by this those that it has missed.
+    pub help_source: Option<&'static Location<'static>>,
     /// `None`: about the file as a whole.
     pub place: Option<Place>,
     /// The line may hold a secret and is not shown.
@@ -114,8 +118,15 @@ pub struct Problems {
 impl Problems {
     /// A problem of the file as a whole.
     pub fn of_file(file: &str, code: Code, message: String, help: Option<&str>) -> Self {
-        let problem =
-            Problem { severity: Severity::Error, code, message, help: help.map(str::to_owned), place: None, hidden: false };
+        let problem = Problem {
+            severity: Severity::Error,
+            code,
+            message,
+            help: help.map(str::to_owned),
+            help_source: None,
+            place: None,
+            hidden: false,
+        };
         Self { file: file.to_owned(), source: String::new(), list: vec![problem] }
     }
 
@@ -159,7 +170,7 @@ impl Problems {
 pub(crate) struct Fault {
     pub code: Code,
     pub message: String,
-    pub help: Option<String>,
+    pub(super) help: Option<(String, &'static Location<'static>)>,
 }
 
 impl Fault {
@@ -167,8 +178,9 @@ impl Fault {
         Self { code, message: message.into(), help: None }
     }
 
+    #[track_caller]
     pub fn help(mut self, help: impl Into<String>) -> Self {
-        self.help = Some(help.into());
+        self.help = Some((help.into(), Location::caller()));
         self
     }
 }
@@ -202,7 +214,13 @@ impl<'t> Findings<'t> {
 
     fn add(&mut self, severity: Severity, span: &Span, fault: Fault, hidden: bool) {
         let place = Some(self.lines.place(span));
-        self.list.push(Problem { severity, code: fault.code, message: fault.message, help: fault.help, place, hidden });
+        let (help, help_source) = fault.help.unzip();
+        self.list.push(Problem { severity, code: fault.code, message: fault.message, help, help_source, place, hidden });
+    }
+
+    /// The text of the file at a place.
+    pub fn text(&self, span: &Span) -> &'t str {
+        self.lines.text.get(span.clone()).unwrap_or_default()
     }
 
     pub fn line_of(&self, byte: usize) -> usize {

@@ -139,12 +139,16 @@ impl<T: Read> Read for List<T> {
 
     fn read(key: &str, value: &Spanned<DeValue>, findings: &mut Findings) -> Option<Self> {
         let Some(array) = value.get_ref().as_array() else {
-            let mut fault = wrong_type(key, Self::WANTED, value.get_ref());
-            match (value.get_ref(), T::SHAPE) {
-                (DeValue::Table(_), Shape::Table(_)) => fault.help = Some(format!("write [[{key}]], with two brackets")),
-                (DeValue::String(text), Shape::Value) => fault.help = Some(format!("write [\"{}\"]", text.escape_debug())),
-                _ => {}
-            }
+            let fault = wrong_type(key, Self::WANTED, value.get_ref());
+            let written = findings.text(&value.span()).lines().next().unwrap_or_default();
+            let fault = match (value.get_ref(), T::SHAPE) {
+                (DeValue::Table(_), Shape::Table(_)) if written.starts_with('[') => {
+                    fault.help(format!("write [{}], with two brackets", quoted(written).replace('`', "")))
+                }
+                (DeValue::Table(_), Shape::Table(_)) => fault.help("put the table into brackets, as in [{ ... }]"),
+                (DeValue::String(text), Shape::Value) => fault.help(format!("write [\"{}\"]", text.escape_debug())),
+                _ => fault,
+            };
             findings.error(&value.span(), fault);
             return None;
         };
@@ -222,10 +226,10 @@ pub(crate) struct Fields<'t, 'i> {
 impl<'t, 'i> Fields<'t, 'i> {
     pub fn of(key: &str, value: &'t Spanned<DeValue<'i>>, keys: &'static [Key], findings: &mut Findings) -> Option<Self> {
         let Some(table) = value.get_ref().as_table() else {
-            findings.error(
-                &value.span(),
-                wrong_type(key, "a table", value.get_ref()).help(format!("write [{key}] on a line of its own")),
-            );
+            // A header would start a table at the top of the file, wherever this one belongs.
+            let names: Vec<&str> = keys.iter().filter(|known| known.applies(findings.ground)).map(|known| known.name).collect();
+            let help = format!("write {key} = {{ KEY = VALUE }}; its keys are {}", names.join(", "));
+            findings.error(&value.span(), wrong_type(key, "a table", value.get_ref()).help(help));
             return None;
         };
         Some(Self::check(key, table, value.span(), keys, findings))
@@ -252,8 +256,12 @@ impl<'t, 'i> Fields<'t, 'i> {
             };
             let message = format!("{name} is missing{inside}: {}", first_sentence(known.doc));
             let fault = Fault::new(Code::MissingKey, message);
-            let help = matches!(known.shape, Shape::Value).then(|| format!("`{}` is {}", known.name, known.what));
-            findings.error(&span, Fault { help, ..fault });
+            let fault = if matches!(known.shape, Shape::Value) {
+                fault.help(format!("`{}` is {}", known.name, known.what))
+            } else {
+                fault
+            };
+            findings.error(&span, fault);
         }
         Self { table, span, keys }
     }

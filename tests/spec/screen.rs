@@ -17,7 +17,7 @@ error: pods 10.20.0.0/16 overlap the VPC 10.20.0.0/16
 5 | network = { pods = '10.20.0.0/16' }
   |                    ^^^^^^^^^^^^^^
   |
-  = help: for example \"192.168.0.0/16\"
+  = help: for example in [network]: pods = \"10.244.0.0/16\"
 error: 2 control planes cannot keep quorum when one is lost; use 1, 3 or 5
   --> clusters/ha.toml:11:9
    |

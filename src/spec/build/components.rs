@@ -95,10 +95,9 @@ fn patches(list: &Option<At<List<PatchKeys>>>, around: &Surroundings, findings: 
 fn patch(keys: &PatchKeys, around: &Surroundings, findings: &mut Findings) -> Option<Patch> {
     let at = keys.file.as_ref()?;
     let path = resolve(&at.value, &at.span, around, findings)?;
-    let read = text(&path, LONGEST, around).and_then(|text| match serde_saphyr::from_str::<serde_json::Value>(&text) {
-        Ok(serde_json::Value::Object(_) | serde_json::Value::Array(_)) => Ok(text),
-        Ok(_) => Err("it is neither a table nor a list".into()),
-        Err(error) => Err(format!("it is not YAML: {}", error.to_string().lines().next().unwrap_or_default())),
+    let read = text(&path, LONGEST, around).and_then(|text| match yaml(&text)?.first() {
+        Some(serde_json::Value::Object(_) | serde_json::Value::Array(_)) => Ok(text),
+        _ => Err("it is neither a table nor a list".into()),
     });
     match read {
         Ok(text) => Some(Patch { target: value(&keys.target)?, kind: value(&keys.kind)?, text }),
@@ -118,6 +117,19 @@ fn file(at: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Op
     };
     findings.error(&at.span, Fault::new(Code::Component, format!("the file {} cannot be used: {reason}", quoted(&at.value.0))));
     None
+}
+
+/// The documents of a file, as leniently as kubectl reads them.
+pub(super) fn yaml(text: &str) -> Result<Vec<serde_json::Value>, String> {
+    let options = serde_saphyr::options! {
+    duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
+    non_finite_float_policy: serde_saphyr::NonFiniteFloatPolicy::AsString,
+    with_snippet: false,
+    };
+    serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
+        let said = error.render_with_formatter(&serde_saphyr::UserMessageFormatter);
+        format!("it is not YAML: {}", said.lines().next().unwrap_or_default().trim_start_matches("error: "))
+    })
 }
 
 pub(super) fn text(path: &Path, longest: usize, around: &Surroundings) -> Result<String, String> {

@@ -39,9 +39,7 @@ pub(super) fn addons(spec: &SpecFile, around: &Surroundings, findings: &mut Find
 fn manifest(keys: &AddonKeys, around: &Surroundings, findings: &mut Findings) -> Option<Manifest> {
     let Some(at) = &keys.file else { return Some(Manifest::Url { url: value(&keys.url)?.0, sha256: value(&keys.sha256)?.0 }) };
     let read = text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around).and_then(|text| {
-        let documents: Vec<Value> = serde_saphyr::from_multiple(&text).map_err(|error| {
-            format!("it is not YAML: {}", error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: "))
-        })?;
+        let documents = super::components::yaml(&text)?;
         let objects: Vec<&Value> = documents.iter().filter(|document| !document.is_null()).collect();
         if objects.is_empty() {
             return Err("it holds no object".into());

@@ -8,7 +8,10 @@ use crate::spec::values::words::Reach;
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     let Some(table) = &spec.network else { return };
     let network = &table.value;
-    let fault = |message: &str, help: &str| Fault::new(Code::Existing, message).help(help);
+    #[track_caller]
+    fn fault(message: &str, help: &str) -> Fault {
+        Fault::new(Code::Existing, message).help(help)
+    }
     let Some(vpc) = &network.vpc else {
         for list in [&network.subnets, &network.utility_subnets].into_iter().flatten() {
             findings.error(&list.span, fault("subnets that exist need their VPC", "name it in `vpc`, or leave this out"));

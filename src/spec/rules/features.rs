@@ -29,6 +29,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
 }
 
+#[track_caller]
 fn fault(message: &str, help: &str) -> Fault {
     Fault::new(Code::Addon, message).help(help)
 }

@@ -115,7 +115,10 @@ fn bastion(keys: &GroupKeys, findings: &mut Findings) {
     if !is(keys, Role::Bastion) {
         return;
     }
-    let fault = |message: &str, help: &str| Fault::new(Code::Bastion, message).help(help);
+    #[track_caller]
+    fn fault(message: &str, help: &str) -> Fault {
+        Fault::new(Code::Bastion, message).help(help)
+    }
     if let Some(count) = keys.count.as_ref().filter(|count| count.value.0 == 0) {
         findings.error(
             &count.span,

@@ -4,7 +4,6 @@ use crate::cluster::{Image, ImageAlias};
 use crate::spec::file::SpecFile;
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::table::Ground;
-use crate::spec::values::machine::KeyText;
 use crate::spec::values::words::Source;
 
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
@@ -30,8 +29,8 @@ fn login(spec: &SpecFile, findings: &mut Findings) {
         findings.error(&agent.span, fault.help("give private_key = \"~/.ssh/id_ed25519\", or leave `agent` out"));
     }
     if let Some(private) = &ssh.private_key {
-        let same = matches!(ssh.public_key.as_ref().map(|at| &at.value), Some(KeyText::File(path)) if path.0 == private.value.0);
-        if same || private.value.0.ends_with(".pub") {
+        // Where both name one file without `.pub`, `public_key` is the wrong one, and reading it tells so.
+        if private.value.0.ends_with(".pub") {
             let fault = Fault::new(Code::Login, "this is the public key; `private_key` names the other file of the pair");
             findings.error(&private.span, fault.help(format!("usually \"{}\"", private.value.0.trim_end_matches(".pub"))));
         }
@@ -65,7 +64,10 @@ fn user(spec: &SpecFile, findings: &mut Findings) {
 fn packages(spec: &SpecFile, findings: &mut Findings) {
     let Some(packages) = spec.packages.as_ref().map(|packages| &packages.value) else { return };
     let Some(source) = &packages.source else { return };
-    let fault = |message: &str, help: &str| Fault::new(Code::Packages, message).help(help);
+    #[track_caller]
+    fn fault(message: &str, help: &str) -> Fault {
+        Fault::new(Code::Packages, message).help(help)
+    }
     if let (Some(key), None) = (&packages.signing_key, &packages.mirror) {
         findings.error(
             &key.span,

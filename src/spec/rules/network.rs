@@ -1,5 +1,6 @@
 //! Sizes and overlaps of the cluster's networks.
 
+use crate::cluster::ranges::{free_range, overlap};
 use ipnet::Ipv4Net;
 
 use crate::spec::file::{NetworkKeys, SpecFile};
@@ -11,6 +12,7 @@ use crate::spec::values::words::Reach;
 
 /// A network of the spec, with the prefix lengths that it may have and why.
 struct Net<'a> {
+    name: &'static str,
     words: &'static str,
     key: &'a Option<At<Cidr>>,
     widest: u8,
@@ -21,6 +23,7 @@ struct Net<'a> {
 fn nets(network: &NetworkKeys, ground: Ground) -> [Net<'_>; 3] {
     [
         Net {
+            name: "cidr",
             words: "the VPC",
             // The range of a VPC that exists is looked at by the plan.
             key: if network.vpc.is_some() || ground == Ground::Hosts { &None } else { &network.cidr },
@@ -29,6 +32,7 @@ fn nets(network: &NetworkKeys, ground: Ground) -> [Net<'_>; 3] {
             why: "AWS allows no VPC wider than /16, and the 16 subnets cut from it cannot be narrower than /28",
         },
         Net {
+            name: "pods",
             words: "pods",
             key: &network.pods,
             widest: 8,
@@ -36,6 +40,7 @@ fn nets(network: &NetworkKeys, ground: Ground) -> [Net<'_>; 3] {
             why: "each machine takes a /24 of it, of which Kubernetes counts at most 65,536",
         },
         Net {
+            name: "services",
             words: "services",
             key: &network.services,
             widest: 12,
@@ -61,15 +66,12 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         if unusable(cidr) {
             let message = format!("{} {cidr} {} in a range that networks cannot use", net.words, is_are(net.words));
             let fault = Fault::new(Code::Cidr, message);
-            let free = free_range(&others(network, &net), cidr.prefix_len());
-            let help = free.map(|free| format!("use a private range, for example \"{free}\""));
-            findings.error(&span, Fault { help, ..fault });
+            findings.error(&span, with_free_range(fault, network, &net, cidr));
         }
         for (other, other_cidr, other_span) in &earlier {
             if overlap(cidr, *other_cidr) {
                 let message = format!("{} {cidr} overlap {other} {other_cidr}", net.words);
-                let mut fault = Fault::new(Code::CidrOverlap, message);
-                fault.help = free_range(&others(network, &net), cidr.prefix_len()).map(|free| format!("for example \"{free}\""));
+                let fault = with_free_range(Fault::new(Code::CidrOverlap, message), network, &net, cidr);
                 // A default stands at its table; point at what was written, whichever of the two that is.
                 let written = if span.len() >= cidr.to_string().len() { &span } else { other_span };
                 findings.error(written, fault);
@@ -86,6 +88,14 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     pod_room(spec, network, findings);
 }
 
+/// The key is named, since the error may point at the other of two ranges.
+fn with_free_range(fault: Fault, network: &NetworkKeys, net: &Net<'_>, cidr: Ipv4Net) -> Fault {
+    match free_range(&others(network, net), cidr.prefix_len().clamp(net.widest, net.narrowest)) {
+        Some(free) => fault.help(format!("for example in [network]: {} = \"{free}\"", net.name)),
+        None => fault,
+    }
+}
+
 /// The networks beside this one.
 fn others(network: &NetworkKeys, net: &Net<'_>) -> Vec<Ipv4Net> {
     nets(network, Ground::Ec2)
@@ -100,25 +110,10 @@ fn is_are(words: &str) -> &'static str {
     if words.ends_with('s') { "are" } else { "is" }
 }
 
-fn overlap(a: Ipv4Net, b: Ipv4Net) -> bool {
-    a.contains(&b.network()) || b.contains(&a.network())
-}
-
 /// Loopback, link-local, "this" network, multicast and above.
 fn unusable(cidr: Ipv4Net) -> bool {
     let ranges = [([0, 0, 0, 0], 8), ([127, 0, 0, 0], 8), ([169, 254, 0, 0], 16), ([224, 0, 0, 0], 3)];
     ranges.into_iter().filter_map(|(address, prefix)| Ipv4Net::new(address.into(), prefix).ok()).any(|range| overlap(range, cidr))
-}
-
-/// A private range of this size beside the others.
-fn free_range(taken: &[Ipv4Net], prefix: u8) -> Option<Ipv4Net> {
-    let roots = [([192, 168, 0, 0], 16), ([10, 0, 0, 0], 8), ([172, 16, 0, 0], 12)];
-    roots
-        .into_iter()
-        .filter_map(|(address, root)| Ipv4Net::new(address.into(), root).ok())
-        .filter_map(|root| root.subnets(prefix.max(root.prefix_len())).ok().map(|subnets| subnets.take(4096)))
-        .flatten()
-        .find(|candidate| candidate.prefix_len() == prefix && !taken.iter().any(|other| overlap(*candidate, *other)))
 }
 
 /// The controller manager gives each node a /24; without one, a pod network that asks for it has no addresses.

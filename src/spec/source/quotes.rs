@@ -180,7 +180,7 @@ mod tests {
             ("name = \"demo\" x", "x", None),
         ] {
             let found = missing(line, line.find(at).unwrap());
-            let help = found.as_ref().and_then(|(_, fault)| fault.help.clone());
+            let help = found.as_ref().and_then(|(_, fault)| fault.help.clone().map(|(help, _)| help));
             match what {
                 Some(what) => {
                     assert!(help.as_ref().is_some_and(|help| help.starts_with(&format!("write \"{what}\""))), "{line}: {found:?}")

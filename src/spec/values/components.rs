@@ -24,7 +24,7 @@ impl Read for FreeFields {
         let Some(table) = value.get_ref().as_table() else {
             let message = format!("`{key}` must be {}, not a {}", Self::WANTED, value.get_ref().type_str());
             findings
-                .error(&value.span(), Fault::new(Code::WrongType, message).help(format!("write [{key}] on a line of its own")));
+                .error(&value.span(), Fault::new(Code::WrongType, message).help(format!("write {key} = {{ FIELD = VALUE }}")));
             return None;
         };
         let one = |(name, value): (&Spanned<_>, &Spanned<DeValue>)| {

@@ -52,12 +52,12 @@ impl Text for ClusterName {
             return Err(dns_fault(Code::Name, text));
         }
         if !text.contains('.') {
-            return Err(Fault::new(Code::Name, format!("{} has only one part; it must lie in a hosted zone", quoted(text)))
+            return Err(Fault::new(Code::Name, format!("{} has only one part; the API gets names below it", quoted(text)))
                 .help(format!("write the full name, such as \"{text}.k8s.example.com\"")));
         }
         if text.len() > LONGEST_CLUSTER {
             let message = format!("the name has {} characters; {LONGEST_CLUSTER} are the most", text.len());
-            return Err(Fault::new(Code::Name, message).help("`api.internal.` goes before it, and tags and certificates hold it"));
+            return Err(Fault::new(Code::Name, message).help("`api.internal.` goes before it, and certificates hold it"));
         }
         Ok(Self(text.to_owned()))
     }
