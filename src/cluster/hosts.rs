@@ -71,6 +71,12 @@ pub struct Underlay {
     pub after: Vec<String>,
 }
 
+impl Underlay {
+    pub fn is_tailscale(&self) -> bool {
+        self.interface.as_ref().is_some_and(|name| name.starts_with("tailscale"))
+    }
+}
+
 impl SshServer {
     /// The user, unless it is left to the default.
     pub fn given_user(&self) -> Option<&str> {

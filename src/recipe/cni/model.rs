@@ -95,13 +95,20 @@ pub(crate) fn flannel(cluster: &Cluster) -> Result<Settings, String> {
 }
 
 pub(crate) fn calico(cluster: &Cluster) -> Settings {
-    let env = json!([
-        {"name": "CALICO_IPV4POOL_CIDR", "value": cluster.network.pods.to_string()},
+    let mut env = vec![
+        json!({"name": "CALICO_IPV4POOL_CIDR", "value": cluster.network.pods.to_string()}),
         // The release says CrossSubnet. Packets of pods that leave a machine as they are fail AWS's source/destination check.
-        {"name": "CALICO_IPV4POOL_VXLAN", "value": "Always"},
+        json!({"name": "CALICO_IPV4POOL_VXLAN", "value": "Always"}),
         // Otherwise the first interface that looks right counts.
-        {"name": "IP_AUTODETECTION_METHOD", "value": "kubernetes-internal-ip"},
-    ]);
+        json!({"name": "IP_AUTODETECTION_METHOD", "value": "kubernetes-internal-ip"}),
+    ];
+    // Felix would take the MTU of Ethernet and Wi-Fi interfaces alone. Of the characters of such a name, only a dot means more.
+    let pattern = cluster.network.underlay.interface.as_ref().map(|name| format!("^{}$", name.replace('.', "\\.")));
+    env.extend(pattern.map(|pattern| json!({"name": "FELIX_MTUIFACEPATTERN", "value": pattern})));
+    if cluster.network.underlay.is_tailscale() {
+        // Tailscale has the packet marks 0x00ff0000, and kube-proxy 0xc000.
+        env.extend(["FELIX_IPTABLESMARKMASK", "FELIX_NFTABLESMARKMASK"].map(|name| json!({"name": name, "value": "0xff003fff"})));
+    }
     Settings {
         api_version: "apps/v1",
         kind: "DaemonSet",
@@ -141,6 +148,7 @@ pub(crate) struct CiliumValues {
     tunnel_port: u16,
     /// Each machine's pods have the addresses that its Node object was given out of the pods' CIDR.
     ipam: Ipam,
+    cni: Chaining,
     k8s: K8s,
     /// Its port is not open between machines.
     hubble: Enabled,
@@ -149,6 +157,13 @@ pub(crate) struct CiliumValues {
     operator: Operator,
     #[serde(rename = "MTU", skip_serializing_if = "Option::is_none")]
     mtu: Option<u32>,
+}
+
+/// Beside kube-proxy, Cilium leaves `hostPort` to the plugin portmap.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Chaining {
+    chaining_mode: &'static str,
 }
 
 #[derive(Serialize)]
@@ -195,6 +210,7 @@ pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
         tunnel_protocol: "vxlan",
         tunnel_port: 8472,
         ipam: Ipam { mode: "kubernetes" },
+        cni: Chaining { chaining_mode: "portmap" },
         k8s: K8s { require_ipv4_pod_cidr: true },
         hubble: Enabled { enabled: false },
         image,

@@ -3,6 +3,7 @@ routingMode: "tunnel"
 tunnelProtocol: "vxlan"
 tunnelPort: 8472
 ipam: {"mode":"kubernetes"}
+cni: {"chainingMode":"portmap"}
 k8s: {"requireIPv4PodCIDR":true}
 hubble: {"enabled":false}
 image: {"useDigest":true}
