@@ -29,7 +29,7 @@ const LONGEST_LINE: usize = 4096;
 
 /// Public host keys of the last complete block that cloud-init wrote (`TYPE BASE64` each); empty where there is none.
 ///
-/// The last block counts: a reboot writes another one, and a console keeps what an earlier boot of the same disk wrote. Lines may be prefixed by
+/// The last block counts: the user data has each later boot write another one, and a console keeps what an earlier boot of the same disk wrote. Lines may be prefixed by
 /// a kernel time stamp, `ci-info:` or `ec2:`, and end in CRLF.
 pub fn host_keys(console: &str) -> Vec<String> {
     let mut complete = Vec::new();

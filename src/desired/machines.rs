@@ -159,6 +159,11 @@ pub fn digest(text: &str) -> String {
     sha256(text).chars().take(12).collect()
 }
 
+/// User data without the lines that only help to learn host keys: a machine that lacks them needs no update.
+fn lasting(user_data: &str) -> String {
+    user_data.split_inclusive('\n').filter(|line| !line.contains("later-boots")).collect()
+}
+
 /// Machines of all groups. `taken` are the slots that exist, `closed` those that nobody gets; `user_data` is by group.
 pub fn machines(
     cluster: &Cluster,
@@ -176,7 +181,7 @@ pub fn machines(
         .iter()
         .flat_map(|group| {
             let text = user_data.get(&group.name).map_or("", String::as_str);
-            let user_data = digests.entry(text).or_insert_with(|| digest(text));
+            let user_data = digests.entry(text).or_insert_with(|| digest(&lasting(text)));
             let made_from = Arc::new(MadeFrom::of(group, &key, user_data));
             slots(group, taken, closed).into_iter().map(move |slot| (group, slot, Arc::clone(&made_from)))
         })

@@ -7,6 +7,8 @@ package_upgrade: false
 # apt's timers would hold the package lock while the node is prepared.
 bootcmd:
 - [systemctl, mask, --now, apt-daily.timer, apt-daily-upgrade.timer, apt-daily.service, apt-daily-upgrade.service, unattended-upgrades.service]
+# later-boots: cloud-init prints the host keys at the first boot only, and the console keeps only its last 64 KB.
+- [sh, -c, '[ ! -e /var/lib/cloud/instance/sem/config_ssh ] || { echo; echo -----BEGIN SSH HOST KEY KEYS-----; cat /etc/ssh/ssh_host_*_key.pub; echo -----END SSH HOST KEY KEYS-----; } >/dev/console || true', later-boots]
 # The public host keys go to the console, where the cloud's API shows them before the first connection.
 ssh:
   emit_keys_to_console: true
