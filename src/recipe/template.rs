@@ -121,6 +121,7 @@ embedded!(
     "steps/planes.sh.j2",
     "steps/pods.sh.j2",
     "steps/poll.sh.j2",
+    "steps/preflight.sh.j2",
     "steps/prelude.sh.j2",
     "steps/probes.sh.j2",
     "steps/pull.sh.j2",
