@@ -3,7 +3,12 @@
 /// Told with the day, where the text has it.
 const ENDED: &str = "a certificate has ended";
 
-/// Known symptoms, the most telling first: all words of one entry must appear (case ignored) in the output or the logs.
+const KEY_EXPIRED: &str =
+    "the key that signs the package repository has expired: name a prolonged one in packages.signing_key_file";
+const NO_IMAGE: &str = "an image that the node needs is neither there nor can it be pulled";
+
+/// Known symptoms, the most telling first: all words of one entry must appear (case ignored) in one line that is no warning.
+/// An entry belongs here only if its words prove the cause.
 const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["another run of kubewright has taken this node over"], "two runs worked on this node; the later one goes on"),
     (&["no space left on device"], "the node's disk is full"),
@@ -32,40 +37,36 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
         "a Node of this name is Ready already: of an earlier try, or of another machine",
     ),
     (&["too many learner members"], "etcd has a member that another join left unfinished"),
-    (&["cgroup v1"], "the node boots with cgroup v1, which this Kubernetes refuses"),
-    (&["could not get lock"], "another program holds apt's lock (cloud-init or unattended-upgrades)"),
+    (&["cgroups v1", "failcgroupv1"], "the node boots with cgroup v1, which this Kubernetes refuses"),
+    (&["not run on a host using cgroup v1"], "the node boots with cgroup v1, which this Kubernetes refuses"),
+    (&["could not get lock"], "another program holds apt's lock"),
     (&["dpkg was interrupted"], "an earlier package installation was cut off; `dpkg --configure -a` on the node finishes it"),
     (
         &["signature packet v3 is not considered secure"],
-        "the apt of this machine refuses the old signatures of the package repository: use an image of Debian 12",
+        "the apt of this machine refuses the old signatures of the package repository: use Debian 12, or Kubernetes 1.31 or newer",
     ),
-    (&["expkeysig"], "the key that signs the package repository has expired"),
-    (&["the key that signs", "has expired"], "the key that signs the package repository has expired"),
-    (
-        &["the package repository", "gives no release.key"],
-        "there is no package repository of this Kubernetes minor at that address",
-    ),
+    (&["expkeysig", "core:/stable:"], KEY_EXPIRED),
+    (&["the key that signs", "has expired"], KEY_EXPIRED),
+    (&["gives no release.key", "error: 404"], "there is no package repository of this Kubernetes minor at that address"),
     (&["has no kube", "; it has"], "the package repository does not have this version of Kubernetes"),
     (&["fingerprint", "pinned is"], "the package repository is signed by another key than the pinned one"),
     (&["differs from the bundle's checksums"], "the upload was damaged or cut off"),
-    (&["cannot be downloaded; machines without a way out"], "the machine has no way to the address of a release"),
-    (&["imagepull"], "an image that the node needs is neither there nor can it be pulled"),
-    (&["failed to pull image"], "an image that the node needs is neither there nor can it be pulled"),
-    (&["failed to pull"], "an image that the node needs is neither there nor can it be pulled"),
-    (&["port", "is in use"], "another program, or an earlier cluster, uses a port that Kubernetes needs"),
+    (&["[error imagepull]"], NO_IMAGE),
+    (&["errimagepull"], NO_IMAGE),
+    (&["imagepullbackoff"], NO_IMAGE),
+    (&["failed to pull", "image"], NO_IMAGE),
+    (&["[error port-", "is in use"], "another program, or an earlier cluster, uses a port that Kubernetes needs"),
     (&["address already in use"], "another program, or an earlier cluster, uses a port that Kubernetes needs"),
     (&["certificate has expired or is not yet valid", " is after "], ENDED),
-    (&["certificate has expired or is not yet valid"], "the clocks of the nodes differ"),
-    (&["not yet valid"], "the clocks of the nodes differ"),
-    (&["invalid bearer token"], "the bootstrap token has expired or was revoked"),
-    (&["token", "expired"], "the bootstrap token has expired or was revoked"),
+    (&["certificate has expired or is not yet valid", " is before "], "the clocks of the nodes differ"),
+    (&["token id", "is invalid for this cluster or it has expired"], "the bootstrap token has expired or was revoked"),
     (&["could not find a jws signature"], "the bootstrap token has expired or was revoked"),
     (&["can only promote a learner member"], "the new etcd member did not catch up with its leader in time"),
     (&["etcdserver", "unhealthy cluster"], "etcd has no healthy quorum"),
     (&["a password is required"], "the login user may not use sudo without a password"),
     (&["is not in the sudoers file"], "the login user may not use sudo"),
     (&["cannot evict pod", "disruption budget"], "a PodDisruptionBudget does not allow these pods to be evicted"),
-    (&["swap", "not supported"], "swap is on"),
+    (&["running with swap on is not supported"], "swap is on"),
     (&["out of memory"], "the node ran out of memory"),
     (&["connection refused", "/run/containerd/containerd.sock"], "containerd does not run"),
     (&["containerd.sock", "no such file"], "containerd does not run"),
@@ -95,16 +96,54 @@ pub fn obstacle(lines: &[String]) -> Option<Obstacle> {
     SIGNS.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, obstacle)| *obstacle)
 }
 
-/// A guess in words; `None` if nothing known is seen.
-pub fn guess(lines: &[String]) -> Option<String> {
-    let text = lines.join("\n").to_lowercase();
-    if let Some((_, cause)) = SYMPTOMS.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))) {
-        return Some(match ended(&text).filter(|_| *cause == ENDED) {
-            Some(day) => format!("a certificate ended on {day}"),
-            None => (*cause).to_string(),
-        });
+/// Why a command failed: what its output proves, or else its own error, with what the machine's logs prove.
+pub fn of(output: &[String], log: &[String]) -> Option<String> {
+    guess(output).or_else(|| match (own_error(output), guess(log)) {
+        (Some(error), Some(logged)) => Some(format!("{error}; the log shows: {logged}")),
+        (error, logged) => error.or(logged),
+    })
+}
+
+fn is_warning(line: &str) -> bool {
+    let is_klog = line.strip_prefix('W').is_some_and(|rest| rest.len() > 4 && rest.bytes().take(4).all(|b| b.is_ascii_digit()));
+    is_klog || line.contains("[WARNING") || line.starts_with("W: ")
+}
+
+/// Programs end with advice, such as how to see a stack trace; their error stands before it.
+fn own_error(output: &[String]) -> Option<String> {
+    let is_advice = |line: &str| {
+        ["To see the stack trace", "[preflight] If you know", "Usage:", "Try '"].iter().any(|text| line.starts_with(text))
+    };
+    let lines: Vec<&str> = output.iter().map(|line| line.trim()).filter(|line| !is_warning(line) && !is_advice(line)).collect();
+    let preflight: Vec<&str> = lines.iter().copied().filter(|line| line.starts_with("[ERROR")).collect();
+    if !preflight.is_empty() {
+        return Some(preflight.join("; "));
     }
-    unreachable_endpoint(&text)
+    // apt sums its errors up last.
+    let is_apt = lines.last().is_some_and(|line| line.starts_with("E: "));
+    let of_apt = lines
+        .iter()
+        .rev()
+        .take_while(|line| !line.starts_with("going on"))
+        .filter(|line| is_apt && line.starts_with("E: "))
+        .last();
+    let of_kubeadm = lines.iter().rfind(|line| line.starts_with("error execution phase") || line.starts_with("error: "));
+    of_apt.or(of_kubeadm).or(lines.last()).map(|line| (*line).to_owned())
+}
+
+/// The cause that these lines prove; `None` if they prove none that is known.
+pub fn guess(lines: &[String]) -> Option<String> {
+    let lines: Vec<String> = lines.iter().filter(|line| !is_warning(line)).map(|line| line.to_lowercase()).collect();
+    for (words, cause) in SYMPTOMS {
+        if let Some(line) = lines.iter().find(|line| words.iter().all(|word| line.contains(word))) {
+            return Some(
+                ended(line)
+                    .filter(|_| *cause == ENDED)
+                    .map_or_else(|| (*cause).to_owned(), |day| format!("a certificate ended on {day}")),
+            );
+        }
+    }
+    unreachable_endpoint(&lines.join("\n"))
 }
 
 /// `current time 2026-12-22T01:06:13Z is after 2026-12-21T00:00:00Z`, in small letters.
@@ -118,7 +157,7 @@ fn unreachable_endpoint(text: &str) -> Option<String> {
     for line in text.lines() {
         let how = [
             ("connection refused", "nothing listens there"),
-            ("i/o timeout", "a security group or route drops the packets"),
+            ("i/o timeout", "it is off, or a firewall or route drops the packets"),
             ("context deadline exceeded", "it did not answer in time"),
             ("no route to host", "there is no route to it"),
             ("no such host", "the name is not in DNS (yet)"),
@@ -141,7 +180,7 @@ fn unreachable_endpoint(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Obstacle, guess, obstacle};
+    use super::*;
 
     #[test]
     fn every_known_symptom_is_recognised() {
@@ -164,7 +203,6 @@ mod tests {
                 "Debian 12",
             ),
             ("[ERROR Port-10250]: Port 10250 is in use", "port"),
-            ("x509: certificate has expired or is not yet valid: current time 2026", "clocks"),
             (
                 "x509: certificate has expired or is not yet valid: current time 2026-01-01T00:00:00Z is before 2026-01-01T00:09:00Z",
                 "clocks",
@@ -181,17 +219,13 @@ mod tests {
                 "Get \"https://api.internal.demo:6443/api\": dial tcp 10.20.0.4:6443: connect: connection refused",
                 "10.20.0.4:6443 cannot be reached: nothing",
             ),
-            ("dial tcp 10.20.0.4:6443: i/o timeout", "10.20.0.4:6443 cannot be reached: a security group"),
+            ("dial tcp 10.20.0.4:6443: i/o timeout", "10.20.0.4:6443 cannot be reached: it is off, or a firewall"),
             (
                 "dial tcp: lookup api.internal.demo.example.com: no such host",
                 "api.internal.demo.example.com cannot be reached: the name",
             ),
             ("Cannot evict pod as it would violate the pod's disruption budget.", "PodDisruptionBudget"),
             ("sudo: a password is required", "sudo"),
-            (
-                "curl: (7) Failed to connect: Connection refused\nhttps://x cannot be downloaded; machines without a way out need a bundle",
-                "no way to the address",
-            ),
         ];
         let obstacles = [
             (
@@ -210,5 +244,40 @@ mod tests {
             assert!(guess.contains(cause), "{said}: {guess}");
         }
         assert_eq!(guess(&["all is well".into()]), None);
+    }
+
+    #[test]
+    fn words_in_different_lines_or_in_warnings_prove_nothing() {
+        for (words, cause) in SYMPTOMS {
+            let warning = [format!("\t[WARNING Check]: {}", words.join(" ")), "it failed".into()];
+            assert_eq!(of(&warning, &[]).as_deref(), Some("it failed"), "{cause}");
+            let apart: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
+            assert!(words.len() == 1 || guess(&apart).is_none_or(|guess| guess != *cause), "{cause}");
+        }
+    }
+
+    #[test]
+    fn the_commands_own_error_is_the_cause_and_not_its_last_line() {
+        let cases = [
+            (
+                "error: preflight\n\t[ERROR DirAvailable]: is not empty\n[preflight] If you know what\nTo see the stack trace",
+                "[ERROR DirAvailable]: is not empty",
+            ),
+            ("error execution phase x: y\nmore\nTo see the stack trace of this error", "error execution phase x: y"),
+            ("E: Failed to fetch http://a 503\nE: Some index files failed to download.", "E: Failed to fetch http://a 503"),
+            (
+                "E: Failed to fetch http://a\ngoing on with the apt sources\nE: Unable to locate package b",
+                "E: Unable to locate package b",
+            ),
+            ("swapoff: bad usage\nTry 'swapoff --help'", "swapoff: bad usage"),
+        ];
+        for (said, cause) in cases {
+            let lines: Vec<String> = said.lines().map(str::to_owned).collect();
+            assert_eq!(of(&lines, &["containerd: Failed with result 'timeout'".into()]).as_deref(), Some(cause));
+            assert_eq!(
+                of(&lines, &["no space left on device".into()]),
+                Some(format!("{cause}; the log shows: the node's disk is full"))
+            );
+        }
     }
 }
