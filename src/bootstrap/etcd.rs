@@ -146,7 +146,7 @@ impl EtcdWork {
             Self::Labels { of } => {
                 let machine = fleet.machines.get(of).ok_or(format!("there is no machine in slot {of}"))?;
                 let group = fleet.group_of(machine).ok_or(format!("no instance group `{}`", machine.group))?;
-                let had = Marks { taints: machine.marks.taints.clone(), ..Marks::default() };
+                let had = Marks { labels: Default::default(), ..machine.marks.clone() };
                 crate::recipe::node::labels(Place { cluster: &fleet.cluster, group, machine }, &had)
             }
         }

@@ -15,6 +15,7 @@ fn marks(labels: &[(&str, &str)], taints: &[(&str, &str)]) -> Marks {
     Marks {
         labels: labels.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect(),
         taints: taints.iter().map(taint).collect(),
+        runs_workloads: false,
     }
 }
 

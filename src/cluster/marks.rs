@@ -11,15 +11,36 @@ use super::InstanceGroup;
 pub struct Marks {
     pub labels: BTreeMap<String, String>,
     pub taints: Vec<Taint>,
+    /// Of a control-plane node: it lacks the taint and the label by which kubeadm keeps workloads and their traffic away.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub runs_workloads: bool,
 }
 
 impl InstanceGroup {
     pub fn marks(&self) -> Marks {
-        Marks { labels: self.labels.clone(), taints: self.taints.clone() }
+        Marks { labels: self.labels.clone(), taints: self.taints.clone(), runs_workloads: self.run_workloads }
+    }
+
+    /// Whether its Nodes have kubeadm's taint of the control plane.
+    pub fn is_reserved(&self) -> bool {
+        self.role.serves_api() && !self.run_workloads
+    }
+
+    /// Whether its Nodes are meant for the user's pods. Taints of its own may still keep most away.
+    pub fn takes_workloads(&self) -> bool {
+        self.role.joins() && !self.is_reserved()
+    }
+}
+
+impl Taint {
+    pub fn control_plane() -> Self {
+        Self { key: "node-role.kubernetes.io/control-plane".into(), value: String::new(), effect: TaintEffect::NoSchedule }
     }
 }
 
 impl Marks {
+    /// Load balancers leave out a Node with this label.
+    pub const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
     /// Labels and taints, as `(key, effect)`, that these marks have and others lack.
     pub fn lost(&self, others: &Self) -> (Vec<&str>, Vec<(&str, TaintEffect)>) {
         let labels = self.labels.keys().filter(|key| !others.labels.contains_key(*key)).map(String::as_str).collect();

@@ -237,6 +237,9 @@ pub struct InstanceGroup {
     pub volume: Volume,
     pub labels: BTreeMap<String, String>,
     pub taints: Vec<Taint>,
+    /// Only of a control-plane group.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub run_workloads: bool,
     pub tags: BTreeMap<String, String>,
     /// Name of an existing IAM instance profile.
     pub instance_profile: Option<String>,

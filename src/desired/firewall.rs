@@ -49,15 +49,17 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
     match role {
         Role::ControlPlane => rules
             .extend(cluster.api.access.iter().map(|cidr| tcp(6443, 6443, Peer::Cidr(*cidr), "API server, api.access".into()))),
-        Role::Node => rules.extend(cluster.node_ports.iter().flat_map(|cidr| {
-            [Protocol::Tcp, Protocol::Udp]
-                .map(|protocol| Rule { protocol, ..tcp(30000, 32767, Peer::Cidr(*cidr), "NodePorts, node_ports.access".into()) })
-        })),
         Role::Etcd => rules.extend([
             tcp(2379, 2379, Peer::Group(Role::ControlPlane), "clients of etcd, control-plane".into()),
             tcp(2379, 2380, Peer::Group(Role::Etcd), "members of etcd".into()),
         ]),
-        Role::Bastion => {}
+        Role::Node | Role::Bastion => {}
+    }
+    if role == Role::Node || cluster.groups_of(role).any(|group| group.run_workloads) {
+        rules.extend(cluster.node_ports.iter().flat_map(|cidr| {
+            [Protocol::Tcp, Protocol::Udp]
+                .map(|protocol| Rule { protocol, ..tcp(30000, 32767, Peer::Cidr(*cidr), "NodePorts, node_ports.access".into()) })
+        }));
     }
     if role.serves_api() && cluster.api.load_balancer.is_some() {
         // "Fragmentation needed" comes from any router on the way to a client (ELB guide, "Security groups for your Network Load Balancer").

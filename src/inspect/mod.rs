@@ -71,6 +71,9 @@ pub struct SeenNode {
     pub unschedulable: bool,
     /// `DiskPressure` and the like, as the kubelet last told them.
     pub pressure: Vec<String>,
+    /// It has kubeadm's taint of the control plane.
+    #[serde(skip)]
+    pub is_reserved: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -110,6 +113,13 @@ struct Metadata {
 struct Spec {
     unschedulable: bool,
     node_name: String,
+    taints: Option<Vec<NodeTaint>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct NodeTaint {
+    key: String,
 }
 
 #[derive(Deserialize, Default)]
@@ -183,6 +193,12 @@ pub fn nodes(json: &str) -> Result<Vec<SeenNode>, String> {
                 },
                 version: clean(&item.status.node_info.kubelet_version),
                 unschedulable: item.spec.unschedulable,
+                is_reserved: item
+                    .spec
+                    .taints
+                    .iter()
+                    .flatten()
+                    .any(|taint| taint.key == crate::cluster::Taint::control_plane().key),
                 pressure,
             }
         })

@@ -128,6 +128,13 @@ fn differences(have: &Marks, want: &Marks) -> Vec<String> {
             Some(_) => {}
         }
     }
+    if have.runs_workloads != want.runs_workloads {
+        lines.push(format!(
+            "{} taint {}:NoSchedule",
+            if want.runs_workloads { '-' } else { '+' },
+            crate::cluster::Taint::control_plane().key
+        ));
+    }
     let (labels, taints) = have.lost(want);
     lines.extend(labels.into_iter().map(|key| format!("- label {key}")));
     lines.extend(taints.into_iter().map(|(key, effect)| format!("- taint {key}:{}", effect.as_str())));

@@ -10,7 +10,7 @@ use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_f
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
 use super::{cni, hosts, peers, prepare, registries};
-use crate::cluster::{Cni, Marks, Role};
+use crate::cluster::{Cni, Marks, Role, Taint};
 use crate::pki::{self, Pki};
 use crate::task::NodeTask;
 
@@ -135,11 +135,19 @@ pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
     let marks = group.marks_of(&machine.node);
     let wanted = marks.labels.iter().filter(|(key, value)| has.labels.get(*key) != Some(*value));
     let wanted = wanted.map(|(key, value)| (key.clone(), value.clone()));
-    let (lost_labels, lost_taints) = machine.marks.lost(&marks);
+    let (mut lost_labels, mut lost_taints) = machine.marks.lost(&marks);
+    // kubeadm gives these to every control-plane node.
+    let reserved = Taint::control_plane();
+    if marks.runs_workloads && !has.runs_workloads {
+        lost_labels.push(Marks::EXCLUDED);
+        lost_taints.push((&reserved.key, reserved.effect));
+    }
+    let is_reserved_again = machine.marks.runs_workloads && group.is_reserved();
+    let wanted = wanted.chain(is_reserved_again.then(|| (Marks::EXCLUDED.to_owned(), String::new())));
     let mut labels: Vec<String> = own.chain(wanted).map(|(key, value)| format!("{key}={value}")).collect();
     labels.extend(lost_labels.into_iter().map(|key| format!("{key}-")));
     let lost_taints: Vec<String> = lost_taints.into_iter().map(|(key, effect)| format!("{key}:{}-", effect.as_str())).collect();
-    let new = group.taints.iter().filter(|taint| !has.taints.contains(taint));
+    let new = group.taints.iter().filter(|taint| !has.taints.contains(taint)).chain(is_reserved_again.then_some(&reserved));
     let taints: Vec<String> = new.map(|taint| format!("{}={}:{}", taint.key, taint.value, taint.effect.as_str())).collect();
     body("labels", json!({"node": machine.node, "labels": labels, "taints": taints, "lost_taints": lost_taints}))
 }

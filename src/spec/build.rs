@@ -150,6 +150,7 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
         },
         labels: keys.labels.as_ref()?.value.0.iter().map(|(k, v)| (k.value.0.clone(), v.value.0.clone())).collect(),
         taints: keys.taints.as_ref()?.value.values().cloned().collect(),
+        run_workloads: value(&keys.run_workloads)? && role.serves_api(),
         tags: tags(&keys.tags)?,
         security_groups: sorted(&keys.security_groups, |name| &name.0),
         instance_profile: value(&keys.instance_profile).map(|name| name.0),

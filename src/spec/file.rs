@@ -216,6 +216,8 @@ table! {
         labels: Map<LabelKey, LabelValue> = default({});
         /// Taints of the nodes, as `key=value:Effect`.
         taints: List<Taint> = default([]);
+        /// Of a control-plane group: its nodes also run your pods, as workers do.
+        run_workloads: bool = default(false);
         /// Extra tags of the machines and their volumes; they win over those of the cluster.
         tags: Map<TagKey, TagValue> = default({}) on Ec2;
         /// Up to four security groups of your own, by ids or tags, beside the cluster's.

@@ -468,6 +468,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
     let Ssh { user: _, port: _, public_key: _, auth: _, authorized_keys: _, access: _, address: _, host_keys: _ } = ssh;
     for group in groups {
         let InstanceGroup {
+            run_workloads: _,
             name: _,
             role: _,
             count: _,

@@ -325,7 +325,8 @@ impl Restoring<'_> {
             if missing.contains(slot) {
                 self.on(EtcdWork::Register, slot).await?;
             }
-            let control_plane = self.site.role(slot).is_some_and(Role::serves_api);
+            // A Node that the snapshot has keeps the taints that it has there.
+            let control_plane = missing.contains(slot) && self.site.role(slot).is_some_and(Role::serves_api);
             self.on(EtcdWork::Node { node: self.site.node(slot), control_plane }, plane).await?;
             let labels = EtcdWork::Labels { of: (*slot).to_owned() };
             let done = self.site.nodes.etcd(&labels, plane, Arc::clone(&marked), self.listener(plane)).await;

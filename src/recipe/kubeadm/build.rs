@@ -8,7 +8,7 @@ use super::model::*;
 use super::patches;
 use crate::cluster::components::lay_over;
 use crate::cluster::serving::CA_FILE;
-use crate::cluster::{API_PORT, Cluster, Fields, InstanceGroup, KubeadmApi, Role, policy};
+use crate::cluster::{API_PORT, Cluster, Fields, InstanceGroup, KubeadmApi, Role, Taint, policy};
 use crate::recipe::Machine;
 use crate::secret::Secret;
 
@@ -133,12 +133,9 @@ fn endpoint(machine: &Machine) -> LocalApiEndpoint {
 
 /// Taints are set at registration, so that no pod slips onto the node before; labels that a kubelet may not give itself come later.
 fn registration(place: Place<'_>, api: KubeadmApi) -> NodeRegistration {
-    let reserved = place.group.role.serves_api().then(|| NodeTaint {
-        key: "node-role.kubernetes.io/control-plane".into(),
-        value: String::new(),
-        effect: "NoSchedule".into(),
-    });
-    let wanted = place.group.taints.iter().map(|taint| NodeTaint {
+    let taints = place.group.marks().taints;
+    let reserved = place.group.is_reserved().then(Taint::control_plane);
+    let wanted = reserved.iter().chain(&taints).map(|taint| NodeTaint {
         key: taint.key.clone(),
         value: taint.value.clone(),
         effect: taint.effect.as_str().into(),
@@ -159,7 +156,7 @@ fn registration(place: Place<'_>, api: KubeadmApi) -> NodeRegistration {
         name: place.machine.node.clone(),
         cri_socket: CRI_SOCKET,
         image_pull_policy: "IfNotPresent",
-        taints: reserved.into_iter().chain(wanted).collect(),
+        taints: wanted.collect(),
         kubelet_extra_args: ExtraArgs::new(api, args, &place.group.settings.kubelet_args),
         ignore_preflight_errors: ignored.into_iter().collect(),
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::{List, MINUTE, Work, body};
-use crate::cluster::{DrainEnd, Role};
+use crate::cluster::DrainEnd;
 use crate::recipe::kubeadm::Place;
 
 const DRAIN: &str = "kubectl drain --ignore-daemonsets --delete-emptydir-data";
@@ -13,12 +13,11 @@ const DRAIN: &str = "kubectl drain --ignore-daemonsets --delete-emptydir-data";
 const FORCED: u32 = 300;
 /// Seconds that volumes have to be detached. Kubernetes forces it after six minutes.
 const DETACHED: u32 = 420;
-/// The cloud controller takes a Node with this label out of its load balancers. kubeadm gives it to control planes.
-const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+const EXCLUDED: &str = crate::cluster::Marks::EXCLUDED;
 
 fn script(name: &str, place: Place<'_>, mut values: Value) -> Result<String, String> {
     let Place { cluster, group, machine } = place;
-    let is_target = cluster.features.cloud_controller && group.role == Role::Node && !group.labels.contains_key(EXCLUDED);
+    let is_target = cluster.features.cloud_controller && group.takes_workloads() && !group.labels.contains_key(EXCLUDED);
     if let Some(values) = values.as_object_mut() {
         values.insert("node".into(), machine.node.as_str().into());
         values.insert("excluded".into(), if is_target { EXCLUDED } else { "" }.into());

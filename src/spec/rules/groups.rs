@@ -24,6 +24,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         bastion(&group.value, findings);
         etcd(&group.value, findings);
         taints(&group.value, findings);
+        workloads(&group.value, findings);
         rolling_update(&group.value, findings);
         tags(spec, &group.value, findings);
     }
@@ -82,6 +83,14 @@ fn quorum(groups: &At<List<GroupKeys>>, role: Role, findings: &mut Findings) {
         }
     };
     findings.error(&last.span, fault);
+}
+
+fn workloads(keys: &GroupKeys, findings: &mut Findings) {
+    let is_other = keys.role.as_ref().is_some_and(|role| role.value != Role::ControlPlane);
+    if let Some(key) = keys.run_workloads.as_ref().filter(|key| key.value && is_other) {
+        let fault = Fault::new(Code::Taint, "`run_workloads` is for groups with the role control-plane");
+        findings.error(&key.span, fault.help("leave it out"));
+    }
 }
 
 /// A machine of etcd is no Kubernetes node.
