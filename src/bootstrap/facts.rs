@@ -311,7 +311,7 @@ mod tests {
     #[test]
     fn cgroup_v1_is_accepted_where_the_spec_says_so() {
         let text = GOOD.replace("fact cgroup 2", "fact cgroup 1");
-        let mut cluster = cluster("1.36.0", Packages::Apt { mirror: None, signing_key: None });
+        let mut cluster = cluster("1.36.0", Packages::Apt { mirror: None, signing_key: None, key_text: None });
         let problems =
             |cluster: &Cluster, group: &InstanceGroup| judge(&Facts::parse(&text, 1000.0), cluster, group, "demo x").len();
         let mut group = group(Role::Node);
@@ -328,7 +328,7 @@ mod tests {
     fn a_good_machine_has_no_problems_and_its_journal_is_read() {
         let facts = Facts::parse(GOOD, 1000.0);
         for version in ["1.29.0", "1.34.2", "1.37.0"] {
-            for packages in [Packages::Apt { mirror: None, signing_key: None }, Packages::Bundle("/b".into())] {
+            for packages in [Packages::Apt { mirror: None, signing_key: None, key_text: None }, Packages::Bundle("/b".into())] {
                 for role in [Role::ControlPlane, Role::Node] {
                     assert_eq!(judge(&facts, &cluster(version, packages.clone()), &group(role), "demo x"), []);
                 }
@@ -365,7 +365,7 @@ mod tests {
             ("route 169.254.0.0/16 ens5", "route 192.168.7.7 vpn0", "192.168.7.7 by vpn0"),
             ("route 172.31.0.0/16 ens6", "route 10.64.0.0/10 vpn0", "overlaps network.services"),
         ];
-        let cluster = cluster("1.36.0", Packages::Apt { mirror: None, signing_key: None });
+        let cluster = cluster("1.36.0", Packages::Apt { mirror: None, signing_key: None, key_text: None });
         let mut worst = GOOD.to_string();
         for (good, bad, told) in cases {
             let mut text = GOOD.replacen(good, bad, 1);

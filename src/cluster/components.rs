@@ -20,6 +20,9 @@ pub struct Components {
     pub kubelet: Fields,
     /// Fields of `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1).
     pub kube_proxy: Fields,
+    /// Fields of containerd's `config.toml`, for every machine.
+    #[serde(skip_serializing_if = "Fields::is_empty")]
+    pub containerd: Fields,
     pub patches: Vec<Patch>,
     /// Names of kubeadm's preflight checks, in lower case, sorted; never `all`.
     pub ignore_preflight_errors: Vec<String>,
@@ -103,8 +106,20 @@ pub struct NodeSettings {
     pub kubelet: Fields,
     /// Flags of the kubelet, without their dashes.
     pub kubelet_args: BTreeMap<String, String>,
+    /// Laid over the cluster's [`Components::containerd`].
+    #[serde(skip_serializing_if = "Fields::is_empty")]
+    pub containerd: Fields,
     pub patches: Vec<Patch>,
     pub ignore_preflight_errors: Vec<String>,
+}
+
+impl super::Cluster {
+    /// What the spec says to containerd on the machines of a group.
+    pub fn containerd(&self, group: &super::InstanceGroup) -> Fields {
+        let mut fields = self.components.containerd.clone();
+        lay_over(&mut fields, &group.settings.containerd);
+        fields
+    }
 }
 
 /// Lays `over` on `base`: objects are merged, anything else is replaced.

@@ -285,6 +285,9 @@ pub enum Packages {
         /// Fingerprint of a mirror's own key, 40 hexadecimal digits in upper case; `None`: the community's key.
         #[serde(default)]
         signing_key: Option<String>,
+        /// The signing key itself, ASCII-armored; `None`: the repository's `Release.key` is downloaded.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        key_text: Option<String>,
     },
     /// An air-gapped bundle: a folder, absolute, with `VERSION`, `SHA256SUMS`, `bin/`, `cni/`, `images/`, `systemd/`.
     Bundle(PathBuf),
@@ -329,7 +332,7 @@ impl Cluster {
             node_ports: vec![],
             groups: vec![],
             tags: BTreeMap::new(),
-            packages: Packages::Apt { mirror: None, signing_key: None },
+            packages: Packages::Apt { mirror: None, signing_key: None, key_text: None },
             components: Box::default(),
             prevent_destroy: false,
             snapshots_kept: snapshots_kept(),
@@ -347,6 +350,10 @@ impl Cluster {
 
     pub fn group(&self, name: &str) -> Option<&InstanceGroup> {
         self.groups.iter().find(|group| group.name == name)
+    }
+
+    pub fn has_apt(&self) -> bool {
+        matches!(self.packages, Packages::Apt { .. })
     }
 
     pub fn has_bastion(&self) -> bool {

@@ -7,7 +7,7 @@
 //! asked for CRI v1 since 1.26, which containerd has from 1.6.0 on; the fallback for runtimes without `RuntimeConfig`
 //! (containerd 1.x) stays until 1.38 (KEP-4033).
 
-use super::{Image, ImageAlias, KubernetesVersion};
+use super::{ImageAlias, KubernetesVersion};
 
 pub mod etcd;
 pub mod names;
@@ -127,10 +127,10 @@ pub fn containerd_of(image: ImageAlias) -> Option<(u32, u32, u32)> {
     }
 }
 
-/// Whether a machine's apt refuses the community's repository of a version. Those of old minors were last signed with OpenPGP signatures of
+/// Whether the apt of Debian 13 refuses the cluster's repository. The community's of old minors were last signed with OpenPGP signatures of
 /// version 3, which Debian 13 does not take since 2026-02-01 (kubernetes/release#3869).
-pub fn refuses_repository(version: KubernetesVersion, image: &Image) -> bool {
-    version.minor <= 30 && *image == Image::Alias(ImageAlias::Debian13)
+pub fn has_old_signatures(cluster: &super::Cluster) -> bool {
+    cluster.kubernetes.minor <= 30 && matches!(cluster.packages, super::Packages::Apt { signing_key: None, key_text: None, .. })
 }
 
 /// The row of a version. Versions outside the table, which the spec's checks refuse, get the nearest row.

@@ -42,12 +42,14 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         etcd,
         kubelet,
         kube_proxy,
+        containerd: _,
         patches,
         // It is about the machines to come.
         ignore_preflight_errors: _,
         signed_kubelets: _,
     } = &cluster.components.spelt_out();
-    let NodeSettings { kubelet: own, kubelet_args, patches: own_patches, ignore_preflight_errors: _ } = &group.settings;
+    let NodeSettings { kubelet: own, kubelet_args, containerd: _, patches: own_patches, ignore_preflight_errors: _ } =
+        &group.settings;
     let serves = group.role.serves_api();
     let runs = |target| match target {
         PatchTarget::Kubelet => group.role.joins(),
@@ -58,6 +60,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
     let mut both = kubelet.clone();
     lay_over(&mut both, own);
     fields(&mut said, "kubelet", &both);
+    fields(&mut said, "containerd", &cluster.containerd(group));
     said.extend(kubelet_args.iter().map(|(flag, value)| (format!("kubelet_args.{flag}"), value.clone())));
     for (table, target) in PATCHED.into_iter().filter(|(_, target)| runs(*target)) {
         for (number, Patch { kind, text, .. }) in
@@ -123,7 +126,10 @@ pub fn telling<'a>(cluster: &'a Cluster, applied: &Cluster) -> BTreeMap<&'a str,
 
 /// A name for the registries of a spec; `None`: it has none.
 pub fn registries(cluster: &Cluster) -> Option<String> {
-    (!cluster.registries.is_empty()).then(|| digest(&serde_json::json!(cluster.registries).to_string()))
+    // Earlier versions wrote such mirrors without `override_path`, so that containerd passed them by.
+    let has_path = cluster.registries.iter().flat_map(|registry| &registry.mirrors).any(|mirror| mirror.contains("/v2/"));
+    let text = serde_json::json!(cluster.registries).to_string() + if has_path { " override_path" } else { "" };
+    (!cluster.registries.is_empty()).then(|| digest(&text))
 }
 
 /// Only a new machine takes it.

@@ -139,6 +139,9 @@ pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<Strin
     let mut files = BTreeMap::new();
     files.extend(typed.public_key.map(|name| (name, model.ssh.public_key.clone())));
     files.extend(typed.bundle.map(|folder| (format!("{folder}/VERSION"), format!("v{}\n", model.kubernetes))));
+    if let Packages::Apt { key_text, .. } = &model.packages {
+        files.extend(typed.signing_key.zip(key_text.clone()));
+    }
     files.extend(typed.patches.into_iter().zip(model.components.patches.iter().map(|patch| patch.text.clone())));
     let components = [&model.components.api_server, &model.components.controller_manager, &model.components.scheduler];
     for (paths, component) in typed.files.into_iter().zip(components) {

@@ -115,7 +115,7 @@ fn restarts(changes: &[Difference], alone: bool) -> Option<String> {
     let programs: BTreeSet<&str> = changes.iter().filter_map(|change| program(change.component())).collect();
     let serves = ["kube-apiserver", "etcd"].iter().any(|program| programs.contains(program));
     let names = programs.iter().copied().collect::<Vec<_>>().join(", ");
-    let then = match (alone && serves, programs.contains("the kubelet")) {
+    let then = match (alone && serves, programs.contains("the kubelet") || programs.contains("containerd")) {
         (true, _) => "the API does not answer meanwhile, as there is one control plane",
         (false, true) => "one machine first, then the others; pods run on",
         (false, false) => "one machine after the other",
@@ -132,6 +132,7 @@ fn program(table: &str) -> Option<&'static str> {
         "etcd" => "etcd",
         "kubelet" | "kubelet_args" => "the kubelet",
         "kube_proxy" => "kube-proxy",
+        "containerd" => "containerd",
         _ => return None,
     })
 }

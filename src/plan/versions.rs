@@ -1,8 +1,8 @@
 //! Whether what new machines are made of suits the cluster's version of Kubernetes.
 
 use crate::cluster::policy::names::unknown;
-use crate::cluster::policy::{CALICO_TESTED, containerd_of, containerd_recommended, newest, refuses_repository};
-use crate::cluster::{Cni, Image, ImageAlias, InstanceGroup, Packages};
+use crate::cluster::policy::{CALICO_TESTED, containerd_of, containerd_recommended, has_old_signatures, newest};
+use crate::cluster::{Cni, Image, ImageAlias, InstanceGroup};
 use crate::plan::builder::{Builder, create_id};
 
 /// What cannot work is refused for a new cluster; of one that lives it is told where machines are to be made.
@@ -30,8 +30,7 @@ pub fn check(builder: &mut Builder<'_>) {
         }
     }
 
-    let community = matches!(cluster.packages, Packages::Apt { signing_key: None, .. });
-    let refusing = names(&|group| community && refuses_repository(cluster.kubernetes, &group.image));
+    let refusing = names(&|group| has_old_signatures(cluster) && group.image == Image::Alias(ImageAlias::Debian13));
     if !refusing.is_empty() {
         let what = format!(
             "Debian 13 refuses the old signatures of the package repository of Kubernetes {minor}: machines of {refusing} would get no packages"
@@ -57,6 +56,15 @@ pub fn check(builder: &mut Builder<'_>) {
         }
     }
 
+    if cluster.network.cni == Cni::Cilium && cluster.network.underlay.is_tailscale() {
+        let text = "Cilium and Tailscale use the same packet marks, so pod traffic may be dropped; Calico and Flannel do not";
+        builder.plan.warnings.push(text.into());
+    }
+    if !cluster.groups.iter().any(|group| group.count > 0 && group.takes_workloads()) {
+        let text = "no node runs workloads, since control-plane nodes have a taint; add workers, or write run_workloads = true in \
+            the control-plane group";
+        builder.plan.warnings.push(text.into());
+    }
     let is_tested = cluster.network.cni != Cni::Calico || CALICO_TESTED.contains(&cluster.kubernetes.minor);
     if builder.input.previous.is_none() && !groups.is_empty() && !is_tested {
         builder.plan.warnings.push(format!("no release of Calico that kubewright knows was tested with Kubernetes {minor}"));

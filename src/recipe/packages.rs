@@ -6,7 +6,7 @@ use super::bundle::{Bundle, needed_images};
 use super::kubeadm::CRI_SOCKET;
 use super::steps::{Work, body, digest};
 use crate::cluster::policy::REPOSITORY_KEY;
-use crate::cluster::{Cluster, KubernetesVersion, Role};
+use crate::cluster::{Cluster, KubernetesVersion, Packages, Role};
 
 /// Folder of the per-minor repository below a mirror, as the community lays it out.
 pub(crate) fn repository(cluster: &Cluster, mirror: Option<&str>) -> String {
@@ -32,22 +32,28 @@ pub(crate) fn apt_source(cluster: &Cluster, mirror: Option<&str>) -> String {
 
 const APT_KEY: &str = "/etc/apt/keyrings/kubernetes.gpg";
 
+/// The last minor whose kubeadm wants conntrack. The kubelet's package no longer depends on it.
+pub(crate) const LAST_WITH_CONNTRACK: u32 = 31;
+
 /// Programs of one version.
 pub(crate) const PROGRAMS: [&str; 3] = ["kubelet", "kubeadm", "kubectl"];
 
-pub(crate) fn apt_packages(
-    cluster: &Cluster,
-    mirror: Option<&str>,
-    signing_key: Option<&str>,
-    programs: &[&str],
-) -> Result<String, String> {
+pub(crate) fn apt_packages(cluster: &Cluster, programs: &[&str]) -> Result<String, String> {
+    let Packages::Apt { mirror, signing_key, key_text } = &cluster.packages else {
+        return Err("packages come from a bundle".into());
+    };
+    let mirror = mirror.as_deref();
+    // A key that the spec brings needs no fingerprint.
+    let pinned = if key_text.is_some() { "" } else { REPOSITORY_KEY };
     let values = json!({
+        "key": key_text,
+        "conntrack": cluster.kubernetes.minor <= LAST_WITH_CONNTRACK,
         "programs": programs,
         "repository": repository(cluster, mirror),
         "keys": key_folders(cluster, mirror),
         "source": apt_source(cluster, mirror),
         "key_file": APT_KEY,
-        "fingerprint": signing_key.unwrap_or(REPOSITORY_KEY),
+        "fingerprint": signing_key.as_deref().unwrap_or(pinned),
         "version": cluster.kubernetes.to_string(),
     });
     body("apt", values)
@@ -89,14 +95,17 @@ mod tests {
         for (minor, text) in published {
             std::fs::write(place.path().join(format!("v1.{minor}")), text).unwrap();
         }
-        let body = apt_packages(&cluster, None, None, &PROGRAMS).unwrap();
+        let body = apt_packages(&cluster, &PROGRAMS).unwrap();
         let (before, _) = body.split_once("  rm -rf \"$GNUPGHOME\"").unwrap();
         // The last word is the address, and the one before it the file.
-        let tools = "fail() { echo \"$*\" >&2; exit 1; }\napt() { :; }\n\
+        let tools = "fail() { echo \"$*\" >&2; exit 1; }\n\
                      curl() { for word; do file=${last:-} last=$word; done; last=${last#*stable:/}; cp \"$DIR/${last%%/*}\" \"$file\"; }\n\
                      gpg() { case \"$*\" in *show-keys*) for word; do :; done; cat \"$word\" ;; *) cat ;; esac; }\n\
                      install() { for word; do file=${last:-} last=$word; done; cat \"$file\"; }\n";
-        let script = format!("set -eu\nDIR={}\n{tools}{before}\n}}\nmain\n", place.path().display());
+        let script = format!(
+            "set -eu\nFACTOR=1 DIR={}\noutside() {{ \"$@\"; }}\n{tools}{before}\n}}\ninstall_key\n",
+            place.path().display()
+        );
         let output = Command::new("sh").args(["-c", &script]).output().unwrap();
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
         (output.status.success(), text(output.stdout), text(output.stderr))

@@ -13,7 +13,7 @@ use crate::secret::Secret;
 
 pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<(), String> {
     let cluster = place.cluster;
-    let apt = matches!(cluster.packages, Packages::Apt { .. });
+    let apt = cluster.has_apt();
     list.add("cloud-init", 16 * MINUTE, Work::Unit(body("cloud-init", json!({}))?));
     if !cluster.is_on_hosts() {
         list.add(
@@ -26,10 +26,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
     list.0.extend(system(cluster)?);
     match (&cluster.packages, bundle) {
-        (Packages::Apt { mirror, signing_key }, _) => {
-            let packages = apt_packages(cluster, mirror.as_deref(), signing_key.as_deref(), &PROGRAMS)?;
-            list.add("packages", 15 * MINUTE, Work::Unit(packages));
-        }
+        (Packages::Apt { .. }, _) => list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(cluster, &PROGRAMS)?)),
         (Packages::Bundle(_), Some(bundle)) => {
             let [packages, images] = bundled(bundle, cluster, place.group.role, &[])?;
             list.add("packages", 15 * MINUTE, packages);

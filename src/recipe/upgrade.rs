@@ -36,12 +36,12 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     let cluster = place.cluster;
     let control_plane = place.group.role.serves_api();
     let version = format!("v{}", cluster.kubernetes);
-    let apt = matches!(cluster.packages, Packages::Apt { .. });
-    super::system::runtime(list, cluster)?;
+    let apt = cluster.has_apt();
+    super::system::runtime(list, cluster, place.group)?;
     let mut late = String::new();
     match (&cluster.packages, bundle) {
-        (Packages::Apt { mirror, signing_key }, _) => {
-            let packages = |programs: &[&str]| apt_packages(cluster, mirror.as_deref(), signing_key.as_deref(), programs);
+        (Packages::Apt { .. }, _) => {
+            let packages = |programs: &[&str]| apt_packages(cluster, programs);
             list.add("packages", 15 * MINUTE, Work::Unit(packages(&["kubeadm"])?));
             late = packages(&LATER)?.replacen("main()", "programs()", 1);
             if place.group.role.has_static_pods() {
@@ -106,7 +106,7 @@ mod tests {
         let mut cluster = crate::desired::fixture::cluster();
         cluster.kubernetes = version.parse().unwrap();
         cluster.network.cni = Cni::None;
-        cluster.packages = Packages::Apt { mirror: None, signing_key: None };
+        cluster.packages = Packages::Apt { mirror: None, signing_key: None, key_text: None };
         cluster
     }
 

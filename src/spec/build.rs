@@ -223,6 +223,10 @@ fn packages(keys: &PackageKeys, around: &Surroundings, findings: &mut Findings) 
         Source::Apt => Some(Packages::Apt {
             mirror: value(&keys.mirror).map(|url| url.0),
             signing_key: value(&keys.signing_key).map(|key| key.0),
+            key_text: match &keys.signing_key_file {
+                Some(at) => Some(signing_key(at, around, findings)?),
+                None => None,
+            },
         }),
         Source::Bundle => {
             let at = keys.bundle.as_ref()?;
@@ -241,6 +245,18 @@ fn packages(keys: &PackageKeys, around: &Surroundings, findings: &mut Findings) 
             Some(Packages::Bundle(folder))
         }
     }
+}
+
+fn signing_key(at: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Option<String> {
+    let reason = match components::text(&resolve(&at.value, &at.span, around, findings)?, 64 * 1024, around) {
+        Ok(text) if text.contains("PRIVATE KEY") => "it holds a private key".into(),
+        Ok(text) if text.contains("-----BEGIN PGP PUBLIC KEY BLOCK-----") => return Some(text),
+        Ok(_) => "it holds no ASCII-armored PGP public key".into(),
+        Err(reason) => reason,
+    };
+    let fault = Fault::new(Code::Packages, format!("the signing key {} cannot be used: {reason}", quoted(&at.value.0)));
+    findings.error(&at.span, fault.help("name a copy of the repository's Release.key"));
+    None
 }
 
 pub(super) fn resolve(path: &PathText, span: &Span, around: &Surroundings, findings: &mut Findings) -> Option<PathBuf> {

@@ -65,6 +65,8 @@ table! {
         kubelet: FreeFields = default({});
         /// Fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1), laid over kubewright's own.
         kube_proxy: FreeFields = default({});
+        /// Fields of containerd's config.toml of every machine, laid over kubewright's own.
+        containerd: FreeFields = default({});
         /// How soon a node that falls silent is noticed, and loses its pods.
         lost_nodes: LostNodeKeys = default({});
         /// kubeadm's patches, for every machine that runs their target.
@@ -186,6 +188,8 @@ table! {
         mirror: MirrorUrl = optional;
         /// With `mirror`: fingerprint of the key that signs it. Default: that of the community's key.
         signing_key: Fingerprint = optional;
+        /// With `apt`: a file with the ASCII-armored key that signs the repository, in place of its `Release.key`.
+        signing_key_file: PathText = optional;
         /// With `bundle`: the folder, relative to this file.
         bundle: PathText = optional;
     }
@@ -232,6 +236,8 @@ table! {
         kubelet: FreeFields = default({});
         /// Flags of the kubelet, without their dashes.
         kubelet_args: Map<FlagName, FlagValue> = default({});
+        /// Fields of containerd's config.toml of this group's machines, laid over those of the cluster.
+        containerd: FreeFields = default({});
         /// kubeadm's patches for this group's machines.
         patches: List<PatchKeys> = default([]);
         /// kubeadm's preflight checks whose errors do not count on this group's machines, by name; never `all`.

@@ -22,6 +22,7 @@ pub struct Typed {
     pub private_key: Option<String>,
     /// `None`: packages come from apt.
     pub bundle: Option<String>,
+    pub signing_key: Option<String>,
     /// The patches of the whole cluster, in the order of the spec.
     pub patches: Vec<String>,
     /// By instance group.
@@ -55,6 +56,7 @@ impl Typed {
                 let files = keys.iter().flat_map(|keys| &keys.value.files).flat_map(|files| &files.value.0);
                 files.map(|(name, path)| (name.value.0.clone(), path.value.0.clone())).collect()
             }),
+            signing_key: spec.packages.as_ref().and_then(|keys| value(&keys.value.signing_key_file)).map(|path| path.0),
             patches: files(&spec.patches),
             addons: addons.filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.file)?.0))).collect(),
             group_patches: groups.filter_map(|keys| Some((keys.name.as_ref()?.value.0.clone(), files(&keys.patches)))).collect(),
@@ -100,6 +102,7 @@ file = "kubelet.yaml"
         assert_eq!(
             typed,
             Typed {
+                signing_key: None,
                 is_on_hosts: Default::default(),
                 addons: Default::default(),
                 files: Default::default(),

@@ -12,7 +12,7 @@ use crate::goldens::golden;
 
 fn spec() -> Cluster {
     let mut spec = cluster("ssh-ed25519 AAAA", Path::new("/key"), Path::new("/bundle"));
-    spec.packages = Packages::Apt { mirror: None, signing_key: None };
+    spec.packages = Packages::Apt { mirror: None, signing_key: None, key_text: None };
     spec
 }
 

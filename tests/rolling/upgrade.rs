@@ -112,7 +112,7 @@ proptest! {
         let (from, to) = (version(from, patches.0), version(to, patches.1));
         let cluster = Cluster {
             kubernetes: from,
-            packages: Packages::Apt { mirror: None, signing_key: None },
+            packages: Packages::Apt { mirror: None, signing_key: None, key_text: None },
             ..Cluster::unknown("demo.k8s.example.com")
         };
         let applied = if begun { version(from.minor - 1, 0) } else { from };

@@ -451,6 +451,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         timeout_factor: _,
     } = cluster;
     let Components {
+        containerd: _,
         api_server: _,
         controller_manager: _,
         scheduler: _,
@@ -489,7 +490,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             rolling_update,
             settings,
         } = group;
-        let NodeSettings { kubelet: _, kubelet_args: _, patches: _, ignore_preflight_errors: _ } = settings;
+        let NodeSettings { kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } = settings;
         let Volume { size_gib: _, kind: _, tuning: _ } = volume;
         let RollingUpdate { max_surge: _, max_unavailable: _, drain_timeout: _, on_drain_timeout: _, upgrade: _ } =
             rolling_update;

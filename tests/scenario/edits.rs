@@ -82,7 +82,8 @@ async fn a_changed_key_is_planned_with_its_reason_applied_and_then_at_rest() {
             assert_eq!(world.everything().await, before, "{what}");
             continue;
         }
-        assert!(plan.errors.is_empty() && plan.warnings.is_empty(), "{what}\n{shown}");
+        let warns = plan.warnings.iter().any(|warning| !warning.starts_with("no node runs workloads"));
+        assert!(plan.errors.is_empty() && !warns, "{what}\n{shown}");
         assert!(
             plan.actions.iter().all(|action| !action.reasons.is_empty()
                 || action.id.starts_with("create subnet")

@@ -24,7 +24,7 @@ fn every_example_works_on_aws_as_it_stands() {
         let only_a_key = Files { files: [("/home/demo/.ssh/id_ed25519.pub".into(), ED25519.into())].into(), ..Files::default() };
         let loaded = load_with(text.as_bytes(), &only_a_key);
         let cluster = loaded.unwrap_or_else(|problems| panic!("{name}\n{}", problems.render(120, false))).cluster;
-        assert_eq!(cluster.packages, Packages::Apt { mirror: None, signing_key: None }, "{name}");
+        assert_eq!(cluster.packages, Packages::Apt { mirror: None, signing_key: None, key_text: None }, "{name}");
         let lab = only_a_key.with("/specs/clusters/../.lab/bundle/VERSION", "1");
         let in_the_lab = load_with(
             (text.to_owned() + concat!(include_str!("../../lab/settings.toml"), include_str!("../../lab/packages.toml")))
@@ -75,7 +75,7 @@ fn what_is_left_out_is_safe() {
         "nobody gets in unasked"
     );
     assert_eq!(cluster.ssh.auth, SshAuth::Agent);
-    assert_eq!(cluster.packages, Packages::Apt { mirror: None, signing_key: None });
+    assert_eq!(cluster.packages, Packages::Apt { mirror: None, signing_key: None, key_text: None });
     assert_eq!(cluster.groups[0].metadata_hop_limit, 1);
     assert_eq!(cluster.groups[0].rolling_update.on_drain_timeout, DrainEnd::Stop, "no budget is overruled unasked");
     let warned: Vec<&str> = loaded.warnings.list.iter().map(|problem| problem.code.as_str()).collect();

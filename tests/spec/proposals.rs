@@ -175,3 +175,43 @@ fn whatever_a_message_proposes_mends_the_mistake_and_makes_no_other() {
     assert!(wrong.is_empty(), "{} of {tried} proposals fail:\n{}", wrong.len(), wrong.join("\n\n"));
     assert!(tried > 120, "{tried}");
 }
+
+/// Helps that are a pattern to fill in, that need what only the reader has, or that the unit tests of their own file follow.
+const NOT_FOLLOWED: [&str; 9] = [
+    " = ...",
+    "FIELD = VALUE",
+    "ssh-keygen -y",
+    "set HOME",
+    "path of the key file",
+    "in lower case",
+    "with two brackets",
+    "for every address",
+    "plain.escape_debug()",
+];
+
+/// A new help needs a mistake in `mistakes.rs` that leads to it, so that the test above follows it.
+#[test]
+fn every_help_that_proposes_something_is_reached_by_a_mistake() {
+    let texts = errors().into_iter().chain(warnings()).map(|case| case.text());
+    let reached: Vec<_> =
+        texts.filter_map(|text| problems(load(&text)).list[0].help_source).map(|at| (at.file(), at.line())).collect();
+    let (mut open, mut missed) = (vec![std::path::PathBuf::from("src/spec")], vec![]);
+    while let Some(path) = open.pop() {
+        let Ok(source) = std::fs::read_to_string(&path) else {
+            open.extend(std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        };
+        // A help in a macro has the line of the macro's call.
+        let mut in_macro = false;
+        for (number, line) in (1..).zip(source.lines()).take_while(|(_, line)| *line != "#[cfg(test)]") {
+            in_macro = line.starts_with("macro_rules!") || (in_macro && line != "}");
+            let Some((_, help)) = line.split_once(".help(").or(line.split_once(" fault(\"")) else { continue };
+            let is_exempt = in_macro || NOT_FOLLOWED.iter().any(|words| help.contains(words));
+            let proposes = ["\\\"", "leave ", "write "].iter().any(|words| help.contains(words)) && !is_exempt;
+            if proposes && !reached.contains(&(path.to_str().unwrap(), number)) {
+                missed.push(format!("{}:{number}: {}", path.display(), line.trim()));
+            }
+        }
+    }
+    assert!(missed.is_empty(), "{}", missed.join("\n"));
+}

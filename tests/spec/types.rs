@@ -8,140 +8,7 @@ use serde_json::Value as Json;
 use crate::world::*;
 
 /// Every key of the format, each on a line of its own.
-const FULL: &str = r#"schema = 1
-name = "demo.k8s.example.com"
-kubernetes = "1.34.2"
-prevent_destroy = false
-timeout_factor = 2
-ignore_preflight_errors = ["NumCPU"]
-tags.team = "platform"
-[aws]
-region = "us-east-1"
-zones = ["us-east-1a", "us-east-1b"]
-[network]
-cidr = "10.20.0.0/16"
-pods = "192.168.0.0/16"
-services = "10.96.0.0/12"
-cni = "none"
-ports = ["8472/udp"]
-topology = "private"
-nat = "one"
-[api]
-dns_zone = "k8s.example.com"
-load_balancer = "public"
-sans = ["api.example.org", "198.51.100.7"]
-access = ["203.0.113.0/24"]
-[ssh]
-user = "admin"
-port = 22
-public_key = "~/.ssh/id_ed25519.pub"
-private_key = "~/.ssh/id_ed25519"
-agent = false
-authorized_keys = ["ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPIdMxaDYhlCwc8ZfbIQVEJxpL0IX39CPxuS0Bg5dCu5 ops"]
-access = ["203.0.113.0/24"]
-address = "private"
-host_keys = "trust-on-first-use"
-[node_ports]
-access = ["203.0.113.0/24"]
-[packages]
-source = "bundle"
-bundle = "../.lab/bundle"
-[api_server]
-extra_args.v = "2"
-extra_envs.GODEBUG = "x"
-files.policy = "~/.ssh/patch.yaml"
-[[api_server.extra_volumes]]
-name = "extra"
-host_path = "/etc/extra"
-mount_path = "/etc/extra"
-read_only = true
-path_type = "File"
-[controller_manager]
-extra_args.v = "2"
-extra_envs.GODEBUG = "x"
-files.policy = "~/.ssh/patch.yaml"
-[[controller_manager.extra_volumes]]
-name = "extra"
-host_path = "/etc/extra"
-mount_path = "/etc/extra"
-read_only = true
-path_type = "File"
-[scheduler]
-extra_args.v = "2"
-extra_envs.GODEBUG = "x"
-files.policy = "~/.ssh/patch.yaml"
-[[scheduler.extra_volumes]]
-name = "extra"
-host_path = "/etc/extra"
-mount_path = "/etc/extra"
-read_only = true
-path_type = "File"
-[etcd]
-snapshots_kept = 48
-snapshot_every = "6h"
-extra_args.quota-backend-bytes = "8589934592"
-extra_envs.GODEBUG = "x"
-[kubelet]
-maxPods = 60
-[kube_proxy]
-mode = "nftables"
-[lost_nodes]
-noticed_after = "30s"
-evicted_after = "1m"
-[features]
-cloud_controller = true
-volumes = true
-volume_snapshots = true
-metrics_server = true
-[iam]
-permissions_boundary = "arn:aws:iam::aws:policy/PowerUserAccess"
-control_plane_policies = ["arn:aws:iam::123456789012:policy/one"]
-node_policies = ["arn:aws:iam::123456789012:policy/other"]
-[[addons]]
-name = "own"
-url = "https://example.com/own.yaml"
-sha256 = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-[[patches]]
-target = "etcd"
-kind = "json"
-file = "~/.ssh/patch.yaml"
-[[instance_group]]
-name = "bastion"
-role = "bastion"
-count = 1
-machine_type = "t3.micro"
-[[instance_group]]
-name = "control-plane"
-role = "control-plane"
-count = 1
-zones = ["us-east-1a"]
-machine_type = "t3.medium"
-image = "ami-0123456789abcdef0"
-ssh_user = "ubuntu"
-volume.size_gib = 50
-volume.kind = "gp3"
-volume.iops = 4000
-volume.throughput = 250
-volume.kms_key = "alias/disks"
-labels."example.com/tier" = "x"
-taints = ["dedicated=gpu:NoSchedule"]
-tags.owner = "me"
-instance_profile = "nodes"
-security_groups = ["tag:Name=clients"]
-metadata_hop_limit = 2
-rolling_update.max_surge = 1
-rolling_update.max_unavailable = 0
-rolling_update.drain_timeout = "1h 30m"
-rolling_update.on_drain_timeout = "force"
-rolling_update.upgrade = "in-place"
-kubelet.maxPods = 60
-kubelet_args.v = "2"
-ignore_preflight_errors = ["NumCPU"]
-[[instance_group.patches]]
-target = "kubeletconfiguration"
-kind = "merge"
-file = "~/.ssh/patch.yaml"
-"#;
+const FULL: &str = include_str!("full.toml");
 
 /// Those of a cluster on hosts.
 pub const HOSTS: &str = r#"schema = 1
@@ -177,8 +44,15 @@ labels.disk = "ssd"
 "#;
 
 /// These exclude keys of `FULL`.
-const APART: [&str; 6] =
-    ["packages.mirror", "packages.signing_key", "network.vpc", "network.subnets", "network.utility_subnets", "addons.file"];
+const APART: [&str; 7] = [
+    "packages.signing_key_file",
+    "packages.mirror",
+    "packages.signing_key",
+    "network.vpc",
+    "network.subnets",
+    "network.utility_subnets",
+    "addons.file",
+];
 
 const VALUES: [(&str, &str); 7] = [
     ("string", "\"x\""),

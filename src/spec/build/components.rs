@@ -28,6 +28,7 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
         etcd: Component { extra_args: args(&etcd.extra_args)?, extra_envs: envs(&etcd.extra_envs)?, ..Component::default() },
         kubelet: fields(&spec.kubelet)?,
         kube_proxy: fields(&spec.kube_proxy)?,
+        containerd: fields(&spec.containerd)?,
         patches: patches?,
         ignore_preflight_errors: checks(&spec.ignore_preflight_errors)?,
         signed_kubelets: false,
@@ -40,6 +41,7 @@ pub(super) fn of_group(keys: &GroupKeys, around: &Surroundings, findings: &mut F
     Some(NodeSettings {
         kubelet: fields(&keys.kubelet)?,
         kubelet_args: args(&keys.kubelet_args)?,
+        containerd: fields(&keys.containerd)?,
         patches: patches?,
         ignore_preflight_errors: checks(&keys.ignore_preflight_errors)?,
     })

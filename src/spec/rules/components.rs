@@ -142,6 +142,7 @@ fn of_a_node(group: &GroupKeys, has_etcd_apart: bool, findings: &mut Findings) {
         let places = [
             group.kubelet.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span),
             group.kubelet_args.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span),
+            group.containerd.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span),
             group.patches.as_ref().filter(|at| at.value.written > 0).map(|at| &at.span),
             group.ignore_preflight_errors.as_ref().filter(|at| at.value.written > 0).map(|at| &at.span),
         ];

@@ -77,6 +77,9 @@ fn packages(spec: &SpecFile, findings: &mut Findings) {
             ),
         );
     }
+    if let Some(file) = packages.signing_key_file.as_ref().filter(|_| source.value == Source::Bundle) {
+        findings.error(&file.span, fault("a bundle has no signing key", "leave `signing_key_file` out"));
+    }
     match source.value {
         Source::Apt => {
             if let Some(bundle) = &packages.bundle {

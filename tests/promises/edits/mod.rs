@@ -67,6 +67,7 @@ impl kubewright::spec::SpecFiles for Files {
     fn read(&self, path: &std::path::Path) -> Result<Vec<u8>, String> {
         match path.file_name().and_then(|name| name.to_str()) {
             Some("patch.yaml") => Ok(b"maxPods: 60\n".into()),
+            Some("Release.key") => Ok(b"-----BEGIN PGP PUBLIC KEY BLOCK-----\n".into()),
             Some("addon.yaml") => Ok(ADDON.into()),
             Some("VERSION") => Ok(b"v1.34.2\n".into()),
             _ => Err("no such file".into()),
