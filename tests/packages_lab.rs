@@ -131,7 +131,17 @@ fn only_the_right_repository(lab: &Lab) {
     machines[1].sh(&format!("systemd-run --quiet --collect python3 -c '{lock}); time.sleep(40)'"));
     let held = format!("python3 -c '{lock} | fcntl.LOCK_NB)' 2>/dev/null && echo free || echo held");
     until("the lock of dpkg", Duration::from_secs(30), || machines[1].sh(&held).trim() == "held");
-    let done = cluster.ok(&["update", &cluster.name, "-f", &file(&mirror, &key), "--yes"]);
+    // The spec brings the key, of a repository that publishes none, and another source of one machine is dead.
+    let (keyless, own_key) = variant(lab, "keyless", "now", "");
+    let published = lab.folder.join("packages/keyless").join(FOLDER).join("Release.key");
+    fs::rename(published, cluster.path("own.asc")).expect("a key");
+    machines[0].sh("echo 'deb http://127.0.0.1:81/vendor stable main' >/etc/apt/sources.list.d/vendor.list");
+    let brought = from(&spec, &keyless, &own_key).0.replace("signing_key = ", "signing_key_file = \"own.asc\"\nsigning_key = ");
+    let done = cluster.ok(&["update", &cluster.name, "-f", &cluster.write("apt.toml", &Spec(brought)), "--yes"]);
+    for machine in &machines {
+        machine
+            .sh("test -e /etc/kubernetes/manifests/.kubelet-keep && ! grep -s 'left unfinished' /var/lib/kubewright/run/*.err");
+    }
     let registered = "registered, NotReady until you install a pod network (cni = \"none\")";
     done.says(&[&format!("2 of 2 nodes {registered}")]);
     cluster.ok(&["validate", &cluster.name]).says(&[&format!("2 nodes {registered}")]);

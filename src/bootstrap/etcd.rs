@@ -231,7 +231,8 @@ impl SshNodes {
                 .await?;
             return answer(work, output);
         }
-        let prelude = json!({"step": work.as_str(), "hash": "-", "run": self.run, "take": "yes"});
+        let prelude =
+            json!({"step": work.as_str(), "hash": "-", "run": self.run, "take": "yes", "factor": fleet.cluster.timeout_factor});
         let script = render("steps/prelude.sh.j2", prelude).map_err(Failure::plain)?
             + &work.body(fleet, slot).map_err(Failure::plain)?
             + "\nown\nlock\nmain </dev/null\n";

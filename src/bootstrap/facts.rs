@@ -1,20 +1,17 @@
-//! What a machine is, before anything on it is changed, and what about it stands in the way.
+//! What a machine is, before anything on it is changed.
 
 mod host;
+mod judge;
 mod programs;
 mod script;
 
 pub use host::HostFacts;
+pub use judge::{clock, judge, suits};
+use judge::{system_with, unknown};
 pub use programs::{advice, missing};
 pub(super) use script::script;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
-
-use ipnet::Ipv4Net;
-
-use crate::cluster::{Cluster, InstanceGroup, Packages, policy};
-use crate::inspect::CLOCK_LIMIT;
 
 /// What the facts script found. Numbers that it could not find are 0.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -22,6 +19,7 @@ pub struct Facts {
     pub root: bool,
     pub systemd: bool,
     pub os_id: String,
+    pub os_version: String,
     pub os_name: String,
     pub arch: String,
     pub kernel: String,
@@ -45,7 +43,7 @@ pub struct Facts {
     pub apt: bool,
     /// What is sent to it may be compressed.
     pub zstd: bool,
-    /// Whether the package source can be reached: `yes`, `no`, `proxy`, `unasked`.
+    /// Whether the package source can be reached: `yes`, `no`, `unasked`; or not directly, and apt has a `proxy`, or only the `environment` has.
     pub source: String,
     /// Name and CA hash of the cluster that kubewright prepared this machine for.
     pub cluster: String,
@@ -65,6 +63,8 @@ pub struct Facts {
     pub containerd_config: String,
     /// Destinations and interfaces of the routes of a machine that is no node yet, the default route left out.
     pub routes: Vec<(String, String)>,
+    /// Commands that failed, so that what they tell is not known.
+    pub unknown: BTreeSet<String>,
 }
 
 /// Something that keeps a machine from becoming a node.
@@ -92,6 +92,7 @@ impl Facts {
                     }
                 }
                 Some(("have", rest)) => drop(facts.have.insert(rest.into())),
+                Some(("unknown", rest)) => drop(facts.unknown.insert(crate::clean::line(rest))),
                 Some(("image", rest)) => drop(facts.images.insert(rest.into())),
                 Some(("route", rest)) => {
                     let (destination, interface) = rest.split_once(' ').unwrap_or((rest, ""));
@@ -109,6 +110,7 @@ impl Facts {
             systemd: yes("systemd"),
             os_id: text("os_id"),
             os_name: text("os_name"),
+            os_version: text("os_version"),
             arch: text("arch"),
             kernel: text("kernel"),
             hostname: text("hostname"),
@@ -135,155 +137,11 @@ impl Facts {
     }
 }
 
-/// The spec says that the kubelet may run on cgroup v1.
-fn accepts_cgroup_v1(cluster: &Cluster, group: &InstanceGroup) -> bool {
-    let own = group.settings.kubelet.get("failCgroupV1");
-    own.or_else(|| cluster.components.kubelet.get("failCgroupV1")).is_some_and(|fails| fails == false)
-}
-
-/// What of a machine this version of Kubernetes does not take: asked also where it ran an older one until now.
-pub fn suits(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> Vec<Problem> {
-    let (policy, version) = (policy(cluster.kubernetes), cluster.kubernetes);
-    let mut problems = Vec::new();
-    let mut add = |is: bool, what: String, fix: &str| {
-        if is {
-            problems.push(Problem { what, fix: fix.into() });
-        }
-    };
-    let old = facts.cgroup == 1 && !policy.cgroup_v1;
-    let accepted = accepts_cgroup_v1(cluster, group);
-    add(
-        old && !accepted,
-        format!("cgroup v1: the kubelet of Kubernetes {} refuses it", version.minor_line()),
-        "use an image with cgroup v2, or set failCgroupV1 = false in the kubelet settings of the instance group",
-    );
-    add(
-        old && accepted && !cluster.ignores(group, "SystemVerification"),
-        format!("cgroup v1: the preflight of kubeadm {} refuses it", version.minor_line()),
-        "use an image with cgroup v2, or name SystemVerification in ignore_preflight_errors of the instance group",
-    );
-    if let Some((major, minor)) = major_minor(&facts.containerd) {
-        let (wanted_major, wanted_minor, _) = policy.containerd_minimum;
-        add(
-            (major, minor) < (wanted_major, wanted_minor),
-            format!("containerd {} is too old; Kubernetes {version} needs {wanted_major}.{wanted_minor}", facts.containerd),
-            "use a newer image",
-        );
-    }
-    problems
-}
-
-/// A clock that would make certificates of another time.
-pub fn clock(facts: &Facts) -> Option<Problem> {
-    let is = if facts.clock_ahead > 0.0 { "ahead" } else { "behind" };
-    (facts.clock_ahead.abs() > CLOCK_LIMIT).then(|| Problem {
-        what: format!("the clock is {:.0} s {is}", facts.clock_ahead.abs()),
-        fix: "set the clocks of this machine and of the node right (chrony)".into(),
-    })
-}
-
-/// Everything that is wrong with a machine of a group, at once. `identity` is the cluster's, as in [`Facts::cluster`].
-pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    let mut add = |is: bool, what: String, fix: &str| {
-        if is {
-            problems.push(Problem { what, fix: fix.into() });
-        }
-    };
-    add(
-        !facts.root,
-        "`sudo -n` asks for a password or is refused".into(),
-        "allow the login user to use sudo without a password (NOPASSWD)",
-    );
-    add(
-        !["debian", "ubuntu"].contains(&facts.os_id.as_str()),
-        format!("the operating system is {}", if facts.os_name.is_empty() { "unknown" } else { &facts.os_name }),
-        "use an image of Debian or Ubuntu",
-    );
-    add(!facts.systemd, "systemd is not running".into(), "use an image that boots with systemd");
-    add(
-        !["x86_64", "aarch64"].contains(&facts.arch.as_str()),
-        format!("the architecture is {}", facts.arch),
-        "use a machine type with amd64 or arm64",
-    );
-    let control_plane = group.role.serves_api();
-    for small in cluster.too_small(group, facts.cpus, facts.memory_kib / 1024) {
-        add(true, small.what, &small.fix);
-    }
-    let (disk, wanted) = (facts.disk_free_kib / 1024, if control_plane { 4096 } else { 2048 });
-    add(disk < wanted, format!("{disk} MiB free on /var/lib are too few ({wanted})"), "use a larger volume");
-    if let Some(wrong) = clock(facts) {
-        add(true, wrong.what, &wrong.fix);
-    }
-    add(
-        facts.cloud_init == "error",
-        "cloud-init ended with an error".into(),
-        "see /var/log/cloud-init-output.log on the machine",
-    );
-    for (key, range) in [("pods", cluster.network.pods), ("services", cluster.network.services)] {
-        for (destination, interface) in facts.routes.iter().filter(|route| overlaps(route, range)) {
-            add(
-                true,
-                format!("its route {destination} by {interface} overlaps network.{key} {range}"),
-                "take the route away, or give the cluster another range",
-            );
-        }
-    }
-    let foreign = match facts.cluster.as_str() {
-        "" => !facts.kubernetes.is_empty(),
-        known => known != identity,
-    };
-    let owner = match facts.cluster.split(' ').next() {
-        None | Some("") => format!("there is a kubeadm cluster already ({})", facts.kubernetes.join(", ")),
-        Some(name) => format!("this machine belongs to another cluster ({name})"),
-    };
-    let fix = match facts.journal.contains_key("claim") {
-        true => "take it out of that cluster; or, there:  sudo sh /var/lib/kubewright/reset",
-        false => "use a fresh machine, or run `kubeadm reset` there and remove /var/lib/kubewright",
-    };
-    add(foreign, owner, fix);
-    problems.extend(suits(facts, cluster, group));
-    let mut add = |is: bool, what: String, fix: &str| {
-        if is {
-            problems.push(Problem { what, fix: fix.into() });
-        }
-    };
-    match &cluster.packages {
-        Packages::Apt { .. } => {
-            add(!facts.apt, "apt-get is missing".into(), "use an image of Debian or Ubuntu");
-            add(
-                facts.source == "no",
-                "the package source cannot be reached".into(),
-                "open the way out (NAT gateway, security group), or use a mirror or a bundle (packages)",
-            );
-        }
-        Packages::Bundle(_) => add(
-            facts.containerd.is_empty(),
-            "containerd is missing and an air-gapped bundle does not bring it".into(),
-            "use an image that has containerd",
-        ),
-    }
-    problems
-}
-
-/// Interfaces that pod networks make, and leave behind.
-const OF_POD_NETWORKS: [&str; 7] = ["cni0", "flannel", "cali", "vxlan.calico", "tunl", "cilium", "lxc"];
-
-fn overlaps((destination, interface): &(String, String), range: Ipv4Net) -> bool {
-    let net = destination.parse::<Ipv4Net>().ok().or_else(|| destination.parse::<Ipv4Addr>().ok().map(Ipv4Net::from));
-    let own = OF_POD_NETWORKS.iter().any(|name| interface.starts_with(name));
-    net.is_some_and(|net| !own && net.prefix_len() > 0 && (net.contains(&range) || range.contains(&net)))
-}
-
-fn major_minor(version: &str) -> Option<(u32, u32)> {
-    let mut parts = version.trim_start_matches('v').split('.');
-    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::cluster::Role;
+    use crate::cluster::*;
 
     const GOOD: &str = "fact root yes\nfact os_id debian\nfact os_version 12\nfact os_name Debian GNU/Linux 12\nfact arch x86_64\nfact kernel 6.1\n\
         fact hostname i-1\nfact systemd yes\nfact container none\nfact cpus 2\nfact memory_kib 3900000\nfact cgroup 2\nfact cloud_init done\n\

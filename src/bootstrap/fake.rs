@@ -317,7 +317,7 @@ impl Nodes for FakeNodes {
             asked.succeeded = Some(fault.is_none());
         }
         if let Some(machine) = machine.filter(|machine| machine.host.is_some() && fault.is_none()) {
-            inner.hosts.entry(machine.instance.clone()).or_default().write(task, &fleet);
+            inner.hosts.entry(machine.instance.clone()).or_default().write(task, &fleet, machine);
         }
         drop(inner);
         match fault {

@@ -261,7 +261,8 @@ fn a_taint_that_is_gone_already_is_taken_away_and_another_error_is_told() {
 #[test]
 fn a_file_is_written_whole_with_its_mode_and_only_if_it_differs() {
     let dir = tempfile::tempdir().unwrap();
-    let prelude = render("steps/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no"})).unwrap();
+    let prelude =
+        render("steps/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no", "factor": 1})).unwrap();
     for (number, text) in HOSTILE.into_iter().chain(["", "no end of line", "two\nlines\n"]).enumerate() {
         let path = dir.path().join(format!("new/{number}"));
         let word = shell_word(text).unwrap();
@@ -287,7 +288,8 @@ fn a_block_in_a_shared_file_is_replaced_and_the_rest_kept() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("hosts");
     std::fs::write(&path, "127.0.0.1 localhost\n# mine\n").unwrap();
-    let prelude = render("steps/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no"})).unwrap();
+    let prelude =
+        render("steps/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no", "factor": 1})).unwrap();
     let block = |name: &str, lines: &str| {
         let script = format!("{prelude}\nblock {} {name} {}", path.display(), shell_word(lines).unwrap());
         assert!(sh(&["-s"], &script).0);

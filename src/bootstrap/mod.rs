@@ -16,6 +16,7 @@ mod join;
 mod labels_tests;
 mod line;
 mod nodes;
+mod patience;
 mod registered;
 mod run;
 mod short;

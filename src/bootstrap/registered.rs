@@ -18,7 +18,7 @@ impl Run<'_> {
     /// Waits until the API knows the Node, with a kubelet of this version, and until it is Ready if it can become so.
     pub(super) async fn registered(&self, step: &Step, ready: bool, version: Option<KubernetesVersion>) -> Result<(), Failure> {
         let body = self.part("node", json!({"node": self.place.machine.node}))?;
-        let deadline = self.after(step.limit);
+        let mut wait = self.patience(step);
         let mut pause = Duration::from_millis(200);
         let mut next_look = self.after(BETWEEN_LOOKS);
         let mut restarts = None;
@@ -35,12 +35,12 @@ impl Run<'_> {
             if state.registered && !old && (state.ready || !ready) {
                 return Ok(());
             }
-            let (what, wait) = match state.registered {
+            let (what, awaited) = match state.registered {
                 true if old => ("the Node still tells the old kubelet", "the new kubelet to report"),
                 true => ("the Node is registered but not Ready", "the Node to be Ready"),
                 false => ("the Node does not register", "the Node to register"),
             };
-            let late = self.clock.now() > deadline;
+            let late = wait.is_over(&format!("{what} {}", state.ready_reason), self.clock.now());
             if late || self.clock.now() > next_look {
                 let look = self.look().await;
                 let missing = if state.registered { self.missing_image(step).await } else { None };
@@ -51,18 +51,18 @@ impl Run<'_> {
                 let crashes = look.kubelet_restarts >= before + CRASHES;
                 if late || crashes || in_vain >= PULLS {
                     let log = match self.line {
-                        Some(line) => self.logs(line).await,
+                        Some(line) => self.logs(line, step).await,
                         None => Vec::new(),
                     };
                     let crash = look.crash().filter(|_| crashes && !late);
                     let found = crash.map(|crash| crash.what).or(missing).or_else(|| look.cause().map(|Cause { what, .. }| what));
                     let cause = found.or_else(|| cause::guess(&log)).unwrap_or(state.why);
-                    let after = if late { format!(" after {} minutes", step.limit.as_secs() / 60) } else { String::new() };
+                    let after = if late { format!(" after {} minutes", wait.minutes(self.clock.now())) } else { String::new() };
                     return Err(Failure { log, ..Failure::at(step.name, format!("{what}{after}: {cause}")) });
                 }
                 next_look = self.after(BETWEEN_LOOKS);
             }
-            (self.events)(NodeEvent::Waiting(wait.into()));
+            (self.events)(NodeEvent::Waiting(awaited.into()));
             self.clock.wait(pause).await;
             pause = (pause * 3 / 2).min(Duration::from_secs(2));
         }
@@ -81,7 +81,7 @@ impl Run<'_> {
 
     /// What the machine says of its own kubelet; nothing if it cannot be asked.
     async fn look(&self) -> Look {
-        let (Some(line), Ok(script)) = (self.line, self.part("look", json!({}))) else { return Look::default() };
+        let (Some(line), Ok(script)) = (self.line, self.question("look", json!({}))) else { return Look::default() };
         match line.script(ROOT, &script, SHORT, &self.waiting()).await {
             Ok(output) => Look::parse(&String::from_utf8_lossy(&output.stdout), self.clock.now().as_duration().as_secs_f64()),
             Err(_) => Look::default(),
@@ -112,6 +112,8 @@ struct NodeState {
     ready: bool,
     kubelet: Option<KubernetesVersion>,
     why: String,
+    /// What the kubelet itself says; it changes as the Node gets further.
+    ready_reason: String,
 }
 
 impl NodeState {
@@ -125,6 +127,7 @@ impl NodeState {
             ready: text("status") == "True",
             kubelet: node.pointer("/status/nodeInfo/kubeletVersion").and_then(|text| release(text.as_str()?)),
             why: clean::line(text("message")),
+            ready_reason: clean::line(text("message")),
         }
     }
 }

@@ -13,7 +13,7 @@ use super::ssh::{Call, Output, SshError, Stdin};
 use super::{Events, NodeEvent};
 use crate::clean;
 use crate::clock::{Clock, Ids};
-use crate::cluster::{Cluster, UpgradeBy};
+use crate::cluster::UpgradeBy;
 use crate::inspect::cause;
 use crate::pki::Pki;
 use crate::recipe::Machine;
@@ -58,7 +58,7 @@ impl<'a> Run<'a> {
             None => Facts::default(),
         };
         let spoilt = |facts: &Facts| match task {
-            NodeTask::Prepare => spoilt(facts, &steps, self.place.cluster, self.bundle).map_err(Failure::plain),
+            NodeTask::Prepare => spoilt(facts, &steps, self.place, self.bundle).map_err(Failure::plain),
             _ if task.looks_itself() => Ok(steps.iter().map(|step| step.name).collect()),
             _ => Ok(BTreeSet::new()),
         };
@@ -129,7 +129,7 @@ impl<'a> Run<'a> {
 
     /// Facts, journal and what the node has of a bundle, in one round trip; changes nothing.
     async fn gather(&self, line: &Line) -> Result<Facts, Failure> {
-        let script = facts::script(self.place.cluster, None).map_err(Failure::plain)?;
+        let script = self.environment()? + &facts::script(self.place.cluster, None).map_err(Failure::plain)?;
         line.host_key(&self.waiting()).await?;
         let output = line.script(PROBE, &script, SHORT, &self.waiting()).await?;
         // The script reads the machine's clock last.
@@ -254,7 +254,7 @@ impl<'a> Run<'a> {
     pub(super) async fn on_control_plane(&self, step: &Step, body: &str) -> Result<Vec<u8>, Failure> {
         let (_, line) = self.control_line()?;
         let script = self.prelude(step)? + body + "\nmain </dev/null\n";
-        let output = line.script(ROOT, &script, step.limit.min(2 * SHORT), &self.waiting()).await?;
+        let output = line.script(ROOT, &script, step.limit.clamp(2 * SHORT, 3 * SHORT), &self.waiting()).await?;
         match output.status {
             Some(0) => Ok(output.stdout),
             _ => Err(self.explain(step.name, step.command, &output, Vec::new())),
@@ -311,13 +311,16 @@ impl<'a> Run<'a> {
         if output.status == Some(0) {
             return Ok(());
         }
-        let log = self.logs(line).await;
+        let log = self.logs(line, step).await;
         Err(self.explain(step.name, step.command, output, log))
     }
 
     /// Telling lines of the node's logs; nothing if they cannot be had.
-    pub(super) async fn logs(&self, line: &Line) -> Vec<String> {
-        let Ok(script) = render("steps/diagnose.sh.j2", json!({})) else { return Vec::new() };
+    pub(super) async fn logs(&self, line: &Line, step: &Step) -> Vec<String> {
+        // These have nothing to do with the kubelet or containerd, whose old messages would mislead.
+        let is_apart =
+            ["claim", "cloud-init", "hostname", "hosts", "time", "defaults", "kernel", "swap", "packages", "authorized-keys"];
+        let Ok(script) = self.question("diagnose", json!({"logs": !is_apart.contains(&step.name)})) else { return Vec::new() };
         match line.script(ROOT, &script, SHORT, &self.waiting()).await {
             Ok(output) => clean::last_lines(&output.stdout, 6, &self.secrets()),
             Err(_) => Vec::new(),
@@ -336,7 +339,7 @@ impl<'a> Run<'a> {
         if stderr.is_empty() {
             stderr = clean::last_lines(&output.stdout, LINES_SHOWN, &secrets);
         }
-        let seen: Vec<String> = stderr.iter().chain(&log).cloned().collect();
+
         let killed = output.status.filter(|status| (129..=192).contains(status));
         let killed = killed.map(|status| format!("it was ended by signal {}", status - 128));
         // A script that knows the cause has said it last; the logs would only bury it.
@@ -346,11 +349,9 @@ impl<'a> Run<'a> {
             log.clear();
         }
         // Before any guess: what an earlier part of it said is no reason.
-        let cause = killed.or(known).or_else(|| cause::guess(&seen)).or_else(|| stderr.last().cloned()).unwrap_or_else(|| {
-            match output.status {
-                Some(status) => format!("it ended with {status} and said nothing"),
-                None => "it was killed".into(),
-            }
+        let cause = killed.or(known).or_else(|| cause::of(&stderr, &log)).unwrap_or_else(|| match output.status {
+            Some(status) => format!("it ended with {status} and said nothing"),
+            None => "it was killed".into(),
         });
         Failure { step, command, exit: output.status, stderr, log, cause, retryable: false, here: false }
     }
@@ -387,7 +388,16 @@ impl<'a> Run<'a> {
         render(&format!("steps/{name}.sh.j2"), values).map_err(Failure::plain)
     }
 
-    /// What every script begins with.
+    fn environment(&self) -> Result<String, Failure> {
+        steps::environment(self.place.cluster).map_err(Failure::plain)
+    }
+
+    /// A script that changes nothing, and so needs no prelude.
+    pub(super) fn question(&self, name: &str, values: serde_json::Value) -> Result<String, Failure> {
+        Ok(self.environment()? + &self.part(name, values)?)
+    }
+
+    /// What every step begins with.
     pub(super) fn prelude(&self, step: &Step) -> Result<String, Failure> {
         self.prelude_with(step, self.take)
     }
@@ -409,9 +419,10 @@ fn refused(problems: &[Problem]) -> Result<(), Failure> {
 }
 
 /// Steps that the journal calls done, but whose work somebody undid since: containerd's configuration, images.
-fn spoilt(facts: &Facts, steps: &[Step], cluster: &Cluster, bundle: Option<&Bundle>) -> Result<BTreeSet<&'static str>, String> {
+fn spoilt(facts: &Facts, steps: &[Step], place: Place<'_>, bundle: Option<&Bundle>) -> Result<BTreeSet<&'static str>, String> {
+    let sums = steps::containerd_sums(place.cluster, &place.cluster.containerd(place.group))?;
     let mut again = BTreeSet::new();
-    if !facts.containerd_config.is_empty() && !steps::containerd_sums(cluster)?.contains(&facts.containerd_config) {
+    if !facts.containerd_config.is_empty() && !sums.contains(&facts.containerd_config) {
         again.extend(["container-runtime", "cri"]);
     }
     let uploads = steps.iter().filter_map(|step| if let Work::Upload { wanted, .. } = &step.work { Some(wanted) } else { None });

@@ -27,7 +27,7 @@ impl Run<'_> {
     ) -> Result<(), Failure> {
         let unit = format!("kubewright-{}-{}", step.name, step.hash);
         let fence = if fence { "yes" } else { "no" };
-        let deadline = self.after(step.limit);
+        let mut wait = self.patience(step);
         let program = self.prelude_for_unit(step)? + body + &self.part("unit", json!({"unit": unit, "fence": fence}))?;
         let poll = self.part("poll", json!({"unit": unit}))?;
         for _ in 0..=RESTARTS {
@@ -48,11 +48,13 @@ impl Run<'_> {
                     ("gone", _) => break,
                     _ => return Err(self.explain(step.name, step.command, &output, Vec::new())),
                 }
-                if self.clock.now() > deadline {
-                    let minutes = step.limit.as_secs() / 60;
-                    let log = self.logs(line).await;
+                if wait.is_over(rest, self.clock.now()) {
+                    let minutes = wait.minutes(self.clock.now());
+                    let log = self.logs(line, step).await;
                     let cause = cause::guess(&log).map(|cause| format!(": {cause}")).unwrap_or_default();
-                    let cause = format!("not done after {minutes} minutes{cause}; it still runs on the node as unit {unit}");
+                    let cause = format!(
+                        "not done after {minutes} minutes{cause}; it still runs on the node as unit {unit}; `timeout_factor` in the spec gives it longer"
+                    );
                     return Err(Failure { log, command: step.command, ..Failure::at(step.name, cause) });
                 }
                 output = line.script(ROOT, &poll, SHORT, &self.waiting()).await?;

@@ -35,8 +35,9 @@ impl Cluster {
             ("Mem", memory_mib < least_memory, format!("{memory_mib} MiB of memory are too few for a {role} ({least_memory})")),
         ];
         let failed = checks.into_iter().filter(|(check, fails, _)| *fails && !self.ignores(group, check));
+        let machine = if self.is_on_hosts() { "machine" } else { "machine type" };
         let fix =
-            |check: &str| format!("use a larger machine type, or name {check} in ignore_preflight_errors of the instance group");
+            |check: &str| format!("use a larger {machine}, or name {check} in ignore_preflight_errors of the instance group");
         failed.map(|(check, _, what)| TooSmall { what, fix: fix(check) }).collect()
     }
 }

@@ -20,9 +20,9 @@ use crate::secret::Secret;
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 /// All certificates of a machine, now.
-pub(super) fn renew(list: &mut List, role: Role) -> Result<(), String> {
+pub(super) fn renew(list: &mut List, cluster: &crate::cluster::Cluster, role: Role) -> Result<(), String> {
     if role.has_static_pods() {
-        timers(list, role)?;
+        timers(list, cluster, role)?;
         let script = body("renew", json!({"path": format!("{PROGRAMS}/certificates")}))?;
         list.named("renew", 30 * MINUTE, "kubeadm certs renew all", Work::Unit(script));
     }

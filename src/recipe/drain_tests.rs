@@ -104,7 +104,7 @@ fn a_drain_waits_for_the_volumes_of_its_node_unless_the_kubelet_is_away() {
              kube() {{ case \"$*\" in *'get node'*) echo {ready} ;; \
              *volumeattachments*) [ $now -ge {until} ] || echo ebs.csi.aws.com {node} csi-1 pv-1 ;; esac; }}\n"
         );
-        let output = Command::new("/bin/sh").args(["-c", &format!("{stub}{script}\ndetached")]).output().unwrap();
+        let output = Command::new("/bin/sh").args(["-c", &format!("FACTOR=1\n{stub}{script}\ndetached")]).output().unwrap();
         let waited = String::from_utf8_lossy(&output.stdout).matches("detached: pv-1").count();
         assert_eq!((waited, output.status.success()), (waits, succeeds), "{node} {until} {ready}");
     }

@@ -16,7 +16,7 @@ use crate::pki::Pki;
 /// What steps, kubeadm, the kubelet and pod networks write. A reset makes each what it was.
 const PATHS: &str = "/etc/kubernetes /etc/cni /etc/crictl.yaml /etc/containerd/config.toml /etc/containerd/certs.d \
     /etc/modules-load.d/kubewright.conf /etc/sysctl.d/99-kubewright.conf /etc/sysctl.d/99-zzz-override_cilium.conf \
-    /etc/systemd/system/kubelet.service.d \
+    /etc/systemd/system/kubelet.service.d /etc/systemd/system/containerd.service.d/20-kubewright.conf \
     /etc/apt/sources.list.d/kubernetes.list /etc/apt/keyrings/kubernetes.gpg /opt/cni /opt/containerd /usr/local/lib/kubewright /usr/libexec/kubernetes \
     /var/lib/kubelet /var/lib/etcd /var/lib/cni /var/lib/calico /var/log/pods /var/log/containers /var/log/kubernetes /var/log/calico \
     /run/flannel /run/calico /run/cilium /.kube";
@@ -24,10 +24,11 @@ const PATHS: &str = "/etc/kubernetes /etc/cni /etc/crictl.yaml /etc/containerd/c
 /// What steps, the kubelet and kube-proxy set.
 const SYSCTLS: &str = "net.ipv4.ip_forward net.ipv4.conf.all.route_localnet net.bridge.bridge-nf-call-iptables \
     net.bridge.bridge-nf-call-ip6tables fs.inotify.max_user_instances fs.inotify.max_user_watches vm.overcommit_memory vm.panic_on_oom \
-    kernel.panic kernel.panic_on_oops";
+    kernel.panic kernel.panic_on_oops net.netfilter.nf_conntrack_max net.netfilter.nf_conntrack_tcp_timeout_established \
+    net.netfilter.nf_conntrack_tcp_timeout_close_wait";
 
-fn reset_program() -> Result<String, String> {
-    Ok(render("program.sh.j2", json!({"kubeconfig": "/dev/null"}))? + &render("reset.sh.j2", json!({}))?)
+fn reset_program(cluster: &Cluster) -> Result<String, String> {
+    Ok(super::steps::program(cluster, "/dev/null")? + &render("reset.sh.j2", json!({}))?)
 }
 
 pub(super) fn claim(list: &mut List, fleet: &Fleet, place: Place<'_>, bundle: Option<&Bundle>) -> Result<(), String> {
@@ -40,20 +41,21 @@ pub(super) fn claim(list: &mut List, fleet: &Fleet, place: Place<'_>, bundle: Op
     let paths: BTreeSet<String> = PATHS.split(' ').map(str::to_owned).chain(bundled).collect();
     let values = json!({
         "identity": identity(place.cluster, &fleet.pki)?, "uid": fleet.uid, "node": place.machine.node, "paths": paths,
-        "sysctls": Vec::from_iter(SYSCTLS.split(' ')), "reset": reset_program()?,
+        "sysctls": Vec::from_iter(SYSCTLS.split(' ')), "reset": reset_program(place.cluster)?,
     });
     list.add("claim", 5 * MINUTE, Work::Now(body("claim", values)?));
     Ok(())
 }
 
-pub(super) fn reset(list: &mut List, cluster: &Cluster, pki: &Pki) -> Result<(), String> {
-    let values = json!({"identity": identity(cluster, pki)?, "reset": reset_program()?});
+pub(super) fn reset(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), String> {
+    let Place { cluster, machine, .. } = place;
+    let values = json!({"identity": identity(cluster, pki)?, "node": machine.node, "reset": reset_program(cluster)?});
     list.named("reset", 15 * MINUTE, "sh /var/lib/kubewright/reset", Work::Reset(body("reset", values)?));
     Ok(())
 }
 
 pub(super) fn refresh(list: &mut List, place: Place<'_>) -> Result<(), String> {
-    list.0.extend(system(place.cluster)?);
+    list.0.extend(system(place.cluster, place.group)?);
     list.add("checkpoints", MINUTE, Work::Now(body("checkpoints", json!({}))?));
     configure(list, place)?;
     list.add("reboot", 20 * MINUTE, Work::Reboot(body("reboot", json!({}))?));

@@ -19,6 +19,8 @@ mod peers;
 mod prepare;
 mod registries;
 mod render;
+#[cfg(test)]
+mod scripts_tests;
 mod settings;
 #[cfg(test)]
 mod settings_tests;

@@ -66,9 +66,9 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Divert => peers::planes(&mut list, place, false)?,
         NodeTask::Registries => registries::write(&mut list, "registries", cluster)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
-        NodeTask::Reset => hosts::reset(&mut list, cluster, pki)?,
+        NodeTask::Reset => hosts::reset(&mut list, place, pki)?,
         NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("a member of etcd has to know the others".into()),
-        NodeTask::Renew => renew(&mut list, place.group.role)?,
+        NodeTask::Renew => renew(&mut list, cluster, place.group.role)?,
         NodeTask::Identify => identify(&mut list),
         NodeTask::Rekey => rekey(&mut list, &pki.encryption)?,
         NodeTask::Encrypt => encrypt(&mut list, &pki.encryption)?,
@@ -102,6 +102,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
 /// The Node has its labels and is Ready, and CoreDNS finds it: kubeadm starts all of CoreDNS on the first control plane, and nothing moves it from there.
 fn settled(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let ready = place.cluster.network.cni != Cni::None;
+    // `kubeadm join` ends when the kubelet has its certificate; its Node comes later.
+    list.add("registered", 10 * MINUTE, Work::Registered { ready: false, version: None });
     list.add("labels", MINUTE, Work::Elsewhere(labels(place, &Marks::default())?));
     list.add("ready", 10 * MINUTE, Work::Registered { ready, version: None });
     serving(list, place)?;

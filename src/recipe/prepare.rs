@@ -24,7 +24,9 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     }
     list.add("hosts", MINUTE, Work::Now(body("hosts", json!({"lines": own_name(place.machine)}))?));
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
-    list.0.extend(system(cluster)?);
+    // Before containerd restarts.
+    list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults()?));
+    list.0.extend(system(cluster, place.group)?);
     match (&cluster.packages, bundle) {
         (Packages::Apt { .. }, _) => list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(cluster, &PROGRAMS)?)),
         (Packages::Bundle(_), Some(bundle)) => {
@@ -35,7 +37,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
     }
     list.add("cri", 2 * MINUTE, Work::Now(body("cri", json!({"pause": policy(cluster.kubernetes).sandbox_image()}))?));
-    list.add("kubelet", MINUTE, Work::Now(kubelet(place, false)?));
+    list.add("kubelet", 3 * MINUTE, Work::Now(kubelet(place, false)?));
     list.mix(bundle.and_then(|bundle| bundle.sum("bin/kubelet")).unwrap_or_default());
     if apt && place.group.role.has_static_pods() {
         list.add("images", 15 * MINUTE, Work::Unit(pull(cluster)?));

@@ -45,7 +45,11 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
             let discovery = Discovery { token: steps::redacted(), ca_cert_hash: ca_cert_hash.clone() };
             put("etc/kubernetes/kubewright/join.yaml", kubeadm::join_file(place, &discovery)?.expose());
         }
-        let [version_2, version_3] = steps::containerd_configs(cluster)?;
+        let [version_2, version_3] = steps::containerd_configs(cluster, &cluster.containerd(group))?;
+        put("etc/systemd/system/containerd.service.d/20-kubewright.conf", &steps::containerd_limits());
+        if !cluster.is_on_hosts() {
+            put("var/lib/cloud/instance/user-data.txt", &super::user_data(cluster, group)?);
+        }
         put("etc/containerd/config.toml (containerd 1)", &version_2);
         put("etc/containerd/config.toml (containerd 2)", &version_3);
         put("etc/systemd/system/kubelet.service.d/10-kubeadm.conf", steps::KUBELET_DROP_IN);

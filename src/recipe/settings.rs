@@ -18,6 +18,8 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
     read.extend(kubeadm::component_files(place.cluster).into_iter().filter(|_| control_plane));
     let read = files(Some(&format!("{FOLDER}/patches")), read)?;
     list.add("patches", MINUTE, Work::Now(read.clone()));
+    let containerd = super::steps::containerd_settings(place.cluster, place.group)?;
+    list.named("containerd", 5 * MINUTE, "systemctl restart containerd", Work::Now(containerd));
     if place.group.role == Role::Etcd {
         return members::configure(list, place, false);
     }

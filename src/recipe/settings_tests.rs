@@ -12,7 +12,7 @@ use crate::cluster::Role;
 /// `late` ends as soon as the controller manager leads.
 const TOOLS: &str = r#"
 set -eu
-DIR=$ROOT/var ADMIN=$ROOT/admin
+DIR=$ROOT/var ADMIN=$ROOT/admin FACTOR=1
 say() { printf '%s\n' "$*" >&2; }
 fail() { say "$*"; exit 1; }
 put() { mkdir -p "${1%/*}"; printf '%s' "$3" >"$1"; }
@@ -216,6 +216,7 @@ impl Plane {
         let root = self.0.path().display().to_string();
         let body = own
             .replace("systemd-run", "systemd_run")
+            .replace("env sleep", "sleep")
             .replace("/etc/kubernetes", &format!("{root}/etc"))
             .replace("/var/lib/kubelet", &format!("{root}/kubelet"));
         let (code, said) =
@@ -236,6 +237,29 @@ impl Plane {
 #[test]
 fn what_does_not_differ_is_not_restarted() {
     Plane::new().is_at_rest();
+}
+
+#[test]
+fn another_timeout_factor_alone_restarts_nothing() {
+    for (has, renders, did) in [(24, 48, "upload"), (72, 48, "upload"), (24, 30, "start kube-scheduler, upload")] {
+        let plane = Plane::new();
+        for (path, threshold) in [("etc/manifests/kube-scheduler.yaml", has), ("render/kube-scheduler.yaml", renders)] {
+            plane.write(path, &format!("{}    startupProbe:\n      failureThreshold: {threshold}\n", plane.read(path)));
+        }
+        plane.sh("pods");
+        assert_eq!(plane.settle_as(Role::ControlPlane, "FACTOR=2").2, did);
+    }
+}
+
+#[test]
+fn the_trial_of_a_controller_manager_passes_with_the_words_of_every_crictl() {
+    for words in ["timeout 20s exceeded", "timed out after 20s", "command \"kube-controller-manager --v=4\" timed out"] {
+        let plane = Plane::new();
+        plane
+            .write("render/kube-controller-manager.yaml", &(plane.read("render/kube-controller-manager.yaml") + "    - --v=4\n"));
+        let trial = format!("with_command() {{ case $3 in crictl) echo '{words}'; return 1 ;; esac; }}");
+        assert_eq!(plane.settle_as(Role::ControlPlane, &trial).0, 0, "{words}");
+    }
 }
 
 #[test]

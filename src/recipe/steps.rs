@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-pub(crate) use self::containerd::{container_runtime, containerd_configs, containerd_sums};
+pub(crate) use self::containerd::{
+    container_runtime, containerd_configs, containerd_limits, containerd_settings, containerd_sums, defaults,
+};
 use super::Machine;
 use super::kubeadm::{self, Discovery, File, Place};
 use super::template::render;
@@ -123,6 +125,16 @@ pub(crate) fn body(name: &str, values: Value) -> Result<String, String> {
     render(&format!("steps/{name}.sh.j2"), values)
 }
 
+/// What every script that has no prelude begins with.
+pub(crate) fn environment(cluster: &Cluster) -> Result<String, String> {
+    body("environment", json!({"factor": cluster.timeout_factor}))
+}
+
+/// The beginning of a program that stays on a machine.
+pub(crate) fn program(cluster: &Cluster, kubeconfig: &str) -> Result<String, String> {
+    render("program.sh.j2", json!({"kubeconfig": kubeconfig, "factor": cluster.timeout_factor}))
+}
+
 /// A script that may ask etcd.
 pub(crate) fn etcd(name: &str, values: Value) -> Result<String, String> {
     Ok(body("etcdctl", json!({}))? + &body(name, values)?)
@@ -181,7 +193,7 @@ pub(crate) fn join_files(place: Place<'_>, discovery: &Discovery, through: &Mach
     body("join-files", json!({"endpoint": endpoint, "config": config.expose()})).map(Secret::new)
 }
 
-/// The kubelet's systemd drop-ins: kubeadm's, and the order after containerd that it lacks.
+/// The kubelet's systemd drop-ins: kubeadm's, and one with the order after containerd that also keeps its requests from a proxy.
 pub(crate) const KUBELET_DROP_IN: &str = r#"# Written by kubewright; changes are overwritten.
 [Service]
 Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"
@@ -191,7 +203,8 @@ EnvironmentFile=-/etc/default/kubelet
 ExecStart=
 ExecStart=/usr/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_RESOLVER_ARGS $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 "#;
-pub(crate) const KUBELET_ORDER: &str = "[Unit]\nWants=containerd.service\nAfter=containerd.service\n";
+pub(crate) const KUBELET_ORDER: &str = "[Unit]\nWants=containerd.service\nAfter=containerd.service\n\n\
+[Service]\nUnsetEnvironment=http_proxy HTTP_PROXY https_proxy HTTPS_PROXY all_proxy ALL_PROXY\n";
 
 /// `held`: the program of this version is put in place by a later step.
 pub(crate) fn kubelet(place: Place<'_>, held: bool) -> Result<String, String> {

@@ -7,7 +7,7 @@
 use serde_json::json;
 
 use super::steps::{List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, container_runtime, digest};
-use crate::cluster::{Cluster, Packages, policy};
+use crate::cluster::{Cluster, InstanceGroup, policy};
 
 /// What released versions wrote into journals for revision 1 of `container-runtime`: by sandbox image, with apt and with a bundle.
 const RELEASED_RUNTIMES: [(&str, [&str; 2]); 4] = [
@@ -17,14 +17,15 @@ const RELEASED_RUNTIMES: [(&str, [&str; 2]); 4] = [
     ("registry.k8s.io/pause:3.10.2", ["faa3c6d4880452368fd0f966", "bc1adc5391b7e203d5e43a15"]),
 ];
 
-pub(crate) fn system(cluster: &Cluster) -> Result<Vec<Step>, String> {
+pub(crate) fn system(cluster: &Cluster, group: &InstanceGroup) -> Result<Vec<Step>, String> {
     let mut list = List(vec![]);
     let kernel = json!({"modules": MODULES, "settings": SYSCTLS, "machine_settings": MACHINE_SYSCTLS});
     list.add("kernel", MINUTE, Work::Now(body("kernel", kernel)?));
     revise(&mut list, 1, "", &["0d5a2ad9801e1bf9c06227ae"]);
-    list.add("swap", MINUTE, Work::Now(body("swap", json!({}))?));
+    // `swapoff` reads all used swap back, slowly from an SD card.
+    list.add("swap", 20 * MINUTE, Work::Now(body("swap", json!({}))?));
     revise(&mut list, 1, "", &["288aefccfab68b060c4a83c2"]);
-    runtime(&mut list, cluster)?;
+    runtime(&mut list, cluster, group)?;
     if cluster.is_on_hosts() {
         let units = cluster.network.underlay.after.join(" ");
         list.add("unit-order", MINUTE, Work::Now(body("order", json!({"units": units}))?));
@@ -34,9 +35,9 @@ pub(crate) fn system(cluster: &Cluster) -> Result<Vec<Step>, String> {
 }
 
 /// The step that an upgrade repeats, since the sandbox image follows the version.
-pub(super) fn runtime(list: &mut List, cluster: &Cluster) -> Result<(), String> {
-    let (apt, pause) = (matches!(cluster.packages, Packages::Apt { .. }), policy(cluster.kubernetes).sandbox_image());
-    list.add("container-runtime", 15 * MINUTE, Work::Unit(container_runtime(cluster, apt)?));
+pub(super) fn runtime(list: &mut List, cluster: &Cluster, group: &InstanceGroup) -> Result<(), String> {
+    let pause = policy(cluster.kubernetes).sandbox_image();
+    list.add("container-runtime", 15 * MINUTE, Work::Unit(container_runtime(cluster, group)?));
     let released = RELEASED_RUNTIMES.iter().find(|(image, _)| *image == pause).map_or(&[][..], |(_, hashes)| hashes);
     revise(list, 1, &pause, released);
     Ok(())
@@ -84,7 +85,7 @@ mod tests {
             ("container-runtime", "7bde236d186d9b6ede35fa0c", "73312cdab8340c4fdf732db1"),
             ("unit-order", "fb577d455b20a55bac5d1943", "14f74d9619c791f2e6386057"),
         ];
-        let steps = system(&cluster).unwrap();
+        let steps = system(&cluster, &cluster.groups[0]).unwrap();
         assert_eq!(steps.len(), pinned.len(), "a new step here drains every host");
         for (step, (name, hash, released)) in steps.iter().zip(pinned) {
             assert_eq!((step.name, step.hash.as_str()), (name, hash));
@@ -105,8 +106,13 @@ mod tests {
         ];
         for (minors, sums) in released {
             for cluster in minors.filter(|minor| KubernetesVersion::SUPPORTED_MINORS.contains(minor)).map(on_hosts) {
-                assert_eq!(containerd_sums(&cluster).unwrap().map(|sum| sum[..8].to_owned()), sums, "{}", cluster.kubernetes);
-                assert_eq!(system(&cluster).unwrap()[2].released.len(), 2, "{}", cluster.kubernetes);
+                assert_eq!(
+                    containerd_sums(&cluster, &Default::default()).unwrap().map(|sum| sum[..8].to_owned()),
+                    sums,
+                    "{}",
+                    cluster.kubernetes
+                );
+                assert_eq!(system(&cluster, &cluster.groups[0]).unwrap()[2].released.len(), 2, "{}", cluster.kubernetes);
             }
         }
     }

@@ -13,6 +13,8 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     match task {
         // A later bundle may bring further programs.
         NodeTask::Prepare | NodeTask::Fetch if cluster.is_on_hosts() => hosts::claim(&mut list, fleet, place, bundle)?,
+        // The reset of an earlier version does not know what this one adds.
+        NodeTask::Maintain if cluster.is_on_hosts() => hosts::claim(&mut list, fleet, place, None)?,
         NodeTask::JoinWorker if cluster.is_on_hosts() => peers::planes(&mut list, place, false)?,
         _ => {}
     }

@@ -16,7 +16,11 @@ pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> 
     if !place.cluster.is_on_hosts() {
         list.add("updates", MINUTE, Work::Now(updates::let_in()?));
     }
-    if place.group.role.has_kubelet() { timers(list, place.group.role) } else { Ok(()) }
+    if !place.group.role.has_kubelet() {
+        return Ok(());
+    }
+    list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults()?));
+    timers(list, place.cluster, place.group.role)
 }
 
 /// Defines `approve`.
@@ -24,8 +28,8 @@ pub(super) fn approver() -> Result<String, String> {
     body("approve", json!({"address_path": format!("jsonpath={{.metadata.labels.{}}}", ADDRESS.replace('.', "\\."))}))
 }
 
-pub(super) fn timers(list: &mut List, role: Role) -> Result<(), String> {
-    let program = |user: &str| render("program.sh.j2", json!({"kubeconfig": format!("/etc/kubernetes/{user}.conf")}));
+pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: Role) -> Result<(), String> {
+    let program = |user: &str| super::steps::program(cluster, &format!("/etc/kubernetes/{user}.conf"));
     let report = program("kubelet")? + &render("report.sh.j2", json!({}))?;
     let mut timers = vec![timer("report", "Notes on the Node what this machine lacks", 3600, &report)];
     if role == Role::Etcd {

@@ -71,7 +71,9 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     }
     let leave = control_plane && has_others(cluster);
     let ignored = ignored.join(",");
-    let values = json!({"version": version, "first": first, "patches": patches, "ignored": ignored, "leave": leave});
+    let config = kubeadm::upgrade_file(cluster, &patches)?;
+    let values =
+        json!({"version": version, "first": first, "config": config, "patches": patches, "ignored": ignored, "leave": leave});
     let command = if first { "kubeadm upgrade apply" } else { "kubeadm upgrade node" };
     let part = if leave { body("part", json!({}))? } else { String::new() };
     list.named("upgrade", 30 * MINUTE, command, Work::Unit(part + &body("upgrade", values)?));

@@ -82,7 +82,7 @@ impl Site {
         let key = keygen(keys.path(), "id", "ed25519", "");
         let sshd = Sshd::start(&["ed25519"], &[public(&key)], command);
         let mut spec = cluster(&public(&key), &key, Path::new("/nonexistent"));
-        spec.packages = Packages::Apt { mirror: Some("http://127.0.0.1:1".into()), signing_key: None };
+        spec.packages = Packages::Apt { mirror: Some("http://127.0.0.1:1".into()), signing_key: None, key_text: None };
         spec.ssh.port = sshd.port;
         for group in &mut spec.groups {
             group.ssh_user = Some(crate::sshd::user());
@@ -252,9 +252,10 @@ async fn a_bastion_is_reached_at_its_public_address_or_else_the_private_one_and_
     }
 }
 
-/// Says what it is told to run, and runs nothing.
+/// Says what it is told to run, and runs only the frame around it.
 fn listing(to: &Path) -> String {
-    format!("ForceCommand printf '%s\\n' \"$SSH_ORIGINAL_COMMAND\" >>{}; cat >/dev/null", to.display())
+    let frame = "sed 's/; (.*); status=/; true; status=/' | sh";
+    format!("ForceCommand cat >/dev/null; printf '%s\\n' \"$SSH_ORIGINAL_COMMAND\" | tee -a {} | {frame}", to.display())
 }
 
 #[tokio::test]
@@ -319,8 +320,7 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
             );
         }
         let commands = std::fs::read_to_string(&sent).unwrap();
-        let changing =
-            commands.lines().filter(|command| !command.starts_with("if [ \"$(id -u)\" != 0 ] && sudo -n true")).count();
+        let changing = commands.lines().filter(|command| !command.contains("-ne 0 ] && sudo -n true")).count();
         match allowed {
             true => {
                 assert!(changing > NodeTask::ALL.len() && asked.load(Ordering::Relaxed) >= changing, "{changing}: {commands}")

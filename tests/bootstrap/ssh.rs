@@ -301,3 +301,19 @@ async fn a_command_over_its_limit_ends_the_call() {
     assert!(matches!(connection.call(call).await, Err(SshError::TooSlow { .. })));
     run(&program("true", "coreutils"), &[]);
 }
+
+#[tokio::test]
+async fn what_a_login_prints_around_a_command_is_no_part_of_its_output() {
+    let keys = tempfile::tempdir().unwrap();
+    let key = keygen(keys.path(), "id", "ed25519", "");
+    let noisy = "ForceCommand printf Welcome; echo hint >&2; sh -c \"$SSH_ORIGINAL_COMMAND\"; status=$?; echo Bye; exit $status";
+    let sshd = Sshd::start(&["ed25519"], &[public(&key)], noisy);
+    let connection = open(&sshd.target(&key, None)).await.unwrap();
+    for bytes in [&b""[..], b"no newline", b"\n\0\xff\n"] {
+        let output = ask(&connection, "cat; exit 3", bytes).await.unwrap();
+        assert_eq!((output.status, output.stdout.as_slice()), (Some(3), bytes));
+    }
+    let sshd = Sshd::start(&["ed25519"], &[public(&key)], "ForceCommand echo This account is not available.");
+    let error = ask(&open(&sshd.target(&key, None)).await.unwrap(), "true", b"").await.unwrap_err();
+    assert!(matches!(&error, SshError::NoShell { said, .. } if said.contains("not available")), "{error}");
+}

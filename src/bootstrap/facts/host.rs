@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use super::{Facts, Problem, judge, missing};
 use crate::clean;
-use crate::cluster::{Cluster, Host, InstanceGroup, Packages};
+use crate::cluster::{Cluster, Cni, Host, InstanceGroup, Packages};
 use crate::recipe::Bundle;
 use crate::recipe::steps::containerd_sums;
 use crate::recipe::system::system;
@@ -73,6 +73,42 @@ impl HostFacts {
         ["init", "join", "member"].iter().any(|step| self.facts.journal.contains_key(*step))
     }
 
+    pub fn has_address(&self, address: &str) -> bool {
+        self.links.iter().any(|link| link.address == address)
+    }
+
+    /// Whether it was prepared under this name. Stand-ins and hosts in the middle of a claim tell none.
+    pub fn is_node(&self, name: &str) -> bool {
+        ["", name].contains(&self.said("node"))
+    }
+
+    /// Why its facts cannot be trusted.
+    pub fn blind(&self, host: &Host) -> Option<Problem> {
+        if self.facts.root {
+            return super::unknown(&self.facts);
+        }
+        let (said, user) = (self.said("sudo"), Some(self.said("user")).filter(|user| !user.is_empty()).unwrap_or(&host.ssh.user));
+        let fix = match said.is_empty() || said.contains("password") {
+            true => format!("add there, with `sudo visudo`:  {user} ALL=(ALL) NOPASSWD: ALL"),
+            false => format!("let {user} run sudo without a password or a terminal, or log in as root"),
+        };
+        let said = if said.is_empty() { "sudo asks for a password, or is refused" } else { said };
+        Some(Problem { what: format!("{user} cannot become root: {said}"), fix })
+    }
+
+    /// What drop-ins do to containerd at its next start.
+    pub fn containerd(&self) -> Option<Problem> {
+        let [files, lost, refuses] = ["containerd_drop_ins", "containerd_lost", "containerd_refuses"].map(|name| self.said(name));
+        let what = match (lost, refuses) {
+            ("", "") => return None,
+            ("", why) => format!("containerd will not start with {files}: {why}"),
+            (lost, _) => {
+                format!("at its next start containerd loses {lost}, because {files} replaces the table of its CRI plugin")
+            }
+        };
+        Some(Problem { what, fix: "move those settings into [containerd] of the spec, and delete the file".into() })
+    }
+
     /// All that keeps it from joining.
     pub fn problems(&self, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Problem> {
         let mut problems = judge(&self.facts, cluster, group, identity);
@@ -101,6 +137,12 @@ impl HostFacts {
             format!("there:  sudo systemctl disable {swappers}"),
         );
         add(!units.is_empty(), format!("it has no unit {units}"), "install it, or correct network.after".into());
+        add(
+            self.said("vxlan") == "no" && cluster.network.cni != Cni::None && group.role.joins(),
+            "its kernel has no VXLAN, which the pod network needs".into(),
+            "install the kernel's extra modules (Ubuntu on a Raspberry Pi: linux-modules-extra-raspi), or another kernel".into(),
+        );
+        problems.extend(self.containerd());
         problems.extend(self.bundle(cluster, group));
         problems
     }
@@ -122,28 +164,64 @@ impl HostFacts {
     }
 
     /// What is worth knowing before it joins.
-    pub fn warnings(&self) -> impl Iterator<Item = String> {
+    pub fn warnings(&self, cluster: &Cluster, group: &InstanceGroup) -> Vec<String> {
         let name = &self.facts.hostname;
         let unresolved = (self.said("resolves") == "no")
             .then(|| format!("its hostname {name} does not resolve, which slows sudo; add it to /etc/hosts there"));
-        let firewall = Some(self.said("firewall")).filter(|name| !name.is_empty());
-        let firewall = firewall.map(|name| format!("{name} is on; it has to let other hosts and pods through"));
-        let runtime = (self.facts.cluster.is_empty() && !self.facts.containerd_config.is_empty()).then(|| {
-            "containerd restarts, and its config.toml is replaced until the host is reset; settings of your own belong in /etc/containerd/conf.d".into()
+        let proxy = (self.facts.source == "proxy").then(|| {
+"it reaches the package source only through apt's proxy; containerd pulls no image through that, so it needs a proxy of \
+             its own or a mirror in [[registries]]".to_owned()
+});
+        // The audit log alone takes up to 1.1 GB.
+        let wanted = if group.role.serves_api() { 1500 } else { 400 };
+        let logs = self.said("log_kib").parse::<u64>().ok().map(|kib| kib / 1024).filter(|mib| *mib < wanted).map(|mib| {
+            format!(
+                "/var/log holds {mib} MiB, and logs of Kubernetes take {wanted}; put it on the disk (Armbian: ENABLED=false in \
+                 /etc/default/armbian-ramlog)"
+            )
         });
-        unresolved.into_iter().chain(firewall).chain(runtime)
+        [unresolved, self.firewall(cluster), proxy, logs].into_iter().flatten().collect()
+    }
+
+    /// The firewalls that are on, and what they have to let through.
+    pub fn firewall(&self, cluster: &Cluster) -> Option<String> {
+        let names = Some(self.said("firewall").replace(' ', " and ")).filter(|names| !names.is_empty())?;
+        let tunnel = match cluster.network.cni {
+            Cni::Calico => ", 4789/udp",
+            Cni::Flannel => ", 8472/udp",
+            Cni::Cilium => ", 8472/udp, 4240/tcp",
+            Cni::None => "",
+        };
+        Some(format!(
+            "the firewall {names} is on; it has to let in 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel} from the other hosts, and to accept \
+             and forward all from {}",
+            cluster.network.pods
+        ))
+    }
+
+    /// What joining changes here that it does not change on every host. The reset undoes it.
+    pub fn changes(&self) -> Vec<String> {
+        let Facts { swap, container, cluster, containerd_config, .. } = &self.facts;
+        let swap = (*swap > 0 && matches!(container.as_str(), "" | "none"))
+            .then(|| format!("swap is turned off, also in /etc/fstab: {}", self.said("swap_areas")));
+        let is_own = cluster.is_empty() && !containerd_config.is_empty() && self.said("containerd_packaged") != "yes";
+        let runtime =
+            is_own.then(|| "containerd's config.toml is replaced; settings that are to stay belong in [containerd]".into());
+        [swap, runtime].into_iter().flatten().collect()
     }
 
     /// Why a host that has joined needs a roll.
-    pub fn behind(&self, cluster: &Cluster) -> Result<Vec<String>, String> {
+    pub fn behind(&self, cluster: &Cluster, group: &InstanceGroup) -> Result<Vec<String>, String> {
         let Facts { journal, containerd_config, container, swap, .. } = &self.facts;
-        let is_edited = !containerd_sums(cluster)?.contains(containerd_config);
+        // Other settings of the spec need no drain.
+        let is_written = !containerd_config.is_empty() && self.said("containerd_written") == containerd_config;
+        let is_edited = !is_written && !containerd_sums(cluster, &Default::default())?.contains(containerd_config);
         let is_undone = |step| match step {
             "container-runtime" => is_edited,
             "swap" => *swap > 0 && matches!(container.as_str(), "" | "none"),
             _ => false,
         };
-        let steps = system(cluster)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name));
+        let steps = system(cluster, group)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name));
         Ok(steps
             .map(|step| format!("step {}", step.name))
             .chain((self.said("reboot") == "yes").then(|| "a reboot is wanted".into()))

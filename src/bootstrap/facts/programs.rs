@@ -6,10 +6,13 @@ use crate::cluster::{Cluster, Image, InstanceGroup};
 
 /// Program, the last minor whose kubeadm wants it, and the Debian package that has it (`addExecChecks` in `cmd/kubeadm/app/preflight` of each minor). Of
 /// the others every Debian has all.
-const WANTED: [(&str, u32, &str); 3] =
-    [("conntrack", 31, "conntrack"), ("iptables", 32, "iptables"), ("crictl", 30, "cri-tools")];
+const WANTED: [(&str, u32, &str); 3] = [
+    ("conntrack", crate::recipe::packages::LAST_WITH_CONNTRACK, "conntrack"),
+    ("iptables", 32, "iptables"),
+    ("crictl", 30, "cri-tools"),
+];
 
-/// What neither the machine nor its bundle has. Packages from apt bring all of them.
+/// What neither the machine nor its bundle has. With apt, the step `packages` installs all of them.
 pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: impl Fn(&str) -> bool) -> Vec<Problem> {
     let version = cluster.kubernetes;
     let is_wanted = |(program, last, _): &&(&str, u32, &str)| {
@@ -18,8 +21,9 @@ pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: 
     };
     let problem = |(program, _, package): &(&str, u32, &str)| Problem {
         what: format!("{program} is missing, which kubeadm {} wants", version.minor_line()),
-        fix: format!(
-            "use an image with the package {package}, or add the program to the bundle's folder bin and to its SHA256SUMS"
+        fix: super::system_with(
+            cluster,
+            &format!("the package {package}, or add the program to the bundle's folder bin and to its SHA256SUMS"),
         ),
     };
     WANTED.iter().filter(is_wanted).map(problem).collect()

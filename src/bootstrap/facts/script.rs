@@ -6,14 +6,17 @@ use crate::cluster::{Cluster, Packages};
 use crate::recipe::packages::repository;
 use crate::recipe::template::render;
 
-/// With the address of another host it gathers those of a host as well.
-pub fn script(cluster: &Cluster, other: Option<&str>) -> Result<String, String> {
+/// With the group of a host and the address of another one, it gathers those of a host as well.
+pub fn script(cluster: &Cluster, host: Option<(&crate::cluster::InstanceGroup, &str)>) -> Result<String, String> {
     let ((source, port), bundle) = match &cluster.packages {
         Packages::Apt { mirror, .. } => (source_of(&repository(cluster, mirror.as_deref())), "no"),
         Packages::Bundle(_) => (Default::default(), "yes"),
     };
-    let host = other.map(|other| json!({"other": other, "after": cluster.network.underlay.after}));
-    render("steps/facts.sh.j2", json!({"source_host": source, "source_port": port, "bundle": bundle, "host": host}))
+    let configs =
+        host.map(|(group, _)| crate::recipe::steps::containerd_configs(cluster, &cluster.containerd(group))).transpose()?;
+    let host = host.map(|(_, other)| json!({"other": other, "after": cluster.network.underlay.after}));
+    let values = json!({"source_host": source, "source_port": port, "bundle": bundle, "host": host, "configs": configs});
+    render("steps/facts.sh.j2", values)
 }
 
 /// Host and port of a URL, for the question whether it can be reached.

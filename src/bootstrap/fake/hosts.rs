@@ -11,22 +11,26 @@ use crate::task::NodeTask;
 pub(super) struct Disk(String);
 
 impl Disk {
-    pub(super) fn write(&mut self, task: NodeTask, fleet: &Fleet) {
+    pub(super) fn write(&mut self, task: NodeTask, fleet: &Fleet, machine: &Machine) {
+        let Some(group) = fleet.group_of(machine) else { return };
         match task {
             NodeTask::Prepare | NodeTask::Refresh | NodeTask::Upgrade | NodeTask::UpgradeFirst => {
-                let [config, _] = containerd_sums(&fleet.cluster).unwrap_or_default();
+                let [config, _] = containerd_sums(&fleet.cluster, &Default::default()).unwrap_or_default();
                 let owner = identity(&fleet.cluster, &fleet.pki).unwrap_or_default();
                 self.0 += &format!(
-                    "fact cluster {owner}\nfact uid {}\nfact containerd_config {config}\nfact reboot no\nfact swap 0\n",
-                    fleet.uid
+                    "fact cluster {owner}\nfact uid {}\nfact node {}\nfact containerd_config {config}\nfact reboot no\nfact swap 0\n",
+                    fleet.uid, machine.node
                 );
                 self.0.extend(
-                    system(&fleet.cluster).into_iter().flatten().map(|step| format!("journal {} {} -\n", step.name, step.hash)),
+                    system(&fleet.cluster, group)
+                        .into_iter()
+                        .flatten()
+                        .map(|step| format!("journal {} {} -\n", step.name, step.hash)),
                 );
             }
             NodeTask::Reset => self.0.clear(),
             NodeTask::Ready | NodeTask::JoinWorker | NodeTask::InitEtcd | NodeTask::JoinEtcd => {
-                self.0 += "journal join - -\njournal timers - -\n"
+                self.0 += "journal join - -\njournal timers - -\njournal defaults - -\n"
             }
             _ => {}
         }
@@ -51,6 +55,11 @@ impl FakeNodes {
     /// A host says these lines as well.
     pub fn tell(&self, host: &str, lines: &str) {
         self.lock().hosts.entry(host.into()).or_default().0 += &format!("{lines}\n");
+    }
+
+    /// A host has nothing of a cluster any more.
+    pub fn reinstall(&self, host: &str) {
+        self.lock().hosts.remove(host);
     }
 
     /// Hosts that have something of a cluster on them.

@@ -9,6 +9,7 @@ use crate::bootstrap::line::{PROBE, ROOT};
 use crate::bootstrap::ssh::{Call, Stdin};
 use crate::clean;
 use crate::cluster::Role;
+use crate::recipe::steps::environment;
 use crate::recipe::template::render;
 
 const QUESTION_LIMIT: Duration = Duration::from_secs(120);
@@ -34,7 +35,8 @@ impl SshNodes {
     pub(super) async fn question(&self, query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, Failure> {
         let line = self.near(fleet, machine, &silent()).await?;
         let command = if query == Query::Host { PROBE } else { ROOT };
-        let script = question(query, machine, fleet).map_err(Failure::plain)?;
+        let script = environment(&fleet.cluster).and_then(|head| Ok(head + &question(query, machine, fleet)?));
+        let script = script.map_err(Failure::plain)?;
         let mut attempt = 0;
         let output = loop {
             // A machine that is down is an answer too.
@@ -67,7 +69,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Host => {
             let other = fleet.cluster.hosts().map(|(_, host)| host).find(|host| host.name != machine.node);
             let other = other.map_or("", |host| host.private_address.as_ref().unwrap_or(&host.ssh.address));
-            return facts::script(&fleet.cluster, Some(other));
+            return facts::script(&fleet.cluster, fleet.group_of(machine).map(|group| (group, other)));
         }
         Query::Endpoint(server) => return render("steps/ask-endpoint.sh.j2", serde_json::json!({"server": server})),
         Query::Reach(targets) => return render("steps/reach.sh.j2", serde_json::json!({"targets": targets})),
@@ -83,10 +85,9 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Look => return with_certificates("look"),
         Query::News => return with_certificates("news"),
         Query::Etcd | Query::EtcdStatus => {
-            let path = "export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n";
             let asked = if query == Query::Etcd { "etcd" } else { "etcd-status" };
             let [tool, asked] = ["etcdctl", asked].map(|name| render(&format!("steps/{name}.sh.j2"), serde_json::json!({})));
-            return Ok(format!("{path}{}{}", tool?, asked?));
+            return Ok(tool? + &asked?);
         }
         Query::Deprecated => return render("steps/deprecated.sh.j2", serde_json::json!({})),
         Query::Budgets => return render("steps/budgets.sh.j2", serde_json::json!({"selector": "status.phase!=Succeeded"})),

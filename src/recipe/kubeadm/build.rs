@@ -63,6 +63,7 @@ fn documents(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>, cert_sans:
         local_api_endpoint: endpoint(place.machine),
         node_registration: registration(place, api),
         patches: patches_of(place),
+        timeouts: super::timeouts::all(place.cluster),
     };
     let documents = [
         document("kubeadm/init.yaml.j2", &init)?,
@@ -91,10 +92,12 @@ pub fn join_file(place: Place<'_>, discovery: &Discovery) -> Result<Secret, Stri
                 api_server_endpoint: control_plane_endpoint(place.cluster),
                 ca_cert_hashes: vec![discovery.ca_cert_hash.clone()],
             },
+            timeout: super::timeouts::discovery(place.cluster),
         },
         node_registration: registration(place, api),
         control_plane: place.group.role.serves_api().then(|| JoinControlPlane { local_api_endpoint: endpoint(place.machine) }),
         patches: patches_of(place),
+        timeouts: super::timeouts::all(place.cluster),
     };
     document("kubeadm/join.yaml.j2", &join).map(Secret::new)
 }
@@ -193,6 +196,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
         },
         encryption_algorithm: (api == KubeadmApi::V1Beta4).then_some("ECDSA-P256"),
         api_server: ApiServer {
+            timeout: super::timeouts::control_plane(place.cluster),
             cert_sans,
             component: Component::new(api, api_server::flags(), api_server::volumes(), &components.api_server),
         },

@@ -6,6 +6,7 @@ mod check;
 mod files;
 pub mod model;
 mod patches;
+mod timeouts;
 
 pub use api_server::{api_server_files, encryption_file};
 pub use build::{
@@ -14,6 +15,7 @@ pub use build::{
 pub(crate) use check::document;
 pub use files::component_files;
 pub use patches::patch_files;
+pub use timeouts::upgrade_file;
 
 use crate::secret::Secret;
 

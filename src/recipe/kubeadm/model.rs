@@ -44,6 +44,8 @@ pub struct InitConfiguration {
     pub node_registration: NodeRegistration,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub patches: Option<Patches>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeouts: Option<BTreeMap<&'static str, String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -119,6 +121,8 @@ pub struct Networking {
 pub struct ApiServer {
     #[serde(rename = "certSANs")]
     pub cert_sans: Vec<String>,
+    #[serde(rename = "timeoutForControlPlane", skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<String>,
     #[serde(flatten)]
     pub component: Component,
 }
@@ -204,12 +208,16 @@ pub struct JoinConfiguration {
     pub control_plane: Option<JoinControlPlane>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub patches: Option<Patches>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeouts: Option<BTreeMap<&'static str, String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct JoinDiscovery {
     pub bootstrap_token: TokenDiscovery,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

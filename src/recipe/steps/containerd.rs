@@ -1,28 +1,63 @@
 //! containerd and its configuration.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::body;
-use crate::cluster::{Cluster, policy};
+use crate::cluster::components::lay_over;
+use crate::cluster::{Cluster, Fields, InstanceGroup, policy};
 use crate::digest::sha256;
 use crate::recipe::kubeadm::CRI_SOCKET;
 use crate::recipe::template::render;
 
-/// `/etc/containerd/config.toml` for containerd 1.x and 2.x.
-pub(crate) fn containerd_configs(cluster: &Cluster) -> Result<[String; 2], String> {
+/// The limit of open files that pods inherit, as kops and Docker's packages set it.
+const OPEN_FILES: u32 = 1_048_576;
+
+/// `/etc/containerd/config.toml` for containerd 1.x and 2.x, with these settings of the spec.
+pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields) -> Result<[String; 2], String> {
     let values = json!({"pause": policy(cluster.kubernetes).sandbox_image()});
-    Ok([render("containerd/v2.toml.j2", &values)?, render("containerd/v3.toml.j2", &values)?])
+    let [v2, v3] = [render("containerd/v2.toml.j2", &values)?, render("containerd/v3.toml.j2", &values)?];
+    if settings.is_empty() {
+        return Ok([v2, v3]);
+    }
+    // containerd 2 reads both versions of the file, so the settings choose one.
+    let mut plugins = settings.get("plugins").and_then(Value::as_object).into_iter().flat_map(Fields::keys);
+    let is_v3 = settings.get("version").is_some_and(|version| version == 3) || plugins.any(|name| name.contains(".cri.v1."));
+    let mut fields: Fields = toml::from_str(if is_v3 { &v3 } else { &v2 }).map_err(|error| error.to_string())?;
+    lay_over(&mut fields, settings);
+    let text = toml::to_string(&fields).map_err(|error| format!("[containerd] of the spec cannot be written: {error}"))?;
+    let text = format!("# Written by kubewright; changes are overwritten.\n{text}");
+    Ok([text.clone(), text])
 }
 
-pub(crate) fn container_runtime(cluster: &Cluster, apt: bool) -> Result<String, String> {
-    let [config_v2, config_v3] = containerd_configs(cluster)?;
+fn values(cluster: &Cluster, group: &InstanceGroup) -> Result<Value, String> {
+    let settings = cluster.containerd(group);
     let (major, minor, _) = policy(cluster.kubernetes).containerd_minimum;
-    let crictl = format!("runtime-endpoint: {CRI_SOCKET}\nimage-endpoint: {CRI_SOCKET}\n");
-    let values = json!({"apt": apt, "minimum": [major, minor], "config_v2": config_v2, "config_v3": config_v3, "crictl": crictl});
-    body("container-runtime", values)
+    Ok(json!({
+        "configs": containerd_configs(cluster, &settings)?, "has_settings": !settings.is_empty(), "minimum": [major, minor],
+        "apt": cluster.has_apt(), "crictl": format!("runtime-endpoint: {CRI_SOCKET}\nimage-endpoint: {CRI_SOCKET}\n"),
+    }))
+}
+
+pub(crate) fn container_runtime(cluster: &Cluster, group: &InstanceGroup) -> Result<String, String> {
+    body("container-runtime", values(cluster, group)?)
+}
+
+/// For a machine that has joined.
+pub(crate) fn containerd_settings(cluster: &Cluster, group: &InstanceGroup) -> Result<String, String> {
+    body("containerd-settings", values(cluster, group)?)
 }
 
 /// Checksums of the configurations that containerd may have.
-pub(crate) fn containerd_sums(cluster: &Cluster) -> Result<[String; 2], String> {
-    Ok(containerd_configs(cluster)?.map(sha256))
+pub(crate) fn containerd_sums(cluster: &Cluster, settings: &Fields) -> Result<[String; 2], String> {
+    Ok(containerd_configs(cluster, settings)?.map(sha256))
+}
+
+/// The drop-in of containerd's unit.
+pub(crate) fn containerd_limits() -> String {
+    format!("# Written by kubewright; changes are overwritten.\n[Service]\nLimitNOFILE={OPEN_FILES}\n")
+}
+
+/// The step that replaces harmful defaults of distributions.
+pub(crate) fn defaults() -> Result<String, String> {
+    body("defaults", json!({"limits": containerd_limits(), "open_files": OPEN_FILES}))
 }

@@ -1,0 +1,196 @@
+//! What about a machine stands in the way of its becoming a node.
+
+use std::net::Ipv4Addr;
+
+use ipnet::Ipv4Net;
+
+use super::{Facts, Problem};
+use crate::cluster::policy::has_old_signatures;
+use crate::cluster::ranges::{free_range, overlap};
+use crate::cluster::{Cluster, InstanceGroup, Network, Packages, policy};
+use crate::inspect::CLOCK_LIMIT;
+
+/// How to get a system with something: an instance is made from an image, and a host has an owner.
+pub(super) fn system_with(cluster: &Cluster, what: &str) -> String {
+    match cluster.is_on_hosts() {
+        true => format!("give the host {what}"),
+        false => format!("use an image with {what}"),
+    }
+}
+
+/// The spec says that the kubelet may run on cgroup v1.
+fn accepts_cgroup_v1(cluster: &Cluster, group: &InstanceGroup) -> bool {
+    let own = group.settings.kubelet.get("failCgroupV1");
+    own.or_else(|| cluster.components.kubelet.get("failCgroupV1")).is_some_and(|fails| fails == false)
+}
+
+/// What of a machine this version of Kubernetes does not take: asked also where it ran an older one until now.
+pub fn suits(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> Vec<Problem> {
+    let (policy, version) = (policy(cluster.kubernetes), cluster.kubernetes);
+    let mut problems = Vec::new();
+    let mut add = |is: bool, what: String, fix: &str| {
+        if is {
+            problems.push(Problem { what, fix: fix.into() });
+        }
+    };
+    let old = facts.cgroup == 1 && !policy.cgroup_v1;
+    let accepted = accepts_cgroup_v1(cluster, group);
+    add(
+        old && !accepted,
+        format!("cgroup v1: the kubelet of Kubernetes {} refuses it", version.minor_line()),
+        &system_with(cluster, "cgroup v2, or set failCgroupV1 = false in the kubelet settings of the instance group"),
+    );
+    add(
+        old && accepted && !cluster.ignores(group, "SystemVerification"),
+        format!("cgroup v1: the preflight of kubeadm {} refuses it", version.minor_line()),
+        &system_with(cluster, "cgroup v2, or name SystemVerification in ignore_preflight_errors of the instance group"),
+    );
+    if let Some((major, minor)) = major_minor(&facts.containerd) {
+        let (wanted_major, wanted_minor, _) = policy.containerd_minimum;
+        add(
+            (major, minor) < (wanted_major, wanted_minor),
+            format!("containerd {} is too old; Kubernetes {version} needs {wanted_major}.{wanted_minor}", facts.containerd),
+            &system_with(cluster, "a newer containerd"),
+        );
+    }
+    problems
+}
+
+/// A clock that would make certificates of another time.
+pub fn clock(facts: &Facts) -> Option<Problem> {
+    let is = if facts.clock_ahead > 0.0 { "ahead" } else { "behind" };
+    (facts.clock_ahead.abs() > CLOCK_LIMIT).then(|| Problem {
+        what: format!("the clock is {:.0} s {is}", facts.clock_ahead.abs()),
+        fix: "set the clocks of this machine and of the node right (chrony)".into(),
+    })
+}
+
+/// A command of the script has failed, and its facts would read as if there were nothing.
+pub(super) fn unknown(facts: &Facts) -> Option<Problem> {
+    let commands = Vec::from_iter(facts.unknown.iter().map(String::as_str)).join(", ");
+    (!commands.is_empty()).then(|| Problem {
+        what: format!("it cannot be judged, because these commands fail there: {commands}"),
+        fix: "install or fix them, then run the same command again".into(),
+    })
+}
+
+/// Everything that is wrong with a machine of a group, at once. `identity` is the cluster's, as in [`Facts::cluster`].
+pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Problem> {
+    if let Some(problem) = unknown(facts) {
+        return vec![problem];
+    }
+    let on_hosts = cluster.is_on_hosts();
+    let mut problems = Vec::new();
+    let mut add = |is: bool, what: String, fix: &str| {
+        if is {
+            problems.push(Problem { what, fix: fix.into() });
+        }
+    };
+    add(
+        !facts.root,
+        "`sudo -n` asks for a password or is refused".into(),
+        "allow the login user to use sudo without a password (NOPASSWD)",
+    );
+    add(
+        !["debian", "ubuntu"].contains(&facts.os_id.as_str()),
+        format!("the operating system is {}", if facts.os_name.is_empty() { "unknown" } else { &facts.os_name }),
+        &system_with(cluster, "Debian or Ubuntu"),
+    );
+    add(!facts.systemd, "systemd is not running".into(), &system_with(cluster, "systemd"));
+    add(
+        !["x86_64", "aarch64"].contains(&facts.arch.as_str()),
+        format!("the architecture is {}", facts.arch),
+        "use a machine with amd64 or arm64",
+    );
+    let control_plane = group.role.serves_api();
+    for small in cluster.too_small(group, facts.cpus, facts.memory_kib / 1024) {
+        add(true, small.what, &small.fix);
+    }
+    let (disk, wanted) = (facts.disk_free_kib / 1024, if control_plane { 4096 } else { 2048 });
+    add(
+        disk < wanted,
+        format!("{disk} MiB free on /var/lib are too few ({wanted})"),
+        if on_hosts { "make room there" } else { "use a larger volume" },
+    );
+    if let Some(wrong) = clock(facts) {
+        add(true, wrong.what, &wrong.fix);
+    }
+    add(
+        facts.cloud_init == "error",
+        "cloud-init ended with an error".into(),
+        "see /var/log/cloud-init-output.log on the machine",
+    );
+    let Network { pods, services, .. } = cluster.network;
+    for (key, range, other) in [("pods", pods, services), ("services", services, pods)] {
+        let taken: Vec<Ipv4Net> = facts.routes.iter().filter_map(range_of).chain([other]).collect();
+        let fix = match free_range(&taken, range.prefix_len()) {
+            Some(free) => format!("for a new cluster, write in [network]:  {key} = \"{free}\"; a live one keeps its ranges"),
+            None => format!("write a smaller range into network.{key}"),
+        };
+        for (destination, interface) in facts.routes.iter().filter(|route| range_of(route).is_some_and(|net| overlap(net, range)))
+        {
+            add(true, format!("its route {destination} by {interface} overlaps network.{key} {range}"), &fix);
+        }
+    }
+    let foreign = match facts.cluster.as_str() {
+        "" => !facts.kubernetes.is_empty(),
+        known => known != identity,
+    };
+    let owner = match facts.cluster.split(' ').next() {
+        None | Some("") => format!("there is a kubeadm cluster already ({})", facts.kubernetes.join(", ")),
+        Some(name) => format!("this machine belongs to another cluster ({name})"),
+    };
+    // Nobody here knows whether that cluster still needs it.
+    add(foreign, owner, "take it out of that cluster first, or use another machine");
+    problems.extend(suits(facts, cluster, group));
+    let mut add = |is: bool, what: String, fix: &str| {
+        if is {
+            problems.push(Problem { what, fix: fix.into() });
+        }
+    };
+    match &cluster.packages {
+        Packages::Apt { .. } => {
+            add(!facts.apt, "apt-get is missing".into(), &system_with(cluster, "Debian or Ubuntu"));
+            let way = if on_hosts { "route, DNS, firewall" } else { "NAT gateway, security group" };
+            let fix = format!("open the way out ({way}), or use a mirror or a bundle (packages)");
+            add(facts.source == "no", "the package source cannot be reached".into(), &fix);
+            add(
+                facts.source == "environment",
+                "the package source cannot be reached without the proxy of its environment, which steps do not use".into(),
+                "give apt that proxy (Acquire::https::Proxy in /etc/apt/apt.conf.d), or use a mirror or a bundle (packages)",
+            );
+            let is_debian_13 = facts.os_id == "debian" && facts.os_version.parse().is_ok_and(|version: u32| version >= 13);
+            add(
+                is_debian_13 && has_old_signatures(cluster),
+                format!(
+                    "{} refuses the old signatures of the package repository of Kubernetes {}",
+                    facts.os_name,
+                    cluster.kubernetes.minor_line()
+                ),
+                "use Kubernetes 1.31 or newer, or a bundle (packages)",
+            );
+        }
+        Packages::Bundle(_) => add(
+            facts.containerd.is_empty(),
+            "containerd is missing and an air-gapped bundle does not bring it".into(),
+            &system_with(cluster, "the package containerd"),
+        ),
+    }
+    problems
+}
+
+/// Interfaces that pod networks make, and leave behind.
+const OF_POD_NETWORKS: [&str; 7] = ["cni0", "flannel", "cali", "vxlan.calico", "tunl", "cilium", "lxc"];
+
+/// The range of a route that is not a pod network's.
+fn range_of((destination, interface): &(String, String)) -> Option<Ipv4Net> {
+    let net = destination.parse::<Ipv4Net>().ok().or_else(|| destination.parse::<Ipv4Addr>().ok().map(Ipv4Net::from));
+    let own = OF_POD_NETWORKS.iter().any(|name| interface.starts_with(name));
+    // VPNs take the default route as two halves.
+    net.filter(|net| !own && net.prefix_len() > 1)
+}
+
+fn major_minor(version: &str) -> Option<(u32, u32)> {
+    let mut parts = version.trim_start_matches('v').split('.');
+    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
+}

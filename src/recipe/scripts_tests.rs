@@ -1,0 +1,120 @@
+//! The libraries of the scripts, and steps that no container can show, in a shell with stand-ins for programs.
+
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use serde_json::json;
+
+use super::steps::body;
+
+/// Runs a script with these programs first on its PATH; gives whether it ended well, and all that it printed.
+fn run(programs: &[(&str, &str)], factor: u32, script: &str) -> (bool, String) {
+    let directory = tempfile::tempdir().unwrap();
+    for (name, text) in programs {
+        let path = directory.path().join(name);
+        std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let environment = body("environment", json!({"factor": factor})).unwrap();
+    let whole = format!("set -eu\nexec 2>&1\n{environment}DIR=$PWD PATH=$PWD:$PATH\nfail() {{ echo \"$*\"; exit 1; }}\n{script}");
+    let proxies = ["http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]
+        .map(|name| (name, "http://proxy.test"));
+    let output = Command::new("sh").args(["-c", &whole]).current_dir(directory.path()).envs(proxies).output().unwrap();
+    (output.status.success(), String::from_utf8(output.stdout).unwrap())
+}
+
+#[test]
+fn only_downloads_use_a_proxy_and_that_of_apt_comes_first() {
+    assert_eq!(run(&[], 1, "env | grep -i '^[a-z]*_proxy' || true"), (true, String::new()));
+    let script = body("fetch", json!({})).unwrap() + "get file url";
+    for (of_apt, tried) in
+        [("", "http://proxy.test\n"), ("echo \"proxy='http://apt.test'\"", "http://apt.test\nhttp://proxy.test\n")]
+    {
+        assert_eq!(run(&[("apt-config", of_apt), ("curl", "echo $https_proxy; false")], 1, &script), (false, tried.into()));
+    }
+}
+
+#[test]
+fn the_factor_reaches_pauses_time_limits_and_requests_but_not_the_time_of_a_drain() {
+    let programs = ["sleep", "timeout", "kubectl"].map(|name| (name, "echo \"$@\""));
+    let script = "sleep 0.5; timeout 20 a b; kubectl --request-timeout=5s drain 'a b' --timeout=9s";
+    assert_eq!(run(&programs, 3, script).1, "1.5\n60 a b\n--request-timeout=15s drain a b --timeout=9s\n");
+    assert_eq!(run(&programs, 1, script).1, "0.5\n20 a b\n--request-timeout=5s drain a b --timeout=9s\n");
+}
+
+/// The example "GET Bucket (List Objects)" of the S3 API reference, "Signature Calculations for the Authorization Header".
+#[test]
+fn a_request_is_signed_as_in_the_example_of_aws() {
+    let empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    let headers = format!("host:examplebucket.s3.amazonaws.com\nx-amz-content-sha256:{empty}\nx-amz-date:20130524T000000Z");
+    let call = format!(
+        "authorization ID wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY 20130524T000000Z us-east-1 GET / 'max-keys=2&prefix=J' '{headers}' {empty}"
+    );
+    let wanted = "AWS4-HMAC-SHA256 Credential=ID/20130524/us-east-1/s3/aws4_request, SignedHeaders=host;x-amz-content-sha256;x-amz-date, \
+        Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7";
+    assert_eq!(run(&[], 1, &(body("sigv4", json!({})).unwrap() + &call)), (true, wanted.into()));
+}
+
+#[test]
+fn a_listing_that_fails_ends_the_inventory_or_is_noted_as_unknown() {
+    let kinds = [
+        ("ip", "link"),
+        ("systemctl", "unit"),
+        ("dpkg-query", "package"),
+        ("ctr", "image"),
+        ("iptables-save", "iptables"),
+        ("ip6tables-save", "ip6tables"),
+    ];
+    let script = body("inventory", json!({})).unwrap() + "inventory list; cat list";
+    for (failing, kind) in kinds {
+        let programs = kinds.map(|(name, _)| (name, if name == failing { "exit 1" } else { "" }));
+        let wanted = match ["link", "unit", "package"].contains(&kind) {
+            true => (false, format!("cause: the {kind}s of this host cannot be listed; run the same command again\n")),
+            false => (true, format!("unknown {kind}\n")),
+        };
+        assert_eq!(run(&programs, 1, &script), wanted);
+    }
+}
+
+/// systemd 257 calls `swapoff` without a device for a unit that was masked first.
+#[test]
+fn swap_is_off_before_its_units_are_masked() {
+    let systemctl = "case $1 in list-units) printf '%s\\n' 'dev-disk-by\\x2duuid-1.swap loaded' 'swap.img.swap loaded' ;; *) printf '%s\\n' \"$*\" ;; esac";
+    let step = body("swap", json!({})).unwrap().replace("/etc/fstab", "fstab").replace("/proc/swaps", "/dev/null");
+    let script = format!("container() {{ false; }}\necho '/swap.img none swap sw' >fstab\n{step}main; cat fstab");
+    let wanted = "turning swap off\nswapoff --all\nmask --quiet --no-reload -- dev-disk-by\\x2duuid-1.swap swap.img.swap\n\
+        # turned off by kubewright: /swap.img none swap sw\n";
+    assert_eq!(run(&[("systemctl", systemctl), ("swapoff", "echo swapoff $*")], 1, &script), (true, wanted.into()));
+}
+
+#[test]
+fn conntrack_is_installed_for_the_minors_whose_kubeadm_wants_it() {
+    let mut cluster = crate::desired::fixture::cluster();
+    for minor in crate::cluster::KubernetesVersion::SUPPORTED_MINORS {
+        cluster.kubernetes.minor = minor;
+        assert_eq!(super::packages::apt_packages(&cluster, &[]).unwrap().contains("curl gpg conntrack;"), minor <= 31);
+    }
+}
+
+#[test]
+fn settings_of_containerd_are_merged_into_the_version_of_the_file_that_they_are_written_for() {
+    let cluster = crate::desired::fixture::cluster();
+    let cases = [("io.containerd.grpc.v1.cri", 2), ("io.containerd.cri.v1.images", 3), ("io.containerd.gc.v1.scheduler", 2)];
+    for (plugin, version) in cases {
+        let settings = json!({"plugins": {plugin: {"own": 1}}}).as_object().unwrap().clone();
+        for text in super::steps::containerd_configs(&cluster, &settings).unwrap() {
+            let read: serde_json::Value = toml::from_str(&text).unwrap();
+            assert_eq!((&read["version"], &read["plugins"][plugin]["own"]), (&json!(version), &json!(1)));
+            assert!(text.contains("SystemdCgroup = true") && text.contains("/opt/cni/bin"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_mirror_with_the_path_of_a_project_is_asked_at_that_path() {
+    for (mirror, overrides) in [("https://a.test", false), ("https://a.test/v2", false), ("https://a.test/v2/hub", true)] {
+        let text =
+            super::template::render("containerd/hosts.toml.j2", json!({"mirrors": [mirror], "authorization": null})).unwrap();
+        assert_eq!(text.contains("override_path = true"), overrides, "{text}");
+    }
+}
