@@ -32,6 +32,7 @@ pub mod pki;
 pub mod plan;
 pub mod recipe;
 pub mod recorded;
+pub mod remedy;
 pub mod report;
 pub mod rolling;
 pub mod secret;

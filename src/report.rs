@@ -10,7 +10,7 @@ use crate::plan::{Action, Call, Verb, Work};
 #[cfg(test)]
 mod made_up;
 pub mod picture;
-mod remedy;
+mod refusals;
 pub mod timeline;
 
 /// Exit codes of the program, see the table in the design.
@@ -98,7 +98,7 @@ fn of_cloud(what: &str, error: &CloudError) -> Trouble {
     if let Some(quota) = crate::cloud::codes::quota(&error.code).filter(|quota| !error.message.contains(quota)) {
         trouble = trouble.row("quota", quota);
     }
-    if let Some(remedy) = remedy::of(error) {
+    if let Some(remedy) = refusals::of(error) {
         return trouble.next(remedy);
     }
     let next = match error.class {

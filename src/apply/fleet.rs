@@ -21,7 +21,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
         let node = state.nodes.get(name).filter(|node| node.instance == record.id);
         let (private, public) = addresses.get(resource).cloned().unwrap_or_default();
         let serves = |phase: NodePhase| phase.serves() || (inputs.in_place && phase == NodePhase::Drained);
-        if group.role.serves_api() && node.is_some_and(|node| serves(node.phase)) {
+        if group.role.serves_api() && !Slot::is_former(name) && node.is_some_and(|node| serves(node.phase)) {
             ready_control_planes.push(name.clone());
         }
         let machine = Machine {
@@ -43,7 +43,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
     let mut apart: Vec<_> =
         inputs.cluster.has_etcd_apart().then(|| state.served(&inputs.cluster, Role::Etcd)).into_iter().flatten().collect();
     apart.sort_by_key(|(_, node, _)| node.phase);
-    let etcd_machines = apart.into_iter().map(|(slot, ..)| slot.clone()).collect();
+    let etcd_machines = apart.into_iter().map(|(slot, ..)| slot.clone()).filter(|slot| !Slot::is_former(slot)).collect();
     Fleet {
         uid: state.uid.clone(),
         cluster: inputs.cluster.clone(),

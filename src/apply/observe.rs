@@ -126,7 +126,7 @@ pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>,
 /// Hosts in the form of instances. Each counts as running: only SSH can tell otherwise.
 pub fn hosts(state: &State) -> Vec<Instance> {
     let each = state.hosts.iter().map(|(slot, KnownHost { host, role })| Instance {
-        id: host.name.clone(),
+        id: if Slot::is_former(slot) { Slot::former(&host.name) } else { host.name.clone() },
         state: InstanceState::Running,
         zone: host.zone().into(),
         private_address: host.private_address.clone(),

@@ -82,6 +82,9 @@ pub struct NodeError {
 /// The step at which a host without a known key is refused.
 const UNPINNED: &str = "host-key";
 
+/// The step at which a machine with another key than the pinned one is refused.
+const OTHER_KEY: &str = "pinned-host-key";
+
 /// What a drain ends with that has had its time, and left pods.
 const OVERDUE: i32 = 75;
 
@@ -107,6 +110,16 @@ impl NodeError {
     /// The line that pins the key which a refused host has offered.
     pub fn line_to_pin(&self) -> Option<&String> {
         self.stderr.first().filter(|_| self.step == UNPINNED)
+    }
+
+    /// The key that a machine has offered in place of the pinned one.
+    pub fn changed_host_key(&self) -> Option<&String> {
+        self.stderr.first().filter(|_| self.step == OTHER_KEY)
+    }
+
+    /// Whether the machine ran the command. Otherwise the error says nothing about what runs there.
+    pub fn is_answer(&self) -> bool {
+        self.exit.is_some()
     }
 
     /// A drain had all of its time, and pods are left.

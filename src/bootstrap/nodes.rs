@@ -358,6 +358,9 @@ impl From<SshError> for Failure {
         if let SshError::Unpinned { line, .. } = &error {
             return Self { stderr: vec![crate::clean::line(line)], ..Self::at(UNPINNED, error.to_string()) };
         }
+        if let SshError::HostKey { key, .. } = &error {
+            return Self { stderr: vec![crate::clean::line(key)], ..Self::at(super::OTHER_KEY, error.to_string()) };
+        }
         Self { retryable: error.is_retryable(), here: error.is_here(), ..Self::at("ssh", error.to_string()) }
     }
 }

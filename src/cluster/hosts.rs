@@ -101,7 +101,10 @@ impl Host {
         let SshServer { address, user, .. } = &self.ssh;
         let port = self.ssh.given_port().filter(|port| *port != 22).map(|port| format!("-p {port} ")).unwrap_or_default();
         let through = self.bastion.as_ref().map(|jump| format!("-J {}@{}:{} ", jump.user, jump.address, jump.port));
-        format!("ssh {port}{}{user}@{address}", through.unwrap_or_default())
+        // The default gives way to `User` of ~/.ssh/config, which an IP address seldom has.
+        let is_alias = self.ssh.given_user().is_none() && address.parse::<std::net::Ipv4Addr>().is_err();
+        let user = if is_alias { String::new() } else { format!("{user}@") };
+        format!("ssh {port}{}{user}{address}", through.unwrap_or_default())
     }
 }
 

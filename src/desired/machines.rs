@@ -136,7 +136,7 @@ fn if_said<T: Default + PartialEq + serde::Serialize>(before: &str, setting: &T)
 
 /// The name of an EC2 instance in Kubernetes: its id, which no later machine has, as it may have its slot or address. The id of a host is its name.
 pub fn node_name(instance: &str) -> &str {
-    instance
+    instance.strip_suffix(Slot::FORMER).unwrap_or(instance)
 }
 
 /// Whether a machine of this tag was made with these settings.

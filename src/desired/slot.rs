@@ -32,6 +32,19 @@ impl Slot {
         text.contains('.')
     }
 
+    /// No name of a host has a tilde.
+    pub(super) const FORMER: &str = "~former";
+
+    /// The slot, or the id, by which a host is remembered as it was before it was reinstalled.
+    pub fn former(text: &str) -> String {
+        format!("{text}{}", Self::FORMER)
+    }
+
+    /// Nobody is there to connect to: its address is its successor's.
+    pub fn is_former(text: &str) -> bool {
+        text.ends_with(Self::FORMER)
+    }
+
     /// The role of the slot of this text.
     pub fn role(text: &str, cluster: &Cluster) -> Option<Role> {
         Some(cluster.group(&Self::read(text, &cluster.region)?.group)?.role)

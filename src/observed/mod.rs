@@ -79,6 +79,8 @@ pub struct SeenHost {
     pub system: String,
     /// What a roll would mend.
     pub behind: Vec<String>,
+    /// What changes on it when it joins, beyond what every host gets.
+    pub changes: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

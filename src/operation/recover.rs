@@ -174,7 +174,7 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
 /// Each host has the cluster's uid, and a journal that tells how far it came. One that says nothing counts as joined, so that it leaves as such.
 async fn from_hosts(env: &Env, state: &mut State) -> Result<(), OperationError> {
     let cluster = state.model.clone();
-    let survey = survey(env, Some(&cluster), state).await?;
+    let survey = survey(env, Some(&cluster), false, state).await?;
     let Some(ours) = survey.facts.values().find(|said| said.facts.cluster == survey.identity) else {
         return Err(if survey.errors.is_empty() {
             env.nowhere(&cluster.name).await?
@@ -192,8 +192,10 @@ async fn from_hosts(env: &Env, state: &mut State) -> Result<(), OperationError> 
                 .get(&slot)
                 .is_none_or(|said| said.facts.cluster == survey.identity && said.facts.journal.contains_key(step))
         };
+        // The step came with the fourth line of the upkeep.
+        let has = if did("defaults") { upkeep(group.role) } else { upkeep(group.role).min(3) };
         if did("timers") {
-            (node.phase, node.marks, node.upkeep) = (NodePhase::Joined, Some(group.marks_of(&host.name)), upkeep(group.role));
+            (node.phase, node.marks, node.upkeep) = (NodePhase::Joined, Some(group.marks_of(&host.name)), has);
         }
     }
     state.resources.values_mut().for_each(|record| record.complete = true);

@@ -27,6 +27,8 @@ pub struct UpdateRequest {
     pub all_addons: bool,
     /// The hosts that have etcd's data are gone for good.
     pub abandon: bool,
+    /// The plan is for a rolling update or an upgrade, which joins no reinstalled host again.
+    pub is_roll: bool,
 }
 
 /// A spec that was read and checked.

@@ -158,15 +158,20 @@ async fn register(
     }
     let total = u32::try_from(prepared.plan.actions.len()).unwrap_or(u32::MAX);
     let begun = run.env.begin(total);
-    let (model, pinned, hosts) = (prepared.cluster.clone(), prepared.plan.images.clone(), prepared.state.hosts.clone());
+    let (model, pinned) = (prepared.cluster.clone(), prepared.plan.images.clone());
+    let surveyed = model.is_on_hosts().then(|| prepared.state.clone());
     recorder
         .update(move |state| {
             if let Some(revision) = revision {
                 state.revision = revision;
             }
+            // The survey has enlisted hosts, and moved those that have another slot now.
+            if let Some(surveyed) = surveyed {
+                (state.hosts, state.nodes, state.resources) = (surveyed.hosts, surveyed.nodes, surveyed.resources);
+            }
             state.register(model);
             state.images = pinned;
-            hosts.into_iter().for_each(|(slot, known)| state.enlist(&slot, known));
+
             state.last_run = Some(begun);
         })
         .await?;

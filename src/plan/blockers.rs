@@ -125,7 +125,9 @@ fn of_interface(interface: &NetworkInterface, place: &Place<'_>, runs: bool) -> 
     let id = &interface.id;
     let (whose, next) = match (&interface.instance, &interface.requester) {
         (Some(instance), _) => {
-            (format!("of instance {instance}"), format!("aws ec2 terminate-instances --instance-ids {instance}"))
+            // The cluster's own instances were left out before.
+            let terminate = crate::remedy::terminate(instance, &crate::remedy::Fact::Known(false));
+            (format!("of instance {instance}"), terminate.unwrap_or_default())
         }
         // AWS deletes it with what it belongs to, and lets nobody else do so.
         (None, Some(_)) if !interface.description.is_empty() => {

@@ -1,7 +1,8 @@
 //! Hosts that come, are behind, or leave. No plan makes or ends one.
 
-use crate::cluster::Role;
+use crate::cluster::{Host, Role};
 use crate::desired::ResourceId;
+use crate::desired::Slot;
 use crate::observed::Observed;
 use crate::plan::action::{Action, Behind, Call, Plan, Problem};
 use crate::plan::builder::{Builder, create};
@@ -10,9 +11,11 @@ use crate::plan::nodes::{forced_drain, task, task_id};
 use crate::plan::settings::{Follows, follows};
 use crate::plan::{Blocker, machines, peers};
 use crate::recorded::{KnownHost, NodePhase, State};
+use crate::remedy::{self, Fact};
 use crate::task::NodeTask;
 
 const LEFT: &str = "left the spec";
+const REINSTALLED: &str = "was reset or reinstalled, and joins again";
 
 impl<'a> Builder<'a> {
     /// Whether an earlier run has begun with a host.
@@ -40,8 +43,8 @@ pub(super) fn take(builder: &mut Builder<'_>) {
             continue;
         };
         if !builder.has_taken(slot) {
-            let details =
-                Vec::from_iter(known.host.private_address.as_ref().map(|address| format!("{address}  {}", seen.system)));
+            let system = known.host.private_address.as_ref().map(|address| format!("{address}  {}", seen.system));
+            let details = system.into_iter().chain(seen.changes.clone()).collect();
             builder.add(Action { details, ..create(machine.id.clone(), vec![Call::Complete], vec![]) });
         }
         let mut reasons = seen.behind.clone();
@@ -73,11 +76,7 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
     }
     if !serves && !planes.is_empty() && !cluster.has_etcd_apart() {
         builder.plan.abandons_etcd = true;
-        builder.plan.warnings.push(format!(
-            "all control planes are gone: the new ones begin with an empty etcd, and pods end on the nodes that are left; put the data back \
-             right afterwards with `kubewright etcd restore latest {} --yes`",
-            cluster.name
-        ));
+        builder.plan.warnings.push(remedy::restore_afterwards(&cluster.name, machines::ALL_GONE));
     }
     let mut last = vec![];
     for (slot, role, phase) in builder.hosts().filter(|(_, role, _)| role.joins()) {
@@ -88,7 +87,8 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
             if role == cluster.etcd_role() {
                 builder.remove_member(&mut last, slot);
             }
-            let details = vec!["its pods start elsewhere: be sure that it is off".into()];
+            let is_former = Slot::is_former(slot);
+            let details = vec![if is_former { REINSTALLED } else { "its pods start elsewhere: be sure that it is off" }.into()];
             builder.then(&mut last, Action { details, ..task(NodeTask::Forget, slot, vec![]) });
         }
         give_back(builder, &mut last, slot);
@@ -141,25 +141,33 @@ fn keep_quorum(builder: &mut Builder<'_>) {
 
 pub(super) fn give_back(builder: &mut Builder<'_>, last: &mut Vec<String>, slot: &str) {
     match builder.input.recorded.hosts.get(slot).filter(|_| builder.is_dead(slot)) {
-        Some(known) => builder.plan.kept.push(unreset(slot, known)),
+        Some(_) if Slot::is_former(slot) => {}
+        Some(known) => {
+            let is_there =
+                |(other, host): (&String, &KnownHost)| builder.is_wanted(other) && is_same_way(&host.host, &known.host);
+            let is_taken = builder.input.recorded.hosts.iter().any(is_there);
+            builder.plan.kept.extend(unreset(slot, known, is_taken));
+        }
         None => builder.then(last, task(NodeTask::Reset, slot, vec![])),
     }
-    builder.then(last, release(slot, LEFT));
+    builder.then(last, release(slot, if Slot::is_former(slot) { REINSTALLED } else { LEFT }));
 }
 
-/// What is still on a host that is forgotten without a reset.
-fn unreset(slot: &str, known: &KnownHost) -> Blocker {
+/// Whether SSH leads to one machine for both.
+fn is_same_way(a: &Host, b: &Host) -> bool {
+    let shares_address = a.private_address.is_some() && a.private_address == b.private_address;
+    shares_address || (&a.ssh.address, a.ssh.port, &a.bastion) == (&b.ssh.address, b.ssh.port, &b.bastion)
+}
+
+/// What is still on a host that is forgotten without a reset; nothing where a member of the cluster has taken its address.
+fn unreset(slot: &str, known: &KnownHost, is_taken: bool) -> Option<Blocker> {
     let whose = match known.role {
         Role::ControlPlane => "the cluster's keys, programs, pods, and any data of etcd",
         Role::Etcd => "etcd's key and data, and programs",
         Role::Node | Role::Bastion => "its kubelet's key, programs, pods and their data",
     };
-    Blocker {
-        kind: "host".into(),
-        id: slot.into(),
-        whose: whose.into(),
-        next: format!("{} sudo sh /var/lib/kubewright/reset", known.host.way()),
-    }
+    let next = remedy::reset(&known.host.way(), &known.host.name, &Fact::Known(is_taken))?;
+    Some(Blocker { kind: "host".into(), id: slot.into(), whose: whose.into(), next })
 }
 
 /// Resets every host: workers, then control planes, then etcd. With `abandon` a dead one is forgotten as it is.
@@ -171,11 +179,12 @@ pub fn delete(state: &State, observed: &Observed, abandon: bool) -> Plan {
         for (slot, known) in state.hosts.iter().filter(|(_, known)| known.role == role) {
             let mut after = earlier.clone();
             match observed.hosts.get(slot).and_then(|seen| seen.dead.as_ref()) {
+                None if Slot::is_former(slot) => {}
                 None => {
                     plan.actions.push(task(NodeTask::Reset, slot, after));
                     after = vec![task_id(NodeTask::Reset, slot)];
                 }
-                Some(_) if abandon => plan.kept.push(unreset(slot, known)),
+                Some(_) if abandon => plan.kept.extend(unreset(slot, known, false)),
                 Some(why) => plan.errors.push(Problem {
                     what: format!("host {slot} cannot be reset: {why}"),
                     next: format!("bring it back; or:  kubewright delete cluster {} --abandon --yes", state.cluster),

@@ -121,15 +121,14 @@ fn keep_port(builder: &mut Builder<'_>) {
     builder.error(format!("ssh.port cannot be changed while there are machines: {was} -> {is}"), next);
 }
 
+pub(super) const ALL_GONE: &str =
+    "all control planes are gone: the new ones begin with an empty etcd, and pods end on the nodes that are left";
+
 /// `all_lost`: of the control planes.
 pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
     keep_port(builder);
     if all_lost && !builder.input.cluster.has_etcd_apart() {
-        let name = &builder.input.cluster.name;
-        builder.plan.warnings.push(format!(
-            "all control planes are gone: the new ones begin with an empty etcd, and pods end on the nodes that are left; put the data back \
-             right afterwards with `kubewright etcd restore latest {name} --yes`"
-        ));
+        builder.plan.warnings.push(crate::remedy::restore_afterwards(&builder.input.cluster.name, ALL_GONE));
     }
     let mut after = BTreeMap::new();
     for machine in &builder.desired.machines {

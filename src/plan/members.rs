@@ -16,6 +16,7 @@ use crate::plan::leaving::{release, retire};
 use crate::plan::nodes::{prepare, task, task_id};
 use crate::plan::{hosts, peers};
 use crate::recorded::NodePhase;
+use crate::remedy::{self, Fact};
 use crate::task::NodeTask;
 
 /// A machine that may have a member: one that was prepared may have been added.
@@ -100,18 +101,21 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
     }
     if !runs && !dead.iter().any(is_kept) {
         builder.plan.abandons_etcd = builder.plan.on_hosts;
-        return builder.plan.warnings.push(format!(
-            "all machines of etcd are gone: the new ones begin empty, and pods end; put the data back right afterwards with \
-             `kubewright etcd restore latest {name} --yes`"
-        ));
+        let what = "all machines of etcd are gone: the new ones begin empty, and pods end";
+        return builder.plan.warnings.push(remedy::restore_afterwards(name, what));
     }
     let text = format!("etcd may have no quorum without {}", dead.join(", "));
     match runs {
         // A restore onto those that are left gives it one again; the removal itself counts.
-        true => builder
-            .plan
-            .warnings
-            .push(format!("{text}: bring them back, or first run `kubewright etcd restore latest {name} --yes`")),
+        true => {
+            // AWS knows which instances are gone. A host that does not answer may only be out of reach.
+            let has_quorum = if builder.plan.on_hosts { Fact::Unknown("no answer".into()) } else { Fact::Known(false) };
+            let or = match remedy::restore(name, &has_quorum) {
+                Some(restore) => format!(", or first run `{restore} --yes`"),
+                None => format!("; `kubewright etcd status {name}` tells what is left"),
+            };
+            builder.plan.warnings.push(format!("{text}: bring them back{or}"));
+        }
         false => builder.error(text, "start them, then run the same command again"),
     }
 }

@@ -72,7 +72,9 @@ pub fn labels(builder: &mut Builder<'_>) {
         let have = node.and_then(|node| node.given(builder.input.previous, &machine.group));
         let (Some(have), Some(group)) = (&have, builder.group(machine)) else { continue };
         let want = group.marks_of(node.map_or("", |node| &node.instance));
-        let details = differences(have, &want);
+        let mut details = differences(have, &want);
+        let moved = node.and_then(|node| node.moved_from.as_ref());
+        details.extend(moved.map(|old| format!("~ label kubewright.io/instance-group: {old} -> {}", group.name)));
         if !details.is_empty() {
             let mut label = task(NodeTask::Label, slot, after);
             label.reasons = vec![format!("labels or taints of instance group {} changed", group.name)];

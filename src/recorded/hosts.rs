@@ -24,6 +24,26 @@ impl State {
         self.hosts.insert(slot.to_owned(), known);
     }
 
+    /// The same machine in another slot.
+    pub fn move_host(&mut self, from: &str, to: &str) {
+        let id = |slot: &str| ResourceId::Instance(slot.to_owned());
+        let (record, node, host) = (self.resources.remove(&id(from)), self.nodes.remove(from), self.hosts.remove(from));
+        self.resources.extend(record.map(|record| (id(to), record)));
+        self.nodes.extend(node.map(|node| (to.to_owned(), node)));
+        self.hosts.extend(host.map(|host| (to.to_owned(), host)));
+    }
+
+    /// A host was reinstalled. What it was stays until its Node and its member of etcd are gone; its slot starts again.
+    pub fn bury(&mut self, slot: &str, was: KnownHost) {
+        let (is, former) = (self.hosts.get(slot).cloned(), Slot::former(slot));
+        self.move_host(slot, &former);
+        let id = Slot::former(&was.host.name);
+        self.enlist(&former, was);
+        self.resources.entry(ResourceId::Instance(former.clone())).and_modify(|record| record.id.clone_from(&id));
+        self.nodes.entry(former).and_modify(|node| node.instance = id);
+        is.into_iter().for_each(|is| self.enlist(slot, is));
+    }
+
     /// Forgets the machine of a slot.
     pub fn release(&mut self, slot: &str) {
         self.resources.remove(&ResourceId::Instance(slot.to_owned()));

@@ -168,6 +168,9 @@ pub struct Node {
     /// `None`: it has the user and the keys of the registered spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<RecordedLogin>,
+    /// The group that its Node's labels still name, after a host has moved to another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_from: Option<String>,
 }
 
 fn is_none(number: &u32) -> bool {
@@ -193,6 +196,7 @@ impl Node {
             unpointed: false,
             registries: None,
             login: None,
+            moved_from: None,
         }
     }
 
@@ -209,6 +213,7 @@ impl Node {
 
     /// Its Node was given other marks.
     pub fn give(&mut self, marks: Option<Marks>, now: Timestamp) {
+        self.moved_from = None;
         let before = std::mem::replace(&mut self.marks, marks);
         if let Some(before) = before.filter(|before| Some(before) != self.marks.as_ref()) {
             self.earlier_marks.push((now, before));

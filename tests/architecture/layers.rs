@@ -14,7 +14,8 @@ const PURE: &[(&str, &[&str])] = &[
     ("change.rs", &["cluster", "desired"]),
     ("task.rs", &["cluster"]),
     ("recorded", &["cluster", "desired", "change", "task"]),
-    ("plan", &["cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
+    ("remedy.rs", &[]),
+    ("plan", &["remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
     ("rolling", &["cluster", "desired"]),
 ];
 
@@ -175,7 +176,14 @@ fn the_world_enters_where_it_is_said_to() {
         (
             &["env::var", "env::var_os", "env::vars"],
             // The process; TERM; what the SDK has no setting for; the SSH agent, and the passphrase of the key; passwords of registries.
-            &["src/cli/outside.rs", "src/cli/ui.rs", "src/cloud/aws", "src/bootstrap/nodes.rs", "src/recipe/registries.rs"],
+            &[
+                "src/cli/outside.rs",
+                "src/cli/ui.rs",
+                "src/cloud/aws",
+                "src/bootstrap/nodes.rs",
+                "src/bootstrap/nodes/logins.rs",
+                "src/recipe/registries.rs",
+            ],
         ),
     ];
     let mut findings = Vec::new();

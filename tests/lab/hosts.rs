@@ -57,7 +57,7 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
     refused(&cluster, &pinned(plane), &["another machine answers at this address"]);
     let spec = pinned(worker);
     worker.sh("mv /etc/sudoers.d /etc/sudoers.off");
-    refused(&cluster, &spec, &["sudo asks for a password"]);
+    refused(&cluster, &spec, &["admin cannot become root: sudo: a password is required", "NOPASSWD"]);
     worker.sh("mv /etc/sudoers.off /etc/sudoers.d; mkdir -p /var/lib/rancher/k3s");
     for host in &hosts {
         host.sh("hostname clone; printf %032d 1 >/run/id; mount --bind /run/id /etc/machine-id; ip address add 10.0.2.15/32 dev lo scope global");
@@ -122,6 +122,14 @@ pub fn from_apt(lab: &Lab) {
     let repository = lab.json(&["status", "-o", "json"])["packages"].clone();
     let mut cluster = Cluster::real(lab, "home", false);
     let hosts = rack(&mut cluster, ["pi-1", "nuc"]);
+    // A source that is dead, the repository under another key, and a disk of its own for etcd.
+    let own = format!(
+        "deb [signed-by=/etc/apt/own.gpg] {}/core:/stable:/v1.34/deb/ /",
+        repository["mirror"].as_str().expect("a mirror")
+    );
+    hosts[1]
+        .sh(&format!("printf '%s\\n' 'deb http://127.0.0.1:81/vendor stable main' '{own}' >/etc/apt/sources.list.d/own.list"));
+    hosts[0].sh("mkdir /var/lib/etcd; mount -t tmpfs tmpfs /var/lib/etcd; mkdir /var/lib/etcd/lost+found");
     let packages = |host: &Machine| host.sh("dpkg-query --show; ls /usr/bin /etc/apt/sources.list.d /etc/systemd/system");
     let before = hosts.each_ref().map(packages);
     let spec = without(&without(&cluster.spec(HOME_LAB), "pi-2"), "pi-3").0.replace("192.168.1.14", "192.168.1.12");
@@ -129,7 +137,23 @@ pub fn from_apt(lab: &Lab) {
     // The lab has Flannel's manifest in bundles only.
     let spec =
         Spec(format!("{spec}[packages]\nmirror = {}\nsigning_key = {}\n", repository["mirror"], repository["signing_key"]));
-    applied(&cluster, "create", &spec.set("[network]", "cni", "\"none\""), &[]).says(&["containerd restarts"]);
+    let spec = spec.set("[network]", "cni", "\"none\"");
+    let created = applied(&cluster, "create", &spec, &[]);
+    assert!(!created.err.contains("config.toml"), "{}", created.err);
+    for host in &hosts {
+        // apt still reads its sources, and nothing was taken for an earlier attempt.
+        host.sh("apt-cache policy kubelet >/dev/null; ! grep -rs 'left unfinished' /var/lib/kubewright/run/*.err");
+    }
+    let downloads = |host: &Machine| host.sh("crictl info | grep -i maxConcurrentDownloads");
+    let with = |setting: &str| Spec(format!("{}[containerd.plugins.\"io.containerd.grpc.v1.cri\"]\n{setting}\n", spec.0));
+    applied(&cluster, "update", &with("max_concurrent_downloads = 1"), &[]).says(&["restarts containerd"]);
+    assert!(hosts.iter().all(|host| downloads(host).contains(": 1,")));
+    cluster.ok(&["update", "--detailed-exitcode"]);
+    let wrong = cluster.write("spec.toml", &with("containerd.default_runtime_name = \"none\""));
+    cluster.run(&["update", "-f", &wrong, "--yes"]).expect(7).says(&["has the old ones again"]);
+    assert!(downloads(&hosts[0]).contains(": 1,"));
+    applied(&cluster, "update", &spec, &[]);
+    assert!(hosts.iter().all(|host| downloads(host).contains(": 3,")));
     assert_eq!(cluster.kubectl_nodes().len(), 2);
     hosts[1].sh("systemd-run python3 -c 'import fcntl, time; lock = open(\"/var/lib/dpkg/lock-frontend\", \"w\"); \
                  fcntl.lockf(lock, fcntl.LOCK_EX); time.sleep(25)'");

@@ -36,6 +36,7 @@ mod terminal;
 mod trouble;
 mod upgrade;
 mod upgrade_replace;
+mod used;
 mod workloads;
 
 use std::process::ExitCode;
@@ -52,6 +53,8 @@ const TESTS: &[(&str, Test)] = &[
     ("a_private_cluster_is_reached_through_its_bastion_alone", private::private),
     ("a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
+    ("hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
+    ("machines_that_run_get_another_ssh_key", used::another_key),
     ("machines_that_fail_are_named_and_gone_on_with", trouble::machines),
     ("connections_that_are_lost_at_every_step_are_made_again", steps::cut),
     ("a_run_that_is_ended_anywhere_is_gone_on_with", crash::ended),

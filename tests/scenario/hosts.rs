@@ -64,7 +64,19 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         ("fact memory_cgroup no", "cgroup_enable=memory"),
         ("fact swappers zramswap", "sudo systemctl disable zramswap"),
         ("fact unknown_units wg.service", "it has no unit wg.service"),
-        ("route 192.168.1.0/24 eth0", "overlaps network.pods"),
+        ("route 192.168.1.0/24 eth0", "pods = \"10.244.0.0/16\""),
+        ("fact root no\nfact sudo sudo: sorry, you must have a tty", "you must have a tty"),
+        ("unknown ss", "these commands fail there: ss"),
+        ("fact vxlan no", "linux-modules-extra-raspi"),
+        ("fact containerd_drop_ins mine.toml\nfact containerd_lost SystemdCgroup", "because mine.toml replaces"),
+        ("fact source no", "route, DNS, firewall"),
+        ("fact source environment", "give apt that proxy"),
+        ("fact os_id alpine", "give the host Debian or Ubuntu"),
+        ("fact systemd no", "systemd is not running"),
+        ("fact arch riscv64", "amd64 or arm64"),
+        ("fact cpus 1", "use a larger machine, or"),
+        ("fact disk_free_kib 1", "make room there"),
+        ("fact containerd 1.2.0", "a newer containerd"),
         ("address 10.7.0.1 eth1 1500", "it has 10.7.0.1 on eth1"),
         ("fact machine_id 1", "hosts nodes.h4, planes.h1 have the same machine-id 1"),
         ("fact hostname raspberrypi", "the same hostname raspberrypi"),
@@ -75,13 +87,37 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         let world = World::new();
         ["h1", "h4"].iter().for_each(|host| world.nodes.inner.tell(host, lines));
         world.nodes.inner.silence("h2");
-        let _ = world
+        let ran = world
             .run(&["create", "-f", &world.spec(&home()), "--yes"])
             .await
             .expect(5)
             .says(&[told, "host planes.h2: no answer"]);
+        let of_ec2 = ["an image", "AMI", "NAT gateway", "security group", "machine type", "volume", "hosted zone", "terminate"];
+        let _ = of_ec2.iter().fold(ran, |ran, word| ran.silent_about(word));
         assert!(world.nodes.calls() == 0 && world.dump().await.is_empty(), "{lines}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_changes_on_a_host_and_what_may_get_in_the_way_is_in_the_plan() {
+    let cases = [
+        ("fact swap 1\nfact swap_areas /dev/sda3", "swap is turned off, also in /etc/fstab: /dev/sda3"),
+        ("fact containerd_config 1", "config.toml is replaced"),
+        ("fact firewall nftables ufw", "the firewall nftables and ufw is on; it has to let in 6443/tcp"),
+        ("fact source proxy", "only through apt's proxy"),
+        ("fact log_kib 51200", "/var/log holds 50 MiB"),
+    ];
+    for (lines, told) in cases {
+        let world = World::new();
+        let file = world.spec(&home());
+        let _ = world.run(&["create", "-f", &file]).await.expect(0).silent_about(told);
+        world.nodes.inner.tell("h1", lines);
+        let _ = world.run(&["create", "-f", &file]).await.expect(0).says(&[told]);
+    }
+    let world = World::new();
+    world.nodes.inner.tell("h1", "fact os_version 13");
+    let _ =
+        world.run(&["create", "-f", &world.spec(&edit(&home(), "1.34.2", "1.30.14"))]).await.expect(5).says(&["old signatures"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,8 +125,8 @@ async fn what_a_live_cluster_cannot_follow_is_refused() {
     let cases = [
         (edit(&home(), "'10.1.0.4'", "'10.1.0.4', private_address = '10.7.0.4'"), "", "cannot be changed: 10.1.0.4 -> 10.7.0.4"),
         (home(), "address 10.1.0.99 eth0 1500", "no interface has its private address 10.1.0.4"),
-        (home(), "fact cluster ", "reset or installed anew"),
-        (edit(&home(), "name = 'nodes'", "name = 'others'"), "", "moves to another group in two updates"),
+        (home(), "fact cluster other.example.com sha256:0", "reset or reinstalled"),
+        (rack("", &[], &[1, 2, 4], &[3]), "", "use two updates"),
         (rack("network.mtu = 1280", &[], &[1, 2, 3], &[4]), "", "network.mtu cannot be changed"),
         (rack("", &[5], &[1, 2, 3], &[4]), "", "the role that runs etcd cannot be changed"),
         (
@@ -119,7 +155,7 @@ async fn a_dead_host_is_told_and_leaves_without_a_reset() {
     assert_eq!(world.nodes.calls(), before);
     let other = rack("", &[], &[1, 3, 5], &[4]);
     let ran = killed_anywhere(&world, &["update", "-f", &world.spec(&other)], &["planes.h2"], 3).await;
-    let _ = ran.says(&["the cluster's keys", "ssh root@10.1.0.2 sudo sh /var/lib/kubewright/reset"]);
+    let _ = ran.says(&["the cluster's keys", "ssh root@10.1.0.2 sudo sh /var/lib/kubewright/reset h2"]);
     world.nodes.inner.hear("h2");
     let _ = world.run(&["update", "-f", &world.spec(&home())]).await.expect(5).says(&["it has joined this cluster before"]);
     world.nodes.inner.silence("h4");

@@ -22,7 +22,7 @@ pub enum SshError {
          either another machine answers at this address, or its key was changed",
         .pinned.join(" or ")
     )]
-    HostKey { at: String, offered: String, pinned: Vec<String> },
+    HostKey { at: String, offered: String, pinned: Vec<String>, key: String },
     #[error("no host key is known for {at}, so it cannot be told from another machine; nothing was sent to it")]
     NoHostKey { at: String },
     /// `line` pins the key in a spec.

@@ -91,5 +91,5 @@ pub(super) fn check(at: &str, known: &Known, offered: &[u8]) -> Result<String, S
         return Ok(line);
     }
     let pinned = lines.iter().filter_map(|line| fingerprint(line)).collect();
-    Err(SshError::HostKey { at: at.into(), offered: fingerprint_of(offered), pinned })
+    Err(SshError::HostKey { at: at.into(), offered: fingerprint_of(offered), pinned, key: line })
 }

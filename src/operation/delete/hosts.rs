@@ -18,7 +18,7 @@ pub(super) async fn plan(
     also: Also,
 ) -> Result<(DeletePrepared, Observed), OperationError> {
     let begun = env.clock.now();
-    let mut survey = survey(env, None, &mut state.clone()).await?;
+    let mut survey = survey(env, None, false, &mut state.clone()).await?;
     let mut plan = crate::plan::hosts::delete(state, &survey.observed, also.dead_hosts);
     // Who does not get in is told that, not to abandon the host.
     if !also.dead_hosts && !survey.errors.is_empty() {

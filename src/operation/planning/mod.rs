@@ -167,7 +167,8 @@ pub(super) async fn make_plan(
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
     let Read { observed, catalogue, errors, warnings, newer } = if cluster.is_on_hosts() {
-        let Survey { observed, errors, warnings, .. } = Box::pin(survey(env, Some(cluster), &mut state)).await?;
+        let Survey { observed, errors, warnings, .. } =
+            Box::pin(survey(env, Some(cluster), !request.is_roll, &mut state)).await?;
         Read { observed, errors, warnings, catalogue: None, newer: vec![] }
     } else {
         read(env, opened, request, &state).await?
@@ -205,7 +206,9 @@ pub(super) async fn make_plan(
     let without_uid =
         (is_new && request.saved.is_some() && state.uid != NO_UID).then(|| crate::plan::plan(Input { uid: NO_UID, ..input }));
     plan.warnings.extend(warnings.into_iter().chain(opened.given.warnings.clone()));
-    plan.errors.extend(errors.into_iter().chain(missing(cluster, &plan)).chain(unset(cluster, &plan)));
+    // What hosts have told is often the reason of the planner's errors.
+    plan.errors.splice(0..0, errors);
+    plan.errors.extend(missing(cluster, &plan).into_iter().chain(unset(cluster, &plan)));
     let zone = observed.hosted_zones.iter().find(|zone| !zone.private);
     if let (true, Some(zone)) = (state.applied == 0, zone) {
         plan.warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);

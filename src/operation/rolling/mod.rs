@@ -214,7 +214,7 @@ impl Site {
 }
 
 fn of(request: &RollRequest) -> UpdateRequest {
-    UpdateRequest { name: request.name.clone(), ..UpdateRequest::default() }
+    UpdateRequest { name: request.name.clone(), is_roll: true, ..UpdateRequest::default() }
 }
 
 /// The dry run: looks, and asks [`crate::rolling::next_step`] what it would do if all went well.

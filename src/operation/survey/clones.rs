@@ -9,7 +9,7 @@ use crate::recorded::{NodePhase, State};
 
 /// What no two hosts may share, and how one gets its own. Many boards have no product_uuid of their own, so that is only told.
 const OWN: [(&str, Option<&str>); 7] = [
-    ("name", Some("a host moves to another group in two updates: take it out, then put it in")),
+    ("name", Some("a host gets another role in two updates: take it out, then put it in")),
     (
         "private address",
         Some("name another `private_address`, or network.interface: behind a NAT all machines may have the same"),
@@ -21,12 +21,12 @@ const OWN: [(&str, Option<&str>); 7] = [
     ("product_uuid", None),
 ];
 
-/// Only what concerns a host that has not joined: the others work as they are.
-pub(super) fn find(survey: &mut Survey, cluster: &Cluster, state: &State) {
+/// Only what concerns a host that has not joined: the others work as they are. The slots of `twice` name a machine that is a member.
+pub(super) fn find(survey: &mut Survey, cluster: &Cluster, state: &State, twice: &[String]) {
     let is_new = |slot: &&str| state.nodes.get(*slot).is_none_or(|node| node.phase < NodePhase::Serving);
     let mut holders = BTreeMap::<_, BTreeSet<&str>>::new();
     let mut mtus = BTreeSet::new();
-    for (slot, known) in &state.hosts {
+    for (slot, known) in state.hosts.iter().filter(|(slot, _)| !twice.contains(slot) && !crate::desired::Slot::is_former(slot)) {
         let (host, facts) = (&known.host, survey.facts.get(slot));
         let link = facts.and_then(|facts| facts.link(cluster, host).ok());
         let said = |name| Vec::from_iter(facts.map(|facts| facts.said(name)));

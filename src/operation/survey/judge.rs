@@ -1,0 +1,128 @@
+//! What the answer of one host, or its silence, means for the plan.
+
+use super::Survey;
+use crate::bootstrap::NodeError;
+use crate::bootstrap::facts::HostFacts;
+use crate::cluster::{Cluster, Host, InstanceGroup};
+use crate::observed::SeenHost;
+use crate::operation::OperationError;
+use crate::plan::Problem;
+use crate::recorded::{KnownHost, NodePhase};
+use crate::remedy::{self, Fact};
+
+pub(super) struct Asked<'a> {
+    pub slot: &'a str,
+    pub cluster: &'a Cluster,
+    /// `None`: it leaves.
+    pub group: Option<&'a InstanceGroup>,
+    pub phase: NodePhase,
+    /// Whether etcd would lose its quorum or its data with this host.
+    pub is_needed: Fact<bool>,
+    /// The slot in which the state has the machine that answered, where that is another one.
+    pub member: Option<String>,
+}
+
+impl Asked<'_> {
+    pub fn has_joined(&self) -> bool {
+        (NodePhase::Serving..NodePhase::Leaving).contains(&self.phase)
+    }
+
+    /// How a host gets another private address, which its certificates and etcd are bound to.
+    fn or_rejoin(&self, host: &Host) -> String {
+        let reset = remedy::reset(&host.way(), &host.name, &self.is_needed);
+        reset.map(|reset| format!("; or reset it, and the same command joins it again:  {reset}")).unwrap_or_default()
+    }
+}
+
+impl Survey {
+    fn refuse(&mut self, asked: &Asked<'_>, what: impl std::fmt::Display, next: impl Into<String>) {
+        self.errors.push(Problem { what: format!("host {}: {what}", asked.slot), next: next.into() });
+    }
+
+    /// Keeps the private address with which a host has joined.
+    pub(super) fn pin(&mut self, asked: &Asked<'_>, host: &mut Host, before: Option<&KnownHost>) {
+        let was = before.and_then(|known| known.host.private_address.clone());
+        let Some(was) = was.filter(|_| asked.phase >= NodePhase::Serving) else { return };
+        if let Some(is) = host.private_address.replace(was.clone()).filter(|is| *is != was) {
+            let next = format!("set it back{}", asked.or_rejoin(host));
+            self.refuse(asked, format!("its private address cannot be changed: {was} -> {is}"), next);
+        }
+    }
+
+    pub(super) fn silent(&mut self, asked: &Asked<'_>, host: &Host, error: NodeError) -> SeenHost {
+        let (stays, has_joined) = (asked.group.is_some(), asked.phase >= NodePhase::Serving);
+        if let Some(line) = error.line_to_pin() {
+            self.refuse(asked, &error.cause, format!("compare that on the machine, and add to the host:  {line}"));
+        } else if let Some(key) = error.changed_host_key().filter(|_| stays) {
+            let or = if host.bastion.is_some() { " (or `bastion_host_key`)" } else { "" };
+            let next = format!(
+                "known_hosts does not count once a key is pinned; if the machine was reinstalled, compare the key there, and give the \
+                 host{or}:  host_key = \"{key}\""
+            );
+            self.refuse(asked, &error.cause, next);
+        } else if error.here {
+            // A wrong key here must not get a host forgotten without its reset.
+            self.refuse(asked, &error.cause, "fix that, then run the same command again");
+        } else if stays && has_joined && error.retryable {
+            let (slot, cause) = (asked.slot, &error.cause);
+            self.warnings.push(format!("host {slot} is left as it is: {cause}; bring it back, or take it out of the spec"));
+        } else if stays && error.retryable {
+            self.refuse(asked, &error.cause, format!("see whether it is on and its `address` is right:  {} true", host.way()));
+        } else if stays {
+            self.refuse(asked, &error.cause, "fix that, then run the same command again");
+        }
+        SeenHost { dead: (has_joined || !stays).then_some(error.cause), ..SeenHost::default() }
+    }
+
+    pub(super) fn heard(
+        &mut self,
+        asked: &Asked<'_>,
+        host: &mut Host,
+        said: &HostFacts,
+        is_known: bool,
+    ) -> Result<SeenHost, OperationError> {
+        let (facts, cluster) = (&said.facts, asked.cluster);
+        let mut seen = SeenHost { system: format!("{}, {}", facts.os_name, facts.arch), ..SeenHost::default() };
+        if let Some(problem) = said.blind(host) {
+            self.refuse(asked, problem.what, problem.fix);
+            return Ok(seen);
+        }
+        let is_ours = facts.cluster == self.identity;
+        if asked.has_joined() && !(is_ours && said.is_node(&host.name)) {
+            seen.dead = Some("it was reset or reinstalled since it joined".into());
+        }
+        let Some(group) = asked.group else { return Ok(seen) };
+        if let Some(member) = &asked.member {
+            let what = format!("it is the machine that has joined as {member}, and a Node keeps its name and its role");
+            self.refuse(asked, what, "set that back; or use two updates: take it out of the spec, then put it in again");
+            return Ok(seen);
+        }
+        match said.link(cluster, host) {
+            Ok(link) => host.private_address = Some(link.address.clone()),
+            Err(_) if seen.dead.is_some() => {}
+            Err(what) if asked.has_joined() => {
+                self.refuse(asked, what, format!("give it that address again{}", asked.or_rejoin(host)))
+            }
+            Err(what) => self.refuse(asked, what, "name one of these as its `private_address`"),
+        }
+        let of_host = |text| format!("host {}: {text}", asked.slot);
+        match &seen.dead {
+            Some(what) => self.refuse(asked, what, format!("kubewright update {} --yes", cluster.name)),
+            None if asked.has_joined() => {
+                seen.behind = said.behind(cluster, group).map_err(OperationError::Failed)?;
+                self.warnings.extend(said.containerd().map(|problem| of_host(format!("{}; {}", problem.what, problem.fix))));
+            }
+            None if is_ours && !is_known && said.has_joined() => {
+                let reset = remedy::reset(&host.way(), said.said("node"), &Fact::Known(false)).unwrap_or_default();
+                self.refuse(asked, "it has joined this cluster before, and left it without a reset", reset);
+            }
+            None => {
+                let problems = said.problems(cluster, group, &self.identity);
+                problems.into_iter().for_each(|problem| self.refuse(asked, problem.what, problem.fix));
+                self.warnings.extend(said.warnings(cluster, group).into_iter().map(of_host));
+                seen.changes = said.changes();
+            }
+        }
+        Ok(seen)
+    }
+}
