@@ -210,7 +210,7 @@ impl Nodes for FakeNodes {
         }
         let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();
         if inner.silent.contains(&instance) {
-            return Err(NodeError { retryable: query == Query::Host, ..made_up(slot, "ask", "no answer") });
+            return Err(NodeError { retryable: true, exit: None, ..made_up(slot, "ask", "no answer") });
         }
         let joins = [NodeTask::Init, NodeTask::JoinControlPlane, NodeTask::JoinWorker];
         let did = |asked: &&Asked| asked.succeeded == Some(true);

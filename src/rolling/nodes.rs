@@ -233,7 +233,7 @@ impl<'a> Crew<'a> {
                 true => Decision::Wait { what, until: until.max(self.view.now + LOOK) },
                 false => Decision::blocked(
                     format!("node {} is not Ready: {why}", machine.slot),
-                    "kubewright validate says why; terminate the machine or mend it, then run the same command again",
+                    "kubewright validate says why; fix the machine, then run the same command again",
                 ),
             };
         }

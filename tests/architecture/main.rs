@@ -1,5 +1,6 @@
 //! Rules of the house that the compiler does not keep. Only the standard library: this binary builds in a second.
 
+mod advice;
 mod code;
 mod dependencies;
 mod documents;

@@ -23,11 +23,13 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
     progress.end();
     let validation = result?;
     session.show(&validation, || page(&validation))?;
+    validation.warnings.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
     let Some((first, others)) = validation.problems.split_first() else {
         session.next("Next:", "kubectl get nodes", Some("after kubewright export kubeconfig"));
         return Ok(exit::DONE);
     };
-    let mut trouble = Trouble::new(format!("{} does not work: {}", validation.cluster, first.what));
+    let is = if validation.is_unknown { "could not be checked" } else { "does not work" };
+    let mut trouble = Trouble::new(format!("{} {is}: {}", validation.cluster, first.what));
     trouble.rows = others.iter().map(|problem| ("also".to_owned(), problem.what.clone())).collect();
     let network = if args.network { " --network" } else { "" };
     let again = || args.wait.is_none().then(|| format!("kubewright validate {}{network} --wait 10m", validation.cluster));
@@ -39,7 +41,11 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
 fn page(validation: &Validation) -> Page {
     let mut table = Table::new(&["NODE", "INSTANCE", "ROLE", "READY", "VERSION"]);
     for row in &validation.nodes {
-        let ready = if row.ready { "yes" } else { "no" };
+        let ready = match row.ready {
+            true => "yes",
+            false if row.message == crate::operation::NodeRow::UNKNOWN => "unknown",
+            false => "no",
+        };
         table.row(vec![row.slot.clone(), row.instance.clone(), row.role.as_str().into(), ready.into(), row.version.clone()]);
     }
     let mut page = if validation.nodes.is_empty() { Page::new(usize::MAX) } else { table.page() };

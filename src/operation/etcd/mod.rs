@@ -24,6 +24,7 @@ use crate::operation::session::Env;
 use crate::plan::node_action;
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::State;
+use crate::remedy::Fact;
 use crate::store::{ClusterStore, Listed, Restore, Snapshot};
 use crate::task::NodeTask;
 
@@ -43,6 +44,8 @@ pub struct EtcdReport {
     pub newest: Option<Snapshot>,
     /// A restore that has not ended.
     pub restore: Option<Restore>,
+    #[serde(skip)]
+    pub has_quorum: Fact<bool>,
 }
 
 /// The snapshots of a cluster.
@@ -136,10 +139,11 @@ impl LiveCluster {
     }
 
     /// Asks every member.
-    async fn status(&self) -> Result<(EtcdStatus, BTreeMap<String, String>), OperationError> {
+    async fn status(&self) -> Result<(EtcdStatus, BTreeMap<String, String>, Fact<bool>), OperationError> {
         let asked = self.fleet.members().iter().map(|slot| self.nodes.ask(Query::EtcdStatus, slot, Arc::clone(&self.fleet)));
         let answers = futures::future::join_all(asked).await;
         refuse_blind(&self.state.cluster, &answers)?;
+        let unasked = super::asked::unasked(&answers);
         let (mut said, mut silent) = (vec![], BTreeMap::new());
         for (slot, answer) in self.fleet.members().iter().cloned().zip(answers) {
             match answer {
@@ -149,7 +153,13 @@ impl LiveCluster {
             }
         }
         let slots = self.fleet.machines.values().map(|machine| (machine.node.clone(), machine.slot.clone())).collect();
-        Ok((EtcdStatus::parse(&said, &slots), silent))
+        let status = EtcdStatus::parse(&said, &slots);
+        // A member that answers knows whether there is a quorum. Otherwise those that were not asked may have one.
+        let has_quorum = match unasked.first() {
+            Some(why) if said.is_empty() && unasked.len() * 2 > self.fleet.members().len() => Fact::Unknown(why.clone()),
+            _ => Fact::Known(status.has_quorum()),
+        };
+        Ok((status, silent, has_quorum))
     }
 }
 
@@ -161,9 +171,9 @@ fn role(fleet: &Fleet, slot: &str) -> Option<Role> {
 pub async fn etcd_status(env: &Env, name: Option<&str>) -> Result<EtcdReport, OperationError> {
     let site = LiveCluster::open(env, &env.name(name).await?).await?;
     let (told, listed, restore) = futures::join!(site.status(), site.store.snapshots(), site.store.restore());
-    let (etcd, silent) = told?;
+    let (etcd, silent, has_quorum) = told?;
     let newest = newest(listed?, &site.state.uid);
-    Ok(EtcdReport { cluster: site.state.cluster.clone(), etcd, silent, newest, restore: restore? })
+    Ok(EtcdReport { cluster: site.state.cluster.clone(), etcd, silent, newest, restore: restore?, has_quorum })
 }
 
 /// Reads the store alone.

@@ -137,7 +137,7 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
         let why = "no control plane is left that it could be restored on".to_owned();
         return Err(refused(&snapshot.id, why, format!("kubewright update {cluster} --yes      (makes new ones)")));
     }
-    let (status, _) = site.status().await?;
+    let (status, ..) = site.status().await?;
     let installed = policy(site.state.model.kubernetes).etcd.to_owned();
     let running = status.members.iter().filter_map(|member| member.version.clone()).min_by_key(|version| minor(version));
     let have = running.unwrap_or(installed);

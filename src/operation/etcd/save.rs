@@ -90,7 +90,7 @@ pub(super) struct Stored {
 /// Takes a snapshot on the best control plane, stores and proves it, and drops older ones of its kind.
 pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Stored, OperationError> {
     site.store.sweep_parts().await?;
-    let (status, _) = site.status().await?;
+    let (status, ..) = site.status().await?;
     let mut warnings = vec![];
     if !status.has_quorum() {
         warnings.push("etcd has no quorum: what other members know and this one does not is not in the snapshot".to_owned());

@@ -2,6 +2,8 @@
 
 pub(in crate::operation) mod certificates;
 mod findings;
+mod hosts;
+mod machines;
 mod network;
 mod reach;
 #[cfg(test)]
@@ -11,12 +13,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt as _;
+use tokio::sync::OnceCell;
 
 use crate::apply::observe::observe;
 use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::bootstrap::Nodes;
-use crate::cloud::Scope;
+use crate::cloud::{Cloud, Scope};
 use crate::cluster::{Cni, Role};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, tags};
@@ -29,6 +31,7 @@ use crate::operation::keys::stored_pki;
 use crate::operation::session::Env;
 use crate::recipe::Fleet;
 use crate::recorded::State;
+use crate::remedy::Fact;
 pub use certificates::CertificateEnd;
 use certificates::ends;
 use findings::Seen;
@@ -39,6 +42,12 @@ pub struct Validation {
     pub cluster: String,
     /// What is wrong, the most fundamental first: the first one blocks the others. Empty: the cluster works.
     pub problems: Vec<Problem>,
+    /// No control-plane node could be asked, although their machines run: the problems say nothing of Kubernetes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unknown: bool,
+    /// What does not keep the cluster from working.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     pub nodes: Vec<NodeRow>,
     /// Nodes have registered and wait for the pod network that the user installs.
     pub waits_for_network: bool,
@@ -91,12 +100,12 @@ pub struct NodeRow {
 }
 
 impl NodeRow {
+    /// The message of a Node that nobody has listed.
+    pub const UNKNOWN: &str = "is not known";
+
     fn node(&self) -> &str {
         node_name(&self.instance)
     }
-}
-
-impl NodeRow {
     /// A command as root on the machine.
     fn on(&self, command: &str) -> String {
         format!("{} sudo {command}", self.ssh)
@@ -108,6 +117,9 @@ impl Validation {
         self.problems.is_empty()
     }
 }
+
+const NO_WORKLOADS: &str = "no pod of yours can be scheduled, since every node has the taint of the control plane; add workers, or write \
+    run_workloads = true in the control-plane group";
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(10);
 
@@ -144,11 +156,18 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
         in_place: true,
     };
     let fleet = Arc::new(fleet_of(&state, &inputs, &addresses(&observed.instances)));
-    let site = Examination { env, state: &state, observed: &observed, nodes: env.nodes(Arc::clone(&cloud)), fleet };
+    let nodes = env.nodes(Arc::clone(&cloud));
+    let site = Examination { env, state: &state, observed: &observed, nodes, fleet, cloud, impaired: OnceCell::new() };
     let mut validation = site.validation().await?;
+    if validation.is_unknown {
+        return Ok(validation);
+    }
+    let before = validation.problems.len();
     if network {
         site.network(&mut validation).await;
     }
+    let network_fails = validation.problems.len() > before || validation.vitals.dns.as_ref().is_some_and(|dns| !dns.answered);
+    site.hosts(&mut validation, network_fails).await;
     Ok(validation)
 }
 
@@ -159,25 +178,36 @@ struct Examination<'a> {
     observed: &'a Observed,
     nodes: Arc<dyn Nodes>,
     fleet: Arc<Fleet>,
+    cloud: Arc<dyn Cloud>,
+    /// Instances that fail AWS's status check; asked for once, and only if a machine does not answer.
+    impaired: OnceCell<Fact<BTreeMap<String, String>>>,
 }
 
 impl Examination<'_> {
     async fn validation(&self) -> Result<Validation, OperationError> {
         let ends = ends(self.nodes.as_ref(), &self.fleet, self.env.clock.as_ref());
         let (apis, certificates) = futures::join!(self.apis(), ends);
-        let (answering, silent) = apis?;
+        let (answering, silent, unasked) = apis?;
         let certificates = certificates.unwrap_or_default();
+        if let Some(unknown) = self.unknown(&unasked).await {
+            return Ok(unknown);
+        }
+        let mut warnings = vec![];
         let mut problems = self.ended(&certificates);
         problems.extend(machines(self.state, self.observed));
         problems.extend(self.members().await);
-        let mut rows = self.rows(&[]);
+        let mut rows = self.rows(None);
         let (mut pods, mut vitals) = (vec![], Vitals::default());
         if let Some(slot) = answering.first() {
             // They share one connection.
             let (nodes, all_pods, rest) =
                 futures::join!(self.ask(Query::Nodes, slot), self.ask(Query::Pods, slot), self.ask(Query::Vitals, slot));
             match nodes.and_then(|json| inspect::nodes(&json)) {
-                Ok(seen) => rows = self.rows(&seen),
+                Ok(seen) => {
+                    warnings
+                        .extend((!seen.is_empty() && seen.iter().all(|node| node.is_reserved)).then(|| NO_WORKLOADS.to_owned()));
+                    rows = self.rows(Some(&seen));
+                }
                 Err(error) => problems.push(Problem::new(error)),
             }
             match all_pods.and_then(|json| inspect::pods(&json)) {
@@ -192,12 +222,15 @@ impl Examination<'_> {
             let row = rows.iter().find(|row| row.slot == *slot);
             let why = row.and_then(|row| row.cause.clone()).unwrap_or_else(|| error.clone());
             let next = mends.get(slot).cloned().flatten();
-            problems.push(Problem { what: format!("the API server of {slot} does not answer: {why}"), next });
+            let is = if unasked.contains_key(slot) { "could not be asked" } else { "does not answer" };
+            problems.push(Problem { what: format!("the API server of {slot} {is}: {why}"), next });
         }
         if answering.is_empty() {
             problems.push(Problem::new("no API server answers: the state of nodes and pods is not known"));
         }
-        problems.extend(self.ways(&answering).await);
+        // One that could not be asked may serve.
+        let serving: Vec<String> = answering.iter().chain(unasked.keys().filter(|slot| self.runs(slot))).cloned().collect();
+        problems.extend(self.ways(&serving).await);
         let asked = answering.first().cloned().unwrap_or_default();
         if !asked.is_empty() {
             problems.extend(rows.iter().filter_map(|row| self.of_node(row, &silent, &mends)));
@@ -215,111 +248,48 @@ impl Examination<'_> {
             }
         }
         let cluster = self.state.cluster.clone();
-        Ok(Validation { cluster, problems, nodes: rows, waits_for_network: waiting > 0, vitals, certificates, ways: None })
+        let waits_for_network = waiting > 0;
+        Ok(Validation {
+            cluster,
+            problems,
+            is_unknown: false,
+            warnings,
+            nodes: rows,
+            waits_for_network,
+            vitals,
+            certificates,
+            ways: None,
+        })
     }
 
     async fn ask(&self, query: Query, slot: &str) -> Result<String, String> {
         self.nodes.ask(query, slot, Arc::clone(&self.fleet)).await.map_err(|error| error.cause)
     }
 
-    /// Control planes whose own API server is ready, and what the others say.
-    async fn apis(&self) -> Result<(Vec<String>, Vec<(String, String)>), OperationError> {
+    /// Control planes whose own API server is ready, what the others say, and why some of those could not be asked.
+    async fn apis(&self) -> Result<(Vec<String>, Vec<(String, String)>, BTreeMap<String, String>), OperationError> {
         let planes = &self.fleet.ready_control_planes;
         let asked = planes.iter().map(|slot| self.nodes.ask(Query::Readyz, slot, Arc::clone(&self.fleet)));
         let answers = futures::future::join_all(asked).await;
         refuse_blind(&self.state.cluster, &answers)?;
-        let (mut answering, mut silent) = (vec![], vec![]);
+        let (mut answering, mut silent, mut unasked) = (vec![], vec![], BTreeMap::new());
         for (slot, said) in planes.iter().zip(answers) {
             match said {
                 Ok(text) if text.trim() == "ok" => answering.push(slot.clone()),
                 Ok(_) => silent.push((slot.clone(), "it is not ready".to_owned())),
-                Err(error) => silent.push((slot.clone(), error.cause)),
+                Err(error) => {
+                    unasked.extend((!error.is_answer()).then(|| (slot.clone(), error.cause.clone())));
+                    silent.push((slot.clone(), error.cause));
+                }
             }
         }
-        Ok((answering, silent))
+        Ok((answering, silent, unasked))
     }
 
     /// A node that has nothing against it but the network that its owner is to install.
     fn waits_for_network(&self, row: &NodeRow) -> bool {
         let words = row.message.to_lowercase();
         self.state.model.network.cni == Cni::None && !row.ready && (words.contains("network") || words.contains("cni"))
-    }
-
-    /// Asks the machines of nodes that do not work, all at once; gives what to type for each slot.
-    async fn look_at(
-        &self,
-        rows: &mut [NodeRow],
-        silent: &[(String, String)],
-        vitals: &Vitals,
-    ) -> BTreeMap<String, Option<String>> {
-        let doubtful = |row: &NodeRow| {
-            (!row.ready && !self.waits_for_network(row))
-                || silent.iter().any(|(slot, _)| *slot == row.slot)
-                || findings::odd_lease(vitals, row.node()).is_some()
-        };
-        let one = |row: NodeRow| async move {
-            let (look, cause) = self.cause(&row).await;
-            (row.slot, look, cause)
-        };
-        let asked: Vec<_> = rows.iter().filter(|row| doubtful(row)).cloned().map(one).collect();
-        let found: Vec<_> = futures::stream::iter(asked).buffer_unordered(self.env.node_limit.max(1)).collect().await;
-        let mut mends = BTreeMap::new();
-        for (slot, look, cause) in found {
-            let Some(row) = rows.iter_mut().find(|row| row.slot == slot) else { continue };
-            row.look = look;
-            if let Some(cause) = cause {
-                row.cause = Some(cause.what);
-                mends.insert(slot, cause.next);
-            }
-        }
-        mends
-    }
-
-    /// Why a node does not work: what AWS says of its instance, then what its machine says of itself.
-    async fn cause(&self, row: &NodeRow) -> (Option<Look>, Option<Cause>) {
-        let cause = |what: String, next: Option<String>| (None, Some(Cause { what, next }));
-        let update = Some(format!("kubewright update {} --yes", self.state.cluster));
-        match self.observed.instances.iter().find(|instance| instance.id == row.instance) {
-            Some(instance) if instance.runs() => {}
-            Some(instance) if instance.is_stopped() => {
-                let mut start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
-                if !row.role.serves_api() {
-                    start += &format!("; or have another made:  kubewright update {} --yes", self.state.cluster);
-                }
-                return cause(format!("its instance is {}", instance.state), Some(start));
-            }
-            Some(instance) if instance.is_live() => return cause(format!("its instance is {}", instance.state), None),
-            // `update` makes no lost control plane anew.
-            _ => return cause("its instance is gone".into(), update.filter(|_| !row.role.serves_api())),
-        }
-        // The host keys of a machine that nobody has spoken to would be waited for.
-        let known = self.fleet.machines.get(&row.slot).is_some_and(|machine| !machine.host_keys.is_empty());
-        if !known {
-            return cause("it has not been prepared".into(), update);
-        }
-        let text = match self.ask(Query::Look, &row.slot).await {
-            Ok(text) => text,
-            Err(error) => {
-                let reboot = format!("aws ec2 reboot-instances --instance-ids {}", row.instance);
-                return cause(
-                    format!("its machine cannot be asked: {error}"),
-                    Some(if self.state.model.is_on_hosts() { row.ssh.clone() } else { reboot }),
-                );
-            }
-        };
-        let look = Look::parse(&text, self.env.clock.now().as_duration().as_secs_f64());
-        let network = findings::network(self.state.model.network.cni);
-        let cause = look.cause().map(|cause| {
-            let next = match (&cause.mend, network) {
-                (Some(mend), _) => Some(row.on(mend)),
-                (None, _) if look.has_expired() => Some(format!("kubewright certs renew {} --yes", self.state.cluster)),
-                (None, _) if !look.joined => update,
-                (None, Some((namespace, name))) => Some(format!("kubectl -n {namespace} rollout restart daemonset/{name}")),
-                (None, None) => None,
-            };
-            Cause { what: cause.what, next }
-        });
-        (Some(look), cause)
     }
 
     fn of_node(&self, row: &NodeRow, silent: &[(String, String)], mends: &BTreeMap<String, Option<String>>) -> Option<Problem> {
@@ -337,13 +307,14 @@ impl Examination<'_> {
         Some(Problem { what, next })
     }
 
-    fn rows(&self, seen: &[SeenNode]) -> Vec<NodeRow> {
+    /// `None`: no API server has listed the Nodes.
+    fn rows(&self, seen: Option<&[SeenNode]>) -> Vec<NodeRow> {
         let mut rows = vec![];
         for (resource, record) in &self.state.resources {
             let ResourceId::Instance(slot) = resource else { continue };
             let Some(machine) = self.fleet.machines.get(slot) else { continue };
             let Some(group) = self.fleet.group_of(machine).filter(|group| group.role.joins()) else { continue };
-            let node = seen.iter().find(|node| node.name == node_name(&record.id));
+            let node = seen.into_iter().flatten().find(|node| node.name == node_name(&record.id));
             let message = |node: &SeenNode| match node.pressure.as_slice() {
                 [] => node.message.clone(),
                 pressure => format!("{}: {}", pressure.join(", "), node.message),
@@ -355,7 +326,8 @@ impl Examination<'_> {
                 address: machine.private_address.clone(),
                 ready: node.is_some_and(|node| node.ready),
                 version: node.map(|node| node.version.clone()).unwrap_or_default(),
-                message: node.map_or_else(|| "has not registered".into(), message),
+                message: node
+                    .map_or_else(|| if seen.is_some() { "has not registered" } else { NodeRow::UNKNOWN }.into(), message),
                 cause: None,
                 look: None,
                 ssh: self.nodes.way_to(&self.fleet, machine),
@@ -363,12 +335,6 @@ impl Examination<'_> {
         }
         rows
     }
-}
-
-/// Why, and what to type.
-struct Cause {
-    what: String,
-    next: Option<String>,
 }
 
 /// Instances that are missing or do not run.

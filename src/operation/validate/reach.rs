@@ -10,7 +10,13 @@ impl Examination<'_> {
         let model = &self.state.model;
         let mut problems = match model.is_on_hosts() {
             true => Vec::from_iter(self.endpoint(answering).await),
-            false => self.zone().into_iter().chain(self.records(answering)).chain(self.balancer(answering)).collect(),
+            false => {
+                let names = crate::desired::dns::names(model);
+                // Users take this name, and machines the internal one.
+                let public = model.api.load_balancer.is_none().then(|| self.records(&names.api, names.api_public, answering));
+                let records = self.records(&names.api_internal, false, answering).into_iter().chain(public.flatten());
+                self.zone().into_iter().chain(records).chain(self.balancer(answering)).collect()
+            }
         };
         for machine in self.fleet.machines.values() {
             if self.state.nodes.get(&machine.slot).is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
@@ -51,7 +57,7 @@ impl Examination<'_> {
             .collect();
         let ill = machines.iter().filter_map(|machine| {
             let is = match members.as_ref().map(|members| members.iter().find(|member| member.name == machine.node)) {
-                None => "does not answer",
+                None => "could not be asked",
                 Some(None) => "is no member",
                 Some(Some(member)) if member.learner => "is a learner: it has no vote yet",
                 Some(Some(member)) if !member.healthy => "is not healthy",
@@ -102,16 +108,20 @@ impl Examination<'_> {
     }
 
     /// Names that do not lead to the control planes that answer.
-    fn records(&self, answering: &[String]) -> Option<Problem> {
-        let name = self.state.model.api_internal_name();
+    fn records(&self, name: &str, is_public: bool, answering: &[String]) -> Option<Problem> {
         let records = self.observed.records.iter().filter(|record| record.name == name && record.kind == "A");
         let mut published: Vec<String> = records.flat_map(|record| record.values.clone()).collect();
         published.sort();
         let machines = answering.iter().filter_map(|slot| self.fleet.machines.get(slot));
-        let mut serving: Vec<String> = machines.map(|machine| machine.private_address.clone()).collect();
+        let mut serving: Vec<String> = machines
+            .filter_map(|one| if is_public { one.public_address.clone() } else { Some(one.private_address.clone()) })
+            .collect();
         serving.sort();
         let words = |list: &[String]| if list.is_empty() { "nothing".to_owned() } else { list.join(", ") };
-        (published != serving)
-            .then(|| Problem::new(format!("{name} leads to {}, the API answers at {}", words(&published), words(&serving))))
+        let what = format!("{name} leads to {}, the API answers at {}", words(&published), words(&serving));
+        // An update publishes those that run, whether they answer or not.
+        let next = (answering.len() == self.fleet.ready_control_planes.len())
+            .then(|| format!("kubewright update {} --yes", self.state.cluster));
+        (published != serving).then_some(Problem { what, next })
     }
 }

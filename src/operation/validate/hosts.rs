@@ -1,0 +1,28 @@
+//! What hosts have of their own that harms a Node: drop-ins of containerd, and firewalls.
+
+use futures::StreamExt;
+
+use super::{Examination, Problem, Validation};
+use crate::bootstrap::facts::HostFacts;
+use crate::inspect::Query;
+
+/// Logins at once, as in the survey.
+const AT_ONCE: usize = 8;
+
+impl Examination<'_> {
+    /// `network_fails`: pods or kubelets are not reached, which a firewall would explain.
+    pub(super) async fn hosts(&self, validation: &mut Validation, network_fails: bool) {
+        let slots = self.state.hosts.keys().filter(|slot| self.state.nodes.get(*slot).is_some_and(|node| node.phase.serves()));
+        let asked = slots.map(async |slot| Some((slot, HostFacts::parse(&self.ask(Query::Host, slot).await.ok()?, 0.0))));
+        let answers: Vec<_> = futures::stream::iter(Vec::from_iter(asked)).buffered(AT_ONCE).collect().await;
+        for (slot, facts) in answers.into_iter().flatten() {
+            let runtime = facts.containerd().map(|wrong| Problem::new(format!("host {slot}: {}", wrong.what)).next(wrong.fix));
+            validation.problems.extend(runtime);
+            if let Some(firewall) = facts.firewall(&self.state.model).filter(|_| network_fails) {
+                let problem =
+                    Problem::new(format!("host {slot}: {firewall}")).next("open that there, then run the same command again");
+                validation.problems.insert(0, problem);
+            }
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Why a node does not work, as its machine tells it. That a machine cannot be asked says nothing of it, unless AWS knows more.
+
+use std::collections::BTreeMap;
+
+use futures::StreamExt as _;
+
+use super::{Examination, NodeRow, Problem, Validation, findings};
+use crate::inspect::{Look, Query, Vitals};
+use crate::remedy::{self, Fact};
+
+/// Why, and what to type.
+struct Cause {
+    what: String,
+    next: Option<String>,
+}
+
+impl Examination<'_> {
+    /// Asks the machines of nodes that do not work, all at once; gives what to type for each slot.
+    pub(super) async fn look_at(
+        &self,
+        rows: &mut [NodeRow],
+        silent: &[(String, String)],
+        vitals: &Vitals,
+    ) -> BTreeMap<String, Option<String>> {
+        let doubtful = |row: &NodeRow| {
+            (!row.ready && !self.waits_for_network(row))
+                || silent.iter().any(|(slot, _)| *slot == row.slot)
+                || findings::odd_lease(vitals, row.node()).is_some()
+        };
+        let one = |row: NodeRow| async move {
+            let (look, cause) = self.cause(&row).await;
+            (row.slot, look, cause)
+        };
+        let asked: Vec<_> = rows.iter().filter(|row| doubtful(row)).cloned().map(one).collect();
+        let found: Vec<_> = futures::stream::iter(asked).buffer_unordered(self.env.node_limit.max(1)).collect().await;
+        let mut mends = BTreeMap::new();
+        for (slot, look, cause) in found {
+            let Some(row) = rows.iter_mut().find(|row| row.slot == slot) else { continue };
+            row.look = look;
+            if let Some(cause) = cause {
+                row.cause = Some(cause.what);
+                mends.insert(slot, cause.next);
+            }
+        }
+        mends
+    }
+
+    /// Why a node does not work: what AWS says of its instance, then what its machine says of itself.
+    async fn cause(&self, row: &NodeRow) -> (Option<Look>, Option<Cause>) {
+        let cause = |what: String, next: Option<String>| (None, Some(Cause { what, next }));
+        let update = Some(format!("kubewright update {} --yes", self.state.cluster));
+        match self.observed.instances.iter().find(|instance| instance.id == row.instance) {
+            Some(instance) if instance.runs() => {}
+            Some(instance) if instance.is_stopped() => {
+                let mut start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
+                if !row.role.serves_api() {
+                    start += &format!("; or have another made:  kubewright update {} --yes", self.state.cluster);
+                }
+                return cause(format!("its instance is {}", instance.state), Some(start));
+            }
+            Some(instance) if instance.is_live() => return cause(format!("its instance is {}", instance.state), None),
+            // `update` makes no lost control plane anew.
+            _ => return cause("its instance is gone".into(), update.filter(|_| !row.role.serves_api())),
+        }
+        // The host keys of a machine that nobody has spoken to would be waited for.
+        let known = self.fleet.machines.get(&row.slot).is_some_and(|machine| !machine.host_keys.is_empty());
+        if !known {
+            return cause("it has not been prepared".into(), update);
+        }
+        let text = match self.ask(Query::Look, &row.slot).await {
+            Ok(text) => text,
+            Err(error) => return cause(format!("its machine cannot be asked: {error}"), Some(self.way_in(row).await)),
+        };
+        let look = Look::parse(&text, self.env.clock.now().as_duration().as_secs_f64());
+        let network = findings::network(self.state.model.network.cni);
+        let cause = look.cause().map(|cause| {
+            let next = match (&cause.mend, network) {
+                (Some(mend), _) => Some(row.on(mend)),
+                (None, _) if look.has_expired() => Some(format!("kubewright certs renew {} --yes", self.state.cluster)),
+                (None, _) if !look.joined => update,
+                (None, Some((namespace, name))) => Some(format!("kubectl -n {namespace} rollout restart daemonset/{name}")),
+                (None, None) => None,
+            };
+            Cause { what: cause.what, next }
+        });
+        (Some(look), cause)
+    }
+
+    pub(super) fn runs(&self, slot: &str) -> bool {
+        let instance = self.fleet.machines.get(slot).map(|machine| &machine.instance);
+        self.observed.instances.iter().any(|one| Some(&one.id) == instance && one.runs())
+    }
+
+    async fn fails_status_check(&self, instance: &str) -> Fact<bool> {
+        let ask = async || match self.state.model.is_on_hosts() {
+            true => Fact::Unknown("a host has none".into()),
+            false => self.cloud.unreachable().await.map_or_else(|error| Fact::Unknown(error.to_string()), Fact::Known),
+        };
+        match self.impaired.get_or_init(ask).await {
+            Fact::Known(impaired) => Fact::Known(impaired.contains_key(instance)),
+            Fact::Unknown(why) => Fact::Unknown(why.clone()),
+        }
+    }
+
+    /// What to do about a machine that SSH does not reach.
+    async fn way_in(&self, row: &NodeRow) -> String {
+        let reboot = remedy::reboot(&row.instance, &self.fails_status_check(&row.instance).await);
+        reboot.unwrap_or_else(|| row.ssh.clone())
+    }
+
+    /// The whole result where every control-plane node runs and none lets the operator in.
+    pub(super) async fn unknown(&self, unasked: &BTreeMap<String, String>) -> Option<Validation> {
+        let (planes, model) = (&self.fleet.ready_control_planes, &self.state.model);
+        for slot in planes {
+            let instance = &self.fleet.machines.get(slot)?.instance;
+            if !unasked.contains_key(slot) || !self.runs(slot) || self.fails_status_check(instance).await == Fact::Known(true) {
+                return None;
+            }
+        }
+        let (slot, why) = unasked.first_key_value()?;
+        let next = match model.is_on_hosts() {
+            true => format!(
+                "see whether it is on, and in reach from here:  {} true",
+                self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
+            ),
+            false => {
+                let access: Vec<String> = model.ssh.access.iter().map(ToString::to_string).collect();
+                let access = if access.is_empty() { "nobody".into() } else { access.join(", ") };
+                format!(
+                    "ssh.access lets in {access}; if your address is not in it, add it there and apply the spec with `update`"
+                )
+            }
+        };
+        Some(Validation {
+            cluster: self.state.cluster.clone(),
+            problems: vec![Problem::new(format!("SSH reaches no control-plane node: {why}")).next(next)],
+            is_unknown: true,
+            warnings: vec![],
+            nodes: self.rows(None),
+            waits_for_network: false,
+            vitals: Default::default(),
+            certificates: vec![],
+            ways: None,
+        })
+    }
+}
