@@ -129,9 +129,8 @@ pub fn of_failure(what: &str, failure: &Failure) -> Trouble {
             .next("delete that first, then run the same command again"),
         Failure::Node(error) => {
             let mut trouble = Trouble::new(format!(
-                "node {} ({}): step `{}` failed after {}",
-                error.slot,
-                error.address,
+                "node {}: step `{}` failed after {}",
+                error.machine(),
                 error.step,
                 crate::clock::in_words(error.seconds as f64)
             ));

@@ -59,7 +59,7 @@ pub enum NodeEvent {
 
 /// Why a task stopped, in the order in which it is shown.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("node {slot} ({address}): step `{step}` failed: {cause}")]
+#[error("node {}: step `{step}` failed: {cause}", self.machine())]
 pub struct NodeError {
     pub slot: String,
     pub address: String,
@@ -89,6 +89,10 @@ const OTHER_KEY: &str = "pinned-host-key";
 const OVERDUE: i32 = 75;
 
 impl NodeError {
+    /// The slot, with its address where the failure has one.
+    pub fn machine(&self) -> String {
+        if self.address.is_empty() { self.slot.clone() } else { format!("{} ({})", self.slot, self.address) }
+    }
     /// The error of a machine whose instance ended while it was worked on.
     pub fn lost(slot: &str, address: &str, step: String, cause: String, seconds: u64) -> Self {
         Self {
