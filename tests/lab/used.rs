@@ -39,6 +39,8 @@ pub fn hosts(lab: &Lab) {
     );
     let [own, ca, signed] = ["own.pub", "ca.pub", "own-host-cert.pub"].map(|name| here(lab, &format!("cat ~/.ssh/{name}")));
     plane.sh(&format!("echo '{own}' >~admin/.ssh/authorized_keys"));
+    // `ssh` takes the key that it knows for port 22 at another port as well.
+    plane.sh("printf 'Port %s\\n' 22 2222 >/etc/ssh/sshd_config.d/port.conf; systemctl restart ssh");
     worker.sh(&format!(
         "echo 'cert-authority {ca}' >~admin/.ssh/authorized_keys; echo '{signed}' >/etc/ssh/host-cert.pub; \
          echo 'HostCertificate /etc/ssh/host-cert.pub' >/etc/ssh/sshd_config.d/cert.conf; systemctl restart ssh"
@@ -47,7 +49,7 @@ pub fn hosts(lab: &Lab) {
         lab,
         &format!(
             "cd ~/.ssh; printf '%s\\n' '192.168.1.11 {}' '@cert-authority 192.168.1.12 {ca}' >known_hosts; echo \"Include $PWD/own.conf\" >config; \
-         printf '%s\\n' 'Host gate' 'HostName 192.168.1.11' 'Host inner' 'HostName 192.168.1.12' 'ProxyJump gate' \
+         printf '%s\\n' 'Host gate' 'HostName 192.168.1.11' 'Port 2222' 'Host inner' 'HostName 192.168.1.12' 'ProxyJump gate' \
          'Host gate inner' 'User admin' \"IdentityFile $PWD/own\" >own.conf",
             key(plane)
         ),

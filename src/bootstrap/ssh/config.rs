@@ -111,8 +111,8 @@ impl OpenSsh {
         ["ssh".to_owned()].into_iter().chain(self.options().await).chain(rest).collect()
     }
 
-    /// The host keys that `ssh` trusts for a server. Where `known_hosts` has a CA or a pattern in place of a key, `ssh` itself checks
-    /// the server, and its keys are read over that connection.
+    /// The host keys that `ssh` trusts for a server. Where `known_hosts` has only a CA, a pattern or a key without the port, `ssh` itself
+    /// checks the server, and its keys are read over that connection.
     pub async fn host_keys(&self, server: &SshServer, bastion: Option<&SshServer>, auth: &SshAuth) -> Vec<String> {
         let Some(config) = self.resolve(server).await else { return vec![] };
         let files = config.known_hosts.iter().filter_map(|file| std::fs::read(file).ok());
@@ -123,12 +123,18 @@ impl OpenSsh {
         };
         let is_indirect =
             |line: &str| line.starts_with("@cert-authority") || line.split(' ').take(1).any(|names| names.contains(['*', '?']));
-        if !keys.is_empty() || !files.lines().any(is_indirect) {
+        let is_known_without_port = !known_keys(&files, &config.hostname, 22).is_empty();
+        if !keys.is_empty() || !(is_known_without_port || files.lines().any(is_indirect)) {
             return keys;
         }
         let strict = ["BatchMode=yes", "StrictHostKeyChecking=yes", "UpdateHostKeys=no", "ControlPath=none", "ConnectTimeout=10"];
         let mut before: Vec<String> = strict.into_iter().flat_map(|option| ["-o".into(), option.into()]).collect();
         before.extend(bastion.iter().flat_map(|jump| ["-J".into(), format!("{}@{}:{}", jump.user, jump.address, jump.port)]));
+        if bastion.is_none() && !config.proxy.is_empty() {
+            // `ssh` does not pass its options on to a jump host, so that one would be checked against another `known_hosts`.
+            let command = config.proxy.iter().map(crate::shell::word).collect::<Vec<_>>().join(" ");
+            before.extend(["-o".into(), format!("ProxyCommand={}", command.replace('%', "%%"))]);
+        }
         if let SshAuth::KeyFile(path) = auth {
             before.extend(["-i".into(), path.display().to_string()]);
         }
