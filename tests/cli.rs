@@ -296,6 +296,26 @@ async fn a_kubeconfig_is_private_and_leaves_the_others_alone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_output_replaces_a_pipe_and_a_dash_is_no_file_name() {
+    use std::os::unix::fs::FileTypeExt;
+    let inside = Inside::with_cluster().await;
+    let pipe = inside.file("pipe.svg");
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let name = pipe.to_str().unwrap();
+    for path in [name, "-"] {
+        for flags in [&["update", "--plan-out"][..], &["update", "--yes", "--timeline"]] {
+            let ran = inside.run(&[flags, &[path]].concat()).await;
+            assert_ne!(ran.code, 0, "{flags:?} {path}");
+        }
+    }
+    let _ = inside.run(&["export", "kubeconfig", "--kubeconfig", "-"]).await.expect(0).says(&["current-context: demo"]);
+    let reader = std::process::Command::new("cat").arg(&pipe).stdout(std::process::Stdio::piped()).spawn().unwrap();
+    let _ = inside.run(&["export", "kubeconfig", "--kubeconfig", name]).await.expect(0);
+    assert!(String::from_utf8_lossy(&reader.wait_with_output().unwrap().stdout).contains("current-context: demo"));
+    assert!(pipe.metadata().unwrap().file_type().is_fifo() && !std::path::Path::new("-").exists());
+}
+
+#[tokio::test(start_paused = true)]
 async fn render_writes_files_of_every_node_and_touches_nothing() {
     let inside = Inside::new();
     let file = inside.spec(|text| text);

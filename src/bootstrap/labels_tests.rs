@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use super::hostile::{cluster, machine};
-use crate::cluster::{Cluster, Marks, Taint, TaintEffect};
+use crate::cluster::{Cluster, Marks, Role, Taint, TaintEffect};
 use crate::recipe::Machine;
 use crate::recipe::kubeadm::Place;
 use crate::recipe::node::labels;
@@ -24,6 +24,9 @@ fn sent(given: &Marks, wanted: &Marks) -> Vec<String> {
     let mut cluster: Cluster = serde_json::from_value(cluster()).unwrap();
     let group = cluster.groups.last_mut().unwrap();
     (group.labels, group.taints) = (wanted.labels.clone(), wanted.taints.clone());
+    if given.runs_workloads || wanted.runs_workloads {
+        (group.role, group.run_workloads) = (Role::ControlPlane, wanted.runs_workloads);
+    }
     let place = Place {
         cluster: &cluster,
         group: cluster.groups.last().unwrap(),
@@ -36,7 +39,10 @@ fn sent(given: &Marks, wanted: &Marks) -> Vec<String> {
     shell.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
     assert!(shell.wait().unwrap().success());
     let words = std::fs::read_to_string(asked.path()).unwrap();
-    let of_the_group = |word: &&str| word.starts_with("tier") || word.starts_with("only") || word.starts_with("start");
+    let of_the_group = |word: &&str| {
+        let reserved = ["node-role.kubernetes.io/control-plane", Marks::EXCLUDED];
+        ["tier", "only", "start"].iter().chain(&reserved).any(|start| word.starts_with(start))
+    };
     words.lines().filter(of_the_group).map(str::to_owned).collect()
 }
 
@@ -50,4 +56,13 @@ fn a_node_gets_what_changed_and_nothing_that_a_driver_may_have_taken_away() {
     let taint = marks(&[("tier", "web")], &[("start", "up"), ("only", "cpu")]);
     assert_eq!(sent(&old, &taint), ["tier2-", "only=cpu:NoExecute"]);
     assert_eq!(sent(&old, &marks(&[("tier", "web"), ("tier2", "a")], &[("only", "gpu")])), ["start:NoExecute-"]);
+}
+
+#[test]
+fn a_control_plane_node_that_runs_workloads_loses_the_taint_and_the_label_of_kubeadm() {
+    let (reserved, open) = (Marks::default(), Marks { runs_workloads: true, ..Marks::default() });
+    let (label, taint) = (Marks::EXCLUDED, "node-role.kubernetes.io/control-plane");
+    assert_eq!(sent(&reserved, &open), [format!("{label}-"), format!("{taint}:NoSchedule-")]);
+    assert_eq!(sent(&open, &reserved), [format!("{label}="), format!("{taint}=:NoSchedule")]);
+    assert_eq!(sent(&open, &open), [""; 0]);
 }

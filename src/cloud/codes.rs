@@ -220,6 +220,8 @@ mod tests {
             ("InvalidChangeBatch", "Tried to delete resource record set [...] but it was not found", Some(ErrorClass::NotFound)),
             ("InvalidChangeBatch", "but the values provided do not match the current values", Some(ErrorClass::NotFound)),
             ("InvalidChangeBatch", "FATAL problem: DomainLabelTooLong", Some(ErrorClass::Fatal)),
+            ("InvalidSubnet", "VPC vpc-1 has no internet gateway", Some(ErrorClass::NotFound)),
+            ("ValidationError", "The VPC ID 'vpc-1' is not found", Some(ErrorClass::NotFound)),
             ("NeverHeardOfIt", "", None),
         ] {
             assert_eq!(class(code, message), expected, "{code} {message}");

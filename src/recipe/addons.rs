@@ -76,4 +76,23 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn the_spec_can_replace_every_image_and_that_changes_one_add_on() {
+        let mut cluster = crate::desired::fixture::cluster();
+        let features = &mut cluster.features;
+        (features.cloud_controller, features.volumes, features.volume_snapshots, features.metrics_server) =
+            (true, true, true, true);
+        let pinned = wanted(&cluster, "0123456789");
+        let mut replaced = std::collections::BTreeSet::new();
+        for name in crate::desired::addons::IMAGES {
+            cluster.features.images = [(name.into(), "example.com/own:1".into())].into();
+            let now = wanted(&cluster, "0123456789");
+            let changed: Vec<_> = pinned.iter().zip(&now).filter(|(old, new)| old.digest != new.digest).collect();
+            let [(old, new)] = changed[..] else { panic!("{name} changes {} add-ons", changed.len()) };
+            replaced
+                .extend(new.images.iter().filter(|(_, image)| *image == "example.com/own:1").map(|(key, _)| &old.images[key]));
+        }
+        assert_eq!(replaced, pinned.iter().flat_map(|addon| addon.images.values()).collect());
+    }
 }

@@ -31,10 +31,11 @@ async fn an_operator_whom_ssh_does_not_let_in_is_told_nothing_harmful() {
             "status",
             "update",
             "rolling-update",
-            "certs check",
+            "certs status",
             "certs renew",
         ] {
             let ran = world.run(&Vec::from_iter(command.split(' '))).await;
+            assert_ne!(ran.code, 64, "{command}");
             let _ = HARMFUL.iter().fold(ran, |ran, text| ran.silent_about(text));
         }
     }
@@ -63,6 +64,11 @@ async fn a_cluster_without_workers_is_warned_of_until_its_control_plane_runs_wor
     let spec = rack("", &[], &[1], &[]);
     let world = World::of(&spec).await;
     let _ = world.settled().await.says(&["no node runs workloads", "run_workloads = true"]);
+    let taints = serde_json::json!([{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]);
+    let ready = serde_json::json!({"conditions": [{"type": "Ready", "status": "True"}]});
+    let nodes = serde_json::json!({"items": [{"metadata": {"name": "h1"}, "spec": {"taints": taints}, "status": ready}]});
+    world.nodes.inner.answer(kubewright::inspect::Query::Nodes, "planes.h1", Ok(&nodes.to_string()));
+    let _ = world.run(&["validate"]).await.says(&["no pod of yours can be scheduled"]);
     let ran = updated(&world, &(spec.clone() + "run_workloads = true\n")).await;
     let _ = ran.says(&["- taint node-role.kubernetes.io/control-plane:NoSchedule"]).silent_about("no node runs workloads");
     assert_eq!(world.nodes.inner.tasks().last(), Some(&(NodeTask::Label, "planes.h1".into())));

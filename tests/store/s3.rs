@@ -89,6 +89,7 @@ pub fn add(trials: &mut Vec<Trial>) {
     trials.push(trial("s3_answers::retries_and_waits_are_bounded", || real(bounded())));
     trials.push(trial("s3_answers::its_own_retry_does_not_lock_it_out", || real(own_retry())));
     trials.push(trial("s3_answers::every_object_is_sent_with_encryption", || real(encrypted())));
+    trials.push(trial("s3_answers::a_store_without_encryption_works_unless_a_kms_key_is_named", || real(plain())));
     trials.push(trial("s3_answers::the_clock_is_in_every_answer", || real(clock())));
     trials.push(trial("s3_answers::a_bucket_in_another_region_is_followed", || real(other_region())));
     trials.push(trial("s3_answers::lists_follow_every_page", || real(pages())));
@@ -321,6 +322,24 @@ async fn own_retry() {
     lock.release().await.expect("release");
     let last = server.seen().pop().expect("a request");
     assert!(last.is("delete") && last.head.contains("if-match: \"one\""), "{}", last.head);
+}
+
+async fn plain() {
+    for kms_key in [None, Some("alias/state")] {
+        let server = Server::start(|_, request| match request.head.contains("x-amz-server-side-encryption") {
+            true => error(501, "NotImplemented", "Server side encryption specified but KMS is not configured"),
+            false => found("\"one\"", b""),
+        })
+        .await;
+        let objects = server.objects(kms_key).await;
+        for key in ["a", "b"] {
+            let put = objects.put(key, vec![1], Condition::Absent).await;
+            assert_eq!(put.is_ok(), kms_key.is_none(), "{put:?}");
+            assert!(put.err().is_none_or(|error| error.to_string().contains("KMS is not configured")));
+        }
+        let headers = Vec::from_iter(server.seen().iter().map(|request| request.head.contains("x-amz-server-side-encryption")));
+        assert_eq!(headers, if kms_key.is_none() { vec![true, false, false] } else { vec![true, true] });
+    }
 }
 
 async fn encrypted() {

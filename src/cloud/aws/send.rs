@@ -143,6 +143,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn the_clock_is_corrected_once_whichever_attempt_is_refused_for_it() {
+        for throttled in 0..3 {
+            let count = AtomicU32::new(0);
+            let fail =
+                || refused(if count.fetch_add(1, Ordering::Relaxed) < throttled { "Throttling" } else { "RequestExpired" });
+            assert_eq!(tried(Repeat::Never, fail).await, (throttled + 2, ErrorClass::Credentials));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn throttles_are_counted_and_an_answer_ends_them() {
         let (pace, count) = (Pace::default(), AtomicU32::new(0));
         let answer = send(&pace, &calls::CREATE_VPC, Repeat::Never, || {

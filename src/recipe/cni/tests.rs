@@ -52,6 +52,22 @@ proptest! {
 }
 
 #[test]
+fn calico_takes_the_mtu_of_a_tunnel_and_keeps_off_the_packet_marks_of_tailscale() {
+    for (interface, pattern, mask) in [
+        (None, None, None),
+        (Some("eth0.10"), Some("^eth0\\.10$"), None),
+        (Some("tailscale0"), Some("^tailscale0$"), Some("0xff003fff")),
+    ] {
+        let mut cluster = cluster(Cni::Calico);
+        cluster.network.underlay.interface = interface.map(Into::into);
+        let daemon = read(&cluster, "settings.yaml");
+        let env = daemon["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
+        let value = |name: &str| env.iter().find(|one| one["name"] == name).and_then(|one| one["value"].as_str());
+        assert_eq!((value("FELIX_MTUIFACEPATTERN"), value("FELIX_IPTABLESMARKMASK")), (pattern, mask));
+    }
+}
+
+#[test]
 fn a_kustomization_names_its_neighbours_and_patches_one_object() {
     for (cni, object) in [(Cni::Calico, ("DaemonSet", "calico-node")), (Cni::Flannel, ("ConfigMap", "kube-flannel-cfg"))] {
         let cluster = cluster(cni);

@@ -141,3 +141,13 @@ pub(super) fn text(path: &Path, longest: usize, around: &Surroundings) -> Result
         _ => Err("it is not text".into()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_manifest_may_repeat_a_key_and_have_what_json_lacks() {
+        let read = super::yaml("kind: A\nkind: B\nlimit: .inf\n---\nkind: C\n").unwrap();
+        assert_eq!(read, [serde_json::json!({"kind": "B", "limit": ".inf"}), serde_json::json!({"kind": "C"})]);
+        assert!(super::yaml("a: [").unwrap_err().starts_with("it is not YAML: "));
+    }
+}

@@ -29,6 +29,7 @@ networking:
   serviceSubnet: "10.96.0.0/12"
   dnsDomain: "cluster.local"
 apiServer:
+  timeoutForControlPlane: "12m0s"
   certSANs:
   - "api.demo.k8s.example.com"
   - "api.internal.demo.k8s.example.com"
@@ -125,6 +126,7 @@ discovery:
     token: "abcdef.0123456789abcdef"
     apiServerEndpoint: "api.internal.demo.k8s.example.com:6443"
     caCertHashes: ["sha256:0000000000000000000000000000000000000000000000000000000000000000"]
+  timeout: "15m0s"
 nodeRegistration:
   name: "i-02234567890abcdef"
   criSocket: "unix:///run/containerd/containerd.sock"
@@ -148,6 +150,7 @@ discovery:
     token: "abcdef.0123456789abcdef"
     apiServerEndpoint: "api.internal.demo.k8s.example.com:6443"
     caCertHashes: ["sha256:0000000000000000000000000000000000000000000000000000000000000000"]
+  timeout: "15m0s"
 nodeRegistration:
   name: "i-01234567890abcdef"
   criSocket: "unix:///run/containerd/containerd.sock"

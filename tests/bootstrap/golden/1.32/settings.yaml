@@ -16,6 +16,7 @@ nodeRegistration:
   taints: [{"key":"node-role.kubernetes.io/control-plane","value":"","effect":"NoSchedule"}]
   kubeletExtraArgs: [{"name":"node-ip","value":"10.20.0.11"},{"name":"provider-id","value":"aws:///us-east-1a/i-01234567890abcdef"}]
   ignorePreflightErrors: ["mem","numcpu"]
+timeouts: {"controlPlaneComponentHealthCheck":"12m0s","discovery":"15m0s","etcdAPICall":"6m0s","kubeletHealthCheck":"12m0s","kubernetesAPICall":"3m0s","tlsBootstrap":"15m0s","upgradeManifests":"15m0s"}
 patches:
   directory: "/etc/kubernetes/kubewright/patches"
 ---
@@ -143,6 +144,7 @@ controlPlane:
   localAPIEndpoint:
     advertiseAddress: "10.20.0.12"
     bindPort: 6443
+timeouts: {"controlPlaneComponentHealthCheck":"12m0s","discovery":"15m0s","etcdAPICall":"6m0s","kubeletHealthCheck":"12m0s","kubernetesAPICall":"3m0s","tlsBootstrap":"15m0s","upgradeManifests":"15m0s"}
 patches:
   directory: "/etc/kubernetes/kubewright/patches"
 # control-plane-us-east-1a-2: /etc/kubernetes/kubewright/patches/kube-apiserver001+strategic.yaml
@@ -162,6 +164,7 @@ nodeRegistration:
   taints: [{"key":"dedicated","value":"gpu","effect":"NoSchedule"},{"key":"spot","value":"","effect":"PreferNoSchedule"}]
   kubeletExtraArgs: [{"name":"node-ip","value":"10.20.0.21"},{"name":"provider-id","value":"aws:///us-east-1a/i-01234567890abcdef"},{"name":"v","value":"4"}]
   ignorePreflightErrors: ["mem","numcpu","swap"]
+timeouts: {"controlPlaneComponentHealthCheck":"12m0s","discovery":"15m0s","etcdAPICall":"6m0s","kubeletHealthCheck":"12m0s","kubernetesAPICall":"3m0s","tlsBootstrap":"15m0s","upgradeManifests":"15m0s"}
 patches:
   directory: "/etc/kubernetes/kubewright/patches"
 # nodes-us-east-1a-1: /etc/kubernetes/kubewright/patches/kubeletconfiguration000+merge.yaml
