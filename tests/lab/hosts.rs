@@ -221,3 +221,22 @@ pub fn live(lab: &Lab) {
     hosts.iter().zip(&before).for_each(|(host, before)| assert_as_before(host, before));
     assert_eq!(lab.calls(), []);
 }
+
+pub fn one_machine(lab: &Lab) {
+    let mut cluster = Cluster::real(lab, "solo", false);
+    let _hosts = rack(&mut cluster, ["solo"]);
+    let example = include_str!("../../clusters/one-machine.toml").replace("192.168.1.10", "192.168.1.11");
+    let spec = cluster.spec(&example);
+    let taints = || cluster.kubectl(&["get", "node", "solo", "-o", "jsonpath={.spec.taints[*].key}"]);
+    applied(&cluster, "create", &spec, &[]);
+    cluster.ok(&["validate", "--wait", "3m", "--network"]);
+    assert_eq!(taints(), "");
+
+    applied(&cluster, "update", &Spec(spec.0.replace("run_workloads = true", "run_workloads = false")), &[]);
+    assert_eq!(taints(), "node-role.kubernetes.io/control-plane");
+    cluster.ok(&["validate"]).says(&["no pod of yours can be scheduled"]);
+    cluster.kubectl(&["taint", "node", "solo", "node-role.kubernetes.io/control-plane-"]);
+    restores(&cluster, &[]);
+    assert_eq!(taints(), "");
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["1 host released"]);
+}

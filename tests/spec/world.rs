@@ -11,13 +11,14 @@ pub const ED25519: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKC
 pub const MINIMAL: &str = include_str!("../../clusters/minimal.toml");
 pub const PRIVATE: &str = include_str!("../../clusters/private-bastion.toml");
 /// The specs that are shipped.
-pub const EXAMPLES: [(&str, &str); 7] = [
+pub const EXAMPLES: [(&str, &str); 8] = [
     ("minimal", MINIMAL),
     ("ha", include_str!("../../clusters/ha.toml")),
     ("private-bastion", PRIVATE),
     ("workloads", include_str!("../../clusters/workloads.toml")),
     ("existing-vpc", include_str!("../../clusters/existing-vpc.toml")),
     ("home-lab", include_str!("../../clusters/home-lab.toml")),
+    ("one-machine", include_str!("../../clusters/one-machine.toml")),
     ("external-etcd", include_str!("../../clusters/external-etcd.toml")),
 ];
 /// One of them with a bundle besides, to make mistakes in.
