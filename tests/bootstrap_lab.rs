@@ -128,7 +128,9 @@ async fn machines_become_a_cluster_and_a_second_run_does_nothing() {
         told.extend(futures::future::join_all(planes).await);
         lap("control planes Ready");
         let steps: Vec<(String, bool)> = told.iter().flat_map(Told::steps).collect();
-        assert!(steps.iter().all(|(_, skipped)| *skipped == (round == 1)), "round {round}: {steps:?}");
+        // `Prepare` has done `defaults`, which each machine's last task has as well.
+        let skipped: Vec<&str> = steps.iter().filter(|(_, skipped)| *skipped).map(|(name, _)| name.as_str()).collect();
+        assert!(if round == 0 { skipped == ["defaults"; 4] } else { skipped.len() == steps.len() }, "round {round}: {steps:?}");
         eprintln!("round {round}: {:.2} s", begun.elapsed().as_secs_f64());
     }
     let nodes = SshNodes::new(Arc::new(Ec2(client.clone())), Arc::new(SystemClock), Arc::new(RandomIds));

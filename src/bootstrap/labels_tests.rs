@@ -62,7 +62,7 @@ fn a_node_gets_what_changed_and_nothing_that_a_driver_may_have_taken_away() {
 fn a_control_plane_node_that_runs_workloads_loses_the_taint_and_the_label_of_kubeadm() {
     let (reserved, open) = (Marks::default(), Marks { runs_workloads: true, ..Marks::default() });
     let (label, taint) = (Marks::EXCLUDED, "node-role.kubernetes.io/control-plane");
-    assert_eq!(sent(&reserved, &open), [format!("{label}-"), format!("{taint}:NoSchedule-")]);
-    assert_eq!(sent(&open, &reserved), [format!("{label}="), format!("{taint}=:NoSchedule")]);
-    assert_eq!(sent(&open, &open), [""; 0]);
+    assert_eq!(sent(&reserved, &open), [format!("{taint}="), format!("{label}-"), format!("{taint}:NoSchedule-")]);
+    assert_eq!(sent(&open, &reserved), [format!("{taint}="), format!("{label}="), format!("{taint}=:NoSchedule")]);
+    assert_eq!(sent(&open, &open), [format!("{taint}=")], "only the label of its role");
 }

@@ -65,6 +65,7 @@ const TESTS: &[(&str, Test)] = &[
 const REAL: &[(&str, Test)] = &[
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
+    ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
     ("etcd_on_its_own_machines_grows_and_is_replaced_restored_and_upgraded", members::live),
     ("a_shop_keeps_its_data_and_its_balancer_through_a_roll_and_a_restore", workloads::rolled),
     ("a_shop_keeps_them_through_an_upgrade", workloads::upgraded),

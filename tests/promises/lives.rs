@@ -226,6 +226,7 @@ impl Life {
         let rig = Rig::at(&Start::empty(seed)).await;
         if self.name.ends_with("tenant") {
             their_network(&rig.world.cloud);
+            rig.world.cloud.edit(|account| account.vpcs.values_mut().for_each(|vpc| vpc.dns_hostnames = true));
             age(&rig).await;
         }
         if let Some(spec) = self.before {

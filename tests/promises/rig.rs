@@ -145,6 +145,9 @@ impl Rig {
                 }
             },
         };
+        if std::env::var_os("KUBEWRIGHT_TRACE").is_some() {
+            eprintln!("$ {}\n{}{}", args.join(" "), captured.out.text(), captured.err.text());
+        }
         (ended, gate)
     }
 

@@ -243,7 +243,7 @@ async fn failed_nodes_are_7_each_is_told_the_others_finish_and_the_next_run_goes
         let ran = world.run(&["create", "-f", &world.spec(spec), "--yes"]).await.expect(7);
         let mut ran = ran.says(&["Failed in", "Next:  kubewright update demo.k8s.example.com --yes", "goes on at step"]);
         for (_, slot) in *faults {
-            ran = ran.says(&[&format!("error: node {slot} ("), "step `container-runtime` failed after", "cause", "left"]);
+            ran = ran.says(&[&format!("error: node {slot}: "), "step `container-runtime` failed after", "cause", "left"]);
         }
         let state = world.state();
         let joined = state.nodes.values().filter(|node| node.phase == kubewright::recorded::NodePhase::Joined).count();

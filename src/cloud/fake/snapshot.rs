@@ -53,7 +53,8 @@ impl World {
             let check = format!("source-dest-check={}", seen.source_dest_check.unwrap_or(true));
             let parts = [&seen.state as &dyn Display, &seen.machine_type, &seen.image, &subnet, &address, &check];
             lines.push(line("instance", &seen.id, parts, &seen.tags));
-            lines.extend(instance.attached.iter().map(|(id, tags)| line("attached", id, [], tags)));
+            let attached = instance.attached.iter().filter(|_| seen.state != InstanceState::ShuttingDown);
+            lines.extend(attached.map(|(id, tags)| line("attached", id, [], tags)));
         }
         for role in self.roles.values() {
             let policies = format!("{} {:?} {:?} {:?}", role.trust, role.boundary, role.inline, role.managed);
