@@ -13,7 +13,12 @@ pub fn check(builder: &mut Builder<'_>) {
     builder.plan.warnings.extend(dns.unknown.clone());
     if zone.private && !dns.hostnames {
         let what = format!("DNS hostnames are off in {}, so it does not resolve private hosted zone {}", vpc.id, zone.id);
-        builder.error_at("network.vpc", what, format!("aws ec2 modify-vpc-attribute --vpc-id {} --enable-dns-hostnames", vpc.id));
+        let fix = format!("aws ec2 modify-vpc-attribute --vpc-id {} --enable-dns-hostnames", vpc.id);
+        // A cluster that exists must stay manageable.
+        match builder.input.previous {
+            None => builder.error_at("network.vpc", what, fix),
+            Some(_) => builder.plan.warnings.push(format!("{what}; to switch them on: {fix}")),
+        }
     }
     let resolver = Ipv4Addr::from(u32::from(vpc.cidr.network()).saturating_add(2)).to_string();
     let is_amazons = |server: &&String| ["AmazonProvidedDNS", "169.254.169.253", &resolver].contains(&server.as_str());
