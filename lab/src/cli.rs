@@ -11,8 +11,8 @@ use url::Url;
 
 use crate::state::Lab;
 use crate::{
-    account, bundle, calls, components, conformance, debian, down, exec, fault, iam, kubernetes, limits, serve, status, tables,
-    up,
+    account, bundle, calls, components, conformance, debian, down, exec, fault, iam, kubernetes, limits, requirements, serve,
+    status, tables, up,
 };
 
 /// An emulated AWS region on one Linux machine, with real Linux nodes
@@ -170,7 +170,8 @@ pub fn run() -> Result<ExitCode> {
         return exec::join(&group, &command);
     }
     let lab = Lab::open(cli.dir)?;
-    let servers = components::Servers::new(cli.mirror);
+    let mut servers = components::Servers::new(cli.mirror);
+    servers.micromamba = requirements::which("micromamba");
     match cli.command {
         Command::Up { kubernetes } => up::run(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,

@@ -1,6 +1,6 @@
 //! What the machine must be able to do, checked before anything is made.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -91,6 +91,10 @@ fn apt(arguments: &[&str]) -> Command {
 }
 
 pub fn in_path(tool: &str) -> bool {
+    which(tool).is_some()
+}
+
+pub fn which(tool: &str) -> Option<PathBuf> {
     let path = std::env::var("PATH").unwrap_or_default();
-    path.split(':').chain(["/usr/sbin", "/sbin"]).any(|dir| Path::new(dir).join(tool).exists())
+    path.split(':').chain(["/usr/sbin", "/sbin"]).map(|dir| Path::new(dir).join(tool)).find(|path| path.exists())
 }

@@ -1,8 +1,9 @@
-//! `lab components`: the programs of Kubernetes and of what it stands on, as released or built by `go build`, kept in
-//! the cache.
+//! `lab components`: the programs of Kubernetes and its dependencies, kept in the cache. They come from the release
+//! servers, else from conda-forge, else from `go build`.
 
 mod build;
 pub mod catalogue;
+mod conda;
 mod official;
 mod releases;
 
@@ -90,6 +91,7 @@ impl From<&'static Module> for Part {
 #[derive(Debug, PartialEq, Eq)]
 enum Way {
     Release,
+    Conda,
     Module,
 }
 
@@ -198,6 +200,12 @@ impl Components {
                 }
                 self.keys.push(key);
             }
+            (Way::Conda, Some(project), _) => {
+                for program in wanted {
+                    self.programs.0.insert(program, (conda::path(lab, project, &part.version, program), part.version.clone()));
+                }
+                self.keys.push(format!("{} {} of conda-forge", project.name, part.version));
+            }
             (_, _, Some(module)) => {
                 for target in targets(part, &wanted) {
                     self.programs.0.insert(target.program, (target.path(lab), part.version.clone()));
@@ -219,25 +227,30 @@ impl Components {
     }
 }
 
-/// How to get a part: as it is in the cache, or from its release, or else from source. Nobody is asked for what is in
-/// the cache.
+/// How to get a part: as it is in the cache, from its release, from conda-forge, or else from source. Nobody is
+/// asked for what is in the cache.
 fn way(lab: &Lab, servers: &Servers, part: &Part, wanted: &[&'static str]) -> Result<Way> {
     let Some(project) = part.release else { return Ok(Way::Module) };
     if official::has(lab, project, &part.version, wanted) {
         return Ok(Way::Release);
+    }
+    if conda::has(lab, project, &part.version, wanted) {
+        return Ok(Way::Conda);
     }
     let builds = part.module.is_some_and(|module| wanted.iter().all(|program| module.has(program)));
     if builds && targets(part, wanted).iter().all(|target| target.path(lab).exists()) {
         return Ok(Way::Module);
     }
     let what = format!("{} {}", project.name, part.version);
-    match servers.take(lab, project, &part.version, wanted).with_context(|| format!("{what} as released"))? {
-        Outcome::Taken => Ok(Way::Release),
-        Outcome::Unreachable(_) if builds => Ok(Way::Module),
-        Outcome::Unreachable(why) => {
-            bail!("{what} is not in the cache, the lab has no module to build it from{}, and {why}", built_of(project))
-        }
+    let outcome = servers.take(lab, project, &part.version, wanted).with_context(|| format!("{what} as released"))?;
+    let Outcome::Unreachable(why) = outcome else { return Ok(Way::Release) };
+    if let Some(micromamba) = servers.micromamba.as_ref().filter(|_| !project.conda.is_empty())
+        && conda::take(micromamba, lab, project, &part.version)?
+    {
+        return Ok(Way::Conda);
     }
+    ensure!(builds, "{what} is not in the cache, the lab has no module to build it from{}, and {why}", built_of(project));
+    Ok(Way::Module)
 }
 
 /// The versions that can be had without a release server.

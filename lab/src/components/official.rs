@@ -37,6 +37,8 @@ const PATIENCE: Patience = Patience {
 /// The release servers, or the mirror in their place, and what this command knows of them by now.
 pub struct Servers {
     mirror: Option<Url>,
+    /// What to ask when no server can be reached, before anything is built from source.
+    pub micromamba: Option<PathBuf>,
     patience: Patience,
     /// Those that have answered.
     answered: RefCell<Vec<String>>,
@@ -92,7 +94,14 @@ impl Servers {
     }
 
     pub fn with(mirror: Option<Url>, patience: Patience) -> Self {
-        Self { mirror, patience, answered: RefCell::default(), lost: RefCell::default(), told: Cell::new(false) }
+        Self {
+            mirror,
+            micromamba: None,
+            patience,
+            answered: RefCell::default(),
+            lost: RefCell::default(),
+            told: Cell::new(false),
+        }
     }
 
     /// Fetches what is wanted of a release and is not in the cache. A server that cannot be reached is asked once in
@@ -108,7 +117,6 @@ impl Servers {
         }
         let base = self.base(project);
         let folder = folder(lab, project, version);
-        remove_leftovers(&folder);
         let part = Part::new(&folder)?;
         for (number, file) in files.iter().enumerate() {
             let list = match self.list(&base, file, &part)? {
@@ -283,10 +291,15 @@ fn is_loopback(url: &Url) -> bool {
 }
 
 /// A folder beside the programs for what is not whole yet; it goes with the download, however that ends.
-struct Part(PathBuf);
+pub struct Part(PathBuf);
 
 impl Part {
-    fn new(folder: &Path) -> Result<Self> {
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    pub fn new(folder: &Path) -> Result<Self> {
+        remove_leftovers(folder);
         let path = folder.join(format!("{}.part", std::process::id()));
         fs::create_dir_all(&path).with_context(|| format!("making {}", path.display()))?;
         Ok(Self(path))

@@ -11,6 +11,8 @@ pub struct Project {
     /// Where a program lies in the file, when that is an archive.
     inside: Option<&'static str>,
     pub programs: &'static [&'static str],
+    /// The packages of conda-forge that have these programs, if it has current ones.
+    pub conda: &'static [&'static str],
 }
 
 /// One file of a release.
@@ -34,6 +36,7 @@ pub const KUBERNETES: Project = Project {
     sums: "release/vVERSION/bin/linux/amd64/PROGRAM.sha256",
     inside: None,
     programs: &["kubeadm", "kubectl", "kubelet", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"],
+    conda: &["kubernetes-server", "kubernetes-node", "kubernetes-client"],
 };
 
 const GITHUB: &str = "https://github.com";
@@ -45,6 +48,7 @@ pub const ETCD: Project = Project {
     sums: "etcd-io/etcd/releases/download/vVERSION/SHA256SUMS",
     inside: Some("etcd-vVERSION-linux-amd64/PROGRAM"),
     programs: &["etcd", "etcdctl", "etcdutl"],
+    conda: &[],
 };
 
 pub const COREDNS: Project = Project {
@@ -54,6 +58,7 @@ pub const COREDNS: Project = Project {
     sums: "coredns/coredns/releases/download/vVERSION/coredns_VERSION_linux_amd64.tgz.sha256",
     inside: Some("PROGRAM"),
     programs: &["coredns"],
+    conda: &[],
 };
 
 pub const CRICTL: Project = Project {
@@ -63,6 +68,7 @@ pub const CRICTL: Project = Project {
     sums: "kubernetes-sigs/cri-tools/releases/download/vVERSION/crictl-vVERSION-linux-amd64.tar.gz.sha256",
     inside: Some("PROGRAM"),
     programs: &["crictl"],
+    conda: &[],
 };
 
 impl Project {

@@ -7,11 +7,11 @@ use super::catalogue::CRICTL;
 use super::*;
 
 /// A folder of its own and a server that nobody can reach.
-fn with_lab(name: &str, test: impl Fn(&Lab, &Servers)) {
+fn with_lab(name: &str, test: impl Fn(&Lab, &mut Servers)) {
     let dir = std::env::temp_dir().join(format!("kubewright-components-{name}-{}", std::process::id()));
     let closed = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let servers = Servers::new(Some(mirror(&format!("http://{closed}")).unwrap()));
-    test(&Lab { dir: dir.clone() }, &servers);
+    let mut servers = Servers::new(Some(mirror(&format!("http://{closed}")).unwrap()));
+    test(&Lab { dir: dir.clone() }, &mut servers);
     fs::remove_dir_all(dir).ok();
 }
 
@@ -67,6 +67,35 @@ fn a_version_without_a_module_needs_a_server() {
             }
         }
         assert_eq!(way(lab, servers, &Part::kubernetes("1.29.6"), &["kubeadm"]).unwrap(), Way::Module);
+    });
+}
+
+/// Stands in for micromamba: it has Kubernetes 1.34.3 and a 1.33.4 whose programs say another version.
+const MICROMAMBA: &str = r#"#!/bin/sh
+case "$*" in *==1.34.3 | *==1.33.4) ;; *) exit 1 ;; esac
+while [ "$1" != --prefix ]; do shift; done
+mkdir -p "$2/bin"
+for name in kubeadm kubectl kubelet kube-apiserver kube-controller-manager kube-scheduler kube-proxy; do
+  printf '#!/bin/sh\necho v1.34.3\n' >"$2/bin/$name" && chmod +x "$2/bin/$name"
+done
+"#;
+
+#[test]
+fn conda_forge_comes_after_the_servers_and_before_the_source() {
+    with_lab("conda", |lab, servers| {
+        fs::create_dir_all(lab.cache()).unwrap();
+        let micromamba = lab.dir.join("micromamba");
+        run::with_input("sh", &["-c", "cat >\"$0\" && chmod +x \"$0\"", &micromamba.to_string_lossy()], MICROMAMBA).unwrap();
+        servers.micromamba = Some(micromamba.clone());
+        let way_of = |version: &str| way(lab, servers, &Part::kubernetes(version), releases::KUBERNETES.programs);
+        assert_eq!(way_of("1.34.3").unwrap(), Way::Conda);
+        assert!(servers.was_asked());
+        assert_eq!(way_of("1.34.2").unwrap(), Way::Module);
+        let error = way_of("1.33.4").unwrap_err().to_string();
+        assert!(error.contains("kubeadm says \"v1.34.3\""), "{error}");
+        assert!(!conda::has(lab, &releases::KUBERNETES, "1.33.4", &["kubeadm"]));
+        fs::remove_file(micromamba).unwrap();
+        assert_eq!(way_of("1.34.3").unwrap(), Way::Conda, "it is in the cache");
     });
 }
 

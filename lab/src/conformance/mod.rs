@@ -20,7 +20,8 @@ const RUNNERS: [&str; 3] = ["e2e_kubeadm.test", "e2e.test", "ginkgo"];
 /// Prints the paths of the programs that run the tests, and of an image archive for each image of their pods.
 pub fn print(lab: &Lab, servers: &Servers, version: &str) -> Result<()> {
     let own = CONFORMANCE.version;
-    ensure!(version == own, "the lab has the tests of Kubernetes {own}, none of {version}");
+    let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
+    ensure!(minor(version) == minor(own), "the lab has the tests of Kubernetes {own}, none of {version}");
     let programs = components::shared(lab, servers, &CONFORMANCE)?;
     let archives = archives(lab, servers, &programs)?;
     for program in RUNNERS {

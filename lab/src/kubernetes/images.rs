@@ -12,6 +12,7 @@ pub const PAUSE: [&str; 3] = ["registry.k8s.io/pause:3.10.1", "registry.k8s.io/p
 /// What test workloads run: `toolbox serve`, `get URL`, `lookup NAME`, `echo`, `sleep`.
 const TOOLBOX: &str = "lab.local/toolbox:1";
 
+const LIBC: &str = "/lib/x86_64-linux-gnu/libc.so.6";
 const XTABLES: &str = "/usr/sbin/xtables-nft-multi";
 const XTABLES_NAMES: [&str; 6] =
     ["iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"];
@@ -70,7 +71,8 @@ fn has_etcdutl(etcd: &str) -> bool {
 
 fn of_kubeadm(short: &str, name: &str, tag: &str, from: &Sources) -> Result<Image> {
     let at = |image: Image, program: &str| -> Result<Image> {
-        Ok(image.file(from.programs.path(program)?, &format!("/usr/local/bin/{program}")))
+        // conda-forge's builds are position-independent, and so need the dynamic loader.
+        image.file(from.programs.path(program)?, &format!("/usr/local/bin/{program}")).system(from.system, &[LIBC])
     };
     Ok(match short {
         "etcd" => etcd(name, from.programs)?,
