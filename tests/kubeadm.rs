@@ -4,12 +4,33 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Versions that the lab can build a kubeadm of.
-const VERSIONS: [&str; 3] = ["1.29.6", "1.34.2", "1.37.0"];
+fn of(name: &str) -> PathBuf {
+    std::env::var_os(name).expect("there is no lab (KUBEWRIGHT_LAB_BIN, KUBEWRIGHT_LAB_DIR); run ./test").into()
+}
+
+fn version_of_the_lab() -> String {
+    std::fs::read_to_string(of("KUBEWRIGHT_LAB_DIR").join("bundle/VERSION")).expect("the lab's bundle")
+}
+
+#[test]
+fn the_kubeadm_of_the_lab_takes_what_kubewright_writes() {
+    takes_every_golden_file_without_a_warning(&version_of_the_lab());
+    gives_the_settings_step_the_config_map_of_kube_proxy(&version_of_the_lab());
+}
+
+/// Without the release servers, each of these is built from source the first time.
+mod slow {
+    #[test]
+    fn the_oldest_and_the_newest_kubeadm_take_what_kubewright_writes() {
+        for version in ["1.29.6", "1.37.0"] {
+            super::takes_every_golden_file_without_a_warning(version);
+            super::gives_the_settings_step_the_config_map_of_kube_proxy(version);
+        }
+    }
+}
 
 /// The lab fetches or builds it, or has it from before.
 fn kubeadm(version: &str) -> PathBuf {
-    let of = |name| std::env::var_os(name).expect("there is no lab (KUBEWRIGHT_LAB_BIN, KUBEWRIGHT_LAB_DIR); run ./test");
     let done = Command::new(of("KUBEWRIGHT_LAB_BIN"))
         .arg("--dir")
         .arg(of("KUBEWRIGHT_LAB_DIR"))
@@ -48,27 +69,24 @@ fn validate(kubeadm: &Path, folder: &Path, text: &str) -> Result<String, String>
     if done.status.success() { Ok(said) } else { Err(said) }
 }
 
-#[test]
-fn the_real_kubeadm_takes_every_golden_file_of_its_minor_without_a_warning() {
+fn takes_every_golden_file_without_a_warning(version: &str) {
     let folder = tempfile::tempdir().unwrap();
     let goldens = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/bootstrap/golden");
-    for version in VERSIONS {
-        let kubeadm = kubeadm(version);
-        let minor = version.rsplit_once('.').unwrap().0;
-        let mut seen = 0;
-        for entry in std::fs::read_dir(goldens.join(minor)).unwrap().flatten() {
-            let golden = std::fs::read_to_string(entry.path()).unwrap();
-            for (name, text) in configurations(&golden) {
-                // Join files are for a version that they do not name; Init's have to be of this patch.
-                let text = text.replace(&format!("\"v{minor}.2\""), &format!("\"v{version}\""));
-                let said = validate(&kubeadm, folder.path(), &text)
-                    .unwrap_or_else(|said| panic!("{version}: {}: {name}:\n{said}", entry.path().display()));
-                assert!(!said.contains("WARNING") && !said.contains("deprecated"), "{version}: {name}:\n{said}");
-                seen += 1;
-            }
+    let kubeadm = kubeadm(version);
+    let minor = version.rsplit_once('.').unwrap().0;
+    let mut seen = 0;
+    for entry in std::fs::read_dir(goldens.join(minor)).unwrap().flatten() {
+        let golden = std::fs::read_to_string(entry.path()).unwrap();
+        for (name, text) in configurations(&golden) {
+            // Join files are for a version that they do not name; Init's have to be of this patch.
+            let text = text.replace(&format!("\"v{minor}.2\""), &format!("\"v{version}\""));
+            let said = validate(&kubeadm, folder.path(), &text)
+                .unwrap_or_else(|said| panic!("{version}: {}: {name}:\n{said}", entry.path().display()));
+            assert!(!said.contains("WARNING") && !said.contains("deprecated"), "{version}: {name}:\n{said}");
+            seen += 1;
         }
-        assert!(seen >= 10, "{version}: only {seen} files");
     }
+    assert!(seen >= 10, "{version}: only {seen} files");
 }
 
 /// The step before `init` is worth something only if kubeadm notices.
@@ -77,7 +95,7 @@ fn the_real_kubeadm_refuses_what_it_does_not_know() {
     let folder = tempfile::tempdir().unwrap();
     let golden = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/bootstrap/golden/1.34/settings.yaml"));
     let (_, init) = configurations(&golden.unwrap()).remove(0);
-    let kubeadm = kubeadm("1.34.2");
+    let kubeadm = kubeadm(&version_of_the_lab());
     for (right, wrong, told) in [
         ("clusterName:", "clustrName:", "clustrName"),
         ("podSubnet: \"192.168.0.0/16\"", "podSubnet: \"192.168.0.0\"", "podSubnet"),
@@ -92,28 +110,20 @@ fn the_real_kubeadm_refuses_what_it_does_not_know() {
 }
 
 /// Minors differ in how they print it.
-#[test]
-fn the_settings_step_gets_the_config_map_of_kube_proxy_out_of_every_kubeadm() {
+fn gives_the_settings_step_the_config_map_of_kube_proxy(version: &str) {
     let step = include_str!("../templates/steps/settings-cluster.sh.j2");
     let script = format!("{step}\nNEW=$PWD ADMIN=/dev/null CLUSTER=init.yaml\nsystem() {{ cat >map; }}\nproxy_settings");
-    for version in VERSIONS {
-        let (folder, minor) = (tempfile::tempdir().unwrap(), version.rsplit_once('.').unwrap().0);
-        let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/bootstrap/golden/{minor}/minimal.yaml"));
-        std::fs::write(folder.path().join("init.yaml"), configurations(&std::fs::read_to_string(golden).unwrap()).remove(0).1)
-            .unwrap();
-        let path = format!("{}:/usr/bin:/bin", kubeadm(version).parent().unwrap().display());
-        let done = Command::new("unshare")
-            .args(["--net", "sh", "-euc", &script])
-            .env("PATH", path)
-            .current_dir(&folder)
-            .output()
-            .unwrap();
-        assert!(done.status.success(), "{version}: {}", String::from_utf8_lossy(&done.stderr));
-        let map: serde_json::Value =
-            serde_saphyr::from_str(&std::fs::read_to_string(folder.path().join("map")).unwrap()).unwrap();
-        assert!(
-            map["kind"] == "ConfigMap" && map["data"]["config.conf"].as_str().unwrap().contains("clusterCIDR: 192.168.0.0/16"),
-            "{version}: {map}"
-        );
-    }
+    let (folder, minor) = (tempfile::tempdir().unwrap(), version.rsplit_once('.').unwrap().0);
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/bootstrap/golden/{minor}/minimal.yaml"));
+    std::fs::write(folder.path().join("init.yaml"), configurations(&std::fs::read_to_string(golden).unwrap()).remove(0).1)
+        .unwrap();
+    let path = format!("{}:/usr/bin:/bin", kubeadm(version).parent().unwrap().display());
+    let done =
+        Command::new("unshare").args(["--net", "sh", "-euc", &script]).env("PATH", path).current_dir(&folder).output().unwrap();
+    assert!(done.status.success(), "{version}: {}", String::from_utf8_lossy(&done.stderr));
+    let map: serde_json::Value = serde_saphyr::from_str(&std::fs::read_to_string(folder.path().join("map")).unwrap()).unwrap();
+    assert!(
+        map["kind"] == "ConfigMap" && map["data"]["config.conf"].as_str().unwrap().contains("clusterCIDR: 192.168.0.0/16"),
+        "{version}: {map}"
+    );
 }

@@ -20,7 +20,6 @@ use lab::{Lab, finish, until};
 use libtest_mimic::{Arguments, Trial};
 use machine::{Machine, machine};
 
-const VERSION: &str = "1.34.2";
 const FOLDER: &str = "core:/stable:/v1.34/deb";
 const SLOTS: [&str; 2] = ["control-plane-us-east-1a-1", "nodes-us-east-1a-1"];
 const NO_KEY: &str = "0123456789ABCDEF0123456789ABCDEF01234567";
@@ -81,7 +80,8 @@ fn nothing_is_installed(machines: &[Machine]) {
 }
 
 fn only_the_right_repository(lab: &Lab) {
-    lab.ask(&["up", "--kubernetes", VERSION]);
+    let version = lab.kubernetes();
+    lab.ask(&["up", "--kubernetes", &version]);
     let packages = lab.json(&["status", "-o", "json"])["packages"].clone();
     let text = |key: &str| packages[key].as_str().expect("a repository").to_owned();
     let (mirror, key) = (text("mirror"), text("signing_key"));
@@ -104,7 +104,7 @@ fn only_the_right_repository(lab: &Lab) {
     nothing_is_installed(&machines);
 
     let (expired, old_key) = variant(lab, "expired", "2020-01-01", "");
-    let (older, other_key) = variant(lab, "older", "now", &format!("s/{VERSION}-1.1/1.34.1-1.1/g"));
+    let (older, other_key) = variant(lab, "older", "now", &format!("s/{version}-1.1/1.34.1-1.1/g"));
     let (damaged, damaged_key) = variant(lab, "damaged", "now", "");
     let list = lab.folder.join("packages/damaged").join(FOLDER).join("Packages.gz");
     fs::write(&list, [fs::read(&list).expect("a list"), vec![0]].concat()).expect("a list");
@@ -116,7 +116,7 @@ fn only_the_right_repository(lab: &Lab) {
         ("https://nowhere.lab.internal", &key, &["step `facts` failed", "the package source cannot be reached"]),
         (&none, &key, &["404", &format!("the package repository {none}/{FOLDER}/ gives no Release.key")]),
         (&expired, &old_key, &["has expired on 2020-12-31", "the key that signs the package repository has expired"]),
-        (&older, &other_key, &["has no kubelet 1.34.2; it has 1.34.1", "does not have this version of Kubernetes"]),
+        (&older, &other_key, &[&format!("has no kubelet {version}; it has 1.34.1"), "does not have this version of Kubernetes"]),
         (&damaged, &damaged_key, &["step `packages` failed", "Packages"]),
     ];
     for (mirror, key, texts) in wrong {
@@ -150,9 +150,9 @@ fn only_the_right_repository(lab: &Lab) {
         let versions = machine.sh("dpkg-query -W -f '${Package} ${Version}\\n' kubelet kubeadm kubectl cri-tools kubernetes-cni");
         let wanted = [
             "cri-tools 1.34.0-1.1",
-            "kubeadm 1.34.2-1.1",
-            "kubectl 1.34.2-1.1",
-            "kubelet 1.34.2-1.1",
+            &format!("kubeadm {version}-1.1"),
+            &format!("kubectl {version}-1.1"),
+            &format!("kubelet {version}-1.1"),
             "kubernetes-cni 1.7.1-1.1",
         ];
         let mut versions: Vec<&str> = versions.lines().collect();
@@ -191,5 +191,5 @@ fn a_network_makes_them_ready(cluster: &Cluster<'_>) {
     cluster.assert_ready(2);
     let versions =
         ["kubectl", "--kubeconfig", &config, "get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"];
-    assert_eq!(Done::of(cluster.lab.exec(&versions)).expect(0).out, format!("v{VERSION} v{VERSION}"));
+    assert_eq!(Done::of(cluster.lab.exec(&versions)).expect(0).out, format!("v{0} v{0}", cluster.lab.kubernetes()));
 }

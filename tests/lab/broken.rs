@@ -31,7 +31,6 @@ case "$*" in "config validate"*/join.yaml)
 esac
 exec /usr/bin/kubeadm "$@"
 "#;
-const PROXY: &str = "registry.k8s.io/kube-proxy:v1.34.2";
 
 pub fn faults(lab: &Lab) {
     let cluster = Cluster::real(lab, "broken", false);
@@ -106,10 +105,12 @@ impl Drop for Bundle {
 }
 
 /// A real kubelet that says that it is of the next minor.
-fn newer(kubelet: &Path) -> Vec<u8> {
+fn newer(kubelet: &Path, version: &str) -> Vec<u8> {
     let mut bytes = fs::read(kubelet).expect("a kubelet");
-    let (from, to) = (b"v1.34.2", b"v1.35.2");
-    let places: Vec<usize> = bytes.windows(from.len()).enumerate().filter(|(_, at)| at == from).map(|(place, _)| place).collect();
+    let own = format!("v{version}");
+    let (from, to) = (own.as_bytes(), b"v1.35.2");
+    let places: Vec<usize> =
+        bytes.windows(from.len()).enumerate().filter(|(_, at)| *at == from).map(|(place, _)| place).collect();
     assert!(!places.is_empty(), "the kubelet does not say its version");
     places.into_iter().for_each(|place| bytes[place..place + to.len()].copy_from_slice(to));
     bytes
@@ -122,6 +123,10 @@ struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
+    fn proxy_image(&self) -> String {
+        format!("registry.k8s.io/kube-proxy:v{}", self.cluster.lab.kubernetes())
+    }
+
     fn new(cluster: &'a Cluster<'a>) -> Self {
         until("all machines", LIMIT, || machines(cluster.lab).len() == 8);
         let worker = |number: usize| machine(cluster.lab, &format!("nodes-us-east-1a-{}", number + 1));
@@ -175,7 +180,8 @@ fn before_anything_is_sent(site: &Site<'_>, spec: &Spec) {
              systemctl daemon-reload && systemctl restart containerd"
         ));
     }
-    bare.sh(&format!("ctr --namespace k8s.io images rm {PROXY}"));
+    let proxy = site.proxy_image();
+    bare.sh(&format!("ctr --namespace k8s.io images rm {proxy}"));
     full.sh("mkdir -p /var/lib/kubewright && mount -t tmpfs -o size=20m tmpfs /var/lib/kubewright");
     kill_kubeadm_when(&site.control_plane, "[ -e /etc/kubernetes/manifests/etcd.yaml ]");
 
@@ -190,7 +196,7 @@ fn before_anything_is_sent(site: &Site<'_>, spec: &Spec) {
             (routed, &["its route 192.168.128.0/20 by vpn0 overlaps network.pods 192.168.0.0/16: take the route away"]),
             (mute, &["step `container-runtime` failed", "the CRI plugin of containerd does not run"]),
             (grouped, &["step `cri` failed", "containerd on this node does not use the systemd cgroup driver", own]),
-            (bare, &[&format!("the image {PROXY} is neither in the bundle nor on the machine")]),
+            (bare, &[&format!("the image {proxy} is neither in the bundle nor on the machine")]),
             (full, &["step `packages` failed", "the node's disk is full"]),
             (&site.control_plane, &["step `init` failed", "kubeadm init --config", "it was ended by signal 9"]),
         ],
@@ -212,12 +218,21 @@ fn before_anything_is_sent(site: &Site<'_>, spec: &Spec) {
 }
 
 fn newer_kubelet(site: &Site<'_>, spec: &Spec) {
-    let newer = Bundle::copy(site.cluster, "newer").with("bin/kubelet", &newer(&site.cluster.bundle().join("bin/kubelet")));
+    let version = site.cluster.lab.kubernetes();
+    let kubelet = newer(&site.cluster.bundle().join("bin/kubelet"), &version);
+    let newer = Bundle::copy(site.cluster, "newer").with("bin/kubelet", &kubelet);
     let done = site.update(&site.cluster.write("newer.toml", &spec.bundle(&newer.0))).expect(7);
     for machine in site.all() {
         each_says(
             &done,
-            &[(machine, &["step `kubelet` failed", "kubelet is v1.35.2, not v1.34.2", "must not be newer than its API server"])],
+            &[(
+                machine,
+                &[
+                    "step `kubelet` failed",
+                    &format!("kubelet is v1.35.2, not v{version}"),
+                    "must not be newer than its API server",
+                ],
+            )],
         );
     }
 }
@@ -237,7 +252,8 @@ fn while_workers_join(site: &Site<'_>) {
     // What was undone since it was prepared is done again before it is needed.
     undone.sh(&format!(
         "sed -i 's/SystemdCgroup = true/SystemdCgroup = false/' /etc/containerd/config.toml && systemctl restart containerd && \
-         ctr --namespace k8s.io images rm {PROXY}"
+         ctr --namespace k8s.io images rm {}",
+        site.proxy_image()
     ));
     kill_kubeadm_when(begun, "[ -e /etc/kubernetes/kubelet.conf ]");
     imageless

@@ -68,7 +68,11 @@ impl<'a> Cluster<'a> {
     pub fn spec(&self, example: &str) -> Spec {
         let own = example.lines().find_map(|line| line.strip_prefix("name = \"")?.split('"').next()).expect("a name");
         let text = example.replace(own, &self.name) + SETTINGS;
-        Spec(text).set("schema", "kubernetes", "\"1.34.2\"").set("[packages]", "bundle", &format!("{:?}", self.bundle()))
+        Spec(text).set("schema", "kubernetes", &format!("{:?}", self.lab.kubernetes())).set(
+            "[packages]",
+            "bundle",
+            &format!("{:?}", self.bundle()),
+        )
     }
 
     pub fn write(&self, file: &str, spec: &Spec) -> String {

@@ -24,6 +24,11 @@ impl Lab {
         }
     }
 
+    /// The version of Kubernetes that the lab was started with.
+    pub fn kubernetes(&self) -> String {
+        std::fs::read_to_string(self.folder.join("bundle-stand-ins/VERSION")).expect("the bundle's version")
+    }
+
     pub fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.arg("--dir").arg(&self.folder).args(words);

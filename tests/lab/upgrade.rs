@@ -34,7 +34,12 @@ pub fn upgrades(lab: &Lab) {
 
     let words = ["upgrade", name, "--to", TO, "--bundle", &bundle.display().to_string()];
     let dry = cluster.run(&[&words[..], &["--detailed-exitcode"]].concat()).expect(2);
-    dry.says(&["Hop 1: 1.34.2 -> 1.35.4", "etcd: 3.6.5-0 -> 3.6.6-0", "CoreDNS: v1.12.1 -> v1.13.1", "6 machines"]);
+    dry.says(&[
+        &format!("Hop 1: {} -> 1.35.4", lab.kubernetes()),
+        "etcd: 3.6.5-0 -> 3.6.6-0",
+        "CoreDNS: v1.12.1 -> v1.13.1",
+        "6 machines",
+    ]);
     let machines = machines(lab);
     let worker = machines.iter().find(|machine| machine.slot.starts_with("nodes-")).expect("a worker");
     let (api, service) = (Probe::api(&cluster), Probe::service(&cluster, worker, "steady"));
@@ -180,7 +185,7 @@ pub fn nothing_was_pulled_in_vain(cluster: &Cluster<'_>) {
 /// Nothing was begun.
 pub fn is_of_the_old_version(cluster: &Cluster<'_>, count: usize) {
     for node in items(cluster, &["get", "nodes"]) {
-        assert_eq!(node["status"]["nodeInfo"]["kubeletVersion"], "v1.34.2");
+        assert_eq!(node["status"]["nodeInfo"]["kubeletVersion"], format!("v{}", cluster.lab.kubernetes()));
         assert_eq!(node["spec"]["unschedulable"], Value::Null);
     }
     cluster.assert_ready(count);

@@ -43,7 +43,13 @@ pub fn replaces(lab: &Lab) {
     let client = Client::new(&cluster);
     is_refused_while_a_client_uses_what_goes(&client, &words);
     let dry = cluster.run(&[&words[..], &["--detailed-exitcode"]].concat()).expect(2);
-    dry.says(&["Hop 1: 1.34.2 -> 1.35.4", "5 machines", "1.34.2, in place", "nodes replaced: max_surge 1, max_unavailable 0"]);
+    let from = lab.kubernetes();
+    dry.says(&[
+        &format!("Hop 1: {from} -> 1.35.4"),
+        "5 machines",
+        &format!("{from}, in place"),
+        "nodes replaced: max_surge 1, max_unavailable 0",
+    ]);
     dry.says(&["Deprecated:", STAYS, "not served from 1.37 on"]);
 
     // A control plane stays where it is, and so does who asks on it.

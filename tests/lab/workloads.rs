@@ -57,7 +57,11 @@ fn survives(lab: &Lab, change: impl Fn(&Cluster<'_>, &Spec)) {
     let before = account(lab);
     let cluster = Cluster::real(lab, "shop", true);
     let spec = cluster.spec(include_str!("../../clusters/workloads.toml")).count("control-plane", 1).count("nodes", 1);
-    let spec = spec.bundle(&bundle(lab, "1.34.2")).set("[aws]", "zones", "[\"us-east-1a\"]").set("[etcd]", "snapshots_kept", "1");
+    let spec = spec.bundle(&bundle(lab, &lab.kubernetes())).set("[aws]", "zones", "[\"us-east-1a\"]").set(
+        "[etcd]",
+        "snapshots_kept",
+        "1",
+    );
     let spec = spec.set("[etcd]", "snapshot_every", "\"5m\"").0.replace("[kubelet]", "[kubelet]\nfailCgroupV1 = false");
     let spec = Spec(format!(
         "ignore_preflight_errors = [\"SystemVerification\"]\n{spec}\n[[addons]]\nname = \"shop\"\nfile = \"shop.yaml\"\n"

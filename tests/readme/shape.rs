@@ -55,6 +55,10 @@ fn placeholder(word: &str, before: &str) -> Option<&'static str> {
     if word.split('.').count() == 4 && word.split('.').all(digits) {
         return Some("ADDRESS");
     }
+    // The lab takes the patch that this machine can get.
+    if word.trim_start_matches('v').strip_prefix("1.34.").is_some_and(digits) {
+        return Some("VERSION");
+    }
     if word.starts_with("file://") || word.starts_with("s3://") {
         return Some("STATE");
     }
