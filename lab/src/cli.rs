@@ -43,6 +43,12 @@ enum Command {
         #[arg(long, value_name = "VERSION")]
         kubernetes: Option<String>,
     },
+    /// Download and build what `up` needs, and start nothing
+    Prepare {
+        /// Real Kubernetes of this version, too
+        #[arg(long, value_name = "VERSION")]
+        kubernetes: Option<String>,
+    },
     /// End the lab and remove all that it made, except its cache
     Down {
         /// Remove the cache too
@@ -174,6 +180,7 @@ pub fn run() -> Result<ExitCode> {
     servers.micromamba = requirements::which("micromamba");
     match cli.command {
         Command::Up { kubernetes } => up::run(&lab, &servers, kubernetes.as_deref())?,
+        Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,
         Command::Debian => debian::make(&lab, &servers)?,
         Command::Status { output } => return status::run(&lab, output),

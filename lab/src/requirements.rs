@@ -10,7 +10,8 @@ use crate::state::Lab;
 use crate::{cgroups, run};
 
 /// A command that is needed, and the Debian package that has it.
-const TOOLS: [(&str, &str); 15] = [
+pub const TOOLS: [(&str, &str); 16] = [
+    ("depmod", "kmod"),
     ("systemd-nspawn", "systemd-container"),
     ("debootstrap", "debootstrap"),
     ("nft", "nftables"),
@@ -68,8 +69,8 @@ pub fn check() -> Result<()> {
 }
 
 /// Installs the Debian packages whose commands are not there.
-pub fn install_tools(lab: &Lab) -> Result<()> {
-    let mut packages: Vec<&str> = TOOLS.iter().filter(|(tool, _)| !in_path(tool)).map(|(_, package)| *package).collect();
+pub fn install(lab: &Lab, tools: &[(&str, &str)]) -> Result<()> {
+    let mut packages: Vec<&str> = tools.iter().filter(|(tool, _)| !in_path(tool)).map(|(_, package)| *package).collect();
     packages.dedup();
     if packages.is_empty() {
         return Ok(());

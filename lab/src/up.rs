@@ -19,6 +19,16 @@ pub fn group_name(lab: &Lab) -> String {
     format!("kubewright-lab-{}", lab.id())
 }
 
+/// Fills the cache with all that a lab needs.
+pub fn prepare(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
+    requirements::check()?;
+    fs::create_dir_all(lab.cache())?;
+    requirements::install(lab, &requirements::TOOLS)?;
+    cache::fill(lab)?;
+    version.map(|version| kubernetes::assemble(lab, servers, version)).transpose()?;
+    Ok(())
+}
+
 pub fn run(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
     requirements::check()?;
     let start = Instant::now();
@@ -29,10 +39,8 @@ pub fn run(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
     fs::create_dir_all(lab.cache())?;
     // canonical only now that the folder is there: the name of the lab hangs on it
     let lab = &Lab::open(Some(lab.dir.clone()))?;
-    requirements::install_tools(lab)?;
-    cache::fill(lab)?;
     // before anything runs: it takes long, and may not be possible here
-    version.map(|version| kubernetes::assemble(lab, servers, version)).transpose()?;
+    prepare(lab, servers, version)?;
     down::clean(lab).context("removing what an interrupted run left")?;
     for dir in [lab.run(), lab.nodes()] {
         fs::create_dir_all(dir)?;
