@@ -150,7 +150,7 @@ fn finish(base: &Path) -> Result<()> {
     mask.extend(MASKED);
     inside("systemctl", &mask)?;
     inside("systemctl", &["enable", "ssh.service"])?;
-    modules(base, &inside)
+    Ok(())
 }
 
 /// Writes the layer over the base image: what the lab itself adds to Debian.
@@ -166,42 +166,3 @@ pub fn write_layer(layer: &Path) -> Result<()> {
     std::os::unix::fs::symlink("/etc/systemd/system/lab-host-keys.service", wants.join("lab-host-keys.service"))?;
     Ok(())
 }
-
-/// Tells modprobe which modules the machine's kernel has built in, so that `modprobe br_netfilter` succeeds.
-fn modules(base: &Path, inside: &dyn Fn(&str, &[&str]) -> Result<String>) -> Result<()> {
-    let release = fs::read_to_string("/proc/sys/kernel/osrelease")?.trim().to_owned();
-    let dir = base.join("lib/modules").join(&release);
-    fs::create_dir_all(&dir)?;
-    let config = run::output("zcat", &["/proc/config.gz"]).unwrap_or_default();
-    let mut builtin = String::new();
-    for (option, path) in BUILT_IN {
-        if config.lines().any(|line| line == format!("CONFIG_{option}=y")) {
-            builtin.push_str(&format!("kernel/{path}.ko\n"));
-        }
-    }
-    fs::write(dir.join("modules.builtin"), builtin)?;
-    fs::write(dir.join("modules.order"), "")?;
-    inside("depmod", &[&release])?;
-    Ok(())
-}
-
-const BUILT_IN: [(&str, &str); 18] = [
-    ("OVERLAY_FS", "fs/overlayfs/overlay"),
-    ("BRIDGE", "net/bridge/bridge"),
-    ("BRIDGE_NETFILTER", "net/bridge/br_netfilter"),
-    ("VETH", "drivers/net/veth"),
-    ("VXLAN", "drivers/net/vxlan"),
-    ("NF_CONNTRACK", "net/netfilter/nf_conntrack"),
-    ("NF_NAT", "net/netfilter/nf_nat"),
-    ("NF_TABLES", "net/netfilter/nf_tables"),
-    ("IP_NF_IPTABLES", "net/ipv4/netfilter/ip_tables"),
-    ("IP_NF_NAT", "net/ipv4/netfilter/iptable_nat"),
-    ("IP_NF_FILTER", "net/ipv4/netfilter/iptable_filter"),
-    ("IP_SET", "net/netfilter/ipset/ip_set"),
-    ("TUN", "drivers/net/tun"),
-    ("NETFILTER_XT_MATCH_COMMENT", "net/netfilter/xt_comment"),
-    ("NETFILTER_XT_MATCH_STATISTIC", "net/netfilter/xt_statistic"),
-    ("NETFILTER_XT_TARGET_MASQUERADE", "net/netfilter/xt_MASQUERADE"),
-    ("IP_VS", "net/netfilter/ipvs/ip_vs"),
-    ("BLK_DEV_LOOP", "drivers/block/loop"),
-];

@@ -1,4 +1,5 @@
-//! The lab's own control groups, one per cgroup v1 hierarchy, below the groups of the process that made them.
+//! The lab's own control groups. On cgroup v1 there is one in each hierarchy, below the groups of the process that
+//! made them. On cgroup v2 there is one, at the top: a group that has processes cannot delegate controllers.
 //! Whatever the lab starts stays inside, so that `down` finds it even after the supervisor was killed.
 
 use std::fs;
@@ -8,6 +9,23 @@ use anyhow::{Context, Result, bail};
 
 /// Hierarchies that a node's systemd, containerd and kubelet use.
 const NEEDED: [&str; 5] = ["cpu", "memory", "pids", "devices", "name=systemd"];
+
+/// The same on cgroup v2, which has no controller for devices.
+const NEEDED_ON_V2: [&str; 4] = ["cpu", "cpuset", "memory", "pids"];
+const ROOT: &str = "/sys/fs/cgroup";
+
+/// The controllers that a group of cgroup v2 can delegate. `None`: this is not such a group.
+fn controllers(group: &Path) -> Option<Vec<String>> {
+    let text = fs::read_to_string(group.join("cgroup.controllers")).ok()?;
+    Some(text.split_whitespace().map(str::to_owned).collect())
+}
+
+/// Enables the needed controllers of a group of cgroup v2 for the groups below it.
+fn delegate(group: &Path) -> Result<()> {
+    let all = NEEDED_ON_V2.map(|name| format!("+{name}"));
+    let file = group.join("cgroup.subtree_control");
+    fs::write(&file, all.join(" ")).with_context(|| format!("enabling controllers in {}", file.display()))
+}
 
 /// The folder of this process's own group in every hierarchy that is mounted.
 fn own() -> Result<Vec<(String, PathBuf)>> {
@@ -38,15 +56,28 @@ fn mount_of(mounts: &str, names: &str) -> Option<PathBuf> {
     })
 }
 
-/// Which of the needed hierarchies this machine lacks.
+/// Which of the needed controllers this machine lacks.
 pub fn missing() -> Result<Vec<&'static str>> {
+    if let Some(present) = controllers(Path::new(ROOT)) {
+        return Ok(NEEDED_ON_V2.into_iter().filter(|needed| !present.iter().any(|name| name == needed)).collect());
+    }
     let own = own()?;
     Ok(NEEDED.into_iter().filter(|needed| !own.iter().any(|(names, _)| names.split(',').any(|name| name == *needed))).collect())
 }
 
-/// Makes the group `name` in every hierarchy and gives back the folders.
-pub fn create(name: &str) -> Result<Vec<PathBuf>> {
-    own()?.into_iter().map(|(_, own)| make(&own.join(name))).collect()
+/// Creates the group `name` in every hierarchy and moves this process into it. Returns the groups.
+pub fn enter(name: &str) -> Result<Vec<PathBuf>> {
+    let root = Path::new(ROOT);
+    if controllers(root).is_none() {
+        let groups = own()?.into_iter().map(|(_, own)| make(&own.join(name))).collect::<Result<Vec<_>>>()?;
+        join(&groups, std::process::id())?;
+        return Ok(groups);
+    }
+    delegate(root)?;
+    let group = make(&root.join(name))?;
+    join(&[make(&group.join("supervisor"))?], std::process::id())?;
+    delegate(&group)?;
+    Ok(vec![group])
 }
 
 /// Makes one group below each of `parents`.
@@ -56,7 +87,10 @@ pub fn create_below(parents: &[PathBuf], name: &str) -> Result<Vec<PathBuf>> {
 
 fn make(dir: &Path) -> Result<PathBuf> {
     fs::create_dir_all(dir).with_context(|| format!("making control group {}", dir.display()))?;
-    // a new cpuset is empty, and a process cannot join it before it has processors and memory
+    if controllers(dir).is_some() {
+        return Ok(dir.to_owned());
+    }
+    // on cgroup v1 a new cpuset is empty, and a process cannot join it before it has processors and memory
     for file in ["cpuset.cpus", "cpuset.mems"] {
         let parent = dir.parent().map(|parent| parent.join(file));
         if let Some(value) = parent.and_then(|parent| fs::read_to_string(parent).ok())

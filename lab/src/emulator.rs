@@ -72,8 +72,8 @@ pub async fn start(lab: &Lab) -> Result<Child> {
         if let Some(status) = child.try_wait()? {
             bail!("moto ended at once ({status}); see {}", lab.run().join("moto.log").display());
         }
-        if start.elapsed() > Duration::from_secs(60) {
-            bail!("moto does not answer after 60 s; see {}", lab.run().join("moto.log").display());
+        if start.elapsed() > Duration::from_secs(300) {
+            bail!("moto does not answer after 5 minutes; see {}", lab.run().join("moto.log").display());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

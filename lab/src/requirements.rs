@@ -40,9 +40,6 @@ const CAPABILITIES: [(u32, &str); 6] = [
 ];
 
 pub fn check() -> Result<()> {
-    if !cfg!(target_os = "linux") {
-        bail!("the lab runs on Linux only; use a Debian 12 virtual machine");
-    }
     if !rustix::process::geteuid().is_root() {
         bail!("the lab makes namespaces and mounts, which needs root; run it with sudo");
     }
@@ -55,15 +52,7 @@ pub fn check() -> Result<()> {
     }
     let missing = cgroups::missing()?;
     if !missing.is_empty() {
-        bail!(
-            "no cgroup v1 hierarchy for {}; the nodes' Debian 12 is booted on cgroup v1: start the machine with \
-             systemd.unified_cgroup_hierarchy=0",
-            missing.join(", ")
-        );
-    }
-    let filesystems = std::fs::read_to_string("/proc/filesystems")?;
-    if !filesystems.split_whitespace().any(|name| name == "overlay") {
-        bail!("this kernel has no overlay file system; load the module overlay");
+        bail!("this machine's cgroups lack {}, which the nodes' systemd and kubelet need", missing.join(", "));
     }
     Ok(())
 }

@@ -77,8 +77,7 @@ impl Hub {
 /// Runs the supervisor in the namespaces that `up` made for it, until it is told to end.
 pub fn run(lab: Lab) -> Result<()> {
     tracing_subscriber::fmt().with_ansi(false).with_target(false).with_writer(std::io::stderr).init();
-    let groups = cgroups::create(&crate::up::group_name(&lab))?;
-    cgroups::join(&groups, std::process::id())?;
+    let groups = cgroups::enter(&crate::up::group_name(&lab))?;
     own_run()?;
     hub::set_up().context("setting up the hub")?;
     vpn::set_up(&lab).context("setting up the VPN")?;

@@ -53,7 +53,7 @@ fn collect(dir: &Path, found: &mut Snapshot) {
 
 /// Each systemd, container runtime and kubelet needs several instances, and all nodes' root is one user to the kernel: with the
 /// usual 128 the seventh machine does not boot. Raised while a lab is up, put back when it ends.
-const INSTANCES: (&str, u64) = ("/proc/sys/fs/inotify/max_user_instances", 2048);
+const INSTANCES: (&str, u64) = ("/proc/sys/fs/inotify/max_user_instances", 1024);
 
 /// Raises the limit if it is too low, and keeps the old one in `file`.
 pub fn raise(file: &Path) -> Result<()> {

@@ -12,7 +12,7 @@ use crate::components::Servers;
 use crate::emulator::{BUCKET, ZONE};
 use crate::http::{self, CONTROL};
 use crate::state::Lab;
-use crate::{bundle, cache, down, hub, kubernetes, packages, requirements, run, sysctl};
+use crate::{bundle, cache, down, hub, kernel, kubernetes, packages, requirements, run, sysctl};
 
 /// The name of the lab's control groups; the only thing of a lab that is named outside of its namespaces.
 pub fn group_name(lab: &Lab) -> String {
@@ -48,6 +48,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
     sysctl::save(&lab.run().join("sysctl.json"))?;
     sysctl::raise(&lab.run().join("inotify"))?;
     cache::write_layer(&lab.layer())?;
+    kernel::describe(lab)?;
     home(lab)?;
     fs::write(lab.run().join("resolv.conf"), format!("nameserver {}\noptions timeout:1 attempts:2\n", hub::DNS))?;
     version.map(|version| provide(lab, servers, version)).transpose()?;
@@ -111,9 +112,9 @@ fn start_supervisor(lab: &Lab) -> Result<()> {
             let text = fs::read_to_string(lab.supervisor_log()).unwrap_or_default();
             bail!("the supervisor ended at once ({status}):\n{}", text.trim());
         }
-        if start.elapsed() > Duration::from_secs(90) {
+        if start.elapsed() > Duration::from_secs(600) {
             child.kill().ok();
-            bail!("the supervisor is not up after 90 s; see {}", lab.supervisor_log().display());
+            bail!("the supervisor is not up after 10 minutes; see {}", lab.supervisor_log().display());
         }
         std::thread::sleep(Duration::from_millis(20));
     }

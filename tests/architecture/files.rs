@@ -71,7 +71,9 @@ fn every_test_binary_is_known() {
 fn every_source_file_is_compiled() {
     let mut findings = Vec::new();
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
-    for (folder, roots) in [("src", names(&["main.rs", "lib.rs"])), ("lab/src", names(&["main.rs"])), ("tests", binaries())] {
+    for (folder, roots) in
+        [("src", names(&["main.rs", "lib.rs"])), ("lab/src", names(&["main.rs", "lib.rs"])), ("tests", binaries())]
+    {
         let mut reached: BTreeSet<PathBuf> = BTreeSet::new();
         let mut open: Vec<PathBuf> = Vec::new();
         for name in roots {

@@ -79,11 +79,14 @@ const REAL: &[(&str, Test)] = &[
     ("a_control_plane_and_a_worker_that_nobody_reaches_are_replaced_by_one_update", dead::replaced),
     ("an_upgrade_by_a_minor_goes_on_where_it_was_killed_while_the_api_answers", upgrade::upgrades),
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
-    ("an_upgrade_that_the_machines_do_not_suit_is_refused_before_it_is_registered", upgrade::refuses),
     ("what_is_wrong_is_named_and_mended_by_the_next_run", broken::faults),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];
+
+/// The same, where the machines are on cgroup v1.
+const ON_CGROUP_V1: &[(&str, Test)] =
+    &[("an_upgrade_that_the_machines_do_not_suit_is_refused_before_it_is_registered", upgrade::refuses)];
 
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
@@ -92,6 +95,12 @@ fn main() -> ExitCode {
         tests.iter().map(|(name, test)| Trial::test(*name, move || lab::run(*test))).collect()
     };
     let mut all = trials(TESTS);
-    all.extend(lab::real(trials(REAL)));
+    let mut real = trials(REAL);
+    if std::path::Path::new("/sys/fs/cgroup/cgroup.controllers").exists() {
+        eprintln!("not run: {}; it needs cgroup v1", ON_CGROUP_V1[0].0);
+    } else {
+        real.extend(trials(ON_CGROUP_V1));
+    }
+    all.extend(lab::real(real));
     libtest_mimic::run(&arguments, all).exit_code()
 }

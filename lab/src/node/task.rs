@@ -105,12 +105,17 @@ impl Node {
         let (disk, lab, parents, instance) =
             (Disk { dir: self.disk.dir.clone() }, self.lab.clone(), self.groups.clone(), want.instance.clone());
         let child = tokio::task::spawn_blocking(move || -> Result<Child> {
+            for parent in &parents {
+                // A real machine boots without the groups of its last life: a kubelet would wait for each of them.
+                // The node's own group goes too, because on cgroup v2 no process can join one that delegates controllers.
+                cgroups::remove(&parent.join(&instance.id), true);
+            }
+            let groups = cgroups::create_below(&parents, &instance.id)?;
             let version = std::fs::read_to_string(lab.kubernetes()).ok();
             let images = version.map(|version| kubernetes::template(&lab, &version));
             disk.prepare(&instance, images.as_deref()).context("preparing the disk")?;
             disk.mount(&debian::layers(&lab, &instance.image))?;
             network::up(&disk.namespace(), &instance).context("making the network")?;
-            let groups = cgroups::create_below(&parents, &instance.id)?;
             machine::start(&instance.id, &disk, &groups)
         })
         .await??;
