@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use crate::run;
 use crate::state::Lab;
 
-const MOTO: &str = "moto[server]==5.2.5";
+const MOTO: &str = include_str!("../emulator/requirements.txt").trim_ascii();
 
 /// What a node has, besides Debian's smallest system.
 const PACKAGES: &str = "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,procps,ca-certificates,iputils-ping,kmod,\

@@ -2,6 +2,9 @@
 
 mod hosts;
 mod members;
+mod resumed;
+
+pub use resumed::ResumedNodes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -59,6 +62,23 @@ pub struct Asked {
     pub peers: Peers,
     /// `None` while it works, and for ever if its caller went away.
     pub succeeded: Option<bool>,
+}
+
+impl Asked {
+    fn of(task: NodeTask, slot: &str, fleet: &Fleet) -> Self {
+        let machine = fleet.machines.get(slot);
+        Self {
+            task,
+            slot: slot.into(),
+            instance: machine.map(|machine| machine.instance.clone()).unwrap_or_default(),
+            ready_control_planes: fleet.ready_control_planes.clone(),
+            kubernetes: Some(fleet.cluster.kubernetes),
+            keys: fleet.pki.encryption.in_use().into_iter().map(|(name, _)| name).collect(),
+            address: machine.map(|machine| machine.private_address.clone()).unwrap_or_default(),
+            peers: machine.map(|machine| machine.peers.clone()).unwrap_or_default(),
+            succeeded: None,
+        }
+    }
 }
 
 impl FakeNodes {
@@ -285,17 +305,7 @@ impl Nodes for FakeNodes {
         let machine = fleet.machines.get(slot);
         let (number, duration) = {
             let mut inner = self.lock();
-            inner.tasks.push(Asked {
-                task,
-                slot: slot.into(),
-                instance: machine.map(|machine| machine.instance.clone()).unwrap_or_default(),
-                ready_control_planes: fleet.ready_control_planes.clone(),
-                kubernetes: Some(fleet.cluster.kubernetes),
-                keys: fleet.pki.encryption.in_use().into_iter().map(|(name, _)| name).collect(),
-                address: machine.map(|machine| machine.private_address.clone()).unwrap_or_default(),
-                peers: machine.map(|machine| machine.peers.clone()).unwrap_or_default(),
-                succeeded: None,
-            });
+            inner.tasks.push(Asked::of(task, slot, &fleet));
             inner.working += 1;
             inner.most_at_once = inner.most_at_once.max(inner.working);
             (inner.tasks.len() - 1, inner.durations.get(&task).copied().unwrap_or_default())

@@ -73,7 +73,7 @@ impl Outside for Process {
         let (nodes_clock, nodes_ids) = (Arc::clone(&clock), Arc::clone(&ids));
         let openssh = crate::bootstrap::ssh::OpenSsh::new(self.home());
         let resolver = SystemResolver(openssh.clone());
-        Ok(Env {
+        let env = Env {
             objects,
             connect: Arc::new(|region| Box::pin(open(region))),
             accounts: Arc::default(),
@@ -96,7 +96,10 @@ impl Outside for Process {
             lock: LockManners::default(),
             hold: None,
             here: Here::default(),
-        })
+        };
+        #[cfg(feature = "stand-ins")]
+        let env = self.with_stand_ins(env)?;
+        Ok(env)
     }
 
     fn clock(&self) -> Arc<dyn Clock> {
@@ -125,6 +128,24 @@ impl Outside for Process {
             }
             None => std::future::pending().await,
         }
+    }
+}
+
+#[cfg(feature = "stand-ins")]
+impl Process {
+    /// Replaces machines and DNS with stand-ins, for the demo on a machine that cannot run the lab. Released builds lack this.
+    fn with_stand_ins(&self, env: Env) -> Result<Env, OperationError> {
+        const SWITCH: &str = "KUBEWRIGHT_STAND_IN_MACHINES";
+        if self.variable(SWITCH).is_none() {
+            return Ok(env);
+        }
+        if !self.variable("AWS_ENDPOINT_URL").is_some_and(|url| url.starts_with("http://127.0.0.1:")) {
+            let why = "instances of a real account would never become nodes";
+            return Err(OperationError::Failed(format!("{SWITCH} needs an emulator on 127.0.0.1 in AWS_ENDPOINT_URL: {why}")));
+        }
+        let nodes = Arc::new(crate::bootstrap::fake::ResumedNodes::default());
+        let resolver = crate::operation::FakeResolver(Err("the emulator has no DNS server".into()));
+        Ok(Env { make_nodes: Arc::new(move |_, _| nodes.clone()), resolver: Arc::new(resolver), ..env })
     }
 }
 
