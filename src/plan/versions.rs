@@ -65,8 +65,12 @@ pub fn check(builder: &mut Builder<'_>) {
             the control-plane group";
         builder.plan.warnings.push(text.into());
     }
-    let is_tested = cluster.network.cni != Cni::Calico || CALICO_TESTED.contains(&cluster.kubernetes.minor);
-    if builder.input.previous.is_none() && !groups.is_empty() && !is_tested {
-        builder.plan.warnings.push(format!("no release of Calico that kubewright knows was tested with Kubernetes {minor}"));
+    if builder.input.previous.is_none() && !groups.is_empty() && cluster.network.cni == Cni::Calico {
+        let text =
+            "Calico, the default pod network, has not run in kubewright's tests; Flannel has (in [network]: cni = \"flannel\")";
+        builder.plan.warnings.push(text.into());
+        if !CALICO_TESTED.contains(&cluster.kubernetes.minor) {
+            builder.plan.warnings.push(format!("no release of Calico that kubewright knows was tested with Kubernetes {minor}"));
+        }
     }
 }
