@@ -43,13 +43,17 @@ async fn debian_13_is_refused_where_it_would_refuse_the_packages() {
 async fn what_is_older_than_recommended_or_untested_is_told_and_hinders_nobody() {
     let text = SMALL.replace("image = \"debian-12\"\n\n[[", "image = \"debian-13\"\n\n[[") + "\n[network]\ncni = \"calico\"\n";
     for (version, says, not) in [
-        ("1.34.2", &[][..], &["containerd", "Calico"][..]),
+        (
+            "1.34.2",
+            &["Calico, the default pod network, has not run", "Flannel has"][..],
+            &["containerd", "release of Calico"][..],
+        ),
         (
             "1.35.4",
             &["debian-12 has containerd 1.6.20, for machines of nodes", "recommend 1.7.28", "debian-13 has containerd 1.7.24"],
-            &["Calico"],
+            &["release of Calico"],
         ),
-        ("1.36.3", &["recommend 2.2.0"], &["Calico"]),
+        ("1.36.3", &["recommend 2.2.0"], &["release of Calico"]),
         ("1.37.0", &["recommend 2.3.0", "no release of Calico that kubewright knows was tested with Kubernetes 1.37"], &[]),
     ] {
         let world = World::new();

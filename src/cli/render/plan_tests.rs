@@ -8,6 +8,13 @@ use crate::observed::{Catalogue, HostedZone, Image, MachineType, Observed};
 use crate::plan::{Input, Problem, plan};
 use crate::recorded::State;
 
+/// With a pod network that the plan does not warn of.
+fn cluster() -> crate::cluster::Cluster {
+    let mut cluster = fixture::cluster();
+    cluster.network.cni = crate::cluster::Cni::Flannel;
+    cluster
+}
+
 fn state(cluster: &crate::cluster::Cluster) -> State {
     State::new(cluster.clone(), "0123456789abcdef0123456789abcdef", "123456789012", "aws")
 }
@@ -91,7 +98,7 @@ fn check_width(text: &str, width: usize) {
 
 #[test]
 fn a_first_plan_reads_as_a_person_thinks() {
-    let plan = first_plan(&fixture::cluster());
+    let plan = first_plan(&cluster());
     assert_eq!(plan.errors, []);
     let text = text(PlanView { is_new: true, ..view(&plan) }, 80);
     check_width(&text, 80);
@@ -127,7 +134,7 @@ fn insist(text: &str, beginnings: &[&str]) {
 
 #[test]
 fn a_change_shows_its_reason_and_what_is_behind() {
-    let mut before = fixture::cluster();
+    let mut before = cluster();
     before.groups[1].count = 4;
     let mut plan = first_plan(&before);
     plan.actions.retain(|action| action.id == "create instance/nodes-us-east-1a-2" || action.id == "join nodes-us-east-1a-2");
@@ -163,7 +170,7 @@ Plan: 1 to create, 0 to change, 0 to replace, 0 to delete.   (12 reads, 0.4 s)
 
 #[test]
 fn nothing_to_do_is_said_in_one_line_per_group() {
-    let mut plan = first_plan(&fixture::cluster());
+    let mut plan = first_plan(&cluster());
     plan.actions.clear();
     plan.groups.iter_mut().for_each(|group| group.have = group.want);
     let text = text(view(&plan), 80);
@@ -174,7 +181,7 @@ fn nothing_to_do_is_said_in_one_line_per_group() {
 
 #[test]
 fn an_interrupted_run_and_a_refusal_are_told() {
-    let mut plan = first_plan(&fixture::cluster());
+    let mut plan = first_plan(&cluster());
     plan.unanswered = 2;
     plan.errors.push(Problem { what: "hosted zone k8s.example.com does not exist".into(), next: "create it".into() });
     plan.warnings.push("instance x is stopped".into());
@@ -224,14 +231,14 @@ fn a_delete_lists_what_goes_by_id() {
         }],
         ..Observed::default()
     };
-    let plan = crate::plan::delete("demo.example.com", "u", "us-east-1", &state(&fixture::cluster()), &observed);
+    let plan = crate::plan::delete("demo.example.com", "u", "us-east-1", &state(&cluster()), &observed);
     let text = text(view(&plan), 80);
     insist(&text, &["  network", "    - VPC  vpc-0aa", "Plan: 0 to create, 0 to change, 0 to replace, 1 to delete."]);
 }
 
 #[test]
 fn a_large_plan_is_counted_rather_than_listed_and_fits_every_width() {
-    let mut cluster = fixture::cluster();
+    let mut cluster = cluster();
     cluster.groups[1].count = 300;
     cluster.groups[1].name = "workers-with-a-name-that-is-quite-long-indeed".into();
     let plan = first_plan(&cluster);
