@@ -13,6 +13,7 @@ FAMILIES = [
     ("210987654321", "0c2d13", "acme/debian-13-containerd-2-{amd}-{date}", "/dev/xvda", ["20261102"]),
     ("099720109477", "0c2204", "ubuntu/images/hvm-ssd/ubuntu-jammy-22.04-{amd}-server-{date}", "/dev/sda1", ["20260610", "20261028"]),
     ("099720109477", "0c2404", "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-{amd}-server-{date}", "/dev/sda1", ["20260612", "20261104"]),
+    ("099720109477", "0c2604", "ubuntu/images/hvm-ssd-gp3/ubuntu-resolute-26.04-{amd}-server-{date}", "/dev/sda1", ["20261105"]),
 ]
 
 

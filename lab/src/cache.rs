@@ -55,7 +55,7 @@ const PRIVATE_MOUNTS: [&str; 4] = ["--mount", "--propagation", "private", "--"];
 pub fn fill(lab: &Lab) -> Result<()> {
     fs::create_dir_all(lab.cache())?;
     moto(lab)?;
-    base_image(lab, "Debian 12", "bookworm", &lab.base_image())
+    base_image(lab, "Debian 12", "bookworm", &[], &lab.base_image())
 }
 
 fn moto(lab: &Lab) -> Result<()> {
@@ -85,8 +85,9 @@ fn moto(lab: &Lab) -> Result<()> {
 }
 
 /// A system of this release that nodes can start from; made once.
-pub fn base_image(lab: &Lab, name: &str, suite: &str, base: &Path) -> Result<()> {
-    let version = version();
+pub fn base_image(lab: &Lab, name: &str, suite: &str, more: &[&str], base: &Path) -> Result<()> {
+    let packages = [&[PACKAGES], more].concat().join(",");
+    let version = version(&packages);
     let marker = base.join("usr/lib/lab/version");
     if fs::read_to_string(&marker).is_ok_and(|text| text == version) {
         return Ok(());
@@ -102,7 +103,7 @@ pub fn base_image(lab: &Lab, name: &str, suite: &str, base: &Path) -> Result<()>
         &format!("debootstrap {name}"),
         Command::new("unshare")
             .args(PRIVATE_MOUNTS)
-            .args(["debootstrap", "--variant=minbase", &format!("--include={PACKAGES}"), suite])
+            .args(["debootstrap", "--variant=minbase", &format!("--include={packages}"), suite])
             .arg(part),
         &log,
         Duration::from_secs(900),
@@ -115,10 +116,10 @@ pub fn base_image(lab: &Lab, name: &str, suite: &str, base: &Path) -> Result<()>
 }
 
 /// Changes with everything that the image is made of.
-fn version() -> String {
+fn version(packages: &str) -> String {
     use sha2::{Digest, Sha256};
     let mut digest = Sha256::new();
-    digest.update(PACKAGES);
+    digest.update(packages);
     for text in MASKED {
         digest.update(text);
     }

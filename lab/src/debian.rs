@@ -1,7 +1,9 @@
-//! What a node's image says that it is: Debian 13, and containerd 2 in an image of a company's own.
+//! What a node's image says that it is: Debian 13, containerd 2 in an image of a company's own, and the sudo-rs and Rust
+//! coreutils of Ubuntu 26.04.
 
 use std::fs;
-use std::path::PathBuf;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
@@ -14,7 +16,8 @@ use crate::{cache, requirements};
 pub fn make(lab: &Lab, servers: &Servers) -> Result<()> {
     requirements::check()?;
     fs::create_dir_all(lab.cache())?;
-    cache::base_image(lab, "Debian 13", "trixie", &lab.debian_13())?;
+    cache::base_image(lab, "Debian 13", "trixie", &["sudo-rs", "rust-coreutils"], &lab.debian_13())?;
+    link_rust_programs(lab)?;
     let programs = components::shared(lab, servers, &CONTAINERD)?;
     let bin = lab.containerd_2().join("usr/bin");
     fs::create_dir_all(&bin)?;
@@ -32,10 +35,34 @@ pub fn make(lab: &Lab, servers: &Servers) -> Result<()> {
     Ok(())
 }
 
+/// A layer in which sudo and the coreutils are Debian's packages of the Rust ones.
+fn rust_programs(lab: &Lab) -> PathBuf {
+    lab.cache().join("rust-programs")
+}
+
+fn link_rust_programs(lab: &Lab) -> Result<()> {
+    let bin = rust_programs(lab).join("usr/bin");
+    if bin.exists() {
+        fs::remove_dir_all(&bin)?;
+    }
+    fs::create_dir_all(&bin)?;
+    symlink("/usr/lib/cargo/bin/sudo", bin.join("sudo"))?;
+    for entry in fs::read_dir(lab.debian_13().join("usr/lib/cargo/bin/coreutils"))?.flatten() {
+        if lab.debian_13().join("usr/bin").join(entry.file_name()).exists() {
+            symlink(Path::new("/usr/lib/cargo/bin/coreutils").join(entry.file_name()), bin.join(entry.file_name()))?;
+        }
+    }
+    Ok(())
+}
+
 /// The folders that a node's disk begins with, the upper one first. What has not been made is Debian 12.
 pub fn layers(lab: &Lab, image: &str) -> Vec<PathBuf> {
-    let thirteen = image.contains("debian-13-") && lab.debian_13().exists();
+    let rust = image.contains("-26.04-") && rust_programs(lab).exists();
+    let thirteen = rust || (image.contains("debian-13-") && lab.debian_13().exists());
     let containerd = image.contains("containerd-2") && lab.containerd_2().exists();
     let base = if thirteen { lab.debian_13() } else { lab.base_image() };
-    [Some(lab.layer()), containerd.then(|| lab.containerd_2()), Some(base)].into_iter().flatten().collect()
+    [Some(lab.layer()), rust.then(|| rust_programs(lab)), containerd.then(|| lab.containerd_2()), Some(base)]
+        .into_iter()
+        .flatten()
+        .collect()
 }

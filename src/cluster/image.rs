@@ -21,10 +21,12 @@ pub enum ImageAlias {
     Ubuntu2204,
     #[serde(rename = "ubuntu-24.04")]
     Ubuntu2404,
+    #[serde(rename = "ubuntu-26.04")]
+    Ubuntu2604,
 }
 
 impl ImageAlias {
-    pub const ALL: [Self; 4] = [Self::Debian12, Self::Debian13, Self::Ubuntu2204, Self::Ubuntu2404];
+    pub const ALL: [Self; 5] = [Self::Debian12, Self::Debian13, Self::Ubuntu2204, Self::Ubuntu2404, Self::Ubuntu2604];
 
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -32,6 +34,7 @@ impl ImageAlias {
             Self::Debian13 => "debian-13",
             Self::Ubuntu2204 => "ubuntu-22.04",
             Self::Ubuntu2404 => "ubuntu-24.04",
+            Self::Ubuntu2604 => "ubuntu-26.04",
         }
     }
 
@@ -39,7 +42,7 @@ impl ImageAlias {
     pub fn user(self) -> &'static str {
         match self {
             Self::Debian12 | Self::Debian13 => "admin",
-            Self::Ubuntu2204 | Self::Ubuntu2404 => "ubuntu",
+            Self::Ubuntu2204 | Self::Ubuntu2404 | Self::Ubuntu2604 => "ubuntu",
         }
     }
 
@@ -47,7 +50,7 @@ impl ImageAlias {
     pub fn has_ssh_socket(self) -> bool {
         match self {
             Self::Debian12 | Self::Debian13 | Self::Ubuntu2204 => false,
-            Self::Ubuntu2404 => true,
+            Self::Ubuntu2404 | Self::Ubuntu2604 => true,
         }
     }
 
@@ -55,7 +58,7 @@ impl ImageAlias {
     pub fn owner(self) -> &'static str {
         match self {
             Self::Debian12 | Self::Debian13 => "136693071363",
-            Self::Ubuntu2204 | Self::Ubuntu2404 => "099720109477",
+            Self::Ubuntu2204 | Self::Ubuntu2404 | Self::Ubuntu2604 => "099720109477",
         }
     }
 
@@ -66,6 +69,7 @@ impl ImageAlias {
             Self::Debian13 => format!("debian-13-{arch}-*"),
             Self::Ubuntu2204 => format!("ubuntu/images/hvm-ssd/ubuntu-jammy-22.04-{arch}-server-*"),
             Self::Ubuntu2404 => format!("ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-{arch}-server-*"),
+            Self::Ubuntu2604 => format!("ubuntu/images/hvm-ssd-gp3/ubuntu-resolute-26.04-{arch}-server-*"),
         }
     }
 }

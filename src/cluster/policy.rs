@@ -123,7 +123,7 @@ pub fn containerd_of(image: ImageAlias) -> Option<(u32, u32, u32)> {
     match image {
         ImageAlias::Debian12 => Some((1, 6, 20)),
         ImageAlias::Debian13 => Some((1, 7, 24)),
-        ImageAlias::Ubuntu2204 | ImageAlias::Ubuntu2404 => None,
+        ImageAlias::Ubuntu2204 | ImageAlias::Ubuntu2404 | ImageAlias::Ubuntu2604 => None,
     }
 }
 

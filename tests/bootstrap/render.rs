@@ -56,7 +56,7 @@ fn sshd_is_told_a_port_of_its_own_where_the_image_is_known() {
         assert_eq!(read["write_files"][0]["content"], "Port 2222\n");
         let restarts =
             read["runcmd"].as_array().is_some_and(|commands| commands.contains(&["systemctl", "start", "ssh.socket"].into()));
-        assert_eq!(restarts, alias == ImageAlias::Ubuntu2404, "{alias:?}");
+        assert_eq!(restarts, [ImageAlias::Ubuntu2404, ImageAlias::Ubuntu2604].contains(&alias), "{alias:?}");
     }
 }
 

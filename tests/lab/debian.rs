@@ -4,6 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use crate::cluster::{Cluster, MINIMAL, Spec};
+use crate::hosts::{applied, done, restores};
 use crate::kubernetes::{deploy, get, pods};
 use crate::lab::{Lab, wait};
 use crate::machine::machine;
@@ -11,13 +12,32 @@ use crate::machine::machine;
 /// `acme/debian-13-containerd-2-amd64-20261102` of the emulator.
 const OWN: &str = "ami-0c2d1320261102860";
 
-pub fn thirteen(lab: &Lab) {
+fn make_debian_13(lab: &Lab) {
     // The first time it takes minutes.
     let mut making = lab.command(&["debian"]).stdin(Stdio::null()).spawn().expect("the lab's program");
     assert!(
         wait(&mut making, Duration::from_secs(1800)).success(),
         "the lab could not make Debian 13; what it said stands above"
     );
+}
+
+/// Ubuntu 26.04 has these in place of sudo and GNU's programs.
+pub fn rust_programs(lab: &Lab) {
+    make_debian_13(lab);
+    let cluster = Cluster::real(lab, "resolute", false);
+    applied(&cluster, "create", &Spec(cluster.spec(MINIMAL).0.replace("debian-12", "ubuntu-26.04")), &[]);
+    let plane = machine(lab, "control-plane-us-east-1a-1");
+    let versions = plane.sh("sudo --version 2>&1; readlink /usr/bin/mktemp /usr/bin/sha256sum");
+    assert!(versions.contains("sudo-rs") && versions.matches("/cargo/").count() == 2, "{versions}");
+    cluster.ok(&["validate", "--wait", "3m", "--network"]);
+    cluster.assert_no_op();
+    done(&cluster, &["certs", "renew"], &[]);
+    restores(&cluster, &[]);
+    cluster.ok(&["delete", "cluster", &cluster.name, "--yes"]).says(&["0 remain"]);
+}
+
+pub fn thirteen(lab: &Lab) {
+    make_debian_13(lab);
     let cluster = Cluster::real(lab, "thirteen", false);
     let mut spec = cluster.spec(MINIMAL);
     assert_eq!(spec.0.matches("image = \"debian-12\"\n").count(), 2);

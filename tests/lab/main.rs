@@ -76,6 +76,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_cluster_is_restored_also_after_all_its_control_planes_were_lost", etcd::restores),
     ("a_roll_replaces_every_machine_while_api_and_workload_answer_also_when_killed_in_each_phase", rolling::rolls),
     ("machines_of_debian_13_and_with_containerd_2_become_a_cluster", debian::thirteen),
+    ("machines_with_sudo_rs_and_the_rust_coreutils_are_created_renewed_and_restored", debian::rust_programs),
     ("a_control_plane_and_a_worker_that_nobody_reaches_are_replaced_by_one_update", dead::replaced),
     ("an_upgrade_by_a_minor_goes_on_where_it_was_killed_while_the_api_answers", upgrade::upgrades),
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
