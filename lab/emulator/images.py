@@ -11,6 +11,7 @@ FAMILIES = [
     ("136693071363", "0deb13", "debian-13-{amd}-{date}-{serial}", "/dev/xvda", ["20260602", "20261101"]),
     # a company's own image
     ("210987654321", "0c2d13", "acme/debian-13-containerd-2-{amd}-{date}", "/dev/xvda", ["20261102"]),
+    ("210987654321", "0c3d13", "acme/debian-13-vm-{amd}-{date}", "/dev/xvda", ["20261103"]),
     ("099720109477", "0c2204", "ubuntu/images/hvm-ssd/ubuntu-jammy-22.04-{amd}-server-{date}", "/dev/sda1", ["20260610", "20261028"]),
     ("099720109477", "0c2404", "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-{amd}-server-{date}", "/dev/sda1", ["20260612", "20261104"]),
     ("099720109477", "0c2604", "ubuntu/images/hvm-ssd-gp3/ubuntu-resolute-26.04-{amd}-server-{date}", "/dev/sda1", ["20261105"]),

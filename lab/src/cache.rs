@@ -50,7 +50,7 @@ const FILES: [(&str, u32, &str); 9] = [
 ];
 
 /// debootstrap mounts /proc and more in the new system: in a namespace of its own they go with it, whatever ends it.
-const PRIVATE_MOUNTS: [&str; 4] = ["--mount", "--propagation", "private", "--"];
+pub const PRIVATE_MOUNTS: [&str; 4] = ["--mount", "--propagation", "private", "--"];
 
 pub fn fill(lab: &Lab) -> Result<()> {
     fs::create_dir_all(lab.cache())?;

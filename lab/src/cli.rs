@@ -12,7 +12,7 @@ use url::Url;
 use crate::state::Lab;
 use crate::{
     account, bundle, calls, components, conformance, debian, down, exec, fault, iam, kubernetes, limits, requirements, serve,
-    status, tables, up,
+    status, tables, up, vm,
 };
 
 /// An emulated AWS region on one Linux machine, with real Linux nodes
@@ -57,6 +57,8 @@ enum Command {
     },
     /// Make Debian 13 and containerd 2, once: from then on new nodes whose image says so have them
     Debian,
+    /// Make the image of virtual machines, once: from then on instances of acme/debian-13-vm boot in QEMU
+    Vm,
     /// Whether the lab is up, and its nodes
     Status {
         #[arg(short, long, value_enum, default_value = "text")]
@@ -183,6 +185,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,
         Command::Debian => debian::make(&lab, &servers)?,
+        Command::Vm => vm::make(&lab)?,
         Command::Status { output } => return status::run(&lab, output),
         Command::Reset => up::reset(&lab)?,
         Command::Exec { command } => {

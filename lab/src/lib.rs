@@ -41,6 +41,7 @@ mod status;
 mod sysctl;
 mod tables;
 mod up;
+mod vm;
 mod vpn;
 mod world;
 

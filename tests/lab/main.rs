@@ -37,6 +37,7 @@ mod trouble;
 mod upgrade;
 mod upgrade_replace;
 mod used;
+mod vm;
 mod workloads;
 
 use std::process::ExitCode;
@@ -89,6 +90,12 @@ const REAL: &[(&str, Test)] = &[
 const ON_CGROUP_V1: &[(&str, Test)] =
     &[("an_upgrade_that_the_machines_do_not_suit_is_refused_before_it_is_registered", upgrade::refuses)];
 
+/// On virtual machines, with nothing else running: `./test vm`.
+const VM: &[(&str, Test)] = &[
+    ("vm::a_host_with_swap_and_a_firewall_joins_reboots_and_is_reset", vm::host),
+    ("vm::an_instance_takes_the_user_data_and_shows_its_host_keys_at_every_boot", vm::instance),
+];
+
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
@@ -103,5 +110,8 @@ fn main() -> ExitCode {
         real.extend(trials(ON_CGROUP_V1));
     }
     all.extend(lab::real(real));
+    if std::env::var_os("KUBEWRIGHT_VM").is_some() {
+        all.extend(trials(VM));
+    }
     libtest_mimic::run(&arguments, all).exit_code()
 }

@@ -9,17 +9,13 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
 use super::disk::Disk;
-use crate::cgroups;
 
 /// What nspawn ends with when the node asked for a reboot.
 pub const REBOOT: i32 = 133;
 
-/// Starts the node in its control groups. The `join` command of this binary enters them and becomes nspawn.
-pub fn start(id: &str, disk: &Disk, groups: &[PathBuf]) -> Result<Child> {
-    for group in groups {
-        // a real machine boots without the groups of its last life; a kubelet would wait for each of them
-        cgroups::remove(group, false);
-    }
+/// The start of a command that runs in the node's control groups and writes to its console. The `join` command of this binary
+/// enters the groups and becomes the program whose name and arguments follow.
+pub fn in_groups(disk: &Disk, groups: &[PathBuf]) -> Result<Command> {
     let console = fs::OpenOptions::new().create(true).append(true).open(disk.console())?;
     // not its path: the binary may have been built anew since the lab came up
     let mut command = Command::new("/proc/self/exe");
@@ -27,7 +23,14 @@ pub fn start(id: &str, disk: &Disk, groups: &[PathBuf]) -> Result<Child> {
     for group in groups {
         command.arg("--group").arg(group);
     }
-    command.args(["--", "systemd-nspawn", "--quiet"]);
+    command.arg("--").stdin(Stdio::null()).stdout(console.try_clone()?).stderr(console);
+    Ok(command)
+}
+
+/// Starts a node that is a container.
+pub fn start(id: &str, disk: &Disk, groups: &[PathBuf]) -> Result<Child> {
+    let mut command = in_groups(disk, groups)?;
+    command.args(["systemd-nspawn", "--quiet"]);
     command.arg("-D").arg(disk.root()).args(["-M", id]);
     command.arg(format!("--network-namespace-path={}", disk.namespace().display()));
     command.args([
@@ -56,9 +59,6 @@ pub fn start(id: &str, disk: &Disk, groups: &[PathBuf]) -> Result<Child> {
         // only the node's own network settings may be written; lab-init stands in for the rest
         .env("SYSTEMD_NSPAWN_API_VFS_WRITABLE", "network")
         .env("SYSTEMD_NSPAWN_LOCK", "0")
-        .stdin(Stdio::null())
-        .stdout(console.try_clone()?)
-        .stderr(console)
         .spawn()
         .with_context(|| format!("starting the node of {id}"))
 }

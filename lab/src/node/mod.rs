@@ -5,6 +5,8 @@ mod machine;
 pub mod network;
 mod task;
 
+pub use disk::host_name;
+
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};

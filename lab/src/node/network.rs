@@ -23,25 +23,23 @@ pub fn gateway(cidr: &str) -> Result<(Ipv4Addr, u8)> {
     Ok((Ipv4Addr::from(u32::from(network) + 1), length.parse()?))
 }
 
-/// Makes the namespace at `file` and wires it to the hub; does nothing when it is there.
-pub fn up(file: &Path, instance: &Instance) -> Result<()> {
+/// An instance's address with its prefix length, and its router.
+pub fn addresses(instance: &Instance) -> Result<(Ipv4Addr, u8, Ipv4Addr)> {
     let (Some(address), Some(cidr)) = (instance.private_ip, &instance.subnet_cidr) else {
         bail!("{} has no address in a known subnet", instance.id);
     };
     let (router, prefix) = gateway(cidr)?;
-    let link = link(&instance.id);
-    if exists(&link) {
-        return Ok(());
-    }
-    fs::write(file, "")?;
-    let file = file.to_string_lossy();
-    run::output("unshare", &[&format!("--net={file}"), "true"]).context("making a network namespace")?;
-    let mac = instance.mac.as_deref().map(|mac| format!("address {mac}")).unwrap_or_default();
+    Ok((address, prefix, router))
+}
+
+/// Creates the hub's end of a link with the `ip` command `add`, and routes the instance's address to it.
+fn connect(instance: &Instance, add: &str) -> Result<()> {
+    let (link, (address, _, router)) = (link(&instance.id), addresses(instance)?);
     run::with_input(
         "ip",
         &["-batch", "-"],
         &format!(
-            "link add {link} type veth peer name eth0 {mac} netns {file}\n\
+            "{add}\n\
              link set {link} up\n\
              addr replace {router}/32 dev lo\n\
              route replace {address}/32 dev {link} src {}\n",
@@ -50,7 +48,29 @@ pub fn up(file: &Path, instance: &Instance) -> Result<()> {
     )?;
     // the hub answers for every address of the subnet: all traffic between nodes passes its firewall
     hub::set(&format!("conf/{link}/proxy_arp"), "1")?;
-    hub::set(&format!("neigh/{link}/proxy_delay"), "0")?;
+    hub::set(&format!("neigh/{link}/proxy_delay"), "0")
+}
+
+/// Creates the tap device of a virtual machine, unless it exists. Returns its name.
+pub fn tap(instance: &Instance) -> Result<String> {
+    let link = link(&instance.id);
+    if !exists(&link) {
+        connect(instance, &format!("tuntap add {link} mode tap"))?;
+    }
+    Ok(link)
+}
+
+/// Makes the namespace at `file` and wires it to the hub; does nothing when it is there.
+pub fn up(file: &Path, instance: &Instance) -> Result<()> {
+    let (link, (address, prefix, router)) = (link(&instance.id), addresses(instance)?);
+    if exists(&link) {
+        return Ok(());
+    }
+    fs::write(file, "")?;
+    let file = file.to_string_lossy();
+    run::output("unshare", &[&format!("--net={file}"), "true"]).context("making a network namespace")?;
+    let mac = instance.mac.as_deref().map(|mac| format!("address {mac}")).unwrap_or_default();
+    connect(instance, &format!("link add {link} type veth peer name eth0 {mac} netns {file}"))?;
     run::with_input(
         "nsenter",
         &[&format!("--net={file}"), "ip", "-batch", "-"],

@@ -16,6 +16,7 @@ use crate::debian;
 use crate::emulator;
 use crate::kubernetes;
 use crate::state::Lab;
+use crate::vm;
 
 pub struct Node {
     id: String,
@@ -111,6 +112,12 @@ impl Node {
                 cgroups::remove(&parent.join(&instance.id), true);
             }
             let groups = cgroups::create_below(&parents, &instance.id)?;
+            if vm::is_one(&instance) {
+                let (address, prefix, router) = network::addresses(&instance)?;
+                vm::prepare(&lab, &disk.dir, &instance, &vm::network(&format!("{address}/{prefix}"), &router.to_string()))?;
+                let qemu = vm::command(&lab, &instance, &network::tap(&instance)?);
+                return machine::in_groups(&disk, &groups)?.args(qemu).current_dir(&disk.dir).spawn().context("starting QEMU");
+            }
             let version = std::fs::read_to_string(lab.kubernetes()).ok();
             let images = version.map(|version| kubernetes::template(&lab, &version));
             disk.prepare(&instance, images.as_deref()).context("preparing the disk")?;
@@ -122,6 +129,10 @@ impl Node {
         let nspawn = child.id();
         self.nspawn = Some(child);
         self.show("running");
+        if vm::is_one(&want.instance) {
+            // Its sockets cannot be seen from here.
+            return Ok(());
+        }
         if self.ssh_within(nspawn, Duration::from_secs(60)).await {
             let mut view = lock(&self.view);
             view.ssh = true;

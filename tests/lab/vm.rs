@@ -1,0 +1,104 @@
+//! What no container shows: a stock kernel with modules and cgroup v2, swap, cloud-init, and a reboot. Kubernetes is a stand-in.
+
+use std::time::Duration;
+
+use kubewright::bootstrap::console::host_keys;
+
+use crate::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::hosts::{applied, done};
+use crate::lab::{Lab, until};
+use crate::machine::{Machine, machine, machines};
+
+/// `acme/debian-13-vm-amd64-20261103` of the emulator.
+const IMAGE: &str = "ami-0c3d1320261103860";
+const BOOT: Duration = Duration::from_secs(900);
+
+/// Emulation is about twenty times slower than a processor.
+fn patient(spec: &Spec) -> Spec {
+    Spec(spec.0.replacen("schema = 1\n", "schema = 1\ntimeout_factor = 5\n", 1))
+}
+
+fn console(lab: &Lab, machine: &Machine) -> String {
+    String::from_utf8_lossy(&std::fs::read(lab.folder.join("nodes").join(&machine.instance).join("console")).unwrap_or_default())
+        .into_owned()
+}
+
+/// Runs a script as root, with the host keys of the console.
+fn sh(cluster: &Cluster<'_>, machine: &Machine, script: &str) -> String {
+    let address = if cluster.way == "vpn" { &machine.private } else { &machine.public };
+    let keys: String = host_keys(&console(cluster.lab, machine)).iter().map(|key| format!("* {key}\n")).collect();
+    std::fs::write(cluster.path("known_hosts"), keys).expect("a file");
+    let ssh = "printf %s \"$2\" | ssh -F /dev/null -i ~/.ssh/id_ed25519 -o BatchMode=yes -o UserKnownHostsFile=\"$0\" \
+               \"admin@$1\" sudo sh -e";
+    let words = ["sh", "-c", ssh, &cluster.path("known_hosts"), address, script];
+    Done::of(cluster.lab.from(cluster.way, &words)).expect(0).out
+}
+
+const SWAP: &str = "awk 'NR > 1 { print $1 }' /proc/swaps | sort";
+const BOOT_ID: &str = "cat /proc/sys/kernel/random/boot_id";
+const NODE: &str = "grep -c '^br_netfilter \\|^overlay ' /proc/modules; stat -fc %T /sys/fs/cgroup; \
+                    cat /proc/sys/net/ipv4/ip_forward /proc/sys/net/bridge/bridge-nf-call-iptables /sys/module/apparmor/parameters/enabled; \
+                    systemctl is-active containerd kubelet nftables";
+const IS_A_NODE: &str = "2\ncgroup2fs\n1\n1\nY\nactive\nactive\nactive\n";
+
+pub fn host(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "solo", false);
+    cluster.way = "vpn";
+    let python = lab.folder.join("cache/venv/bin/python").display().to_string();
+    Done::of(lab.exec(&["env", &format!("IMAGE={IMAGE}"), &python, "-c", include_str!("rack.py"), "solo"])).expect(0);
+    until("the machine", BOOT, || !machines(lab).is_empty());
+    let host = machine(lab, "solo");
+    until("its host keys", BOOT, || !host_keys(&console(lab, &host)).is_empty());
+    let key = host_keys(&console(lab, &host)).pop().expect("a key");
+    let on_host = |script: &str| sh(&cluster, &host, script);
+    let own = format!(
+        "{SWAP}; cat /etc/fstab; grep -v '^$' /etc/hosts; nft list table inet own; systemctl list-unit-files '*.swap' 'kube*'"
+    );
+    // The stand-in kubeadm wants the Node's name as the hostname.
+    on_host("cloud-init status --wait; hostname solo");
+    let before = on_host(&own);
+    assert!(before.starts_with("/dev/vda1\n/swapfile\n"), "{before}");
+
+    let example = include_str!("../../clusters/one-machine.toml");
+    let example = example.replace("address = \"192.168.1.10\"", &format!("address = {:?}, host_key = {key:?}", host.private));
+    let spec = patient(&cluster.spec(&example));
+    cluster.ok(&["create", "-f", &cluster.write("spec.toml", &spec)]).says(&["swap", "nftables"]);
+    applied(&cluster, "create", &spec, &[]).says(&["1 of 1 node"]);
+    assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
+
+    let boot = on_host(&format!("touch /run/reboot-required; {BOOT_ID}"));
+    done(&cluster, &["rolling-update"], &[]);
+    assert_ne!(on_host(BOOT_ID), boot);
+    on_host("cloud-init status --wait");
+    assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
+    cluster.ok(&["update", "--detailed-exitcode"]);
+
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["1 host released"]);
+    assert_eq!(on_host(&own), before);
+}
+
+pub fn instance(lab: &Lab) {
+    let cluster = Cluster::new(lab, "vm", false);
+    let spec =
+        cluster.spec(MINIMAL).0.replace("\"debian-12\"", &format!("{IMAGE:?}")).replace("[ssh]\n", "[ssh]\nuser = \"admin\"\n");
+    applied(&cluster, "create", &patient(&Spec(spec).count("nodes", 0)), &[]).says(&["1 of 1 node"]);
+    let instance = machine(lab, "control-plane-us-east-1a-1");
+    let on_instance = |script: &str| sh(&cluster, &instance, script);
+    assert_eq!(on_instance(&format!("{SWAP}; {NODE}")), IS_A_NODE);
+    // The user data masks apt's timers at the start of each boot, and a script of kubewright unmasks them at its end.
+    let gets_updates = || {
+        let said =
+            on_instance("cloud-init status --wait; systemctl is-enabled apt-daily.timer; systemctl is-active apt-daily.timer");
+        assert_eq!(said, "status: done\nenabled\nactive\n");
+    };
+    gets_updates();
+
+    let first = console(lab, &instance);
+    on_instance("systemd-run --on-active=1 systemctl reboot");
+    let later = || host_keys(console(lab, &instance).get(first.len()..).unwrap_or_default());
+    until("host keys at the second boot", BOOT, || !later().is_empty());
+    assert_eq!(later(), host_keys(&first));
+    until("sshd", BOOT, || lab.reaches(&instance.public, 22));
+    gets_updates();
+    done(&cluster, &["delete", "cluster", &cluster.name], &[]).says(&["0 remain"]);
+}
