@@ -81,6 +81,12 @@ fn newer() -> String {
     edit(&text, "t3.large", "m5.large")
 }
 
+/// One more person may log in.
+fn colleague() -> Option<String> {
+    let key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIKIfLewQGRPZpm2BSuB+9G/a84kiR/aVw/W6BeXwE//";
+    Some(edit(SMALL, "[ssh]\n", &format!("[ssh]\nauthorized_keys = [\"{key}\"]\n")))
+}
+
 fn hosts() -> String {
     rack("", &[5], &[1, 2], &[4])
 }
@@ -89,7 +95,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 36] = [
+pub const LIVES: [Life; 37] = [
     Life { name: "create-hosts", before: None, after: || Some(hosts()), hand: Hand::Keeps, verb: "create" },
     Life {
         name: "swap-hosts",
@@ -112,6 +118,7 @@ pub const LIVES: [Life; 36] = [
         hand: Hand::Drifts("nodes-us-east-1a-1"),
         verb: "update",
     },
+    Life { name: "ssh-key", before: Some(|| SMALL.into()), after: colleague, hand: Hand::Keeps, verb: "update" },
     Life { name: "settings", before: Some(|| LARGE.into()), after: settings, hand: Hand::Keeps, verb: "update" },
     Life {
         name: "renew",

@@ -2,7 +2,7 @@
 //! Whole commands, in this process, in virtual time, on the account and the store in memory. At the end a table: promise, points,
 //! violations.
 //!
-//! `KUBEWRIGHT_POINTS=all` also tries the troubles that `sample` leaves out. `KUBEWRIGHT_POINT='p1 create-1+1 37'` tries one point;
+//! `KUBEWRIGHT_POINTS` chooses the size of the sample (see `sample`). `KUBEWRIGHT_POINT='p1 create-1+1 37'` tries one point;
 //! a violation prints what to type.
 
 #[path = "../scenario/beside.rs"]
@@ -74,7 +74,7 @@ where
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {}));
-    let mut trials = vec![];
+    let mut trials = vec![Trial::test("places", tally::every_place_is_in_a_life)];
     for life in LIVES {
         trials.push(trial(P1, &format!("p1 {}", life.name), move || kill::p1(life)));
     }
@@ -117,7 +117,9 @@ fn main() -> ExitCode {
         trials.push(trial(P10, &format!("p10 {name}"), move || seeds::p10(life, 10)));
     }
     for seed in 0..2 {
-        trials.push(Trial::test(format!("p11 {seed}"), move || model::p11(seed, 300, 9).end(P11)));
+        trials.push(Trial::test(format!("p11 {seed}"), move || {
+            model::p11(seed, if sample::is_few() { 60 } else { 300 }, 9).end(P11)
+        }));
     }
     for (name, before, change, then) in model::TURNS {
         trials.push(Trial::test(format!("p11 {name}"), move || model::turned(name, before, change, then).end(P11)));
@@ -127,7 +129,7 @@ fn main() -> ExitCode {
         trials.push(Trial::test(name, move || virtually(weak::is_missed(off, lives))));
     }
     let args = Arguments::from_args();
-    let whole = args.filter.is_none() && !args.list;
+    let whole = args.filter.is_none() && !args.list && !sample::is_few();
     let conclusion = libtest_mimic::run(&args, trials);
     tally::print();
     let unhit = if whole { tally::unhit() } else { vec![] };

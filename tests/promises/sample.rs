@@ -1,5 +1,5 @@
-//! Which troubles `./test` tries. Most calls recur in every life: each place meets each trouble once, and its repeats are drawn.
-//! `KUBEWRIGHT_POINTS=all` tries them all.
+//! Which points are tried. Most calls recur in every life: each place meets each trouble once, and its repeats are drawn.
+//! `KUBEWRIGHT_POINTS=all` tries them all. `KUBEWRIGHT_POINTS=few`, as in `./test`, draws a fifth of every promise's points.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -34,6 +34,15 @@ pub fn is_whole() -> bool {
     std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "all") || std::env::var_os("KUBEWRIGHT_POINT").is_some()
 }
 
+pub fn is_few() -> bool {
+    std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "few") && !is_whole()
+}
+
+/// Whether `few` leaves this point out. It leaves out the same ones in every run.
+pub fn is_left_out(point: &str) -> bool {
+    is_few() && draw(1, &[point]) >= SHARE
+}
+
 /// Whether a point that repeats another is tried. The same ones are in every run.
 pub fn is_drawn(point: &str) -> bool {
     is_whole() || draw(0, &[point]) < SHARE
@@ -42,4 +51,9 @@ pub fn is_drawn(point: &str) -> bool {
 /// Whether no earlier call of any life reaches this place.
 pub fn is_first(life: Life, n: usize, site: &Site) -> bool {
     FIRST.get(site) == Some(&(life.name, n))
+}
+
+/// Whether a life of P2 reaches this place.
+pub fn is_reached(site: &Site) -> bool {
+    FIRST.contains_key(site)
 }

@@ -23,7 +23,7 @@ pub const AT_EVERY_CALL: [&str; 6] = ["create-1+1", "scale-up", "scale-down", "c
 pub fn lives() -> impl Iterator<Item = Life> {
     AT_EVERY_CALL
         .into_iter()
-        .chain(["create-3+3", "create-private", "takeover", "roll", "settings", "renew", "rotate", "network"])
+        .chain(["create-3+3", "create-private", "takeover", "roll", "settings", "renew", "rotate", "network", "ssh-key"])
         .chain(["create-tenant", "add-features", "change-roles", "all-addons", "delete-features", "delete-tenant"])
         .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
         .chain(["create-hosts", "swap-hosts", "roll-hosts", "delete-hosts"])

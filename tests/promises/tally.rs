@@ -18,9 +18,10 @@ pub struct Tally {
 static TABLE: Mutex<BTreeMap<&'static str, Tally>> = Mutex::new(BTreeMap::new());
 static HITS: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
 
-/// Part of a point's name: only points with it are tried.
+/// Whether a point is tried: it is in the sample, and `KUBEWRIGHT_POINT` is unset or the start of its name.
 pub fn wanted(point: &str) -> bool {
-    std::env::var("KUBEWRIGHT_POINT").map_or(true, |part| point == part || point.starts_with(&format!("{part} ")))
+    std::env::var("KUBEWRIGHT_POINT")
+        .map_or_else(|_| !crate::sample::is_left_out(point), |part| point == part || point.starts_with(&format!("{part} ")))
 }
 
 impl Tally {
@@ -45,7 +46,8 @@ impl Tally {
         if count > 0 {
             return Err(format!("{count} of {points} points of {promise} do not hold\n{shown}").into());
         }
-        if points == 0 && std::env::var_os("KUBEWRIGHT_POINT").is_none() {
+        // A short life may have no point in the smallest sample.
+        if points == 0 && std::env::var_os("KUBEWRIGHT_POINT").is_none() && !crate::sample::is_few() {
             return Err(format!("{promise} tried nothing").into());
         }
         Ok(())
@@ -79,15 +81,22 @@ const UNREACHED: [(&str, &str); 7] = [
     ("node:fetch", "the same"),
 ];
 
+fn reachable() -> impl Iterator<Item = Site> {
+    Site::all().into_iter().filter(|site| UNREACHED.iter().all(|(unreached, _)| *unreached != site.to_string()))
+}
+
+/// A new call or task needs a life that makes it. This tells so without the whole sweep.
+pub fn every_place_is_in_a_life() -> Result<(), Failed> {
+    let missing: Vec<String> = reachable().filter(|site| !crate::sample::is_reached(site)).map(|site| site.to_string()).collect();
+    if missing.is_empty() { Ok(()) } else { Err(format!("no life of `spoilt::lives` reaches {missing:?}").into()) }
+}
+
 /// Places that were never killed, or never hit by a trouble that can happen there.
 pub fn unhit() -> Vec<String> {
     let hits = HITS.lock().unwrap_or_else(PoisonError::into_inner);
     let mut missing = vec![];
-    for site in Site::all() {
+    for site in reachable() {
         let name = site.to_string();
-        if UNREACHED.iter().any(|(unreached, _)| *unreached == name) {
-            continue;
-        }
         let has = |by: &str| hits.contains(&(name.clone(), by.to_owned()));
         let killed = ["kill Before", "kill Committed"].into_iter().any(has);
         if !killed {

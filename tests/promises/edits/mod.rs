@@ -25,7 +25,7 @@ use crate::world::{Ran, World, flat};
 /// The points are dealt out to so many tests.
 pub const PARTS: usize = 4;
 
-/// Pairs of edits that `./test` draws, and that `./test promises` draws.
+/// Pairs of edits that `./test slow` draws, and that `./test promises` draws.
 const PAIRS: [usize; 2] = [100, 1500];
 
 /// A cluster, and the spec that it gets.
