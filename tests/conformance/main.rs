@@ -27,10 +27,10 @@ use site::Site;
 const LEFT_OUT: &[(&str, &str)] = &[];
 
 const ALL: &str = r"\[Conformance\]";
-/// Minutes are what `./test` can spare.
+/// Minutes are what `./test all` can spare.
 const NETWORK: &str = r"\[sig-network\].*\[Conformance\]";
 
-/// `./test` can spare the time for one kind of machines; `./test conformance` takes both.
+/// `./test all` can spare the time for one kind of machines; `./test conformance` takes both.
 #[test]
 fn kubernetes_own_tests_pass() {
     let on_hosts = std::env::var_os("KUBEWRIGHT_REAL").map(|_| lab::run(|lab| judge("hosts", &Site::on_hosts(lab))));

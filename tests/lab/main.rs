@@ -47,18 +47,19 @@ use libtest_mimic::{Arguments, Trial};
 
 type Test = fn(&Lab);
 
+/// `./test` skips those named `slow::`, and `./test slow` runs them.
 const TESTS: &[(&str, Test)] = &[
     ("minimal_lives_on_s3", lifecycle::minimal),
-    ("ha_lives_on_disk", lifecycle::ha),
+    ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
-    ("a_private_cluster_is_reached_through_its_bastion_alone", private::private),
-    ("a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
+    ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),
+    ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
-    ("hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
-    ("machines_that_run_get_another_ssh_key", used::another_key),
-    ("machines_that_fail_are_named_and_gone_on_with", trouble::machines),
-    ("connections_that_are_lost_at_every_step_are_made_again", steps::cut),
-    ("a_run_that_is_ended_anywhere_is_gone_on_with", crash::ended),
+    ("slow::hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
+    ("slow::machines_that_run_get_another_ssh_key", used::another_key),
+    ("slow::machines_that_fail_are_named_and_gone_on_with", trouble::machines),
+    ("slow::connections_that_are_lost_at_every_step_are_made_again", steps::cut),
+    ("slow::a_run_that_is_ended_anywhere_is_gone_on_with", crash::ended),
     ("the_policy_is_enough_and_every_action_of_it_is_named", permissions::policy),
 ];
 
