@@ -164,7 +164,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::Rekey,
                 NodeTask::Encrypt,
             ])
-            .chain([NodeTask::Refresh, NodeTask::Reset])
+            .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
         for step in crate::recipe::node::steps(task, place, pki, None)? {

@@ -181,7 +181,14 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
 /// Renders a template of `templates/`; the error names the template and the line.
 pub(crate) fn render(name: &str, values: impl Serialize) -> Result<String, String> {
     let template = ENVIRONMENT.get_template(name).map_err(|error| explain(name, &error))?;
-    template.render(Serde(values)).map_err(|error| explain(name, &error))
+    let rendered = template.render(Serde(values)).map_err(|error| explain(name, &error));
+    #[cfg(test)]
+    if let (Some(directory), Ok(text)) = (std::env::var_os("KUBEWRIGHT_RENDERED"), &rendered) {
+        // For `.ci/lint`. Scripts of the same length have taken the same branches, so one of them is enough.
+        let file = format!("{}.{}", name.replace('/', "-"), text.lines().count());
+        std::fs::write(std::path::Path::new(&directory).join(file), text).expect("KUBEWRIGHT_RENDERED is a directory");
+    }
+    rendered
 }
 
 /// A key of a YAML mapping: bare where every reader takes it for text, in quotes otherwise.
