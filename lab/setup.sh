@@ -62,7 +62,7 @@ build() {
     "${cargo[@]}" "$@"
     return
   fi
-  install_packages openssh-server util-linux curl ca-certificates zstd
+  install_packages openssh-server util-linux procps curl ca-certificates zstd
   require_go
   "${cargo[@]}" --bin lab --test emulator
   beside target/prepare.log lab prepare --kubernetes "$(kubernetes)"

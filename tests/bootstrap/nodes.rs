@@ -57,8 +57,11 @@ fn console_of(key: &str) -> String {
     format!("boot\n-----BEGIN SSH HOST KEY KEYS-----\n{key}\n-----END SSH HOST KEY KEYS-----\n")
 }
 
-/// Lets nobody become root: commands run as `nobody`.
-const NOBODY: &str = "ForceCommand exec setpriv --reuid 65534 --regid 65534 --clear-groups /bin/sh -c \"$SSH_ORIGINAL_COMMAND\"";
+/// Keeps commands from being or becoming root, also where the user who runs the tests may use sudo.
+fn unprivileged() -> String {
+    let nobody = if crate::sshd::user() == "root" { "--reuid 65534 --regid 65534 --clear-groups" } else { "" };
+    format!("ForceCommand exec setpriv --no-new-privs {nobody} /bin/sh -c \"$SSH_ORIGINAL_COMMAND\"")
+}
 
 struct Site {
     sshd: Sshd,
@@ -74,7 +77,7 @@ fn bastions() -> InstanceGroup {
 
 impl Site {
     fn new() -> Self {
-        Self::with(NOBODY)
+        Self::with(&unprivileged())
     }
 
     fn with(command: &str) -> Self {

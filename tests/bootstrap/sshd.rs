@@ -121,9 +121,13 @@ impl Sshd {
     }
 
     fn signal_connections(&self, signal: &str) {
-        let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.child.id())).unwrap();
-        for child in children.split_whitespace() {
-            Command::new("kill").args([signal, child]).stderr(Stdio::null()).status().unwrap();
+        let children = |parent: &str| {
+            let found = Command::new("pgrep").args(["-P", parent, "sshd"]).output().unwrap().stdout;
+            String::from_utf8_lossy(&found).lines().map(str::to_owned).collect::<Vec<_>>()
+        };
+        // For a user other than root, a child of the child holds the connection.
+        for child in children(&self.child.id().to_string()) {
+            Command::new("kill").arg(signal).args(children(&child)).arg(child).stderr(Stdio::null()).status().unwrap();
         }
     }
 }
