@@ -36,6 +36,11 @@ pub fn restores(cluster: &Cluster<'_>, kills: &[&str]) {
     assert_eq!(cluster.kubectl(&["get", "secrets", "-o", "name"]).trim(), "secret/kept");
 }
 
+/// The home lab with only `pi-1` and `nuc`, which is the second machine of a rack.
+pub fn two_hosts(cluster: &Cluster<'_>) -> Spec {
+    Spec(without(&without(&cluster.spec(HOME_LAB), "pi-2"), "pi-3").0.replace("192.168.1.14", "192.168.1.12"))
+}
+
 fn without(spec: &Spec, name: &str) -> Spec {
     Spec(spec.0.replace(&format!("{{ name = \"{name}\""), "#"))
 }
@@ -132,7 +137,7 @@ pub fn from_apt(lab: &Lab) {
     hosts[0].sh("mkdir /var/lib/etcd; mount -t tmpfs tmpfs /var/lib/etcd; mkdir /var/lib/etcd/lost+found");
     let packages = |host: &Machine| host.sh("dpkg-query --show; ls /usr/bin /etc/apt/sources.list.d /etc/systemd/system");
     let before = hosts.each_ref().map(packages);
-    let spec = without(&without(&cluster.spec(HOME_LAB), "pi-2"), "pi-3").0.replace("192.168.1.14", "192.168.1.12");
+    let spec = two_hosts(&cluster).0;
     let (spec, _) = spec.split_once("[packages]").expect("the lab's packages");
     // The lab has Flannel's manifest in bundles only.
     let spec =

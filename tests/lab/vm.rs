@@ -1,13 +1,14 @@
-//! What no container shows: a stock kernel with modules and cgroup v2, swap, cloud-init, and a reboot. Kubernetes is a stand-in.
+//! What no container shows: a stock kernel with modules and cgroup v2, swap, cloud-init, and a reboot.
 
 use std::time::Duration;
 
 use kubewright::bootstrap::console::host_keys;
 
 use crate::cluster::{Cluster, Done, MINIMAL, Spec};
-use crate::hosts::{applied, done};
+use crate::hosts::{applied, done, two_hosts};
 use crate::lab::{Lab, until};
 use crate::machine::{Machine, machine, machines};
+use crate::rack::know;
 
 /// `acme/debian-13-vm-amd64-20261103` of the emulator.
 const IMAGE: &str = "ami-0c3d1320261103860";
@@ -41,29 +42,26 @@ const NODE: &str = "grep -c '^br_netfilter \\|^overlay ' /proc/modules; stat -fc
                     systemctl is-active containerd kubelet nftables";
 const IS_A_NODE: &str = "2\ncgroup2fs\n1\n1\nY\nactive\nactive\nactive\n";
 
+/// On real Kubernetes. The worker is the virtual machine, and the control plane is a container.
 pub fn host(lab: &Lab) {
-    let mut cluster = Cluster::new(lab, "solo", false);
+    let mut cluster = Cluster::real(lab, "home", false);
     cluster.way = "vpn";
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();
-    Done::of(lab.exec(&["env", &format!("IMAGE={IMAGE}"), &python, "-c", include_str!("rack.py"), "solo"])).expect(0);
-    until("the machine", BOOT, || !machines(lab).is_empty());
-    let host = machine(lab, "solo");
+    Done::of(lab.exec(&["env", &format!("IMAGE_nuc={IMAGE}"), &python, "-c", include_str!("rack.py"), "pi-1", "nuc"])).expect(0);
+    until("the machines", BOOT, || machines(lab).len() == 2);
+    let host = machine(lab, "nuc");
     until("its host keys", BOOT, || !host_keys(&console(lab, &host)).is_empty());
     let key = host_keys(&console(lab, &host)).pop().expect("a key");
     let on_host = |script: &str| sh(&cluster, &host, script);
-    let own = format!(
-        "{SWAP}; cat /etc/fstab; grep -v '^$' /etc/hosts; nft list table inet own; systemctl list-unit-files '*.swap' 'kube*'"
-    );
-    // The stand-in kubeadm wants the Node's name as the hostname.
-    on_host("cloud-init status --wait; hostname solo");
+    know(lab, &[machine(lab, "pi-1")]);
+    on_host("cloud-init status --wait");
+    let own =
+        format!("{SWAP}; cat /etc/fstab /etc/cloud/templates/hosts.debian.tmpl; nft list table inet own; ls /etc/systemd/system");
     let before = on_host(&own);
     assert!(before.starts_with("/dev/vda1\n/swapfile\n"), "{before}");
 
-    let example = include_str!("../../clusters/one-machine.toml");
-    let example = example.replace("address = \"192.168.1.10\"", &format!("address = {:?}, host_key = {key:?}", host.private));
-    let spec = patient(&cluster.spec(&example));
-    cluster.ok(&["create", "-f", &cluster.write("spec.toml", &spec)]).says(&["swap", "nftables"]);
-    applied(&cluster, "create", &spec, &[]).says(&["1 of 1 node"]);
+    let spec = patient(&Spec(two_hosts(&cluster).0.replace("zone =", &format!("host_key = {key:?}, zone ="))));
+    applied(&cluster, "create", &spec, &[]).says(&["swap is turned off", "the firewall nftables is on", "2 of 2 nodes joined"]);
     assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
 
     let boot = on_host(&format!("touch /run/reboot-required; {BOOT_ID}"));
@@ -71,12 +69,15 @@ pub fn host(lab: &Lab) {
     assert_ne!(on_host(BOOT_ID), boot);
     on_host("cloud-init status --wait");
     assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
+
+    cluster.run_within(&["validate", "--wait", "10m", "--network"], BOOT).expect(0).says(&["Pods reach each other"]);
     cluster.ok(&["update", "--detailed-exitcode"]);
 
-    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["1 host released"]);
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released"]);
     assert_eq!(on_host(&own), before);
 }
 
+/// Kubernetes is a stand-in: a control plane is too slow under emulation.
 pub fn instance(lab: &Lab) {
     let cluster = Cluster::new(lab, "vm", false);
     let spec =
@@ -89,7 +90,7 @@ pub fn instance(lab: &Lab) {
     let gets_updates = || {
         let said =
             on_instance("cloud-init status --wait; systemctl is-enabled apt-daily.timer; systemctl is-active apt-daily.timer");
-        assert_eq!(said, "status: done\nenabled\nactive\n");
+        assert_eq!(said.trim_start_matches('.'), "status: done\nenabled\nactive\n");
     };
     gets_updates();
 
