@@ -235,6 +235,7 @@ pub fn one_machine(lab: &Lab) {
     let taints = || cluster.kubectl(&["get", "node", "solo", "-o", "jsonpath={.spec.taints[*].key}"]);
     applied(&cluster, "create", &spec, &[]);
     cluster.ok(&["validate", "--wait", "3m", "--network"]);
+    cluster.assert_ready(1);
     assert_eq!(taints(), "");
 
     applied(&cluster, "update", &Spec(spec.0.replace("run_workloads = true", "run_workloads = false")), &[]);
