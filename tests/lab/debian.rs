@@ -30,6 +30,7 @@ pub fn rust_programs(lab: &Lab) {
     let versions = plane.sh("sudo --version 2>&1; readlink /usr/bin/mktemp /usr/bin/sha256sum");
     assert!(versions.contains("sudo-rs") && versions.matches("/cargo/").count() == 2, "{versions}");
     cluster.ok(&["validate", "--wait", "3m", "--network"]);
+    cluster.assert_ready(2);
     cluster.assert_no_op();
     done(&cluster, &["certs", "renew"], &[]);
     restores(&cluster, &[]);
