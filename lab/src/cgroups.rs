@@ -163,6 +163,15 @@ pub fn end_all(groups: &[PathBuf]) -> Result<usize> {
                 rustix::process::kill_process(pid, rustix::process::Signal::KILL).ok();
             }
         }
+        // runc freezes a container for a moment. On cgroup v1 a frozen process outlives SIGKILL.
+        for group in groups {
+            each_below(group, &mut |dir| {
+                let state = dir.join("freezer.state");
+                if state.exists() {
+                    fs::write(state, "THAWED").ok(); // the next round tells whether it helped
+                }
+            });
+        }
         std::thread::sleep(std::time::Duration::from_millis(if round < 20 { 20 } else { 120 }));
     }
     bail!("processes {:?} of the lab do not end", processes(groups))
