@@ -125,14 +125,12 @@ pub fn processes(groups: &[PathBuf]) -> Vec<u32> {
     pids
 }
 
-/// Removes the groups below `group`, deepest first; `group` itself only when `itself` is set.
-pub fn remove(group: &Path, itself: bool) {
+/// Removes a group and those below it, deepest first.
+pub fn remove(group: &Path) {
     let mut dirs = Vec::new();
     each_below(group, &mut |dir| dirs.push(dir.to_owned()));
     for dir in dirs.iter().rev() {
-        if itself || dir != group {
-            fs::remove_dir(dir).ok(); // a group that still has a process stays; the caller looks again
-        }
+        fs::remove_dir(dir).ok(); // a group that still has a process stays; the caller looks again
     }
 }
 

@@ -53,7 +53,7 @@ pub fn clean(lab: &Lab) -> Result<()> {
     let groups = groups(&name)?;
     cgroups::end_all(&groups).context("ending the lab's processes")?;
     for group in &groups {
-        cgroups::remove(group, true);
+        cgroups::remove(group);
     }
     if let Some(left) = groups.iter().find(|group| group.exists()) {
         bail!("{} cannot be removed", left.display());

@@ -109,7 +109,7 @@ impl Node {
             for parent in &parents {
                 // A real machine boots without the groups of its last life: a kubelet would wait for each of them.
                 // The node's own group goes too, because on cgroup v2 no process can join one that delegates controllers.
-                cgroups::remove(&parent.join(&instance.id), true);
+                cgroups::remove(&parent.join(&instance.id));
             }
             let groups = cgroups::create_below(&parents, &instance.id)?;
             if vm::is_one(&instance) {
@@ -242,7 +242,7 @@ impl Node {
             let groups: Vec<PathBuf> = parents.iter().map(|parent| parent.join(&id)).collect();
             cgroups::end_all(&groups)?;
             for group in &groups {
-                cgroups::remove(group, true);
+                cgroups::remove(group);
             }
             disk.remove()
         })
