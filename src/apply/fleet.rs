@@ -74,7 +74,7 @@ pub(super) fn with_gone(fleet: &mut Fleet, slot: &str, gone: String) {
 
 /// Group and zone of a slot's text.
 fn place<'a>(cluster: &'a Cluster, slot: &str) -> Option<(&'a InstanceGroup, String)> {
-    let slot = Slot::read(slot, &cluster.region)?;
+    let slot = Slot::read(slot, cluster.region())?;
     Some((cluster.group(&slot.group)?, slot.zone))
 }
 

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use crate::clock::Clock;
 use crate::cloud::optional::{if_allowed, or_poorer, together};
 use crate::cloud::{Cloud, CloudError, Scope};
-use crate::cluster::{Role, Selector};
+use crate::cluster::{Platform, Role, Selector};
 use crate::desired::{ResourceId, Slot, balancer, roles, tags};
 use crate::observed::InstanceState;
 use crate::observed::{
@@ -33,8 +33,9 @@ pub async fn observe(
     cluster: &str,
     recorded: Option<&State>,
 ) -> Result<Observed, CloudError> {
-    if let Some(state) = recorded.filter(|state| state.model.is_on_hosts()) {
-        return Ok(Observed { instances: hosts(state), ..Observed::default() });
+    match recorded.map(|state| (state, &state.model.platform)) {
+        Some((state, Platform::Hosts)) => return Ok(Observed { instances: hosts(state), ..Observed::default() }),
+        Some((_, Platform::Ec2(_))) | None => {}
     }
     let vpc = recorded.and_then(|state| state.resources.get(&ResourceId::Vpc)).map(|record| Scope::Vpc(record.id.clone()));
     let zone_id = recorded.and_then(|state| state.resources.get(&ResourceId::Records)).map(|record| record.id.clone());
@@ -120,7 +121,10 @@ pub async fn observe(
 
 /// The machines of a cluster: one listing of the account, or the hosts that are recorded.
 pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>, CloudError> {
-    if state.model.is_on_hosts() { Ok(hosts(state)) } else { cloud.instances(&Scope::Uid(state.uid.clone())).await }
+    match state.model.platform {
+        Platform::Ec2(_) => cloud.instances(&Scope::Uid(state.uid.clone())).await,
+        Platform::Hosts => Ok(hosts(state)),
+    }
 }
 
 /// Hosts in the form of instances. Each counts as running: only SSH can tell otherwise.

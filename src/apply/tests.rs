@@ -189,7 +189,7 @@ fn pki() -> Pki {
 fn private() -> Cluster {
     let mut cluster = fixture::cluster();
     cluster.network.topology = Topology::Private { nat: Nat::PerZone };
-    let zones = cluster.zones.clone();
+    let zones = cluster.zones().to_vec();
     cluster.groups.push(fixture::group("bastion", Role::Bastion, 1, "t3.micro", &zones[..1]));
     cluster
 }
@@ -295,11 +295,13 @@ async fn a_changed_image_or_type_is_behind_and_never_replaced() {
     assert!(lab.apply().await.is_complete());
     type Edit = fn(&mut Cluster);
     let edits: [(&str, Edit); 5] = [
-        ("machine type", |cluster| cluster.groups[1].machine_type = "m5.large".into()),
-        ("image", |cluster| cluster.groups[1].image = crate::cluster::Image::Alias(crate::cluster::ImageAlias::Ubuntu2404)),
-        ("volume", |cluster| cluster.groups[1].volume.size_gib = 80),
-        ("hop-limit", |cluster| cluster.groups[1].metadata_hop_limit = 2),
-        ("profile", |cluster| cluster.groups[1].instance_profile = Some("nodes".into())),
+        ("machine type", |cluster| cluster.groups[1].launch_mut().unwrap().machine_type = "m5.large".into()),
+        ("image", |cluster| {
+            cluster.groups[1].launch_mut().unwrap().image = crate::cluster::Image::Alias(crate::cluster::ImageAlias::Ubuntu2404)
+        }),
+        ("volume", |cluster| cluster.groups[1].launch_mut().unwrap().volume.size_gib = 80),
+        ("hop-limit", |cluster| cluster.groups[1].launch_mut().unwrap().metadata_hop_limit = 2),
+        ("profile", |cluster| cluster.groups[1].launch_mut().unwrap().instance_profile = Some("nodes".into())),
     ];
     let good = lab.cluster.clone();
     for (what, edit) in edits {

@@ -182,7 +182,8 @@ impl SshNodes {
             (None, HostKeys::TrustOnFirstUse) => Ok(Known::FirstUse),
             (None, HostKeys::Console) => {
                 let waiting = |text| events(NodeEvent::Waiting(text));
-                let machine_type = fleet.group_of(machine).map_or("", |group| group.machine_type.as_str());
+                let machine_type =
+                    fleet.group_of(machine).and_then(|group| group.launch()).map_or("", |launch| launch.machine_type.as_str());
                 let keys = self.consoles.host_keys(&machine.instance, machine_type, &waiting).await;
                 let keys = keys.map_err(|error| Failure::at("host-keys", error))?;
                 locked(&self.host_keys).insert(machine.instance.clone(), keys.clone());

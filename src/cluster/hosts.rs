@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, InstanceGroup};
-
 pub const API_PORT: u16 = 6443;
 
 /// A machine that kubewright neither makes nor ends.
@@ -105,15 +103,5 @@ impl Host {
         let is_alias = self.ssh.given_user().is_none() && address.parse::<std::net::Ipv4Addr>().is_err();
         let user = if is_alias { String::new() } else { format!("{user}@") };
         format!("ssh {port}{}{user}{address}", through.unwrap_or_default())
-    }
-}
-
-impl Cluster {
-    pub fn is_on_hosts(&self) -> bool {
-        self.region.is_empty() && !self.is_unknown()
-    }
-
-    pub fn hosts(&self) -> impl Iterator<Item = (&InstanceGroup, &Host)> {
-        self.groups.iter().flat_map(|group| group.hosts.iter().map(move |host| (group, host)))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, InstanceGroup, Ssh, SshAuth};
+use super::{Cluster, InstanceGroup, Platform, Ssh, SshAuth};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
@@ -45,8 +45,13 @@ impl Cluster {
     /// Whether both have the same keys put on their machines. The key that opens a host is put there by its owner.
     pub fn has_keys_of(&self, other: &Self) -> bool {
         let others = |ssh: &Ssh| ssh.authorized_keys.iter().map(|line| without_comment(line)).collect::<BTreeSet<_>>();
-        (self.is_on_hosts() || self.ssh.key().public == other.ssh.key().public) && others(&self.ssh) == others(&other.ssh)
+        let has_login_key = match self.platform {
+            Platform::Ec2(_) => self.ssh.key().public == other.ssh.key().public,
+            Platform::Hosts => true,
+        };
+        has_login_key && others(&self.ssh) == others(&other.ssh)
     }
+
     /// What a new machine of a group gets.
     pub fn login(&self, group: &InstanceGroup) -> Login {
         Login { user: self.login_user(group).to_owned(), keys: vec![self.ssh.key()] }

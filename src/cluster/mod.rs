@@ -17,6 +17,7 @@ mod image;
 mod login;
 mod marks;
 mod peers;
+mod platform;
 pub mod policy;
 pub mod ports;
 pub mod ranges;
@@ -24,6 +25,7 @@ mod role;
 pub mod rolling;
 pub mod serving;
 pub mod size;
+mod stored;
 pub mod version;
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};
 pub use existing::{Existing, Selector};
@@ -33,6 +35,7 @@ pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
 pub use marks::{Marks, Taint, TaintEffect};
 pub use peers::{Peers, Registry};
+pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};
 pub use ports::Ports;
 pub use role::Role;
@@ -42,14 +45,13 @@ pub use version::KubernetesVersion;
 
 /// One cluster, as the spec describes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Cluster {
     /// A DNS name; the API answers at `api.<name>`.
     pub name: String,
     pub kubernetes: KubernetesVersion,
-    /// Empty on hosts.
-    pub region: String,
-    /// Availability zones, in the order of the spec, without repeats; all lie in `region`.
-    pub zones: Vec<String>,
+    #[serde(flatten)]
+    pub platform: Platform,
     pub network: Network,
     pub api: Api,
     pub ssh: Ssh,
@@ -223,56 +225,20 @@ pub enum HostKeys {
 
 /// Machines made alike.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "stored::Group", into = "stored::Group")]
 pub struct InstanceGroup {
     pub name: String,
     pub role: Role,
     pub count: u32,
-    /// Subset of the cluster's zones, in their order; never empty.
-    pub zones: Vec<String>,
-    pub machine_type: String,
-    pub image: Image,
-    /// Who is let in, where neither the image's alias nor `ssh.user` says it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machines: Machines,
+    /// The login user, where neither the image's alias nor `ssh.user` gives it.
     pub ssh_user: Option<String>,
-    pub volume: Volume,
     pub labels: BTreeMap<String, String>,
     pub taints: Vec<Taint>,
     /// Only of a control-plane group.
-    #[serde(default, skip_serializing_if = "is_default")]
     pub run_workloads: bool,
-    pub tags: BTreeMap<String, String>,
-    /// Name of an existing IAM instance profile.
-    pub instance_profile: Option<String>,
-    /// `HttpPutResponseHopLimit` of the instance metadata service; 1 keeps pods away from it.
-    pub metadata_hop_limit: u8,
-    #[serde(default)]
     pub rolling_update: RollingUpdate,
-    #[serde(default)]
     pub settings: NodeSettings,
-    /// Groups of others, beside that of the role; sorted.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub security_groups: Vec<Selector>,
-    /// On hosts there are `count` of them, and what describes an instance means nothing.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub hosts: Vec<Host>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Volume {
-    pub size_gib: u32,
-    /// `gp3`, `gp2`, `io1`, `io2`.
-    pub kind: String,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub tuning: Tuning,
-}
-
-/// What is left to AWS unless a spec says it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Tuning {
-    pub iops: Option<u32>,
-    /// MiB a second.
-    pub throughput: Option<u32>,
-    pub kms_key: Option<String>,
 }
 
 /// Where kubeadm, kubelet, kubectl, crictl and the CNI plugins come from.
@@ -306,8 +272,7 @@ impl Cluster {
             timeout_factor: 1,
             name: name.to_owned(),
             kubernetes: KubernetesVersion { major: 0, minor: 0, patch: 0 },
-            region: String::new(),
-            zones: vec![],
+            platform: Platform::Ec2(Aws::default()),
             network: Network {
                 underlay: Default::default(),
                 cidr: nothing,
@@ -372,12 +337,8 @@ impl Cluster {
 
     /// Login user of a group's machines. An AMI id of which nothing says it is refused by the spec's checks.
     pub fn login_user<'a>(&'a self, group: &'a InstanceGroup) -> &'a str {
-        match (&group.ssh_user, &group.image, &self.ssh.user) {
-            (Some(user), ..) => user,
-            (None, Image::Alias(alias), _) => alias.user(),
-            (None, Image::Ami(_), Some(user)) => user,
-            (None, Image::Ami(_), None) => "admin",
-        }
+        let of_alias = group.image_alias().map(ImageAlias::user);
+        group.ssh_user.as_deref().or(of_alias).or(self.ssh.user.as_deref()).unwrap_or("admin")
     }
 }
 

@@ -36,6 +36,15 @@ impl Role {
         matches!(self, Self::ControlPlane | Self::Etcd)
     }
 
+    /// The size of the root volume, unless the spec sets one.
+    pub fn default_volume_gib(self) -> u32 {
+        match self {
+            Self::ControlPlane | Self::Etcd => 40,
+            Self::Node => 60,
+            Self::Bastion => 10,
+        }
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             Self::ControlPlane => "control-plane",

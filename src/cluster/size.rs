@@ -1,6 +1,6 @@
 //! How large a machine has to be for its role.
 
-use super::{Cluster, InstanceGroup, Role};
+use super::{Cluster, InstanceGroup, Machines, Role};
 
 /// What kubeadm's preflight wants of a control plane: `ControlPlaneNumCPU` and, in MiB, `ControlPlaneMem` of
 /// `cmd/kubeadm/app/constants/constants.go` (v1.34.2).
@@ -35,7 +35,10 @@ impl Cluster {
             ("Mem", memory_mib < least_memory, format!("{memory_mib} MiB of memory are too few for a {role} ({least_memory})")),
         ];
         let failed = checks.into_iter().filter(|(check, fails, _)| *fails && !self.ignores(group, check));
-        let machine = if self.is_on_hosts() { "machine" } else { "machine type" };
+        let machine = match group.machines {
+            Machines::Instances(_) => "machine type",
+            Machines::Hosts(_) => "machine",
+        };
         let fix =
             |check: &str| format!("use a larger {machine}, or name {check} in ignore_preflight_errors of the instance group");
         failed.map(|(check, _, what)| TooSmall { what, fix: fix(check) }).collect()

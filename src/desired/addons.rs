@@ -68,7 +68,7 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     if let Some(Schedule { every, bucket: Some(bucket) }) = &cluster.schedule {
         let settings = json!({
             "every": every.to_string(), "kept": cluster.snapshots_kept.to_string(), "cluster": cluster.name, "uid": uid,
-            "mark": Schedule::mark(uid), "region": cluster.region, "bucket": bucket.name, "folder": bucket.snapshots(&cluster.name),
+            "mark": Schedule::mark(uid), "region": cluster.region(), "bucket": bucket.name, "folder": bucket.snapshots(&cluster.name),
             "key": bucket.kms_key.as_deref().unwrap_or_default(),
         });
         all.push(own("etcd.snapshot_every", "schedule", json!({"settings": settings}), &[]));
@@ -76,7 +76,7 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     if features.cloud_controller {
         let patch = (29..).zip(CONTROLLERS).find(|(of, _)| *of == minor).map_or(0, |(_, patch)| patch);
         let image = format!("provider-aws/cloud-controller-manager:v1.{minor}.{patch}");
-        let values = json!({"cluster": cluster.name, "region": cluster.region, "balancers_have_groups": minor >= 35});
+        let values = json!({"cluster": cluster.name, "region": cluster.region(), "balancers_have_groups": minor >= 35});
         all.push(own(CLOUD_CONTROLLER, "cloud-controller", values, &[("controller", &image)]));
     }
     if features.volume_snapshots {
@@ -98,7 +98,7 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
         ];
         images.extend(features.volume_snapshots.then_some(("snapshotter", "sig-storage/csi-snapshotter:v8.6.0")));
         let values = json!({
-            "cluster": cluster.name, "region": cluster.region, "tags": volume_tags(cluster, uid), "snapshots": features.volume_snapshots,
+            "cluster": cluster.name, "region": cluster.region(), "tags": volume_tags(cluster, uid), "snapshots": features.volume_snapshots,
         });
         all.push(own(VOLUMES, "volumes", values, &images));
     }

@@ -27,7 +27,7 @@ pub fn audience(cluster: &Cluster) -> Audience {
 
 /// One in each zone: a balancer sends nothing to targets in other zones.
 pub fn subnets(cluster: &Cluster) -> Vec<ResourceId> {
-    let zones = cluster.zones.iter().filter(|_| cluster.api.load_balancer.is_some());
+    let zones = cluster.zones().iter().filter(|_| cluster.api.load_balancer.is_some());
     zones.map(|zone| ResourceId::Subnet(audience(cluster), zone.clone())).collect()
 }
 

@@ -185,7 +185,7 @@ mod tests {
     fn cluster(cni: Cni) -> Cluster {
         let mut cluster = fixture::cluster();
         cluster.network.cni = cni;
-        cluster.groups.push(fixture::group("bastion", Role::Bastion, 1, "t3.micro", &cluster.zones[..1]));
+        cluster.groups.push(fixture::group("bastion", Role::Bastion, 1, "t3.micro", &cluster.zones()[..1]));
         cluster
     }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::{
-    Api, Cluster, Cni, HostKeys, Image, ImageAlias, InstanceGroup, KubernetesVersion, Network, Packages, Role, Ssh, SshAddress,
-    SshAuth, Topology, Volume,
+    Api, Aws, Cluster, Cni, HostKeys, Image, ImageAlias, InstanceGroup, KubernetesVersion, Launch, Machines, Network, Packages,
+    Platform, Role, Ssh, SshAddress, SshAuth, Topology, Volume,
 };
 
 /// 3 control planes and 3 nodes over 3 zones, public topology, Calico.
@@ -16,7 +16,7 @@ pub fn cluster() -> Cluster {
         timeout_factor: 1,
         name: "demo.k8s.example.com".into(),
         kubernetes: KubernetesVersion { major: 1, minor: 34, patch: 2 },
-        region: "us-east-1".into(),
+        platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: zones.clone() }),
         network: Network {
             underlay: Default::default(),
             cidr: "10.20.0.0/16".parse().unwrap(),
@@ -43,7 +43,6 @@ pub fn cluster() -> Cluster {
             group("control-plane", Role::ControlPlane, 3, "t3.medium", &zones),
             group("nodes", Role::Node, 3, "t3.large", &zones),
         ],
-        zones,
         tags: BTreeMap::new(),
         packages: Packages::Apt { mirror: None, signing_key: None, key_text: None },
         components: Default::default(),
@@ -58,23 +57,24 @@ pub fn cluster() -> Cluster {
 
 pub fn group(name: &str, role: Role, count: u32, machine_type: &str, zones: &[String]) -> InstanceGroup {
     InstanceGroup {
-        hosts: Default::default(),
         name: name.into(),
         role,
         count,
-        zones: zones.to_vec(),
-        machine_type: machine_type.into(),
-        image: Image::Alias(ImageAlias::Debian12),
+        machines: Machines::Instances(Box::new(Launch {
+            zones: zones.to_vec(),
+            machine_type: machine_type.into(),
+            image: Image::Alias(ImageAlias::Debian12),
+            volume: Volume { size_gib: 40, kind: "gp3".into(), tuning: Default::default() },
+            tags: BTreeMap::new(),
+            instance_profile: None,
+            metadata_hop_limit: 1,
+            security_groups: vec![],
+        })),
         ssh_user: None,
-        volume: Volume { size_gib: 40, kind: "gp3".into(), tuning: Default::default() },
         labels: BTreeMap::new(),
         taints: vec![],
-        tags: BTreeMap::new(),
-        instance_profile: None,
-        metadata_hop_limit: 1,
         run_workloads: false,
         rolling_update: Default::default(),
         settings: Default::default(),
-        security_groups: vec![],
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::cluster::{Cluster, Cni, InstanceGroup, NodeSettings, Role, SshAddress, Topology};
+use crate::cluster::{Cluster, Cni, InstanceGroup, Launch, Machines, NodeSettings, Role, SshAddress, Topology};
 use crate::desired::{Audience, ResourceId, Slot};
 use crate::digest::sha256;
 
@@ -20,8 +20,8 @@ pub struct Machine {
     pub subnet: ResourceId,
     pub public_address: bool,
     pub source_dest_check: bool,
-    /// What cannot be read back from AWS in one listing, in words: the tag `kubewright.io/made-from`. One for the whole group.
-    pub made_from: Arc<MadeFrom>,
+    /// The tag `kubewright.io/made-from`, which all instances of a group share. Hosts have none.
+    pub made_from: Option<Arc<MadeFrom>>,
 }
 
 /// The slots of a group: those that exist stay where they are as long as their zone is wanted, the rest go where the fewest
@@ -30,15 +30,16 @@ pub struct Machine {
 /// `taken` may hold slots of zones that the group no longer has; they are left out. Where more are taken than wanted, the
 /// fullest zone gives up its highest number first. `closed` slots are given to nobody.
 pub fn slots(group: &InstanceGroup, taken: &BTreeSet<Slot>, closed: &BTreeSet<Slot>) -> BTreeSet<Slot> {
-    if !group.hosts.is_empty() {
-        return group
-            .hosts
-            .iter()
-            .map(|host| Slot::of_host(&group.name, &host.name))
-            .filter(|slot| !closed.contains(slot))
-            .collect();
+    match &group.machines {
+        Machines::Instances(_) => instance_slots(group, taken, closed),
+        Machines::Hosts(hosts) => {
+            hosts.iter().map(|host| Slot::of_host(&group.name, &host.name)).filter(|slot| !closed.contains(slot)).collect()
+        }
     }
-    let mut by_zone: BTreeMap<&str, BTreeSet<u32>> = group.zones.iter().map(|zone| (zone.as_str(), BTreeSet::new())).collect();
+}
+
+fn instance_slots(group: &InstanceGroup, taken: &BTreeSet<Slot>, closed: &BTreeSet<Slot>) -> BTreeSet<Slot> {
+    let mut by_zone: BTreeMap<&str, BTreeSet<u32>> = group.zones().iter().map(|zone| (zone.as_str(), BTreeSet::new())).collect();
     let first = Slot { group: group.name.clone(), zone: String::new(), n: 0 };
     let open = taken.range(first..).take_while(|slot| slot.group == group.name).filter(|slot| !closed.contains(slot));
     for slot in open {
@@ -47,7 +48,7 @@ pub fn slots(group: &InstanceGroup, taken: &BTreeSet<Slot>, closed: &BTreeSet<Sl
         }
     }
     let wanted = group.count as usize;
-    let order = |zone: &str| group.zones.iter().position(|name| name == zone);
+    let order = |zone: &str| group.zones().iter().position(|name| name == zone);
     // Below these numbers a zone has no gap any more.
     let mut filled: BTreeMap<&str, u32> = BTreeMap::new();
     loop {
@@ -85,23 +86,22 @@ pub struct MadeFrom(String);
 
 impl MadeFrom {
     /// `key` and `user_data` are digests.
-    fn of(group: &InstanceGroup, key: &str, user_data: &str) -> Self {
-        let tuning = &group.volume.tuning;
-        let speeds = [(tuning.iops, "iops"), (tuning.throughput, "mibps")];
+    fn of(launch: &Launch, own: &NodeSettings, key: &str, user_data: &str) -> Self {
+        let Launch { volume, instance_profile, metadata_hop_limit, security_groups, .. } = launch;
+        let with = |tuning: &str| {
+            format!(
+                "volume={}-{}{tuning} profile={} hop-limit={metadata_hop_limit} key={key} user-data={user_data} settings={}{}",
+                volume.size_gib,
+                volume.kind,
+                instance_profile.as_deref().unwrap_or("none"),
+                settings(own),
+                if_said(" groups=", security_groups)
+            )
+        };
+        let speeds = [(volume.tuning.iops, "iops"), (volume.tuning.throughput, "mibps")];
         let speeds: String = speeds.into_iter().filter_map(|(speed, unit)| Some(format!("-{}{unit}", speed?))).collect();
-        let readable = Self::with(group, key, user_data, &(speeds + &if_said("-kms-", &tuning.kms_key)));
-        if readable.0.len() <= 256 { readable } else { Self::with(group, key, user_data, &if_said("-", tuning)) }
-    }
-
-    fn with(group: &InstanceGroup, key: &str, user_data: &str, tuning: &str) -> Self {
-        let volume = format!("{}-{}{tuning}", group.volume.size_gib, group.volume.kind);
-        let profile = group.instance_profile.as_deref().unwrap_or("none");
-        let hop_limit = group.metadata_hop_limit;
-        Self(format!(
-            "volume={volume} profile={profile} hop-limit={hop_limit} key={key} user-data={user_data} settings={}{}",
-            settings(&group.settings),
-            if_said(" groups=", &group.security_groups)
-        ))
+        let readable = with(&(speeds + &if_said("-kms-", &volume.tuning.kms_key)));
+        Self(if readable.len() <= 256 { readable } else { with(&if_said("-", &volume.tuning)) })
     }
 
     pub fn as_str(&self) -> &str {
@@ -182,8 +182,8 @@ pub fn machines(
         .flat_map(|group| {
             let text = user_data.get(&group.name).map_or("", String::as_str);
             let user_data = digests.entry(text).or_insert_with(|| digest(&lasting(text)));
-            let made_from = Arc::new(MadeFrom::of(group, &key, user_data));
-            slots(group, taken, closed).into_iter().map(move |slot| (group, slot, Arc::clone(&made_from)))
+            let made_from = group.launch().map(|launch| Arc::new(MadeFrom::of(launch, &group.settings, &key, user_data)));
+            slots(group, taken, closed).into_iter().map(move |slot| (group, slot, made_from.clone()))
         })
         .map(|(group, slot, made_from)| {
             let bastion = group.role == Role::Bastion;
@@ -216,11 +216,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn group(count: u32, zones: &[&str]) -> InstanceGroup {
-        InstanceGroup {
-            count,
-            zones: zones.iter().map(ToString::to_string).collect(),
-            ..crate::desired::fixture::cluster().groups.remove(1)
-        }
+        let zones: Vec<String> = zones.iter().map(ToString::to_string).collect();
+        crate::desired::fixture::group("nodes", Role::Node, count, "t3.large", &zones)
     }
 
     const ZONES: [&str; 3] = ["us-east-1a", "us-east-1b", "us-east-1c"];

@@ -58,22 +58,22 @@ pub fn network(cluster: &Cluster) -> Network {
     };
     let machines_public = cluster.network.topology == Topology::Public;
     let mut subnets: Vec<Subnet> =
-        cluster.zones.iter().filter_map(|zone| subnet(zone, Audience::Machines, machines_public)).collect();
+        cluster.zones().iter().filter_map(|zone| subnet(zone, Audience::Machines, machines_public)).collect();
     let public_table = |audience| RouteTable {
         id: ResourceId::PublicRouteTable,
         default_route: ResourceId::InternetGateway,
-        subnets: cluster.zones.iter().map(|zone| ResourceId::Subnet(audience, zone.clone())).collect(),
+        subnets: cluster.zones().iter().map(|zone| ResourceId::Subnet(audience, zone.clone())).collect(),
     };
     match cluster.network.topology {
         Topology::Public => Network { cidr, subnets, nat_zones: vec![], route_tables: vec![public_table(Audience::Machines)] },
         Topology::Private { nat } => {
-            subnets.extend(cluster.zones.iter().filter_map(|zone| subnet(zone, Audience::Utility, true)));
+            subnets.extend(cluster.zones().iter().filter_map(|zone| subnet(zone, Audience::Utility, true)));
             let nat_zones: Vec<String> = match nat {
-                Nat::One => cluster.zones.iter().take(1).cloned().collect(),
-                Nat::PerZone => cluster.zones.clone(),
+                Nat::One => cluster.zones().iter().take(1).cloned().collect(),
+                Nat::PerZone => cluster.zones().to_vec(),
             };
             let route_tables = std::iter::once(public_table(Audience::Utility))
-                .chain(cluster.zones.iter().map(|zone| {
+                .chain(cluster.zones().iter().map(|zone| {
                     let through = nat_zones.iter().find(|nat| *nat == zone).or(nat_zones.first()).unwrap_or(zone);
                     RouteTable {
                         id: ResourceId::PrivateRouteTable(zone.clone()),
@@ -104,7 +104,8 @@ mod tests {
                 assert!(!one.cidr.contains(&other.cidr) && !other.cidr.contains(&one.cidr), "{one:?} {other:?}");
             }
         }
-        cluster.zones.remove(1);
+        let zones = [0, 2].map(|kept| cluster.zones()[kept].clone()).to_vec();
+        cluster.platform = crate::cluster::Platform::Ec2(crate::cluster::Aws { region: cluster.region().into(), zones });
         for subnet in network(&cluster).subnets {
             assert!(all.contains(&subnet), "{subnet:?} moved");
         }

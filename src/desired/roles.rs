@@ -26,7 +26,7 @@ pub fn asks(cluster: &Cluster, role: Role) -> bool {
 
 /// Whether a group's machines get the cluster's own instance profile.
 pub fn is_for(cluster: &Cluster, group: &InstanceGroup) -> bool {
-    group.instance_profile.is_none() && asks(cluster, group.role)
+    group.launch().is_some_and(|launch| launch.instance_profile.is_none()) && asks(cluster, group.role)
 }
 
 pub fn is_wanted(cluster: &Cluster, role: Role) -> bool {

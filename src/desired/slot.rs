@@ -47,7 +47,7 @@ impl Slot {
 
     /// The role of the slot of this text.
     pub fn role(text: &str, cluster: &Cluster) -> Option<Role> {
-        Some(cluster.group(&Self::read(text, &cluster.region)?.group)?.role)
+        Some(cluster.group(&Self::read(text, cluster.region())?.group)?.role)
     }
 
     /// Reads the text of a slot in this region; `None`: it is none. Both names in it may hold hyphens, and a group may be called like a zone.

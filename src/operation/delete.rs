@@ -12,6 +12,7 @@ use crate::apply::resume::{adopt, look_up};
 use crate::apply::{self, Event, Failure, MemoryRecord, Outcome, Record, Sink};
 use crate::cloud::optional::if_allowed;
 use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, Scope};
+use crate::cluster::Platform;
 use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
 use crate::desired::dns::owner_uid;
 use crate::desired::{ResourceId, tags};
@@ -92,13 +93,14 @@ impl Seen for Opened {
 async fn open(env: &Env, name: &str, purge: bool) -> Result<Opened, OperationError> {
     let store = env.store(name)?;
     if let Some(mut held) = store.load().await? {
-        if held.state.model.is_on_hosts() {
-            env.locate(&store, Some(&mut held.state), None).await?;
+        match held.state.model.platform {
+            Platform::Ec2(_) => {}
+            Platform::Hosts => drop(env.locate(&store, Some(&mut held.state), None).await?),
         }
         if held.state.model.prevent_destroy {
             return Err(OperationError::Protected(name.to_owned()));
         }
-        let (cloud, account) = env.account_in(Some(held.state.region.clone())).await?;
+        let (cloud, account) = env.account_of(&held.state.model.platform, &held.state.region).await?;
         same_account(&held.state, &account)?;
         let zone = held.state.model.api.dns_zone.clone();
         return Ok(Opened { store, state: held.state.clone(), held: Some(held), cloud, account, zone, only_history: false });
@@ -108,7 +110,7 @@ async fn open(env: &Env, name: &str, purge: bool) -> Result<Opened, OperationErr
         let what = format!("the state of {name} is lost, and no account lists its hosts");
         return Err(OperationError::Refused(vec![Problem { what, next: format!("kubewright recover {name} --yes") }]));
     }
-    let (cloud, account) = env.account_in(on_hosts.then(String::new)).await?;
+    let (cloud, account) = if on_hosts { env.account_of(&Platform::Hosts, "").await? } else { env.account_in(None).await? };
     let (uid, zone, only_history) = match by_tags(env, cloud.as_ref(), name).await {
         Ok((uid, zone)) => (uid, zone, false),
         // A fresh uid is on nothing: there is only the history to delete.
@@ -186,9 +188,18 @@ pub async fn prepare_delete(env: &Env, name: &str, also: Also) -> Result<DeleteP
 }
 
 async fn make_plan(env: &Env, opened: &Opened, state: &State, also: Also) -> Result<(DeletePrepared, Observed), OperationError> {
-    if state.model.is_on_hosts() {
-        return Box::pin(hosts::plan(env, opened, state, also)).await;
+    match state.model.platform {
+        Platform::Ec2(_) => plan_on_ec2(env, opened, state, also).await,
+        Platform::Hosts => Box::pin(hosts::plan(env, opened, state, also)).await,
     }
+}
+
+async fn plan_on_ec2(
+    env: &Env,
+    opened: &Opened,
+    state: &State,
+    also: Also,
+) -> Result<(DeletePrepared, Observed), OperationError> {
     let begun = env.clock.now();
     let scope = Scope::Uid(state.uid.clone());
     let cloud = opened.cloud.as_ref();

@@ -3,7 +3,7 @@
 
 use crate::bootstrap::Barred;
 use crate::change::Change;
-use crate::cluster::{Cluster, Image, Ssh, SshAuth};
+use crate::cluster::{Cluster, Ssh, SshAuth};
 use crate::desired::tags;
 use crate::operation::OperationError;
 use crate::operation::opened::Opened;
@@ -79,7 +79,7 @@ fn refuses<'a>(barred: &Barred, cluster: &Cluster, changes: impl IntoIterator<It
     let is_official = |change: &Change| match change {
         Change::RunInstance { request, .. } => {
             let group = request.tags.get(tags::GROUP).and_then(|name| cluster.group(name));
-            group.is_none_or(|group| matches!(group.image, Image::Alias(_)))
+            group.is_none_or(|group| group.image_alias().is_some())
         }
         _ => false,
     };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
-use crate::cluster::{Cluster, Cni};
+use crate::cluster::{Cluster, Cni, Platform};
 use crate::desired::machines::node_name;
 use crate::inspect::{self, News, Query, certificates};
 use crate::observed::Observed;
@@ -42,7 +42,10 @@ pub async fn news(env: &Env, prepared: &Prepared) -> Vec<String> {
     let news = read(&answers).unwrap_or_default();
     first
         .into_iter()
-        .chain(machines(&news, state).into_iter().filter(|_| !cluster.is_on_hosts()))
+        .chain(match cluster.platform {
+            Platform::Ec2(_) => machines(&news, state),
+            Platform::Hosts => Default::default(),
+        })
         .chain(network(&news, cluster))
         .collect()
 }

@@ -12,6 +12,7 @@ use crate::operation::session::{Env, same_account};
 use crate::plan::Problem;
 use crate::recorded::State;
 use crate::store::{ClusterStore, Held};
+use std::mem::discriminant;
 
 /// What a command reads of a cluster before it does something.
 pub(super) trait Seen {
@@ -59,13 +60,13 @@ pub(super) async fn open(env: &Env, request: &UpdateRequest) -> Result<Opened, O
         (None, Some(held)) => held.state.model.clone(),
         (_, None) => return Err(env.unknown(&name).await?),
     };
-    if held.as_ref().is_some_and(|held| held.state.model.is_on_hosts() != cluster.is_on_hosts()) {
+    if held.as_ref().is_some_and(|held| discriminant(&held.state.model.platform) != discriminant(&cluster.platform)) {
         let what = "a cluster cannot move between EC2 and hosts".into();
         return Err(OperationError::Refused(vec![Problem { what, next: "set it back, or create another cluster".into() }]));
     }
     let revisions = if held.is_none() { Some(store.refuse_foreign().await?) } else { None };
-    let region = held.as_ref().map_or(&cluster.region, |held| &held.state.region).clone();
-    let (cloud, account) = env.account_in(Some(region)).await?;
+    let region = held.as_ref().map_or(cluster.region(), |held| &held.state.region);
+    let (cloud, account) = env.account_of(&cluster.platform, region).await?;
     let state = match &held {
         Some(held) => {
             same_account(&held.state, &account)?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::apply::{Addresses, NodeInputs, fleet_of, observe};
-use crate::cluster::{API_PORT, Role};
+use crate::cluster::{API_PORT, Platform, Role};
 use crate::desired::dns::names as names_of;
 use crate::desired::{ResourceId, tags};
 use crate::operation::OperationError;
@@ -134,7 +134,10 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
                 .into(),
                 slot,
                 id: instance.id,
-                state: if state.model.is_on_hosts() { String::new() } else { instance.state.to_string() },
+                state: match state.model.platform {
+                    Platform::Ec2(_) => instance.state.to_string(),
+                    Platform::Hosts => String::new(),
+                },
                 zone: instance.zone,
                 machine_type: instance.machine_type,
                 image: instance.image,
@@ -182,8 +185,11 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let (api, port) =
         model.api.endpoint.as_ref().map_or_else(|| (model.api_name(), API_PORT), |own| (own.address.clone(), own.port));
     let instead = match serving(&held.state, &keys).filter(|_| model.api.endpoint.is_none()) {
-        Some(one) if model.is_on_hosts() || env.resolver.finds(&api).await == Some(false) => Some(one),
-        _ => None,
+        Some(one) => match model.platform {
+            Platform::Ec2(_) => (env.resolver.finds(&api).await == Some(false)).then_some(one),
+            Platform::Hosts => Some(one),
+        },
+        None => None,
     };
     let server = pki::Server { name: &api, port, address: instead.as_ref().map(|(_, address)| address.as_str()) };
     let now = env.clock.now();

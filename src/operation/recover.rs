@@ -9,7 +9,7 @@ use crate::apply::observe::observe;
 use crate::apply::resume::reconcile;
 use crate::apply::{Addresses, NodeInputs, Sink, fleet_of};
 use crate::cloud::{Cloud, CloudError, Scope};
-use crate::cluster::{Cluster, Marks, Role};
+use crate::cluster::{Cluster, Marks, Platform, Role};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot, tags};
 use crate::inspect::{self, Etcd, News, Query};
@@ -77,7 +77,7 @@ async fn open(env: &Env, cluster: &Cluster) -> Result<Opened, OperationError> {
         Err(StoreError::State { why, .. }) if why.is_damage() => Some(why.to_string()),
         Err(error) => return Err(error.into()),
     };
-    let (cloud, account) = env.account_in(Some(cluster.region.clone())).await?;
+    let (cloud, account) = env.account_of(&cluster.platform, cluster.region()).await?;
     Ok(Opened { store, damaged, cloud, account })
 }
 
@@ -147,17 +147,18 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
         state.applied_model = Some(model.clone());
     }
     state.last_run = Some(Run { finished: true, ..env.begin(0) });
-    let unknown = if cluster.is_on_hosts() {
-        Box::pin(from_hosts(env, &mut state)).await.map(|()| vec![])?
-    } else {
-        let observed = settled(env, cloud.as_ref(), cluster).await?;
-        let (uid, _) = by_tags(env, cloud.as_ref(), &cluster.name).await?;
-        let now = env.clock.now().to_string();
-        state.uid.clone_from(&uid);
-        reconcile(&mut state, &observed, &uid, &now);
-        association(&mut state, &observed, &now);
-        state.images = pinned(cloud.as_ref(), cluster, &observed.instances).await?;
-        phases(env, opened, &mut state, &observed).await?
+    let unknown = match cluster.platform {
+        Platform::Hosts => Box::pin(from_hosts(env, &mut state)).await.map(|()| vec![])?,
+        Platform::Ec2(_) => {
+            let observed = settled(env, cloud.as_ref(), cluster).await?;
+            let (uid, _) = by_tags(env, cloud.as_ref(), &cluster.name).await?;
+            let now = env.clock.now().to_string();
+            state.uid.clone_from(&uid);
+            reconcile(&mut state, &observed, &uid, &now);
+            association(&mut state, &observed, &now);
+            state.images = pinned(cloud.as_ref(), cluster, &observed.instances).await?;
+            phases(env, opened, &mut state, &observed).await?
+        }
     };
     Ok(Recovery {
         cluster: cluster.name.clone(),
@@ -233,14 +234,14 @@ async fn pinned(
     instances: &[Instance],
 ) -> Result<BTreeMap<String, PinnedImage>, CloudError> {
     let mut used = BTreeMap::new();
-    for group in &cluster.groups {
+    for (group, launch) in cluster.launches() {
         let of_group = |instance: &&Instance| {
             instance.is_live()
                 && instance.tags.get(tags::GROUP) == Some(&group.name)
-                && instance.machine_type == group.machine_type
+                && instance.machine_type == launch.machine_type
         };
         if let Some(instance) = instances.iter().find(of_group) {
-            used.insert(images::key(group), instance.image.clone());
+            used.insert(images::key(launch), instance.image.clone());
         }
     }
     let mut ids: Vec<String> = used.values().cloned().collect();

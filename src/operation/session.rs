@@ -12,6 +12,7 @@ use crate::bootstrap::{Consoles, Nodes, Permission};
 use crate::clock::{Clock, Ids};
 use crate::cloud::none::NoAccount;
 use crate::cloud::{Cloud, CloudError};
+use crate::cluster::Platform;
 use crate::observed::Account;
 use crate::operation::OperationError;
 use crate::operation::delegation::Resolver;
@@ -89,11 +90,16 @@ impl Env {
         }
     }
 
-    /// The account in a region; `None`: that of the environment. Opened and asked for its name once. Hosts are in no region, and have none.
-    pub async fn account_in(&self, region: Option<String>) -> Result<(Arc<dyn Cloud>, Account), CloudError> {
-        if region.as_deref() == Some("") {
-            return Ok((Arc::new(NoAccount), Account::default()));
+    /// The account that a cluster on this platform has in `region`. Hosts have none.
+    pub async fn account_of(&self, platform: &Platform, region: &str) -> Result<(Arc<dyn Cloud>, Account), CloudError> {
+        match platform {
+            Platform::Ec2(_) => self.account_in(Some(region.to_owned())).await,
+            Platform::Hosts => Ok((Arc::new(NoAccount), Account::default())),
         }
+    }
+
+    /// The account in a region; `None`: the region of the environment. Each is opened once.
+    pub async fn account_in(&self, region: Option<String>) -> Result<(Arc<dyn Cloud>, Account), CloudError> {
         let mut known = self.accounts.lock().await;
         if let Some((cloud, account)) = known.get(&region) {
             return Ok((Arc::clone(cloud), account.clone()));
@@ -161,7 +167,7 @@ impl Env {
 
     /// The account of a registered cluster; credentials of another one are refused before anything is read.
     pub async fn cloud_of(&self, state: &State) -> Result<Arc<dyn Cloud>, OperationError> {
-        let (cloud, account) = self.account_in(Some(state.region.clone())).await?;
+        let (cloud, account) = self.account_of(&state.model.platform, &state.region).await?;
         same_account(state, &account)?;
         Ok(cloud)
     }

@@ -165,7 +165,7 @@ async fn certificates(env: &Env, state: &State, seen: Option<&Observed>, keys: &
     let runs = |machine: &Machine| observed.instances.iter().any(|one| one.id == machine.instance && one.runs());
     let running: BTreeSet<String> = fleet.machines.values().filter(|machine| runs(machine)).map(|one| one.slot.clone()).collect();
     fleet.ready_control_planes.retain(|slot| running.contains(slot));
-    let (cloud, _) = env.account_in(Some(state.region.clone())).await.map_err(|error| error.to_string())?;
+    let (cloud, _) = env.account_of(&state.model.platform, &state.region).await.map_err(|error| error.to_string())?;
     ends(env.nodes(cloud).as_ref(), &Arc::new(fleet), env.clock.as_ref()).await
 }
 

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::resume::{Settled, adopt};
 use crate::apply::{self, Event, NodeInputs, Outcome, Record, Sink};
 use crate::cloud::Calls;
-use crate::cluster::{Cluster, Cni, Role};
+use crate::cluster::{Cluster, Cni, Platform, Role};
 use crate::operation::etcd::{Next, saving_nodes};
 use crate::operation::keys::pki_of;
 use crate::operation::locked::LockedRun;
@@ -159,7 +159,10 @@ async fn register(
     let total = u32::try_from(prepared.plan.actions.len()).unwrap_or(u32::MAX);
     let begun = run.env.begin(total);
     let (model, pinned) = (prepared.cluster.clone(), prepared.plan.images.clone());
-    let surveyed = model.is_on_hosts().then(|| prepared.state.clone());
+    let surveyed = match model.platform {
+        Platform::Ec2(_) => None,
+        Platform::Hosts => Some(prepared.state.clone()),
+    };
     recorder
         .update(move |state| {
             if let Some(revision) = revision {

@@ -146,7 +146,7 @@ fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differ
     }
     let cluster = builder.input.cluster;
     let has_its_subnets =
-        |spec: &&crate::cluster::Cluster| spec.zones == cluster.zones && spec.network.existing == cluster.network.existing;
+        |spec: &&crate::cluster::Cluster| spec.zones() == cluster.zones() && spec.network.existing == cluster.network.existing;
     let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(has_its_subnets);
     let mut action =
         Action { after, ..update("settings", resource, calls, if by_hand { BY_HAND } else { "settings differ" }.into()) };

@@ -25,7 +25,7 @@ fn zone_of<'a>(builder: &Builder<'a>, subnet: &Ref) -> Option<&'a String> {
 /// Those of zones that leave the spec. They stay until the load balancer has targets elsewhere.
 fn leaving(builder: &Builder<'_>, have: &LoadBalancer) -> Vec<Ref> {
     let has_left = |zone: &String| {
-        !builder.input.cluster.zones.contains(zone) && builder.applied().iter().any(|spec| spec.zones.contains(zone))
+        !builder.input.cluster.zones().contains(zone) && builder.applied().iter().any(|spec| spec.zones().contains(zone))
     };
     have.subnets.iter().cloned().map(Ref::Known).filter(|subnet| zone_of(builder, subnet).is_some_and(has_left)).collect()
 }

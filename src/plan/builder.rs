@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Ref, Tags};
-use crate::cluster::{Cluster, InstanceGroup, Role};
+use crate::cluster::{Cluster, InstanceGroup, Platform, Role};
 use crate::desired::settings::{Telling, telling};
 use crate::desired::{Desired, Machine, ResourceId, Rule, Slot, tags};
 use crate::observed::{Catalogue, Observed};
@@ -73,8 +73,11 @@ impl<'a> Builder<'a> {
         let plan = Plan {
             cluster: cluster.name.clone(),
             uid: uid.to_owned(),
-            region: cluster.region.clone(),
-            on_hosts: cluster.is_on_hosts(),
+            region: cluster.region().to_owned(),
+            on_hosts: match cluster.platform {
+                Platform::Ec2(_) => false,
+                Platform::Hosts => true,
+            },
             kubernetes: cluster.kubernetes.to_string(),
             revision,
             unanswered: u32::try_from(recorded.intents.len()).unwrap_or(u32::MAX),
@@ -128,8 +131,9 @@ impl<'a> Builder<'a> {
 
     /// Adds an action whose `after` is from [`Self::planned`].
     pub fn push(&mut self, mut action: Action) {
-        if action.verb == Verb::Create && !self.plan.on_hosts {
-            self.deleted_by_hand(&mut action);
+        match self.input.cluster.platform {
+            Platform::Ec2(_) if action.verb == Verb::Create => self.deleted_by_hand(&mut action),
+            Platform::Ec2(_) | Platform::Hosts => {}
         }
         self.ids.insert(action.id.clone());
         self.plan.actions.push(action);

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use crate::change::{Change, Ref};
-use crate::cluster::{Cluster, Role};
+use crate::cluster::{Cluster, Platform, Role};
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Instance;
 use crate::observed::InstanceState;
@@ -45,11 +45,15 @@ pub struct Lost<'a> {
 impl<'a> Lost<'a> {
     /// Takes dead workers out of what was found: for everybody else they are gone.
     pub fn new(input: &Input<'a>, found: &mut Found<'a>) -> Self {
-        let mut lost = Self::default();
-        // A host is never replaced.
-        if input.cluster.is_on_hosts() {
-            return lost;
+        match input.cluster.platform {
+            Platform::Ec2(_) => Self::instances(input, found),
+            // A host is never replaced.
+            Platform::Hosts => Self::default(),
         }
+    }
+
+    fn instances(input: &Input<'a>, found: &mut Found<'a>) -> Self {
+        let mut lost = Self::default();
         // Without an API server no Node can be deleted; and whoever stopped the whole cluster wants to start it again.
         let asleep = lost.control_planes(input, found);
         if asleep {
@@ -195,7 +199,7 @@ pub(super) fn first<'a>(found: &Found<'a>, resource: &ResourceId) -> Option<&'a 
 
 /// Name and role of a slot's group; of a slot whose machine is gone only the text is left.
 fn group_of(cluster: &Cluster, slot: &str) -> Option<(String, Role)> {
-    let group = cluster.group(&Slot::read(slot, &cluster.region)?.group)?;
+    let group = cluster.group(&Slot::read(slot, cluster.region())?.group)?;
     Some((group.name.clone(), group.role))
 }
 

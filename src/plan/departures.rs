@@ -44,7 +44,7 @@ impl Departure {
 
 /// Each worker that joins stands for one that leaves, first within a group. So a launch or a join that fails costs no capacity.
 pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Departed {
-    let region = &builder.input.cluster.region;
+    let region = builder.input.cluster.region();
     let mut joins = BTreeMap::<String, Vec<String>>::new();
     for action in builder.plan.actions.iter().rev() {
         if let Work::Node { task: NodeTask::JoinWorker, slot, .. } = &action.work {
@@ -138,13 +138,13 @@ fn refuse(builder: &mut Builder<'_>, leaving: &[Departure]) -> bool {
 
 /// Whether the spec no longer has the group or the zone of a slot.
 pub(super) fn has_left(builder: &Builder<'_>, slot: &Slot) -> bool {
-    builder.input.cluster.group(&slot.group).is_none_or(|group| !group.zones.contains(&slot.zone))
+    builder.input.cluster.group(&slot.group).is_none_or(|group| !group.zones().contains(&slot.zone))
 }
 
 /// Dead control-plane nodes whose group or zone has left the spec, as after the loss of a zone. They go before others join: etcd takes
 /// no member while one is missing.
 pub(super) fn dead_control_planes(builder: &mut Builder<'_>) {
-    let region = &builder.input.cluster.region;
+    let region = builder.input.cluster.region();
     let is_unwanted = |dead: &Dead| Slot::read(&dead.slot, region).is_some_and(|slot| has_left(builder, &slot));
     let (unwanted, replaced): (Vec<Dead>, Vec<Dead>) = builder.plan.dead.iter().cloned().partition(is_unwanted);
     builder.plan.dead = replaced;

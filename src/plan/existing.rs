@@ -23,12 +23,12 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
             "network.vpc {} names {} in {}",
             theirs.vpc,
             listed("VPC", seen.vpcs.iter().map(|vpc| &vpc.id)),
-            cluster.region
+            cluster.region()
         );
         return builder.error_at(
             "network.vpc",
             what,
-            format!("name one of these:  aws ec2 describe-vpcs --region {}", cluster.region),
+            format!("name one of these:  aws ec2 describe-vpcs --region {}", cluster.region()),
         );
     };
     builder.borrowed.insert(ResourceId::Vpc, vpc.id.clone());
@@ -42,9 +42,9 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
     }
     super::vpc_dns::check(builder);
     let is_public = cluster.network.topology == Topology::Public;
-    let of_bastions = cluster.groups_of(Role::Bastion).filter(|_| !is_public).flat_map(|group| &group.zones);
-    let of_balancer = cluster.zones.iter().filter(|_| balancer::audience(cluster) == Audience::Utility);
-    let mut used = subnets(builder, vpc, Audience::Machines, &theirs.subnets, cluster.zones.iter().collect());
+    let of_bastions = cluster.groups_of(Role::Bastion).filter(|_| !is_public).flat_map(|group| group.zones());
+    let of_balancer = cluster.zones().iter().filter(|_| balancer::audience(cluster) == Audience::Utility);
+    let mut used = subnets(builder, vpc, Audience::Machines, &theirs.subnets, cluster.zones().iter().collect());
     used.extend(subnets(builder, vpc, Audience::Utility, &theirs.utility_subnets, of_bastions.chain(of_balancer).collect()));
     ranges(builder, vpc, &used);
     if cluster.features.cloud_controller {
@@ -168,7 +168,7 @@ fn balancers(builder: &mut Builder<'_>) {
     let (own, any) = (tags::of_kubernetes(&cluster.name), tags::of_kubernetes(""));
     let is_taken = |subnet: &&Subnet| subnet.tags.contains_key(&own) || !subnet.tags.keys().any(|key| key.starts_with(&any));
     let is_public = |subnet: &&Subnet| default_route(seen, subnet).is_some_and(|target| target.starts_with("igw-"));
-    for zone in &cluster.zones {
+    for zone in cluster.zones() {
         let (public, private): (Vec<&Subnet>, Vec<&Subnet>) =
             seen.subnets.iter().filter(|one| one.zone == *zone).partition(is_public);
         if public.is_empty() && builder.input.previous.is_none() {
@@ -195,10 +195,10 @@ pub fn security_groups(builder: &mut Builder<'_>) {
         (Some(_), None) => return,
     };
     let marked = tags::of_kubernetes(&cluster.name);
-    for group in cluster.groups.iter().filter(|group| !group.security_groups.is_empty()) {
+    for (group, launch) in cluster.launches().filter(|(_, launch)| !launch.security_groups.is_empty()) {
         let key = format!("instance group {}: security_groups", group.name);
         let mut ids = BTreeSet::new();
-        for name in &group.security_groups {
+        for name in &launch.security_groups {
             let meant: Vec<_> = all.iter().filter(|one| name.selects(&one.id, &one.tags)).collect();
             if meant.is_empty() {
                 let next = "name a group of that VPC; a VPC that kubewright makes has none of yours until it is there";

@@ -5,7 +5,7 @@ pub mod newer;
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{Cluster, Image, ImageAlias, InstanceGroup};
+use crate::cluster::{Cluster, Image, ImageAlias, Launch};
 use crate::desired::{Audience, ResourceId};
 use crate::observed;
 use crate::plan::builder::Builder;
@@ -13,12 +13,12 @@ use crate::recorded::{PinnedImage, State};
 
 /// Key of [`State::images`]. The machine type is part of it because it decides the architecture; a new type, or a new image,
 /// is looked up, and an old pair never again.
-pub fn key(group: &InstanceGroup) -> String {
-    let image = match &group.image {
+pub fn key(launch: &Launch) -> String {
+    let image = match &launch.image {
         Image::Alias(alias) => alias.as_str(),
         Image::Ami(id) => id,
     };
-    format!("{image}/{}", group.machine_type)
+    format!("{image}/{}", launch.machine_type)
 }
 
 /// What to ask the region before planning; nothing, once everything is recorded.
@@ -31,20 +31,17 @@ pub struct CatalogueQuery {
 }
 
 pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQuery> {
-    if cluster.is_on_hosts() {
-        return None;
-    }
     let known_zone = |zone: &String| recorded.resources.contains_key(&ResourceId::Subnet(Audience::Machines, zone.clone()));
-    let zones_are_new = !cluster.zones.iter().all(known_zone);
-    let unknown: Vec<&InstanceGroup> =
-        cluster.groups.iter().filter(|group| zones_are_new || !recorded.images.contains_key(&key(group))).collect();
+    let zones_are_new = !cluster.zones().iter().all(known_zone);
+    let launches = cluster.launches().map(|(_, launch)| launch);
+    let unknown: Vec<&Launch> = launches.filter(|launch| zones_are_new || !recorded.images.contains_key(&key(launch))).collect();
     if unknown.is_empty() {
         return None;
     }
     let mut query = CatalogueQuery::default();
-    for group in unknown {
-        query.machine_types.insert(group.machine_type.clone());
-        match &group.image {
+    for launch in unknown {
+        query.machine_types.insert(launch.machine_type.clone());
+        match &launch.image {
             Image::Ami(id) => {
                 query.image_ids.insert(id.clone());
             }
@@ -66,55 +63,57 @@ pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQ
 pub fn resolve(builder: &mut Builder<'_>) {
     builder.plan.images = builder.input.recorded.images.clone();
     let Some(catalogue) = builder.input.catalogue else {
-        for group in &builder.input.cluster.groups {
-            if !builder.plan.images.contains_key(&key(group)) {
+        for (group, launch) in builder.input.cluster.launches() {
+            if !builder.plan.images.contains_key(&key(launch)) {
                 builder
                     .error(format!("the image of instance group {} is not known", group.name), "run `kubewright update` again");
             }
         }
         return;
     };
-    for zone in &builder.input.cluster.zones {
+    for zone in builder.input.cluster.zones() {
         if !catalogue.zones.contains(zone) {
             let available = catalogue.zones.join(", ");
             builder.error(format!("zone {zone} is not available to this account"), format!("use one of {available}"));
         }
     }
-    for group in &builder.input.cluster.groups {
-        let Some(machine_type) = catalogue.machine_types.iter().find(|known| known.name == group.machine_type) else {
-            if !builder.plan.images.contains_key(&key(group)) {
+    for (group, launch) in builder.input.cluster.launches() {
+        let Some(machine_type) = catalogue.machine_types.iter().find(|known| known.name == launch.machine_type) else {
+            if !builder.plan.images.contains_key(&key(launch)) {
                 builder.error(
                     format!(
                         "instance group {}: machine type {} does not exist in {}",
-                        group.name, group.machine_type, builder.input.cluster.region
+                        group.name,
+                        launch.machine_type,
+                        builder.input.cluster.region()
                     ),
                     "choose another machine_type",
                 );
             }
             continue;
         };
-        for zone in group.zones.iter().filter(|zone| catalogue.zones.contains(zone)) {
+        for zone in group.zones().iter().filter(|zone| catalogue.zones.contains(zone)) {
             if !machine_type.zones.contains(zone) {
                 builder.error(
-                    format!("instance group {}: machine type {} is not offered in {zone}", group.name, group.machine_type),
+                    format!("instance group {}: machine type {} is not offered in {zone}", group.name, launch.machine_type),
                     format!("choose another machine_type, or zones of {}", machine_type.zones.join(", ")),
                 );
             }
         }
-        if builder.plan.images.contains_key(&key(group)) {
+        if builder.plan.images.contains_key(&key(launch)) {
             continue;
         }
         fit::machine_type(builder, group, machine_type);
-        match find(group, machine_type, &catalogue.images) {
+        match find(launch, machine_type, &catalogue.images) {
             Ok(image) => {
-                fit::image(builder, group, image);
+                fit::image(builder, group, launch, image);
                 let pinned = PinnedImage {
                     id: image.id.clone(),
                     name: image.name.clone(),
                     architecture: image.architecture.clone(),
                     root_device: image.root_device.clone(),
                 };
-                builder.plan.images.insert(key(group), pinned);
+                builder.plan.images.insert(key(launch), pinned);
             }
             Err((what, next)) => builder.error(format!("instance group {}: {what}", group.name), next),
         }
@@ -129,12 +128,12 @@ fn is_of(alias: ImageAlias, image: &observed::Image) -> bool {
 }
 
 fn find<'a>(
-    group: &InstanceGroup,
+    launch: &Launch,
     machine_type: &observed::MachineType,
     images: &'a [observed::Image],
 ) -> Result<&'a observed::Image, (String, String)> {
     let runs = |image: &&observed::Image| machine_type.architectures.contains(&image.architecture);
-    match &group.image {
+    match &launch.image {
         Image::Ami(id) => {
             let Some(image) = images.iter().find(|image| image.id == *id) else {
                 return Err((

@@ -18,8 +18,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     let crate::cluster::Cluster {
         name,
         kubernetes,
-        region,
-        zones: _,
+        platform: _,
         network,
         api,
         ssh: _,
@@ -53,7 +52,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         ("network.mtu", mtu(underlay.mtu), mtu(cluster.network.underlay.mtu)),
         ("network.vpc", whose(existing.is_some()), whose(cluster.network.existing.is_some())),
         ("name", name.clone(), cluster.name.clone()),
-        ("aws.region", region.clone(), cluster.region.clone()),
+        ("aws.region", previous.region().into(), cluster.region().into()),
         ("network.cidr", text(cidr), text(&cluster.network.cidr)),
         ("network.pods", text(pods), text(&cluster.network.pods)),
         ("network.services", text(services), text(&cluster.network.services)),

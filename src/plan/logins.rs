@@ -1,6 +1,6 @@
 //! Machines that get other SSH keys while they run.
 
-use crate::cluster::without_comment;
+use crate::cluster::{Platform, without_comment};
 use crate::plan::Action;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::{task, task_id};
@@ -22,7 +22,7 @@ pub fn authorize(builder: &mut Builder<'_>) {
             });
         }
     }
-    if cluster.is_on_hosts() && state.model.ssh.key().public != cluster.ssh.key().public {
+    if !manages_login_key(builder) && state.model.ssh.key().public != cluster.ssh.key().public {
         let old = short(&state.model.ssh.public_key);
         builder
             .plan
@@ -31,10 +31,18 @@ pub fn authorize(builder: &mut Builder<'_>) {
     }
 }
 
+/// Whether kubewright itself puts the key that it logs in with on the machines.
+fn manages_login_key(builder: &Builder<'_>) -> bool {
+    match builder.input.cluster.platform {
+        Platform::Ec2(_) => true,
+        Platform::Hosts => false,
+    }
+}
+
 fn differences(builder: &Builder<'_>) -> Vec<String> {
     let (was, is) = (&builder.applied_or_begun().ssh, &builder.input.cluster.ssh);
     let mut lines = vec![];
-    if was.key().public != is.key().public && !builder.plan.on_hosts {
+    if was.key().public != is.key().public && manages_login_key(builder) {
         lines.push(format!("+ key {}; kubewright logs in with it before it removes the old one", short(&is.public_key)));
         lines.push(format!("- key {}", short(&was.public_key)));
     }

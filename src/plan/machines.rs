@@ -3,7 +3,7 @@
 mod room;
 
 use super::logins;
-use crate::cluster::without_comment;
+use crate::cluster::{Platform, without_comment};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,14 +93,14 @@ fn same_key(one: &str, other: &str) -> bool {
 pub fn live_tags(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
     let owned = tags::of_kubernetes(&cluster.name);
-    for group in &cluster.groups {
+    for (group, launch) in cluster.launches() {
         let mut extra = vec![(tags::GROUP, group.name.as_str()), ("kubewright.io/role", group.role.as_str())];
         if group.role.joins() {
             extra.push((&owned, "owned"));
         }
         // What the group says counts more than what the cluster says; of ours it can say nothing.
         let mut tags = builder.shared_tags(&extra);
-        tags.extend(group.tags.clone());
+        tags.extend(launch.tags.clone());
         builder.live_tags.insert(&group.name, tags);
     }
 }
@@ -182,7 +182,11 @@ pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
 
 pub(super) fn summarise(builder: &mut Builder<'_>) {
     let mut have_by_group = BTreeMap::<&str, u32>::new();
-    for slot in builder.slots.taken.iter().filter(|slot| !builder.plan.on_hosts || builder.has_taken(&slot.to_string())) {
+    let counts = |slot: &&Slot| match builder.input.cluster.platform {
+        Platform::Ec2(_) => true,
+        Platform::Hosts => builder.has_taken(&slot.to_string()),
+    };
+    for slot in builder.slots.taken.iter().filter(counts) {
         *have_by_group.entry(&slot.group).or_default() += 1;
     }
     let mut behind_by_group = BTreeMap::<&str, u32>::new();
@@ -197,7 +201,7 @@ pub(super) fn summarise(builder: &mut Builder<'_>) {
         .map(|group| GroupSummary {
             name: group.name.clone(),
             role: group.role.as_str().into(),
-            machine_type: group.machine_type.clone(),
+            machine_type: group.launch().map(|launch| launch.machine_type.clone()).unwrap_or_default(),
             have: have_by_group.get(group.name.as_str()).copied().unwrap_or(0),
             want: group.count,
             behind: behind_by_group.get(group.name.as_str()).copied().unwrap_or(0),
@@ -208,24 +212,25 @@ pub(super) fn summarise(builder: &mut Builder<'_>) {
 fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<String>, reason: String) {
     let cluster = builder.input.cluster;
     let Some(group) = builder.group(machine) else { return };
-    let Some(image) = builder.plan.images.get(&images::key(group)).cloned() else { return };
+    let Some((launch, made_from)) = group.launch().zip(machine.made_from.as_ref()) else { return };
+    let Some(image) = builder.plan.images.get(&images::key(launch)).cloned() else { return };
     let mut tags = builder.live_tags.get(group.name.as_str()).cloned().unwrap_or_default();
     tags.extend(builder.own_tags(&machine.id).map(|(key, value)| (key.to_owned(), value)));
-    tags.insert(tags::MADE_FROM.into(), machine.made_from.as_str().to_owned());
+    tags.insert(tags::MADE_FROM.into(), made_from.as_str().to_owned());
     let request = RunInstance {
         image: image.id.clone(),
-        machine_type: group.machine_type.clone(),
+        machine_type: launch.machine_type.clone(),
         subnet: builder.id_of(&machine.subnet),
         security_groups: security_groups(builder, machine),
         public_address: machine.public_address,
         key_name: key_name(&cluster.name, builder.input.uid),
         user_data: builder.input.user_data.get(&group.name).cloned().unwrap_or_default(),
         root_device: image.root_device,
-        volume_gib: group.volume.size_gib,
-        volume_kind: group.volume.kind.clone(),
-        volume_tuning: group.volume.tuning.clone(),
-        instance_profile: group.instance_profile.clone().or_else(|| roles::profile(builder, machine)),
-        metadata_hop_limit: group.metadata_hop_limit,
+        volume_gib: launch.volume.size_gib,
+        volume_kind: launch.volume.kind.clone(),
+        volume_tuning: launch.volume.tuning.clone(),
+        instance_profile: launch.instance_profile.clone().or_else(|| roles::profile(builder, machine)),
+        metadata_hop_limit: launch.metadata_hop_limit,
         source_dest_check: machine.source_dest_check,
         tags,
     };
@@ -238,7 +243,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Stri
         calls.push(Call::Change(Change::ModifySourceDestCheck { instance: this, value: false }));
     }
     let mut action = create(machine.id.clone(), calls, after);
-    action.details = vec![format!("{}  {} ({})  {}", group.machine_type, image.name, image.id, machine.slot.zone)];
+    action.details = vec![format!("{}  {} ({})  {}", launch.machine_type, image.name, image.id, machine.slot.zone)];
     action.reasons.extend((!reason.is_empty()).then_some(reason));
     builder.push(action);
 }
@@ -265,14 +270,15 @@ fn before(builder: &Builder<'_>, subnet: &ResourceId, role: Role) -> Vec<String>
 
 fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
     let Some(group) = builder.group(machine) else { return };
+    let Some((launch, made_from)) = group.launch().zip(machine.made_from.as_ref()) else { return };
     let mut reasons = vec![];
-    if let Some(image) = builder.plan.images.get(&images::key(group))
+    if let Some(image) = builder.plan.images.get(&images::key(launch))
         && image.id != instance.image
     {
         reasons.push(format!("image {} -> {}", instance.image, image.id));
     }
-    if group.machine_type != instance.machine_type {
-        reasons.push(format!("machine type {} -> {}", instance.machine_type, group.machine_type));
+    if launch.machine_type != instance.machine_type {
+        reasons.push(format!("machine type {} -> {}", instance.machine_type, launch.machine_type));
     }
     if let (Some(was), Some(is)) = (&instance.subnet, builder.borrowed.get(&machine.subnet))
         && was != is
@@ -290,7 +296,7 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
             .nodes
             .get(&machine.name)
             .is_some_and(|node| node.login.is_some() || state.has_other_keys(node, builder.input.cluster));
-        let differences = machine.made_from.differences(tag).into_iter();
+        let differences = made_from.differences(tag).into_iter();
         let differences = differences.filter(|(key, ..)| !((key == "settings" && is_live) || (key == "key" && is_rekeyed)));
         reasons.extend(differences.map(|(key, was, is)| format!("{key} {was} -> {is}")));
     }
@@ -326,7 +332,8 @@ fn mend(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
     // There is no call for it in a plan: who may reach a machine is decided when it is made.
     let wanted = security_groups(builder, machine);
     let Some(wanted) = wanted.iter().map(Ref::known).collect::<Option<BTreeSet<&str>>>() else { return };
-    let by_spec = |tag: &String| machine.made_from.differences(tag).iter().any(|(key, ..)| key == "groups");
+    let by_spec =
+        |tag: &String| machine.made_from.iter().flat_map(|wanted| wanted.differences(tag)).any(|(key, ..)| key == "groups");
     if wanted != instance.security_groups.iter().map(String::as_str).collect()
         && builder.was_finished(&machine.id)
         && !instance.tags.get(tags::MADE_FROM).is_some_and(by_spec)

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::change::{Change, Ref};
-use crate::cluster::Role;
+use crate::cluster::{Platform, Role};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::plan::action::{Call, Until, Work};
 use crate::plan::builder::{Builder, Input};
@@ -34,7 +34,7 @@ fn recorded<'a>(input: &Input<'a>, found: &Found<'_>) -> Vec<Member<'a>> {
     }
     let cluster = input.recorded.with_leaving(input.cluster);
     let each = input.recorded.nodes.iter().filter(|(_, node)| node.phase >= NodePhase::Prepared).filter_map(|(name, node)| {
-        let slot = Slot::read(name, &cluster.region)
+        let slot = Slot::read(name, cluster.region())
             .filter(|slot| cluster.group(&slot.group).is_some_and(|group| group.role == Role::Etcd))?;
         let instance = first(found, &ResourceId::Instance(name.clone())).filter(|one| one.id == node.instance);
         let of_host = input.observed.hosts.get(name).and_then(|host| host.dead.clone());
@@ -45,8 +45,12 @@ fn recorded<'a>(input: &Input<'a>, found: &Found<'_>) -> Vec<Member<'a>> {
 
 /// Slots of dead instances. They are given to nobody: each is the only record of its member.
 pub fn dead(input: &Input<'_>, found: &Found<'_>) -> BTreeSet<Slot> {
-    let dead = recorded(input, found).into_iter().filter(|member| member.dead.is_some() && !input.cluster.is_on_hosts());
-    dead.map(|member| member.slot).collect()
+    match input.cluster.platform {
+        Platform::Ec2(_) => {
+            recorded(input, found).into_iter().filter(|member| member.dead.is_some()).map(|member| member.slot).collect()
+        }
+        Platform::Hosts => BTreeSet::new(),
+    }
 }
 
 pub fn follow(builder: &mut Builder<'_>) {
@@ -93,14 +97,18 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
     let name = &builder.input.cluster.name;
     let voters: Vec<&Member<'_>> = all.iter().filter(|one| one.phase == NodePhase::Joined).collect();
     let dead: Vec<&str> = voters.iter().filter(|one| one.dead.is_some()).map(|one| one.name).collect();
-    let is_kept = |slot: &&str| {
-        if builder.plan.on_hosts { builder.is_wanted(slot) } else { builder.exists(&ResourceId::Instance((*slot).into())) }
+    let is_kept = |slot: &&str| match builder.input.cluster.platform {
+        Platform::Ec2(_) => builder.exists(&ResourceId::Instance((*slot).into())),
+        Platform::Hosts => builder.is_wanted(slot),
     };
     if dead.is_empty() || dead.len() * 2 < voters.len() {
         return;
     }
     if !runs && !dead.iter().any(is_kept) {
-        builder.plan.abandons_etcd = builder.plan.on_hosts;
+        match builder.input.cluster.platform {
+            Platform::Ec2(_) => {}
+            Platform::Hosts => builder.plan.abandons_etcd = true,
+        }
         let what = "all machines of etcd are gone: the new ones begin empty, and pods end";
         return builder.plan.warnings.push(remedy::restore_afterwards(name, what));
     }
@@ -109,7 +117,10 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
         // A restore onto those that are left gives it one again; the removal itself counts.
         true => {
             // AWS knows which instances are gone. A host that does not answer may only be out of reach.
-            let has_quorum = if builder.plan.on_hosts { Fact::Unknown("no answer".into()) } else { Fact::Known(false) };
+            let has_quorum = match builder.input.cluster.platform {
+                Platform::Ec2(_) => Fact::Known(false),
+                Platform::Hosts => Fact::Unknown("no answer".into()),
+            };
             let or = match remedy::restore(name, &has_quorum) {
                 Some(restore) => format!(", or first run `{restore} --yes`"),
                 None => format!("; `kubewright etcd status {name}` tells what is left"),
@@ -121,9 +132,13 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
 }
 
 fn end(builder: &mut Builder<'_>, last: &mut Vec<String>, member: &Member<'_>) {
-    if builder.plan.on_hosts {
-        return hosts::give_back(builder, last, member.name);
+    match builder.input.cluster.platform {
+        Platform::Ec2(_) => terminate(builder, last, member),
+        Platform::Hosts => hosts::give_back(builder, last, member.name),
     }
+}
+
+fn terminate(builder: &mut Builder<'_>, last: &mut Vec<String>, member: &Member<'_>) {
     let mut action = release(member.name, member.dead.as_deref().unwrap_or(UNWANTED));
     if let Some(instance) = builder.found.id(&action.resource).map(|id| Ref::Known(id.to_owned())) {
         let terminate = Call::Change(Change::TerminateInstance { instance: instance.clone() });

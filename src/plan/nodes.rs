@@ -1,6 +1,6 @@
 //! Node tasks: which machine is prepared, initialised, joined, and in which order.
 
-use crate::cluster::{DrainEnd, Marks, Role, TaintEffect};
+use crate::cluster::{DrainEnd, Marks, Platform, Role, TaintEffect};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::plan::action::{Action, Verb, Work};
 use crate::plan::builder::{Builder, await_id, create_id};
@@ -38,7 +38,10 @@ impl<'a> Builder<'a> {
 
     /// Whether a machine of this slot exists or is made by this plan.
     pub fn will_exist(&self, machine: &Machine) -> bool {
-        let is_dead_host = self.plan.on_hosts && self.is_dead(&machine.name);
+        let is_dead_host = match self.input.cluster.platform {
+            Platform::Ec2(_) => false,
+            Platform::Hosts => self.is_dead(&machine.name),
+        };
         (self.exists(&machine.id) || self.has(&create_id(&machine.id))) && !is_dead_host
     }
 
@@ -48,7 +51,10 @@ impl<'a> Builder<'a> {
         let runs = |slot: &String| {
             super::dead::first(self.found, &ResourceId::Instance(slot.clone())).is_some_and(|one| super::dead::why(one).is_none())
         };
-        !self.plan.on_hosts && state.served(&whole, Role::ControlPlane).any(|(slot, ..)| runs(slot))
+        match whole.platform {
+            Platform::Ec2(_) => state.served(&whole, Role::ControlPlane).any(|(slot, ..)| runs(slot)),
+            Platform::Hosts => false,
+        }
     }
 
     pub fn control_planes(&self) -> Vec<&'a Machine> {
@@ -225,14 +231,15 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
         };
         ready.push(machine);
         previous = Some(task_id(kind, slot));
-        if builder.plan.on_hosts {
-            // Workers are given the addresses of all.
-            there.push(task_id(kind, slot));
-        } else {
-            let publication = dns::publish(builder, &ready, after.into_iter().chain(published.clone()).collect(), why);
-            if published.replace(publication.clone()).is_none() {
-                there.extend([task_id(NodeTask::Init, slot), publication]);
+        match builder.input.cluster.platform {
+            Platform::Ec2(_) => {
+                let publication = dns::publish(builder, &ready, after.into_iter().chain(published.clone()).collect(), why);
+                if published.replace(publication.clone()).is_none() {
+                    there.extend([task_id(NodeTask::Init, slot), publication]);
+                }
             }
+            // Workers get the addresses of all control-plane nodes.
+            Platform::Hosts => there.push(task_id(kind, slot)),
         }
         builder.add(task(NodeTask::Ready, slot, vec![task_id(kind, slot)]));
     }
@@ -247,7 +254,7 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
 
 /// What the drain of this machine ends with, where its group does not stop at budgets.
 pub(super) fn forced_drain(builder: &Builder<'_>, slot: &str) -> Option<String> {
-    let group = Slot::read(slot, &builder.input.cluster.region)?.group;
+    let group = Slot::read(slot, builder.input.cluster.region())?.group;
     let clusters = [Some(builder.input.cluster), builder.input.previous].into_iter().flatten();
     let mut groups = clusters.flat_map(|cluster| &cluster.groups).chain(&builder.input.recorded.former_groups);
     let rolling = groups.find(|known| known.name == group)?.rolling_update;

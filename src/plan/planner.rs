@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::Platform;
 use crate::desired::{Slot, desired};
 use crate::plan::action::Plan;
 use crate::plan::builder::{Builder, Input, Slots};
@@ -31,10 +32,9 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     builder.plan.errors.clone_from(&lost.errors);
     builder.plan.warnings.clone_from(&lost.warnings);
     immutable::refuse_changes(&mut builder);
-    if input.cluster.is_on_hosts() {
-        on_hosts(&mut builder);
-    } else {
-        on_ec2(&mut builder, &lost);
+    match input.cluster.platform {
+        Platform::Ec2(_) => on_ec2(&mut builder, &lost),
+        Platform::Hosts => on_hosts(&mut builder),
     }
     builder.plan
 }

@@ -48,7 +48,7 @@ pub fn existing(builder: &mut Builder<'_>) {
         let of_spec: BTreeSet<&String> = before
             .iter()
             .flat_map(|cluster| cluster.tags.keys())
-            .chain(of_group.iter().flat_map(|group| group.tags.keys()))
+            .chain(of_group.iter().filter_map(|group| group.launch()).flat_map(|launch| launch.tags.keys()))
             .collect();
         let surplus: Vec<String> =
             of_spec.into_iter().filter(|key| have.contains_key(*key) && !want().any(|(name, _)| name == *key)).cloned().collect();
@@ -157,5 +157,5 @@ fn of_spec<'c>(cluster: &'c Cluster, resource: &ResourceId, have: &Tags, key: &s
         ResourceId::Instance(_) => have.get(tags::GROUP).and_then(|name| cluster.group(name)),
         _ => None,
     };
-    group.and_then(|group| group.tags.get(key)).or_else(|| cluster.tags.get(key))
+    group.and_then(|group| group.launch()?.tags.get(key)).or_else(|| cluster.tags.get(key))
 }

@@ -14,7 +14,7 @@ use crate::plan::drift::{BY_HAND, BY_SPEC, Drift};
 use crate::plan::found::Found;
 
 pub fn name(builder: &Builder<'_>, role: Role) -> String {
-    roles::name(&builder.input.cluster.name, &builder.input.cluster.region, role)
+    roles::name(&builder.input.cluster.name, builder.input.cluster.region(), role)
 }
 
 fn calls(name: &str, edits: impl IntoIterator<Item = Iam>) -> Vec<Call> {
@@ -69,7 +69,8 @@ fn new_role(builder: &mut Builder<'_>, role: Role) {
         let next = format!("see whose it is, and delete it:  aws iam get-role --role-name {name}");
         builder.error(format!("IAM role {name} exists and is not this cluster's"), next);
     }
-    for group in cluster.groups_of(role).filter(|group| group.metadata_hop_limit > 1 && roles::is_for(cluster, group)) {
+    let open_to_pods = cluster.launches().filter(|(group, launch)| group.role == role && launch.metadata_hop_limit > 1);
+    for (group, _) in open_to_pods.filter(|(group, _)| roles::is_for(cluster, group)) {
         builder
             .plan
             .warnings

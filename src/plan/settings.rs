@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::rolling::resolve;
-use crate::cluster::{InstanceGroup, Role};
+use crate::cluster::{InstanceGroup, Platform, Role};
 use crate::desired::machines::is_made_with;
 use crate::desired::settings::{Difference, differences, said};
 use crate::desired::{Machine, tags};
@@ -176,7 +176,11 @@ fn refuse_left_out(builder: &mut Builder<'_>) {
         return;
     }
     let is_dead = |machine: &&Machine| machine.role.serves_api() && builder.is_dead(&machine.name);
-    if let Some(host) = builder.desired.machines.iter().find(is_dead).filter(|_| builder.plan.on_hosts) {
+    let dead_host = match builder.input.cluster.platform {
+        Platform::Ec2(_) => None,
+        Platform::Hosts => builder.desired.machines.iter().find(is_dead),
+    };
+    if let Some(host) = dead_host {
         let what = format!("settings of the whole cluster cannot be changed while control plane {} is dead", host.name);
         return builder.error(what, "bring it back, or take it out of the spec");
     }

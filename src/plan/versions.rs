@@ -2,7 +2,7 @@
 
 use crate::cluster::policy::names::unknown;
 use crate::cluster::policy::{CALICO_TESTED, containerd_of, containerd_recommended, has_old_signatures, newest};
-use crate::cluster::{Cni, Image, ImageAlias, InstanceGroup};
+use crate::cluster::{Cni, ImageAlias, InstanceGroup};
 use crate::plan::builder::{Builder, create_id};
 
 /// What cannot work is refused for a new cluster; of one that lives it is told where machines are to be made.
@@ -11,7 +11,7 @@ pub fn check(builder: &mut Builder<'_>) {
     let minor = cluster.kubernetes.minor_line();
     let is_made = |group: &&InstanceGroup| {
         let mut machines = builder.desired.machines.iter().filter(|machine| machine.group == group.name);
-        group.role.has_kubelet() && group.hosts.is_empty() && machines.any(|machine| builder.has(&create_id(&machine.id)))
+        group.role.has_kubelet() && group.launch().is_some() && machines.any(|machine| builder.has(&create_id(&machine.id)))
     };
     let groups: Vec<&InstanceGroup> = cluster.groups.iter().filter(is_made).collect();
     let names = |refuses: &dyn Fn(&InstanceGroup) -> bool| {
@@ -30,7 +30,7 @@ pub fn check(builder: &mut Builder<'_>) {
         }
     }
 
-    let refusing = names(&|group| has_old_signatures(cluster) && group.image == Image::Alias(ImageAlias::Debian13));
+    let refusing = names(&|group| has_old_signatures(cluster) && group.image_alias() == Some(ImageAlias::Debian13));
     if !refusing.is_empty() {
         let what = format!(
             "Debian 13 refuses the old signatures of the package repository of Kubernetes {minor}: machines of {refusing} would get no packages"
@@ -46,7 +46,7 @@ pub fn check(builder: &mut Builder<'_>) {
     if let Some(wanted) = containerd_recommended(cluster.kubernetes.minor) {
         for alias in ImageAlias::ALL {
             let Some((major, least, patch)) = containerd_of(alias).filter(|has| *has < wanted) else { continue };
-            let old = names(&|group| group.image == Image::Alias(alias));
+            let old = names(&|group| group.image_alias() == Some(alias));
             if !old.is_empty() {
                 builder.plan.warnings.push(format!(
                     "{} has containerd {major}.{least}.{patch}, for machines of {old}; for Kubernetes {minor} its makers recommend {}.{}.{} or newer",

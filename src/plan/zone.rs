@@ -121,7 +121,7 @@ pub fn association(builder: &mut Builder<'_>) {
 
 /// An association would change what everybody in somebody else's VPC finds under the zone's name.
 fn not_ours(builder: &mut Builder<'_>, zone: &HostedZone, vpc: &Ref) {
-    let (id, region) = (&zone.id, &builder.input.cluster.region);
+    let (id, region) = (&zone.id, builder.input.cluster.region());
     if let Some(vpc) = vpc.known().filter(|vpc| !vpc.is_empty() && zone.serves(vpc) == Some(false)) {
         builder.error(
             format!("private hosted zone {id} does not answer in {vpc}, which kubewright does not change"),
@@ -144,7 +144,7 @@ fn hidden(builder: &mut Builder<'_>, vpc: &Ref) {
             format!("write dns_zone = \"{}\", or use a zone of another name", zone.id),
         );
     }
-    let region = &builder.input.cluster.region;
+    let region = builder.input.cluster.region();
     builder.plan.warnings.push(format!(
         "private hosted zone {id} of the same name is associated with {vpc}: the cluster's machines see its records, and not those of the \
          public zone; to end that: aws route53 disassociate-vpc-from-hosted-zone --hosted-zone-id {id} --vpc VPCRegion={region},VPCId={vpc}",

@@ -4,13 +4,18 @@ use serde_json::json;
 
 use super::kubeadm::Place;
 use super::steps::{List, MINUTE, Work, body};
+use crate::cluster::Machines;
 
 /// The new key is added, then proven by a login of its own, and only then do the old ones go. The key of a host is its owner's.
 pub(super) fn authorize(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let key = place.cluster.ssh.key().public;
     let old = place.machine.login.keys.iter().filter(|old| old.public != key);
     let retired: Vec<&str> = old.filter_map(|old| old.public.split(' ').nth(1)).collect();
-    if place.cluster.is_on_hosts() || retired.is_empty() {
+    let rotates = match place.group.machines {
+        Machines::Instances(_) => !retired.is_empty(),
+        Machines::Hosts(_) => false,
+    };
+    if !rotates {
         return others(list, place);
     }
     list.add("add-key", MINUTE, edit(place, &key, "")?);

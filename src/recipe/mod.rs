@@ -93,8 +93,7 @@ impl Fleet {
     /// The users that are tried on an instance: the one that is recorded, then the spec's, then that of its image's alias.
     pub fn users(&self, machine: &Machine) -> Vec<String> {
         let group = self.group_of(machine);
-        let of_alias =
-            group.and_then(|group| if let crate::cluster::Image::Alias(alias) = group.image { Some(alias.user()) } else { None });
+        let of_alias = group.and_then(|group| Some(group.image_alias()?.user()));
         let mut users: Vec<String> = vec![];
         for user in
             [Some(machine.login.user.as_str()), group.map(|group| self.cluster.login_user(group)), of_alias].into_iter().flatten()

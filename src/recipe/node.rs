@@ -128,12 +128,14 @@ pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
         ("kubewright.io/slot".into(), machine.slot.clone()),
         (ADDRESS.into(), machine.private_address.clone()),
     ];
-    let of_ec2 = [
-        ("topology.kubernetes.io/region".into(), cluster.region.clone()),
-        ("topology.kubernetes.io/zone".into(), machine.zone.clone()),
-        ("node.kubernetes.io/instance-type".into(), group.machine_type.clone()),
-    ];
-    let own = own.into_iter().chain(of_ec2.into_iter().filter(|_| !cluster.is_on_hosts()));
+    let of_ec2 = group.launch().map(|launch| {
+        [
+            ("topology.kubernetes.io/region".into(), cluster.region().to_owned()),
+            ("topology.kubernetes.io/zone".into(), machine.zone.clone()),
+            ("node.kubernetes.io/instance-type".into(), launch.machine_type.clone()),
+        ]
+    });
+    let own = own.into_iter().chain(of_ec2.into_iter().flatten());
     let marks = group.marks_of(&machine.node);
     let wanted = marks.labels.iter().filter(|(key, value)| has.labels.get(*key) != Some(*value));
     let wanted = wanted.map(|(key, value)| (key.clone(), value.clone()));

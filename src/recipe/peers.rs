@@ -5,13 +5,15 @@ use serde_json::json;
 use super::kubeadm::{Place, etcd_urls};
 use super::members::with_manifests;
 use super::steps::{List, MINUTE, Work, body};
+use crate::cluster::Platform;
 
 pub(super) fn point(list: &mut List, place: Place<'_>) -> Result<(), String> {
     if !place.group.role.serves_api() {
         return planes(list, place, true);
     }
-    if place.cluster.is_on_hosts() {
-        loopback(list, place)?;
+    match place.cluster.platform {
+        Platform::Ec2(_) => {}
+        Platform::Hosts => loopback(list, place)?,
     }
     if place.cluster.has_etcd_apart() {
         let servers = etcd_urls(&place.machine.peers.etcd).join(",");

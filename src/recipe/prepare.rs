@@ -7,7 +7,7 @@ use super::kubeadm::{self, FOLDER, File, Place};
 use super::packages::{PROGRAMS, apt_packages, bundled, pull};
 use super::steps::{List, MINUTE, Work, body, files, identity, kubelet, own_name};
 use super::system::system;
-use crate::cluster::{Packages, Role, policy};
+use crate::cluster::{Machines, Packages, Role, policy};
 use crate::pki::Pki;
 use crate::secret::Secret;
 
@@ -15,12 +15,12 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     let cluster = place.cluster;
     let apt = cluster.has_apt();
     list.add("cloud-init", 16 * MINUTE, Work::Unit(body("cloud-init", json!({}))?));
-    if !cluster.is_on_hosts() {
-        list.add(
-            "hostname",
-            MINUTE,
-            Work::Now(body("hostname", json!({"instance": place.machine.node, "identity": identity(cluster, pki)?}))?),
-        );
+    match place.group.machines {
+        Machines::Instances(_) => {
+            let values = json!({"instance": place.machine.node, "identity": identity(cluster, pki)?});
+            list.add("hostname", MINUTE, Work::Now(body("hostname", values)?));
+        }
+        Machines::Hosts(_) => {}
     }
     list.add("hosts", MINUTE, Work::Now(body("hosts", json!({"lines": own_name(place.machine)}))?));
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));

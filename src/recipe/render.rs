@@ -7,7 +7,7 @@ use super::kubeadm::{self, Discovery, Place};
 use super::packages;
 use super::steps;
 use super::{Fleet, Machine, addons};
-use crate::cluster::{Cluster, Manifest, Packages};
+use crate::cluster::{Cluster, Machines, Manifest, Packages};
 use crate::desired::addons::wanted;
 use crate::pki;
 use crate::secret::Secret;
@@ -47,8 +47,9 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
         }
         let [version_2, version_3] = steps::containerd_configs(cluster, &cluster.containerd(group))?;
         put("etc/systemd/system/containerd.service.d/20-kubewright.conf", &steps::containerd_limits());
-        if !cluster.is_on_hosts() {
-            put("var/lib/cloud/instance/user-data.txt", &super::user_data(cluster, group)?);
+        match group.machines {
+            Machines::Instances(_) => put("var/lib/cloud/instance/user-data.txt", &super::user_data(cluster, group)?),
+            Machines::Hosts(_) => {}
         }
         put("etc/containerd/config.toml (containerd 1)", &version_2);
         put("etc/containerd/config.toml (containerd 2)", &version_3);

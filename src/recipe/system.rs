@@ -7,7 +7,7 @@
 use serde_json::json;
 
 use super::steps::{List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, container_runtime, digest};
-use crate::cluster::{Cluster, InstanceGroup, policy};
+use crate::cluster::{Cluster, InstanceGroup, Platform, policy};
 
 /// What released versions wrote into journals for revision 1 of `container-runtime`: by sandbox image, with apt and with a bundle.
 const RELEASED_RUNTIMES: [(&str, [&str; 2]); 4] = [
@@ -26,10 +26,13 @@ pub(crate) fn system(cluster: &Cluster, group: &InstanceGroup) -> Result<Vec<Ste
     list.add("swap", 20 * MINUTE, Work::Now(body("swap", json!({}))?));
     revise(&mut list, 1, "", &["288aefccfab68b060c4a83c2"]);
     runtime(&mut list, cluster, group)?;
-    if cluster.is_on_hosts() {
-        let units = cluster.network.underlay.after.join(" ");
-        list.add("unit-order", MINUTE, Work::Now(body("order", json!({"units": units}))?));
-        revise(&mut list, 1, &units, &[&released_order(&units)]);
+    match cluster.platform {
+        Platform::Ec2(_) => {}
+        Platform::Hosts => {
+            let units = cluster.network.underlay.after.join(" ");
+            list.add("unit-order", MINUTE, Work::Now(body("order", json!({"units": units}))?));
+            revise(&mut list, 1, &units, &[&released_order(&units)]);
+        }
     }
     Ok(list.0)
 }
@@ -69,7 +72,7 @@ mod tests {
 
     fn on_hosts(minor: u32) -> Cluster {
         let mut cluster = crate::desired::fixture::cluster();
-        cluster.region.clear();
+        cluster.platform = Platform::Hosts;
         cluster.kubernetes.minor = minor;
         cluster
     }

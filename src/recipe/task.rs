@@ -4,19 +4,20 @@ use super::kubeadm::Place;
 use super::node::steps;
 use super::steps::{List, Step};
 use super::{Bundle, Fleet, addons, hosts, members, peers, registries};
+use crate::cluster::Machines;
 use crate::task::NodeTask;
 
 pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
     let Place { cluster, group, .. } = place;
     let mut list = List(vec![]);
     let has_registries = !cluster.registries.is_empty() && group.role.has_kubelet();
-    match task {
+    match (&group.machines, task) {
         // A later bundle may bring further programs.
-        NodeTask::Prepare | NodeTask::Fetch if cluster.is_on_hosts() => hosts::claim(&mut list, fleet, place, bundle)?,
+        (Machines::Hosts(_), NodeTask::Prepare | NodeTask::Fetch) => hosts::claim(&mut list, fleet, place, bundle)?,
         // The reset of an earlier version does not know what this one adds.
-        NodeTask::Maintain if cluster.is_on_hosts() => hosts::claim(&mut list, fleet, place, None)?,
-        NodeTask::JoinWorker if cluster.is_on_hosts() => peers::planes(&mut list, place, false)?,
-        _ => {}
+        (Machines::Hosts(_), NodeTask::Maintain) => hosts::claim(&mut list, fleet, place, None)?,
+        (Machines::Hosts(_), NodeTask::JoinWorker) => peers::planes(&mut list, place, false)?,
+        (Machines::Hosts(_) | Machines::Instances(_), _) => {}
     }
     if task == NodeTask::Prepare && has_registries {
         registries::write(&mut list, "mirrors", cluster)?;

@@ -5,16 +5,17 @@ use serde_json::{Value, json};
 use super::kubeadm::Place;
 use super::steps::{List, MINUTE, Work, body, etcd_tool, updates};
 use super::template::render;
-use crate::cluster::{Role, SNAPSHOT_PART};
+use crate::cluster::{Machines, Role, SNAPSHOT_PART};
 
 pub(super) const PROGRAMS: &str = "/usr/local/lib/kubewright";
 /// The label with a machine's address. The admission plugin NodeRestriction keeps kubelets from setting labels of this prefix.
 pub(super) const ADDRESS: &str = "node-restriction.kubernetes.io/kubewright-address";
 
 pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> {
-    // No user data has held back the updates of a host.
-    if !place.cluster.is_on_hosts() {
-        list.add("updates", MINUTE, Work::Now(updates::let_in()?));
+    match place.group.machines {
+        Machines::Instances(_) => list.add("updates", MINUTE, Work::Now(updates::let_in()?)),
+        // Only user data masks apt's timers, and hosts get none.
+        Machines::Hosts(_) => {}
     }
     if !place.group.role.has_kubelet() {
         return Ok(());

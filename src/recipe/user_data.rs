@@ -1,15 +1,12 @@
 //! The user-data of an instance group's machines. Pure: the planner compares it with what instances have.
 
 use super::template;
-use crate::cluster::{Cluster, Image, InstanceGroup};
+use crate::cluster::{Cluster, InstanceGroup};
 
 /// The text that cloud-init reads, `#cloud-config`. Holds nothing secret, and is the same for every machine of a group.
 pub fn user_data(cluster: &Cluster, group: &InstanceGroup) -> Result<String, String> {
     // What another image does with its SSH server is its maker's business; a spec without a port of its own asks for nothing.
-    let told = match group.image {
-        Image::Alias(alias) if cluster.ssh.port != 22 => Some(alias),
-        Image::Alias(_) | Image::Ami(_) => None,
-    };
+    let told = group.image_alias().filter(|_| cluster.ssh.port != 22);
     let values = serde_json::json!({
         "cluster": cluster.name,
         "group": group.name,

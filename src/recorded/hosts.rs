@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Node, NodePhase, Recorded, State};
-use crate::cluster::{Cluster, Host, InstanceGroup, Peers, Role};
+use crate::cluster::{Cluster, Host, InstanceGroup, Peers, Platform, Role};
 use crate::desired::{ResourceId, Slot};
 
 /// A host with its keys and its private address filled in. It is still reached after it has left the spec.
@@ -65,7 +65,7 @@ impl State {
             .filter_map(|(slot, known)| Some((Slot::read(slot, "")?.group, known.role, cluster.groups.first()?)));
         for (name, role, like) in before.chain(known) {
             if whole.group(&name).is_none() && (role != Role::Etcd || cluster.has_etcd_apart()) {
-                whole.groups.push(InstanceGroup { name, role, count: 0, hosts: vec![], ..like.clone() });
+                whole.groups.push(InstanceGroup { name, role, ..like.emptied() });
             }
         }
         whole
@@ -96,7 +96,10 @@ impl State {
         };
         let endpoint = cluster.api.endpoint.as_ref().filter(|endpoint| endpoint.on_loopback && role.serves_api());
         Peers {
-            planes: staying(role == Role::Node && cluster.is_on_hosts(), Role::ControlPlane),
+            planes: match cluster.platform {
+                Platform::Ec2(_) => Default::default(),
+                Platform::Hosts => staying(role == Role::Node, Role::ControlPlane),
+            },
             etcd: staying(role.serves_api() && cluster.has_etcd_apart(), Role::Etcd),
             loopback: endpoint.map(|endpoint| endpoint.address.clone()),
         }

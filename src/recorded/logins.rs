@@ -22,7 +22,7 @@ impl State {
         let before = self.with_leaving(&self.model);
         let keys_change = !self.model.has_keys_of(&model);
         for (slot, node) in &mut self.nodes {
-            let Some(group) = Slot::read(slot, &before.region).and_then(|slot| before.group(&slot.group)) else { continue };
+            let Some(group) = Slot::read(slot, before.region()).and_then(|slot| before.group(&slot.group)) else { continue };
             let user_changes = model.group(&group.name).is_none_or(|now| model.login_user(now) != before.login_user(group));
             if keys_change || user_changes {
                 let recorded = node.login.get_or_insert_with(|| RecordedLogin { login: before.login(group), pending: false });

@@ -77,7 +77,7 @@ impl State {
             uid: uid.to_owned(),
             account: account.to_owned(),
             partition: partition.to_owned(),
-            region: model.region.clone(),
+            region: model.region().to_owned(),
             revision: 0,
             model,
             applied: 0,

@@ -15,7 +15,7 @@ pub(super) fn next(view: &View) -> Decision {
     if let Some(machine) = all().find(|machine| view.is_stuck(machine)) {
         return super::failed(view, machine);
     }
-    if let Some(retired) = all().find(|machine| machine.drained && !view.on_hosts) {
+    if let Some(retired) = all().find(|machine| machine.drained && !view.refreshes) {
         return step(retired, Work::Replace);
     }
     let is_due = |machine: &&Machine| view.to.map_or_else(|| view.is_asked(machine), |to| machine.kubelet < Some(to));
@@ -38,7 +38,7 @@ pub(super) fn next(view: &View) -> Decision {
     }
     let Some(target) = target else { return Decision::Done };
     match view.to {
-        None if !view.on_hosts => step(target, Work::Replace),
+        None if !view.refreshes => step(target, Work::Replace),
         _ if view.snapshot.as_ref() != Some(&target.instance) => step(target, Work::Snapshot),
         None => step(target, Work::Refresh),
         Some(_) if lacks_patch(target) => step(target, Work::PatchEtcd),

@@ -63,7 +63,7 @@ pub fn next_step(view: &View) -> Decision {
 }
 
 fn of_nodes(view: &View) -> Decision {
-    if view.to.is_some() || view.on_hosts {
+    if view.to.is_some() || view.refreshes {
         return upgrade::next(view);
     }
     match control::next(view) {

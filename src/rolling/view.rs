@@ -31,8 +31,8 @@ pub struct View {
     pub then: Option<KubernetesVersion>,
     /// Patch of etcd that its members need before the first of them gets the next minor, which this version brings.
     pub etcd: Option<EtcdVersion>,
-    /// Machines are hosts: those that are behind are refreshed where they stand.
-    pub on_hosts: bool,
+    /// Machines that need an update are refreshed in place instead of being replaced.
+    pub refreshes: bool,
     /// The API has a load balancer.
     pub balanced: bool,
     /// The cluster's name, where the roll is part of an `update`: that has neither --force nor --abort.

@@ -20,8 +20,8 @@ use super::values::net::{Cidr, Zone};
 use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
-    Api, Cluster, Components, Existing, InstanceGroup, Nat, Network, NodeSettings, Packages, Role, RollingUpdate, Schedule, Ssh,
-    SshAddress, SshAuth, Topology, Tuning, Volume,
+    Api, Aws, Cluster, Components, Existing, InstanceGroup, Launch, Machines, Nat, Network, NodeSettings, Packages, Platform,
+    Role, RollingUpdate, Schedule, Ssh, SshAddress, SshAuth, Topology, Tuning, Volume,
 };
 
 /// What a spec is read in.
@@ -60,7 +60,10 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     Some(Cluster {
         name: value(&spec.name)?.0,
         kubernetes: value(&spec.kubernetes)?,
-        region: aws.and_then(|aws| value(&aws.region)).map(|region| region.0).unwrap_or_default(),
+        platform: match aws.and_then(|aws| value(&aws.region)) {
+            Some(region) => Platform::Ec2(Aws { region: region.0, zones }),
+            None => Platform::Hosts,
+        },
         network: Network {
             cidr: value(&network.cidr)?.0,
             pods: value(&network.pods)?.0,
@@ -105,7 +108,6 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         addons: addons?,
         iam: features::iam(&spec.iam.as_ref()?.value),
         registries: spec.registries.as_ref()?.value.values().map(hosts::registry).collect::<Option<_>>()?,
-        zones,
         groups,
     })
 }
@@ -124,37 +126,22 @@ fn api(keys: &ApiKeys) -> Option<Api> {
 }
 
 fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh: &SshKeys) -> Option<InstanceGroup> {
-    let hosts = keys.hosts.iter().flat_map(|hosts| hosts.value.values()).map(|host| hosts::host(host, keys, ssh));
     let role = value(&keys.role)?;
-    let own: Option<&List<Zone>> = keys.zones.as_ref().map(|at| &at.value);
-    let wanted = |zone: &&String| own.is_none_or(|own| own.values().any(|wanted| wanted.0 == **zone));
-    let volume = &keys.volume.as_ref()?.value;
+    let hosts = keys.hosts.iter().flat_map(|hosts| hosts.value.values()).map(|host| hosts::host(host, keys, ssh));
+    let machines = match value(&keys.machine_type) {
+        Some(machine_type) => Machines::Instances(Box::new(launch(keys, role, machine_type.0, cluster_zones)?)),
+        None => Machines::Hosts(hosts.collect::<Option<_>>()?),
+    };
     let rolling = &keys.rolling_update.as_ref()?.value;
     Some(InstanceGroup {
         name: value(&keys.name)?.0,
         role,
         count: keys.size()?.value,
-        hosts: hosts.collect::<Option<_>>()?,
-        zones: cluster_zones.iter().filter(wanted).cloned().collect(),
-        machine_type: value(&keys.machine_type).map(|name| name.0).unwrap_or_default(),
-        image: value(&keys.image)?,
+        machines,
         ssh_user: value(&keys.ssh_user).map(|user| user.0),
-        volume: Volume {
-            size_gib: value(&volume.size_gib).map_or(default_size_gib(role), |size| size.0),
-            kind: value(&volume.kind)?.0,
-            tuning: Tuning {
-                iops: value(&volume.iops).map(|iops| iops.0),
-                throughput: value(&volume.throughput).map(|speed| speed.0),
-                kms_key: value(&volume.kms_key).map(|key| key.0),
-            },
-        },
         labels: keys.labels.as_ref()?.value.0.iter().map(|(k, v)| (k.value.0.clone(), v.value.0.clone())).collect(),
         taints: keys.taints.as_ref()?.value.values().cloned().collect(),
         run_workloads: value(&keys.run_workloads)? && role.serves_api(),
-        tags: tags(&keys.tags)?,
-        security_groups: sorted(&keys.security_groups, |name| &name.0),
-        instance_profile: value(&keys.instance_profile).map(|name| name.0),
-        metadata_hop_limit: u8::try_from(value(&keys.metadata_hop_limit)?.0).ok()?,
         rolling_update: RollingUpdate {
             max_surge: value(&rolling.max_surge)?,
             max_unavailable: value(&rolling.max_unavailable)?,
@@ -166,13 +153,28 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
     })
 }
 
-/// Root volume, GiB.
-pub(super) fn default_size_gib(role: Role) -> u32 {
-    match role {
-        Role::ControlPlane | Role::Etcd => 40,
-        Role::Node => 60,
-        Role::Bastion => 10,
-    }
+fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[String]) -> Option<Launch> {
+    let own: Option<&List<Zone>> = keys.zones.as_ref().map(|at| &at.value);
+    let wanted = |zone: &&String| own.is_none_or(|own| own.values().any(|wanted| wanted.0 == **zone));
+    let volume = &keys.volume.as_ref()?.value;
+    Some(Launch {
+        zones: cluster_zones.iter().filter(wanted).cloned().collect(),
+        machine_type,
+        image: value(&keys.image)?,
+        volume: Volume {
+            size_gib: value(&volume.size_gib).map_or(role.default_volume_gib(), |size| size.0),
+            kind: value(&volume.kind)?.0,
+            tuning: Tuning {
+                iops: value(&volume.iops).map(|iops| iops.0),
+                throughput: value(&volume.throughput).map(|speed| speed.0),
+                kms_key: value(&volume.kms_key).map(|key| key.0),
+            },
+        },
+        tags: tags(&keys.tags)?,
+        security_groups: sorted(&keys.security_groups, |name| &name.0),
+        instance_profile: value(&keys.instance_profile).map(|name| name.0),
+        metadata_hop_limit: u8::try_from(value(&keys.metadata_hop_limit)?.0).ok()?,
+    })
 }
 
 /// A list whose order and repeats mean nothing.

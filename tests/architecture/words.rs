@@ -39,6 +39,21 @@ fn nothing_that_is_read_can_make_the_program_panic() {
 }
 
 #[test]
+fn the_platform_is_taken_apart_by_exhaustive_matches() {
+    let mut findings = Vec::new();
+    for source in sources("src") {
+        for (number, line) in source.shipped.lines().enumerate() {
+            let names_a_variant = line.contains("Platform::") || line.contains("Machines::");
+            if names_a_variant && ["==", "!=", "matches!", "let Platform::", "let Machines::"].iter().any(|test| line.contains(test)) {
+                let is_arm = line.trim_start().starts_with("Platform::") || line.trim_start().starts_with("Machines::");
+                findings.extend((!is_arm).then(|| format!("{}:{}", source.path.display(), number + 1)));
+            }
+        }
+    }
+    none(findings, "the compiler would not name these places when a variant is added");
+}
+
+#[test]
 fn names_say_what_a_thing_is() {
     let vague = ["manager", "context", "handler", "helper", "helpers", "util", "utils", "common", "data", "info", "misc"];
     let mut findings = Vec::new();

@@ -6,29 +6,30 @@ use std::sync::{Arc, Mutex};
 
 use kubewright::bootstrap::{Events, NodeEvent};
 use kubewright::cluster::{
-    Api, Cluster, Cni, HostKeys, Image, ImageAlias, InstanceGroup, Network, Packages, Role, Ssh, SshAddress, SshAuth, Topology,
-    Volume,
+    Api, Aws, Cluster, Cni, HostKeys, Image, ImageAlias, InstanceGroup, Launch, Machines, Network, Packages, Platform, Role, Ssh,
+    SshAddress, SshAuth, Topology, Volume,
 };
 use kubewright::pki::Pki;
 use kubewright::recipe::{Fleet, Machine};
 
 pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
     InstanceGroup {
-        hosts: Default::default(),
-        security_groups: Default::default(),
         name: name.into(),
         role,
         count,
-        zones: vec!["us-east-1a".into()],
-        machine_type: "t3.medium".into(),
-        image: Image::Alias(ImageAlias::Debian12),
+        machines: Machines::Instances(Box::new(Launch {
+            zones: vec!["us-east-1a".into()],
+            machine_type: "t3.medium".into(),
+            image: Image::Alias(ImageAlias::Debian12),
+            volume: Volume { size_gib: 20, kind: "gp3".into(), tuning: Default::default() },
+            tags: BTreeMap::new(),
+            instance_profile: None,
+            metadata_hop_limit: 1,
+            security_groups: vec![],
+        })),
         ssh_user: None,
-        volume: Volume { tuning: Default::default(), size_gib: 20, kind: "gp3".into() },
         labels: BTreeMap::from([("team".to_string(), "blue".to_string())]),
         taints: vec![],
-        tags: BTreeMap::new(),
-        instance_profile: None,
-        metadata_hop_limit: 1,
         run_workloads: false,
         rolling_update: Default::default(),
         settings: Default::default(),
@@ -45,8 +46,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         iam: Default::default(),
         name: "demo.k8s.example.com".into(),
         kubernetes: "1.34.2".parse().unwrap(),
-        region: "us-east-1".into(),
-        zones: vec!["us-east-1a".into()],
+        platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: vec!["us-east-1a".into()] }),
         network: Network {
             underlay: Default::default(),
             existing: Default::default(),

@@ -40,7 +40,7 @@ fn user_data_is_as_a_reader_expects_it() {
 fn sshd_is_told_a_port_of_its_own_where_the_image_is_known() {
     let of = |port: u16, image: &Image| {
         let mut spec = spec();
-        (spec.ssh.port, spec.groups[0].image) = (port, image.clone());
+        (spec.ssh.port, spec.groups[0].launch_mut().unwrap().image) = (port, image.clone());
         user_data(&spec, &spec.groups[0]).unwrap()
     };
     let plain = of(22, &Image::Alias(ImageAlias::Debian12));

@@ -76,7 +76,7 @@ async fn it_lies_in_the_subnets_of_its_scheme_and_goes_with_its_cluster() {
         leads_to_the_control_planes(&world).await;
         world.cloud.edit(|account| {
             let one = balancer(account).clone();
-            assert_eq!((one.internal, one.subnets.len()), (scheme == "internal", world.state().model.zones.len()));
+            assert_eq!((one.internal, one.subnets.len()), (scheme == "internal", world.state().model.zones().len()));
             for tags in one.subnets.iter().map(|subnet| &account.subnets[subnet].tags) {
                 assert!(tags.get("tier").unwrap_or_else(|| &tags["kubewright.io/resource"]).starts_with(tagged), "{tags:?}");
             }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use kubewright::cluster::{Api, Cluster, Components, InstanceGroup, Network, NodeSettings, RollingUpdate, Ssh, Volume};
+use kubewright::cluster::{
+    Api, Cluster, Components, InstanceGroup, Launch, Machines, Network, NodeSettings, RollingUpdate, Ssh, Volume,
+};
 
 /// Has a value for everything that can be changed.
 pub const BASE: &str = r#"schema = 1
@@ -429,8 +431,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
     let Cluster {
         name: _,
         kubernetes: _,
-        region: _,
-        zones: _,
+        platform: _,
         network,
         api,
         ssh,
@@ -473,23 +474,26 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             name: _,
             role: _,
             count: _,
-            zones: _,
-            machine_type: _,
-            image: _,
+            machines,
             ssh_user: _,
-            volume,
             labels: _,
             taints: _,
-            tags: _,
-            instance_profile: _,
-            // `existing.rs` changes it, and the keys of a VPC that exists.
-            security_groups: _,
-            // `hosts.rs` changes them, their network and their endpoint.
-            hosts: _,
-            metadata_hop_limit: _,
             rolling_update,
             settings,
         } = group;
+        // `hosts.rs` changes hosts, their network and their endpoint.
+        let Machines::Instances(launch) = machines else { continue };
+        // `existing.rs` changes the security groups, and the keys of a VPC that exists.
+        let Launch {
+            zones: _,
+            machine_type: _,
+            image: _,
+            volume,
+            tags: _,
+            instance_profile: _,
+            metadata_hop_limit: _,
+            security_groups: _,
+        } = *launch;
         let NodeSettings { kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } = settings;
         let Volume { size_gib: _, kind: _, tuning: _ } = volume;
         let RollingUpdate { max_surge: _, max_unavailable: _, drain_timeout: _, on_drain_timeout: _, upgrade: _ } =

@@ -116,7 +116,7 @@ pub async fn released(of: &str) -> World {
     }
     world.restore(&[(format!("{NAME}/secrets/pki.json"), serde_json::to_vec(&keys).unwrap())].into()).await;
 
-    if world.state().model.is_on_hosts() {
+    if world.state().model.hosts().next().is_some() {
         hosts(&world, of, pki).await;
         return world;
     }

@@ -42,7 +42,7 @@ fn the_examples_mean_what_their_comments_say() {
     assert_eq!(ha.name, "demo.k8s.example.com");
     assert_eq!(ha.groups_of(Role::ControlPlane).map(|group| group.count).sum::<u32>(), 3);
     assert_eq!(ha.groups_of(Role::Node).map(|group| group.count).sum::<u32>(), 3);
-    assert!(ha.groups.iter().all(|group| group.zones == ha.zones), "groups without zones span those of the cluster");
+    assert!(ha.groups.iter().all(|group| group.zones() == ha.zones()), "groups without zones span those of the cluster");
     assert_eq!(ha.network.topology, Topology::Public);
     assert_eq!(ha.ssh.address, SshAddress::Public);
     assert_eq!(ha.ssh.public_key, ED25519);
@@ -54,7 +54,7 @@ fn the_examples_mean_what_their_comments_say() {
     assert_eq!(private.network.topology, Topology::Private { nat: Nat::PerZone });
     assert_eq!(private.ssh.address, SshAddress::Private);
     assert!(private.has_bastion() && private.prevent_destroy);
-    let sizes: Vec<u32> = private.groups.iter().map(|group| group.volume.size_gib).collect();
+    let sizes: Vec<u32> = private.groups.iter().map(|group| group.launch().unwrap().volume.size_gib).collect();
     assert_eq!(sizes, [10, 40, 100], "defaults of bastion and control plane, and what the nodes ask for");
     for address in ["public", "private"] {
         let loaded = load(&PRIVATE.replacen("[ssh]\n", &format!("[ssh]\naddress = \"{address}\"\n"), 1)).unwrap();
@@ -76,7 +76,7 @@ fn what_is_left_out_is_safe() {
     );
     assert_eq!(cluster.ssh.auth, SshAuth::Agent);
     assert_eq!(cluster.packages, Packages::Apt { mirror: None, signing_key: None, key_text: None });
-    assert_eq!(cluster.groups[0].metadata_hop_limit, 1);
+    assert_eq!(cluster.groups[0].launch().unwrap().metadata_hop_limit, 1);
     assert_eq!(cluster.groups[0].rolling_update.on_drain_timeout, DrainEnd::Stop, "no budget is overruled unasked");
     let warned: Vec<&str> = loaded.warnings.list.iter().map(|problem| problem.code.as_str()).collect();
     assert_eq!(warned, ["nobody-may-reach", "nobody-may-reach"], "who is locked out is told so");

@@ -20,7 +20,7 @@ fn what_a_web_page_or_a_chat_adds_does_not_count() {
         assert_eq!(loaded.cluster, meant, "{what}");
     }
     let kept = edit(HA, NODES, &format!("{NODES}tags = {{ owner = \"Ada\u{a0}L\" }}\n"));
-    assert_eq!(load(&kept).unwrap().cluster.group("nodes").unwrap().tags["owner"], "Ada\u{a0}L");
+    assert_eq!(load(&kept).unwrap().cluster.group("nodes").unwrap().launch().unwrap().tags["owner"], "Ada\u{a0}L");
     let half = load(&format!("```toml\n{HA}")).unwrap_err();
     assert!(half.render(100, false).contains("of Markdown"), "{}", half.render(100, false));
 }

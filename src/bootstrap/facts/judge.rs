@@ -7,14 +7,14 @@ use ipnet::Ipv4Net;
 use super::{Facts, Problem};
 use crate::cluster::policy::has_old_signatures;
 use crate::cluster::ranges::{free_range, overlap};
-use crate::cluster::{Cluster, InstanceGroup, Network, Packages, policy};
+use crate::cluster::{Cluster, InstanceGroup, Network, Packages, Platform, policy};
 use crate::inspect::CLOCK_LIMIT;
 
 /// How to get a system with something: an instance is made from an image, and a host has an owner.
 pub(super) fn system_with(cluster: &Cluster, what: &str) -> String {
-    match cluster.is_on_hosts() {
-        true => format!("give the host {what}"),
-        false => format!("use an image with {what}"),
+    match cluster.platform {
+        Platform::Ec2(_) => format!("use an image with {what}"),
+        Platform::Hosts => format!("give the host {what}"),
     }
 }
 
@@ -79,7 +79,10 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     if let Some(problem) = unknown(facts) {
         return vec![problem];
     }
-    let on_hosts = cluster.is_on_hosts();
+    let (more_disk, way) = match cluster.platform {
+        Platform::Ec2(_) => ("use a larger volume", "NAT gateway, security group"),
+        Platform::Hosts => ("make room there", "route, DNS, firewall"),
+    };
     let mut problems = Vec::new();
     let mut add = |is: bool, what: String, fix: &str| {
         if is {
@@ -107,11 +110,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
         add(true, small.what, &small.fix);
     }
     let (disk, wanted) = (facts.disk_free_kib / 1024, if control_plane { 4096 } else { 2048 });
-    add(
-        disk < wanted,
-        format!("{disk} MiB free on /var/lib are too few ({wanted})"),
-        if on_hosts { "make room there" } else { "use a larger volume" },
-    );
+    add(disk < wanted, format!("{disk} MiB free on /var/lib are too few ({wanted})"), more_disk);
     if let Some(wrong) = clock(facts) {
         add(true, wrong.what, &wrong.fix);
     }
@@ -151,7 +150,6 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     match &cluster.packages {
         Packages::Apt { .. } => {
             add(!facts.apt, "apt-get is missing".into(), &system_with(cluster, "Debian or Ubuntu"));
-            let way = if on_hosts { "route, DNS, firewall" } else { "NAT gateway, security group" };
             let fix = format!("open the way out ({way}), or use a mirror or a bundle (packages)");
             add(facts.source == "no", "the package source cannot be reached".into(), &fix);
             add(

@@ -2,7 +2,7 @@
 
 use super::{Facts, Problem};
 use crate::cluster::policy::{containerd_of, containerd_recommended};
-use crate::cluster::{Cluster, Image, InstanceGroup};
+use crate::cluster::{Cluster, InstanceGroup};
 
 /// Program, the last minor whose kubeadm wants it, and the Debian package that has it (`addExecChecks` in `cmd/kubeadm/app/preflight` of each minor). Of
 /// the others every Debian has all.
@@ -32,7 +32,7 @@ pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: 
 /// A containerd that is older than recommended; what an alias brings is in the plan already, unless the machine runs since an older version.
 pub fn advice(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, is_new: bool) -> Option<String> {
     let (major, minor, patch) = containerd_recommended(cluster.kubernetes.minor)?;
-    let known = matches!(group.image, Image::Alias(alias) if containerd_of(alias).is_some());
+    let known = group.image_alias().and_then(containerd_of).is_some();
     let numbers = facts.containerd.trim_start_matches('v').split(|c: char| !c.is_ascii_digit());
     let has: Vec<u32> = numbers.take(3).map_while(|number| number.parse().ok()).collect();
     let is_old = has.len() == 3 && has < vec![major, minor, patch];
@@ -48,6 +48,7 @@ pub fn advice(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, is_new: b
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Image;
     use crate::cluster::ImageAlias;
     use crate::desired::fixture;
 
@@ -93,7 +94,7 @@ mod tests {
         ] {
             let (facts, cluster, mut group) = of(version, &format!("fact containerd {containerd}\n"));
             for (image, plan_knows) in [(Image::Alias(ImageAlias::Debian12), true), (Image::Ami("ami-1".into()), false)] {
-                group.image = image;
+                group.launch_mut().unwrap().image = image;
                 assert_eq!(advice(&facts, &cluster, &group, true).is_some(), is_old && !plan_knows, "{version} {containerd}");
                 assert_eq!(advice(&facts, &cluster, &group, false).is_some(), is_old, "{version} {containerd}");
             }

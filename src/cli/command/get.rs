@@ -95,7 +95,7 @@ async fn list_groups(session: &Session<'_>, env: &Env, name: Option<&str>) -> Re
     let (_, held) = env.held(&name).await?;
     let (state, model) = (&held.state, &held.state.model);
     let group_of = |resource: &ResourceId| match resource {
-        ResourceId::Instance(slot) => Some(Slot::read(slot, &model.region)?.group),
+        ResourceId::Instance(slot) => Some(Slot::read(slot, model.region())?.group),
         _ => None,
     };
     let mut have = BTreeMap::<String, usize>::new();
@@ -110,14 +110,14 @@ async fn list_groups(session: &Session<'_>, env: &Env, name: Option<&str>) -> Re
             role: group.role.as_str().into(),
             have: have.get(&group.name).copied().unwrap_or(0),
             want: group.count,
-            machine_type: group.machine_type.clone(),
-            image: match &group.image {
-                _ if model.is_on_hosts() => String::new(),
-                Image::Alias(alias) => alias.as_str().into(),
-                Image::Ami(id) => id.clone(),
+            machine_type: group.launch().map(|launch| launch.machine_type.clone()).unwrap_or_default(),
+            image: match group.launch().map(|launch| &launch.image) {
+                Some(Image::Alias(alias)) => alias.as_str().into(),
+                Some(Image::Ami(id)) => id.clone(),
+                None => String::new(),
             },
-            volume_gib: if model.is_on_hosts() { 0 } else { group.volume.size_gib },
-            zones: group.zones.clone(),
+            volume_gib: group.launch().map_or(0, |launch| launch.volume.size_gib),
+            zones: group.zones().to_vec(),
         })
         .collect();
     session.show(&rows, || group_table(&rows, session.global.output == Output::Wide).page())

@@ -8,6 +8,7 @@ use crate::cli::args::{RecoverArgs, cluster_in};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::OwnFiles;
 use crate::cli::text::{Page, count};
+use crate::cluster::Platform;
 use crate::operation::{
     Env, Recovery, Sources, SpecFile, apply_recover, earlier_states, prepare_recover, registered_files, registered_specs,
     restore_previous,
@@ -122,7 +123,10 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     let kinds = recovery.kinds();
     let found = kinds.iter().map(|(kind, number)| count(*number, kind)).collect::<Vec<_>>().join(", ");
     let title = if done { "The state was made anew" } else { "The state can be made anew" };
-    let place = if recovery.state.model.is_on_hosts() { "on hosts".into() } else { format!("account {}", recovery.account.id) };
+    let place = match recovery.state.model.platform {
+        Platform::Ec2(_) => format!("account {}", recovery.account.id),
+        Platform::Hosts => "on hosts".into(),
+    };
     page.flow(0, 2, vec![format!("{title}: {}  {place}", recovery.cluster).into()]);
     page.labelled(2, 10, "state", vec![recovery.location.clone().into()]);
     page.labelled(2, 10, "uid", vec![recovery.uid.clone().into()]);

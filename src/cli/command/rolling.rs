@@ -44,7 +44,7 @@ async fn dry_run(session: &Session<'_>, env: &Env, request: &RollRequest, comman
         &prepared.cluster,
         blocked,
         nothing,
-        (if prepared.view.on_hosts { "To refresh them" } else { "To replace them" }, command),
+        (if prepared.view.refreshes { "To refresh them" } else { "To replace them" }, command),
         detailed,
     ))
 }

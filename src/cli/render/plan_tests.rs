@@ -37,12 +37,12 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
         architectures: vec!["x86_64".into()],
         vcpus: 0,
         memory_mib: 4096,
-        zones: cluster.zones.clone(),
+        zones: cluster.zones().to_vec(),
         free_plan: None,
         hypervisor: None,
     };
     let catalogue = Catalogue {
-        zones: cluster.zones.clone(),
+        zones: cluster.zones().to_vec(),
         machine_types: vec![machine_type("t3.medium"), machine_type("t3.large")],
         images: vec![Image {
             id: "ami-0a1b2c3d".into(),

@@ -30,7 +30,7 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
             continue;
         }
         page.blank();
-        page.flow(2, 4, vec![ink(Ink::Strong, &group.name), format!("  {}", rule(group, prepared.view.on_hosts)).into()]);
+        page.flow(2, 4, vec![ink(Ink::Strong, &group.name), format!("  {}", rule(group, prepared.view.refreshes)).into()]);
         let limit = if whole { of.len() } else { MACHINES };
         for machine in of.iter().take(limit) {
             let name = format!("{} ({})", machine.slot, machine.instance);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::apply::NodeInputs;
+use crate::cluster::Platform;
 use crate::operation::survey::{keys, survey};
 use crate::spec::Typed;
 
@@ -37,8 +38,10 @@ pub(super) async fn plan(
 }
 
 pub(super) async fn inputs(env: &Env, state: &State) -> Result<Option<Arc<NodeInputs>>, OperationError> {
-    if !state.model.is_on_hosts() {
-        return Ok(None);
-    }
-    Ok(Some(Arc::new(NodeInputs { cluster: state.with_leaving(&state.model), pki: keys(env, state).await?, in_place: true })))
+    Ok(match state.model.platform {
+        Platform::Ec2(_) => None,
+        Platform::Hosts => {
+            Some(Arc::new(NodeInputs { cluster: state.with_leaving(&state.model), pki: keys(env, state).await?, in_place: true }))
+        }
+    })
 }

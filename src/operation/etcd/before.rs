@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::bootstrap::{Barred, EtcdWork, Events, NodeError, NodeEvent, Nodes};
 use crate::clock::{Clock, Ids};
-use crate::cluster::{KubernetesVersion, Ssh};
+use crate::cluster::{KubernetesVersion, Platform, Ssh};
 use crate::inspect::Query;
 use crate::operation::OperationError;
 use crate::operation::session::{Env, MakeNodes};
@@ -75,8 +75,10 @@ impl SavingNodes {
         };
         let why = match self.next {
             Next::Upgraded(to) => format!("before {slot} was upgraded to {to}"),
-            Next::Replaced if site.fleet.cluster.is_on_hosts() => format!("before {slot} was refreshed"),
-            Next::Replaced => format!("before {slot} was replaced"),
+            Next::Replaced => match site.fleet.cluster.platform {
+                Platform::Ec2(_) => format!("before {slot} was replaced"),
+                Platform::Hosts => format!("before {slot} was refreshed"),
+            },
             Next::Configured if site.state.nodes.get(slot).is_some_and(|node| node.phase == NodePhase::Leaving) => {
                 format!("before {slot} left etcd")
             }

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 
 use crate::apply::{Event, Failure, NodeInputs, addresses, fleet_of, observe};
 use crate::bootstrap::Nodes;
-use crate::cluster::{KubernetesVersion, Role};
+use crate::cluster::{KubernetesVersion, Platform, Role};
 use crate::digest::hex;
 use crate::inspect::{self, EtcdStatus, Query};
 use crate::operation::OperationError;
@@ -87,8 +87,10 @@ impl LiveCluster {
         let mut fleet = fleet_of(&state, &inputs, &addresses(&instances));
         let live: BTreeSet<&str> = instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();
         // A host that is to leave counts no more, so that a restore can do without a dead one.
-        let is_wanted =
-            |machine: &Machine| !state.model.is_on_hosts() || state.model.hosts().any(|(_, host)| host.name == machine.node);
+        let is_wanted = |machine: &Machine| match state.model.platform {
+            Platform::Ec2(_) => true,
+            Platform::Hosts => state.model.hosts().any(|(_, host)| host.name == machine.node),
+        };
         fleet.machines.retain(|_, machine| live.contains(machine.instance.as_str()) && is_wanted(machine));
         let there: BTreeSet<String> = fleet.machines.keys().cloned().collect();
         fleet.ready_control_planes.retain(|slot| there.contains(slot));

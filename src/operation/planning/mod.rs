@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crate::apply::observe::{catalogue, mark_unreachable, observe, observe_settled};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{Calls, Scope};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Platform};
 use crate::desired::tags;
 use crate::digest::sha256;
 use crate::observed::{Account, Catalogue, Observed};
@@ -166,12 +166,13 @@ pub(super) async fn make_plan(
     let is_new = opened.held.is_none();
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
-    let Read { observed, catalogue, errors, warnings, newer } = if cluster.is_on_hosts() {
-        let Survey { observed, errors, warnings, .. } =
-            Box::pin(survey(env, Some(cluster), !request.is_roll, &mut state)).await?;
-        Read { observed, errors, warnings, catalogue: None, newer: vec![] }
-    } else {
-        read(env, opened, request, &state).await?
+    let Read { observed, catalogue, errors, warnings, newer } = match cluster.platform {
+        Platform::Ec2(_) => read(env, opened, request, &state).await?,
+        Platform::Hosts => {
+            let Survey { observed, errors, warnings, .. } =
+                Box::pin(survey(env, Some(cluster), !request.is_roll, &mut state)).await?;
+            Read { observed, errors, warnings, catalogue: None, newer: vec![] }
+        }
     };
     let user_data = user_data_of(cluster)?;
     let input = Input {

@@ -26,7 +26,7 @@ use crate::apply::resume::{Settled, adopt};
 use crate::apply::{Event, NodeInputs, Outcome, Sink};
 use crate::cloud::Calls;
 use crate::cluster::policy::EtcdVersion;
-use crate::cluster::{Cluster, KubernetesVersion, Role};
+use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
 use crate::desired::{ResourceId, Slot, desired};
 use crate::observed::Observed;
 use crate::operation::OperationError;
@@ -167,12 +167,20 @@ impl Site {
 
     /// Machines stay where they are, and come back.
     fn is_in_place(&self) -> bool {
-        self.to.is_some() || self.cluster.is_on_hosts()
+        self.to.is_some() || self.refreshes()
+    }
+
+    /// Whether machines that need an update are refreshed in place instead of being replaced.
+    fn refreshes(&self) -> bool {
+        match self.cluster.platform {
+            Platform::Ec2(_) => false,
+            Platform::Hosts => true,
+        }
     }
 
     async fn add_outdated(&mut self, env: &Env, state: &State) -> Result<(), OperationError> {
         // A host that wants a reboot is behind anyway, and its containerd is its owner's.
-        if self.request.outdated && !self.cluster.is_on_hosts() {
+        if self.request.outdated && !self.refreshes() {
             for (instance, reasons) in outdated(env, state, &self.observed).await? {
                 self.behind.entry(instance).or_default().extend(reasons);
             }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Change, Elb, RecordChange, Ref};
-use crate::cluster::Role;
+use crate::cluster::{Platform, Role};
 use crate::desired::dns::names;
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Observed;
@@ -33,12 +33,15 @@ pub(super) fn plan_of(site: &Site, state: &State, observed: &Observed, step: &St
         Work::Join => made(site, state, step, |action| matches!(action.work, Does::Node { .. })).map(of),
         Work::Clear if !live => one(NodeTask::Forget),
         Work::Clear | Work::Terminate => ended(state, &slot).map(of),
-        Work::Publish if site.cluster.is_on_hosts() => Ok(of(workers(site, state, NodeTask::Point))),
-        Work::Withdraw if site.cluster.is_on_hosts() => Ok(of(workers(site, state, NodeTask::Divert))),
         Work::Refresh => one(NodeTask::Refresh),
         Work::Replace => replaced(site, state, &slot).map(of),
-        Work::Publish => records(site, state, observed, &step.slot, true).map(|action| of(vec![action])),
-        Work::Withdraw => records(site, state, observed, &step.slot, false).map(|action| of(vec![action])),
+        Work::Publish | Work::Withdraw => {
+            let publish = step.work == Work::Publish;
+            match site.cluster.platform {
+                Platform::Ec2(_) => records(site, state, observed, &step.slot, publish).map(|action| of(vec![action])),
+                Platform::Hosts => Ok(of(workers(site, state, if publish { NodeTask::Point } else { NodeTask::Divert }))),
+            }
+        }
         Work::Snapshot => one(NodeTask::Snapshot),
         Work::MoveLeader { .. } => one(NodeTask::MoveLeader),
         Work::Cordon => {
@@ -77,7 +80,10 @@ fn workers(site: &Site, state: &State, task: NodeTask) -> Vec<Action> {
 
 /// An address is recorded as withdrawn before the workers are told, so a killed run may have left some out.
 fn not_diverted(site: &Site, state: &State, plane: &str) -> Vec<Action> {
-    let is_withdrawn = site.cluster.is_on_hosts() && state.nodes.get(plane).is_some_and(|node| node.withdrawn.is_some());
+    let is_withdrawn = match site.cluster.platform {
+        Platform::Ec2(_) => false,
+        Platform::Hosts => state.nodes.get(plane).is_some_and(|node| node.withdrawn.is_some()),
+    };
     let record = state.resources.get(&ResourceId::Instance(plane.into())).filter(|_| is_withdrawn);
     let Some(address) = record.and_then(|record| record.private_address.as_ref()) else { return vec![] };
     state

@@ -34,7 +34,7 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
             drain_timeout: Time::from(group.rolling_update.drain_timeout),
             force_drain: group.rolling_update.on_drain_timeout == DrainEnd::Force,
             replace: group.rolling_update.upgrade == UpgradeBy::Replace,
-            zones: group.zones.clone(),
+            zones: group.zones().to_vec(),
             selected: is_selected(site, group),
             refused: memory.refused.get(&group.name).cloned(),
         }
@@ -47,7 +47,7 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
         to: site.to,
         then: site.then,
         etcd: site.etcd,
-        on_hosts: site.cluster.is_on_hosts(),
+        refreshes: site.refreshes(),
         balanced: site.observed.behind_balancer().is_some(),
         in_update: site.request.dead.then(|| site.cluster.name.clone()),
         ..View::default()
@@ -101,7 +101,7 @@ fn come_back(site: &Site, seen: &Seen, view: &mut View) {
 /// Machines that are recorded, with the instance of each: those that are there, then those that are gone.
 fn machines<'a>(site: &Site, state: &'a State) -> Vec<(Slot, String, Option<&'a Node>)> {
     let known = slots(&site.cluster, &site.observed, state);
-    let slot_of = |text: &str| known.get(text).cloned().or_else(|| Slot::read(text, &site.cluster.region));
+    let slot_of = |text: &str| known.get(text).cloned().or_else(|| Slot::read(text, site.cluster.region()));
     let mut all = vec![];
     for (resource, record) in &state.resources {
         let ResourceId::Instance(text) = resource else { continue };
@@ -196,7 +196,7 @@ fn machine(
         let mut records = seen.records.iter().filter(|record| record.name == *name && record.kind == "A");
         address.is_some_and(|address| records.any(|record| record.values.contains(address)))
     };
-    let published = if view.on_hosts {
+    let published = if view.refreshes {
         withdrawn.is_none()
     } else if seen.records.iter().any(|record| record.name == names.api && record.alias_zone.is_some()) {
         has(&names.api_internal, private)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use futures::StreamExt as _;
 
 use super::{Examination, NodeRow, Problem, Validation, findings};
+use crate::cluster::Platform;
 use crate::inspect::{Look, Query, Vitals};
 use crate::remedy::{self, Fact};
 
@@ -92,9 +93,9 @@ impl Examination<'_> {
     }
 
     async fn fails_status_check(&self, instance: &str) -> Fact<bool> {
-        let ask = async || match self.state.model.is_on_hosts() {
-            true => Fact::Unknown("a host has none".into()),
-            false => self.cloud.unreachable().await.map_or_else(|error| Fact::Unknown(error.to_string()), Fact::Known),
+        let ask = async || match self.state.model.platform {
+            Platform::Hosts => Fact::Unknown("a host has none".into()),
+            Platform::Ec2(_) => self.cloud.unreachable().await.map_or_else(|error| Fact::Unknown(error.to_string()), Fact::Known),
         };
         match self.impaired.get_or_init(ask).await {
             Fact::Known(impaired) => Fact::Known(impaired.contains_key(instance)),
@@ -118,12 +119,12 @@ impl Examination<'_> {
             }
         }
         let (slot, why) = unasked.first_key_value()?;
-        let next = match model.is_on_hosts() {
-            true => format!(
+        let next = match model.platform {
+            Platform::Hosts => format!(
                 "see whether it is on, and in reach from here:  {} true",
                 self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
             ),
-            false => {
+            Platform::Ec2(_) => {
                 let access: Vec<String> = model.ssh.access.iter().map(ToString::to_string).collect();
                 let access = if access.is_empty() { "nobody".into() } else { access.join(", ") };
                 format!(

@@ -1,16 +1,16 @@
 //! Whether names and addresses lead to the API, and the API servers to etcd.
 
 use super::{Examination, Problem};
-use crate::cluster::Role;
+use crate::cluster::{Platform, Role};
 use crate::desired::ResourceId;
 use crate::inspect::{Etcd, Query};
 
 impl Examination<'_> {
     pub(super) async fn ways(&self, answering: &[String]) -> Vec<Problem> {
         let model = &self.state.model;
-        let mut problems = match model.is_on_hosts() {
-            true => Vec::from_iter(self.endpoint(answering).await),
-            false => {
+        let mut problems = match model.platform {
+            Platform::Hosts => Vec::from_iter(self.endpoint(answering).await),
+            Platform::Ec2(_) => {
                 let names = crate::desired::dns::names(model);
                 // Users take this name, and machines the internal one.
                 let public = model.api.load_balancer.is_none().then(|| self.records(&names.api, names.api_public, answering));

@@ -81,7 +81,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
 /// How far the instance in a slot has come, and why it leaves.
 fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
     let phase = builder.input.recorded.nodes.get(name).filter(|node| node.instance == id)?.phase;
-    let slot = Slot::read(name, &builder.input.cluster.region)?;
+    let slot = Slot::read(name, builder.input.cluster.region())?;
     let before = builder.input.previous.and_then(|cluster| cluster.group(&slot.group)).map(|group| group.count);
     let reason = match (before, builder.input.cluster.group(&slot.group)) {
         (_, None) => format!("instance group {} left the spec", slot.group),

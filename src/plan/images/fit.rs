@@ -1,6 +1,6 @@
 //! Whether machines of a type and an image can become what their group is for: known before they cost anything.
 
-use crate::cluster::{InstanceGroup, Role};
+use crate::cluster::{InstanceGroup, Launch, Role};
 use crate::observed::{Catalogue, Image, MachineType};
 use crate::plan::builder::Builder;
 
@@ -40,16 +40,16 @@ pub(super) fn machine_type(builder: &mut Builder<'_>, group: &InstanceGroup, mac
     }
 }
 
-pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, image: &Image) {
+pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, image: &Image) {
     let of_group = format!("instance group {}: image {} ({})", group.name, image.name, image.id);
-    if group.volume.size_gib < image.volume_gib {
+    if launch.volume.size_gib < image.volume_gib {
         builder.error(
-            format!("{of_group} does not fit on a volume of {} GiB", group.volume.size_gib),
+            format!("{of_group} does not fit on a volume of {} GiB", launch.volume.size_gib),
             format!("set volume.size_gib of the instance group to {} or more", image.volume_gib),
         );
     }
     let port = builder.input.cluster.ssh.port;
-    if port != 22 && matches!(group.image, crate::cluster::Image::Ami(_)) {
+    if port != 22 && group.image_alias().is_none() {
         builder.plan.warnings.push(format!(
             "{of_group}: its SSH server has to listen at port {port} by itself; only that of an image named by its alias is told ssh.port"
         ));
@@ -94,8 +94,9 @@ pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
     if builder.input.recorded.applied > 0 {
         return;
     }
-    let of = |group: &InstanceGroup| catalogue.machine_types.iter().find(|known| known.name == group.machine_type);
-    let types = || cluster.groups.iter().filter(|group| group.count > 0).filter_map(|group| Some((group, of(group)?)));
+    let of = |launch: &Launch| catalogue.machine_types.iter().find(|known| known.name == launch.machine_type);
+    let types =
+        || cluster.launches().filter(|(group, _)| group.count > 0).filter_map(|(group, launch)| Some((group, of(launch)?)));
     let vcpus = |wanted: fn(&str) -> bool| -> u32 {
         types().filter(|(_, known)| wanted(&known.name)).map(|(group, known)| known.vcpus.saturating_mul(group.count)).sum()
     };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{is_of, key};
-use crate::cluster::{Cluster, Image, ImageAlias, InstanceGroup};
+use crate::cluster::{Cluster, ImageAlias, InstanceGroup};
 use crate::observed;
 use crate::recorded::{PinnedImage, State};
 
@@ -24,10 +24,7 @@ fn pinned<'a>(
     cluster: &'a Cluster,
     recorded: &'a State,
 ) -> impl Iterator<Item = (&'a InstanceGroup, ImageAlias, &'a PinnedImage)> {
-    cluster.groups.iter().filter_map(move |group| match &group.image {
-        Image::Alias(alias) => Some((group, *alias, recorded.images.get(&key(group))?)),
-        Image::Ami(_) => None,
-    })
+    cluster.launches().filter_map(move |(group, launch)| Some((group, group.image_alias()?, recorded.images.get(&key(launch))?)))
 }
 
 /// Owners and name patterns to ask for; nothing where no alias is pinned.
@@ -66,6 +63,6 @@ pub fn told(cluster: &Cluster, recorded: &State, images: &[observed::Image]) -> 
 
 /// Has the aliases of the cluster's groups looked up again.
 pub fn unpin(cluster: &Cluster, recorded: &mut State) {
-    let of_alias = cluster.groups.iter().filter(|group| matches!(group.image, Image::Alias(_)));
-    of_alias.for_each(|group| drop(recorded.images.remove(&key(group))));
+    let of_alias = cluster.launches().filter(|(group, _)| group.image_alias().is_some());
+    of_alias.for_each(|(_, launch)| drop(recorded.images.remove(&key(launch))));
 }

@@ -93,7 +93,7 @@ fn larger(wanted: u32) -> Option<u32> {
 pub(super) fn spread(builder: &mut Builder<'_>) {
     let Some(previous) = builder.input.previous else { return };
     for group in &builder.input.cluster.groups {
-        if previous.group(&group.name).is_none_or(|before| (&before.zones, before.count) == (&group.zones, group.count)) {
+        if previous.group(&group.name).is_none_or(|before| (before.zones(), before.count) == (group.zones(), group.count)) {
             continue;
         }
         let zones = |taken| slots(group, taken, builder.slots.closed).into_iter().map(|slot| slot.zone).collect::<Vec<_>>();
@@ -101,7 +101,7 @@ pub(super) fn spread(builder: &mut Builder<'_>) {
         let is = zones(builder.slots.taken);
         if is != zones(&none) {
             let counts: Vec<String> =
-                group.zones.iter().map(|zone| format!("{} in {zone}", is.iter().filter(|is| *is == zone).count())).collect();
+                group.zones().iter().map(|zone| format!("{} in {zone}", is.iter().filter(|is| *is == zone).count())).collect();
             builder.plan.warnings.push(format!(
                 "instance group {}: machines stay in their zones ({}); new machines go to the zone that has the fewest",
                 group.name,

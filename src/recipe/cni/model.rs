@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Cni, Packages};
+use crate::cluster::{Cluster, Cni, Packages, Platform};
 
 /// Name of the release's manifest beside the kustomization, which may name nothing outside of its folder.
 pub(crate) const MANIFEST: &str = "release.yaml";
@@ -120,8 +120,12 @@ pub(crate) fn calico(cluster: &Cluster) -> Settings {
 /// A second patch, for the network between hosts. Flannel would take the interface of the default route.
 pub(crate) fn underlay(cluster: &Cluster) -> Option<Settings> {
     let env = json!([{"name": "FLANNELD_IFACE", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]);
+    let may_have_several_interfaces = match cluster.platform {
+        Platform::Ec2(_) => false,
+        Platform::Hosts => true,
+    };
     match (cluster.network.cni, cluster.network.underlay.mtu) {
-        (Cni::Flannel, _) if cluster.is_on_hosts() => Some(Settings {
+        (Cni::Flannel, _) if may_have_several_interfaces => Some(Settings {
             api_version: "apps/v1",
             kind: "DaemonSet",
             metadata: Name { name: "kube-flannel-ds", namespace: "kube-flannel" },

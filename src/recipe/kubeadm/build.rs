@@ -8,7 +8,7 @@ use super::model::*;
 use super::patches;
 use crate::cluster::components::lay_over;
 use crate::cluster::serving::CA_FILE;
-use crate::cluster::{API_PORT, Cluster, Fields, InstanceGroup, KubeadmApi, Role, Taint, policy};
+use crate::cluster::{API_PORT, Cluster, Fields, InstanceGroup, KubeadmApi, Machines, Role, Taint, policy};
 use crate::recipe::Machine;
 use crate::secret::Secret;
 
@@ -144,8 +144,11 @@ fn registration(place: Place<'_>, api: KubeadmApi) -> NodeRegistration {
         effect: taint.effect.as_str().into(),
     });
     let mut args = vec![("node-ip", place.machine.private_address.clone())];
-    if !place.cluster.is_on_hosts() && (place.machine.instance.starts_with("i-") || place.machine.instance.starts_with('<')) {
-        args.push(("provider-id", format!("aws:///{}/{}", place.machine.zone, place.machine.instance)));
+    match place.group.machines {
+        Machines::Instances(_) if place.machine.instance.starts_with("i-") || place.machine.instance.starts_with('<') => {
+            args.push(("provider-id", format!("aws:///{}/{}", place.machine.zone, place.machine.instance)));
+        }
+        Machines::Instances(_) | Machines::Hosts(_) => {}
     }
     let ignored: std::collections::BTreeSet<String> = place
         .cluster

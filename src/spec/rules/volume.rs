@@ -1,6 +1,5 @@
 //! What EBS allows of a volume's speed (EBS user guide, "Amazon EBS volume types").
 
-use crate::spec::build::default_size_gib;
 use crate::spec::file::{GroupKeys, SpecFile};
 use crate::spec::problem::{Code, Fault, Findings};
 
@@ -13,7 +12,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
 fn speed(group: &GroupKeys, findings: &mut Findings) {
     let (Some(volume), Some(role)) = (group.volume.as_ref().map(|at| &at.value), &group.role) else { return };
     let Some(kind) = volume.kind.as_ref().map(|at| at.value.0.as_str()) else { return };
-    let size = volume.size_gib.as_ref().map_or(default_size_gib(role.value), |at| at.value.0);
+    let size = volume.size_gib.as_ref().map_or(role.value.default_volume_gib(), |at| at.value.0);
     let allowed = match kind {
         "gp3" => Some((3000, (500 * size).min(80_000))),
         "io1" => Some((100, (50 * size).min(64_000))),

@@ -149,7 +149,7 @@ fn floors(from: &Cluster, to: &Cluster, is_rolling: bool) -> BTreeMap<String, us
         let groups = cluster.groups_of(Role::Node).filter(|group| name.is_empty() || group.name == name);
         groups.fold((0, 0), |(count, missing), group| {
             let (_, unavailable) = resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
-            (count + group.count, missing + unavailable.max(u32::from(is_rolling && cluster.is_on_hosts())))
+            (count + group.count, missing + unavailable.max(u32::from(is_rolling && cluster.hosts().next().is_some())))
         })
     };
     let floor = |name: &str| {
@@ -225,7 +225,7 @@ async fn ends_as_new(watched: &Watched, point: &Point, to: &Cluster, said: &str)
     }
     let Some(fresh) = created(&point.to).await else {
         // The bundle of these tests has no programs, which a new host notices.
-        let needs_bundle = to.is_on_hosts() && matches!(to.packages, kubewright::cluster::Packages::Bundle(_));
+        let needs_bundle = to.hosts().next().is_some() && matches!(to.packages, kubewright::cluster::Packages::Bundle(_));
         return if needs_bundle { Ok(()) } else { Err("no cluster can be created of this spec".into()) };
     };
     let [is, wanted] = [&watched.world, &fresh.world].map(|world| account(world, said));

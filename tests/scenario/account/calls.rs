@@ -32,7 +32,7 @@ struct Machines {
 impl Nodes for Machines {
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         if let (NodeTask::Prepare, Some(machine)) = (task, fleet.machines.get(slot)) {
-            let machine_type = &fleet.group_of(machine).unwrap().machine_type;
+            let machine_type = &fleet.group_of(machine).unwrap().launch().unwrap().machine_type;
             let keys = self.watch.host_keys(&machine.instance, machine_type, &|_| {}).await;
             let keys = keys.map_err(|cause| NodeError::lost(slot, &machine.private_address, "ssh".into(), cause, 0))?;
             assert!(!keys.is_empty());

@@ -1,0 +1,142 @@
+//! Where a cluster runs, and what the machines of a group are.
+//!
+//! Code that depends on either takes it apart with an exhaustive `match`, so that the compiler names every place that a new
+//! variant touches.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Cluster, Host, Image, InstanceGroup, Selector, is_default};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Aws", into = "Aws")]
+pub enum Platform {
+    /// kubewright creates the network and the machines.
+    Ec2(Aws),
+    /// The machines exist, and there is no AWS account.
+    Hosts,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Aws {
+    pub region: String,
+    /// Availability zones of `region`, in the order of the spec, without repeats.
+    pub zones: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Machines {
+    /// EC2 instances that kubewright launches one by one.
+    Instances(Box<Launch>),
+    Hosts(Vec<Host>),
+}
+
+/// How the EC2 instances of a group are launched.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Launch {
+    /// A subset of the cluster's zones, in their order; never empty.
+    pub zones: Vec<String>,
+    pub machine_type: String,
+    pub image: Image,
+    pub volume: Volume,
+    pub tags: BTreeMap<String, String>,
+    /// The name of an existing IAM instance profile.
+    pub instance_profile: Option<String>,
+    /// `HttpPutResponseHopLimit` of the instance metadata service; 1 keeps pods away from it.
+    pub metadata_hop_limit: u8,
+    /// Existing security groups, in addition to that of the role; sorted.
+    pub security_groups: Vec<Selector>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Volume {
+    pub size_gib: u32,
+    /// `gp3`, `gp2`, `io1`, `io2`.
+    pub kind: String,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tuning: Tuning,
+}
+
+/// What is left to AWS unless a spec says it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Tuning {
+    pub iops: Option<u32>,
+    /// MiB a second.
+    pub throughput: Option<u32>,
+    pub kms_key: Option<String>,
+}
+
+impl Cluster {
+    /// The AWS region. Hosts have none: it is empty in their state and in their plans.
+    pub fn region(&self) -> &str {
+        match &self.platform {
+            Platform::Ec2(aws) => &aws.region,
+            Platform::Hosts => "",
+        }
+    }
+
+    pub fn zones(&self) -> &[String] {
+        match &self.platform {
+            Platform::Ec2(aws) => &aws.zones,
+            Platform::Hosts => &[],
+        }
+    }
+
+    /// The groups whose machines EC2 launches.
+    pub fn launches(&self) -> impl Iterator<Item = (&InstanceGroup, &Launch)> {
+        self.groups.iter().filter_map(|group| Some((group, group.launch()?)))
+    }
+
+    pub fn hosts(&self) -> impl Iterator<Item = (&InstanceGroup, &Host)> {
+        self.groups.iter().flat_map(|group| group.hosts().iter().map(move |host| (group, host)))
+    }
+}
+
+impl InstanceGroup {
+    pub fn launch(&self) -> Option<&Launch> {
+        match &self.machines {
+            Machines::Instances(launch) => Some(launch),
+            Machines::Hosts(_) => None,
+        }
+    }
+
+    #[cfg(any(test, feature = "stand-ins"))]
+    pub fn launch_mut(&mut self) -> Option<&mut Launch> {
+        match &mut self.machines {
+            Machines::Instances(launch) => Some(launch),
+            Machines::Hosts(_) => None,
+        }
+    }
+
+    pub fn hosts(&self) -> &[Host] {
+        match &self.machines {
+            Machines::Instances(_) => &[],
+            Machines::Hosts(hosts) => hosts,
+        }
+    }
+
+    /// The availability zones that the group's instances are spread over.
+    pub fn zones(&self) -> &[String] {
+        self.launch().map_or(&[], |launch| &launch.zones)
+    }
+
+    /// The alias by which the spec names the group's image, if it does.
+    pub fn image_alias(&self) -> Option<super::ImageAlias> {
+        match self.launch()?.image {
+            Image::Alias(alias) => Some(alias),
+            Image::Ami(_) => None,
+        }
+    }
+
+    /// The same group without any machine.
+    #[must_use]
+    pub fn emptied(&self) -> Self {
+        let machines = match &self.machines {
+            Machines::Instances(launch) => Machines::Instances(launch.clone()),
+            Machines::Hosts(_) => Machines::Hosts(vec![]),
+        };
+        Self { count: 0, machines, ..self.clone() }
+    }
+}
