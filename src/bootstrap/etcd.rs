@@ -15,6 +15,7 @@ use super::ssh::{Call, Output, Stdin};
 use super::{Events, NodeError, NodeEvent, SshNodes};
 use crate::clean;
 use crate::cluster::{Marks, Role};
+use crate::inspect::etcdctl;
 use crate::recipe::Fleet;
 use crate::recipe::kubeadm::{Place, encryption_file};
 use crate::recipe::template::render;
@@ -173,18 +174,9 @@ impl Saved {
             revision: u64,
             total_key: u64,
         }
-        #[derive(Deserialize)]
-        struct Member {
-            #[serde(rename = "Status")]
-            status: Version,
-        }
-        #[derive(Deserialize)]
-        struct Version {
-            version: String,
-        }
-        let of = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        let of = |name: &str| etcdctl::answer(text, name);
         let status: Status = serde_json::from_str(of("status")?).ok()?;
-        let members: Vec<Member> = serde_json::from_str(of("local")?).ok()?;
+        let members = etcdctl::endpoints(text, "local");
         let sha256 = of("sha256")?.trim().to_owned();
         let is_digest = sha256.len() == 64 && sha256.bytes().all(|byte| byte.is_ascii_hexdigit());
         is_digest.then_some(Self {

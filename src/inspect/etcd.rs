@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
-
-use super::Member;
-use super::vitals::etcd;
+use super::etcdctl::{self, Member};
 use crate::cluster::policy::{EtcdVersion, etcd_version};
 
 /// What a control plane said; `None` where it did not say.
@@ -20,41 +17,16 @@ pub struct Etcd {
     pub versions: BTreeMap<String, EtcdVersion>,
 }
 
-#[derive(Deserialize)]
-struct Answer {
-    #[serde(rename = "Status")]
-    status: Status,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Status {
-    header: Header,
-    version: String,
-    leader: u64,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Header {
-    member_id: u64,
-}
-
 impl Etcd {
     pub fn parse(text: &str) -> Self {
-        let of = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-        let health = of("health").filter(|text| serde_json::from_str::<Vec<serde_json::Value>>(text).is_ok());
-        let answers: Vec<Answer> = of("status").and_then(|status| serde_json::from_str(status).ok()).unwrap_or_default();
-        let version = |status: &Status| Some((format!("{:x}", status.header.member_id), etcd_version(&status.version)?));
-        let versions = answers.iter().filter_map(|answer| version(&answer.status)).collect();
-        let leaders: Vec<u64> = answers.into_iter().map(|answer| answer.status.leader).filter(|leader| *leader != 0).collect();
-        // Members that do not agree have no leader now.
-        let leader = leaders.first().filter(|first| leaders.iter().all(|leader| leader == *first));
+        let endpoints = etcdctl::endpoints(text, "status");
+        let version = |status: &etcdctl::Status| Some((status.member_id(), etcd_version(&status.version)?));
         Self {
-            members: of("members").and_then(|members| etcd(members, health)),
-            leader: leader.map(|leader| format!("{leader:x}")),
-            health: health.is_some(),
-            versions,
+            members: etcdctl::members(text),
+            leader: etcdctl::leader(&endpoints),
+            health: etcdctl::answer(text, "health")
+                .is_some_and(|json| serde_json::from_str::<Vec<serde_json::Value>>(json).is_ok()),
+            versions: endpoints.iter().filter_map(|endpoint| version(&endpoint.status)).collect(),
         }
     }
 }

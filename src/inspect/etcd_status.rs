@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::vitals;
+use super::etcdctl::{self, Endpoint, Member, Status, endpoints, member_id};
 use crate::clean::line as clean;
+use crate::cluster::Quorum;
 
 /// etcd, as one of its members tells it. `None` where nobody said.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -57,35 +58,6 @@ pub struct Alarm {
 }
 
 #[derive(Deserialize)]
-struct Answer {
-    #[serde(rename = "Endpoint")]
-    endpoint: String,
-    #[serde(rename = "Status")]
-    status: Status,
-}
-
-#[derive(Clone, Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct Status {
-    header: Header,
-    version: String,
-    db_size: Option<u64>,
-    db_size_in_use: Option<u64>,
-    leader: u64,
-    raft_term: Option<u64>,
-    raft_index: Option<u64>,
-    raft_applied_index: Option<u64>,
-    is_learner: bool,
-}
-
-#[derive(Clone, Deserialize, Default)]
-#[serde(default)]
-struct Header {
-    member_id: u64,
-    revision: Option<u64>,
-}
-
-#[derive(Deserialize)]
 struct Alarms {
     #[serde(default)]
     alarms: Vec<Raised>,
@@ -102,24 +74,18 @@ struct Raised {
 impl EtcdStatus {
     /// From what control planes said, each with its slot. `slots`: by instance.
     pub fn parse(said: &[(String, String)], slots: &BTreeMap<String, String>) -> Self {
-        let of =
-            |text: &str, name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).map(str::to_owned);
-        let answers = |text: &str, name: &str| -> Vec<Answer> {
-            of(text, name).and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default()
-        };
         // Each control plane asked the member of its own machine.
-        let own: Vec<(&str, Answer)> =
-            said.iter().filter_map(|(slot, text)| Some((slot.as_str(), answers(text, "local").into_iter().next()?))).collect();
-        let listed = said.iter().find_map(|(_, text)| {
-            let members = vitals::etcd(&of(text, "members")?, of(text, "health").as_deref())?;
-            Some((members, answers(text, "status"), of(text, "alarms")))
-        });
+        let own: Vec<(&str, Endpoint)> =
+            said.iter().filter_map(|(slot, text)| Some((slot.as_str(), endpoints(text, "local").into_iter().next()?))).collect();
+        let listed = said
+            .iter()
+            .find_map(|(_, text)| Some((etcdctl::members(text)?, endpoints(text, "status"), etcdctl::answer(text, "alarms"))));
         let answers = listed.is_some();
         let (members, all, alarms) = match listed {
             Some((members, all, alarms)) => {
-                let of_id = |id: &str| all.iter().map(|answer| &answer.status).find(|status| hex(status.header.member_id) == id);
-                let row = |member: vitals::Member| {
-                    let is_it = |status: &&Status| hex(status.header.member_id) == member.id;
+                let of_id = |id: &str| all.iter().map(|answer| &answer.status).find(|status| status.member_id() == id);
+                let row = |member: Member| {
+                    let is_it = |status: &&Status| status.member_id() == member.id;
                     let status = of_id(&member.id).or_else(|| own.iter().map(|(_, answer)| &answer.status).find(is_it));
                     MemberStatus {
                         slot: slots.get(&member.name).cloned().unwrap_or_default(),
@@ -139,8 +105,8 @@ impl EtcdStatus {
                 (rows, all, alarms)
             }
             None => {
-                let row = |(slot, answer): &(&str, Answer)| MemberStatus {
-                    id: hex(answer.status.header.member_id),
+                let row = |(slot, answer): &(&str, Endpoint)| MemberStatus {
+                    id: answer.status.member_id(),
                     slot: (*slot).to_owned(),
                     name: slots.iter().find(|(_, of)| of == slot).map(|(name, _)| name.clone()).unwrap_or_default(),
                     learner: answer.status.is_learner,
@@ -150,13 +116,11 @@ impl EtcdStatus {
                 (own.iter().map(row).collect(), vec![], None)
             }
         };
-        let leaders: Vec<u64> = all.iter().map(|answer| answer.status.leader).filter(|leader| *leader != 0).collect();
-        // Members that do not agree have no leader now.
-        let leader = leaders.first().filter(|first| leaders.iter().all(|leader| leader == *first)).map(|leader| hex(*leader));
+        let leader = etcdctl::leader(&all);
         Self { answers, ..Self::default() }.filled(
             members,
             leader,
-            alarms.as_deref(),
+            alarms,
             all.iter().chain(own.iter().map(|(_, answer)| answer)),
         )
     }
@@ -166,7 +130,7 @@ impl EtcdStatus {
         mut members: Vec<MemberStatus>,
         leader: Option<String>,
         alarms: Option<&str>,
-        told: impl Iterator<Item = &'a Answer>,
+        told: impl Iterator<Item = &'a Endpoint>,
     ) -> Self {
         let farthest = members.iter().filter_map(|member| member.applied).max();
         for member in &mut members {
@@ -175,12 +139,13 @@ impl EtcdStatus {
         }
         self.voters = members.iter().filter(|member| !member.learner).count();
         self.healthy = members.iter().filter(|member| member.healthy).count();
-        self.quorum = self.voters / 2 + 1;
-        self.may_lose = self.healthy.saturating_sub(self.quorum);
-        self.revision =
-            told.filter(|answer| !answer.endpoint.is_empty()).filter_map(|answer| answer.status.header.revision).max();
+        let quorum = Quorum { voters: self.voters, healthy: self.healthy };
+        (self.quorum, self.may_lose) = (quorum.needed(), quorum.failure_tolerance());
+        self.revision = told.filter(|answer| !answer.url.is_empty()).filter_map(|answer| answer.status.header.revision).max();
         let raised: Option<Alarms> = alarms.and_then(|json| serde_json::from_str(json).ok());
-        let name = |id: u64| members.iter().find(|member| member.id == hex(id)).map_or(hex(id), |member| member.name.clone());
+        let name = |id: u64| {
+            members.iter().find(|member| member.id == member_id(id)).map_or(member_id(id), |member| member.name.clone())
+        };
         let kind = |alarm: u64| match alarm {
             1 => "NOSPACE".to_owned(),
             2 => "CORRUPT".to_owned(),
@@ -193,7 +158,7 @@ impl EtcdStatus {
     }
 
     pub fn has_quorum(&self) -> bool {
-        self.answers && self.healthy >= self.quorum && self.voters > 0
+        self.answers && Quorum { voters: self.voters, healthy: self.healthy }.is_kept()
     }
 }
 
@@ -207,10 +172,6 @@ fn told(status: Option<&Status>) -> MemberStatus {
         applied: status.raft_applied_index.or(status.raft_index),
         ..MemberStatus::default()
     }
-}
-
-fn hex(id: u64) -> String {
-    format!("{id:x}")
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod certificates;
 mod deprecated;
 mod etcd;
 mod etcd_status;
+pub mod etcdctl;
 mod look;
 mod news;
 mod vitals;
@@ -20,9 +21,10 @@ pub use certificates::certificates;
 pub use deprecated::{Api, Deprecated};
 pub use etcd::Etcd;
 pub use etcd_status::{Alarm, EtcdStatus, MemberStatus};
+pub use etcdctl::Member;
 pub use look::{CLOCK_LIMIT, CRASHES, Cause, Look};
 pub use news::News;
-pub use vitals::{AddOn, Dns, Lease, Member, Request, Vitals};
+pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
 
 /// A question to a machine, most of them asked with `kubectl` on a control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,9 @@
 //! whatever is not understood is unknown, never wrong.
 
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+
+use super::etcdctl::{self, Member};
 
 use crate::clean::line as clean;
 
@@ -15,20 +17,6 @@ pub struct Vitals {
     pub pending: Vec<Request>,
     pub leases: Vec<Lease>,
     pub dns: Option<Dns>,
-}
-
-/// A member of etcd, as its cluster lists it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Member {
-    /// As `etcdctl member remove` takes it.
-    pub id: String,
-    /// The machine's instance id; empty while a member has been added but never started.
-    pub name: String,
-    pub address: String,
-    pub learner: bool,
-    pub healthy: bool,
-    /// Why it is not.
-    pub error: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -64,34 +52,6 @@ pub struct Dns {
     pub error: String,
 }
 
-#[derive(Deserialize)]
-struct Members {
-    members: Vec<ListedMember>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ListedMember {
-    #[serde(rename = "ID")]
-    id: u64,
-    #[serde(default)]
-    name: String,
-    #[serde(default, rename = "peerURLs")]
-    peers: Vec<String>,
-    #[serde(default, rename = "clientURLs")]
-    clients: Vec<String>,
-    #[serde(default)]
-    is_learner: bool,
-}
-
-#[derive(Deserialize)]
-struct Health {
-    endpoint: String,
-    health: bool,
-    #[serde(default)]
-    error: String,
-}
-
 impl Vitals {
     pub fn parse(text: &str) -> Self {
         let of = |name: &'static str| text.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' '));
@@ -109,43 +69,13 @@ impl Vitals {
             _ => None,
         });
         Self {
-            etcd: of("members").next().and_then(|members| etcd(members, of("health").next())),
+            etcd: etcdctl::members(text),
             addons: addons.filter(|_| asked),
             pending: pending.collect(),
             leases: leases.collect(),
             dns: of("dns").next().and_then(dns),
         }
     }
-}
-
-pub(super) fn etcd(members: &str, health: Option<&str>) -> Option<Vec<Member>> {
-    let members: Members = serde_json::from_str(members).ok()?;
-    let health: Vec<Health> = health.and_then(|health| serde_json::from_str(health).ok()).unwrap_or_default();
-    let members = members.members.into_iter().map(|member| {
-        let endpoint = member.clients.first();
-        let seen = health.iter().find(|health| Some(&health.endpoint) == endpoint);
-        let error = match (endpoint, seen) {
-            (None, _) => "it has never started".to_owned(),
-            (Some(_), Some(health)) => clean(&health.error),
-            // `etcdctl` leaves learners out.
-            (Some(_), None) => String::new(),
-        };
-        let url = endpoint.or(member.peers.first()).cloned().unwrap_or_default();
-        Member {
-            id: format!("{:x}", member.id),
-            name: clean(&member.name),
-            address: clean(host(&url)),
-            learner: member.is_learner,
-            healthy: seen.map_or(endpoint.is_some(), |health| health.health),
-            error,
-        }
-    });
-    Some(members.collect())
-}
-
-fn host(url: &str) -> &str {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    rest.rsplit_once(':').map_or(rest, |(host, _)| host)
 }
 
 fn addon(line: &str) -> Option<AddOn> {

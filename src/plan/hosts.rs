@@ -1,6 +1,6 @@
 //! Hosts that come, are behind, or leave. No plan makes or ends one.
 
-use crate::cluster::{Host, Role};
+use crate::cluster::{Host, Quorum, Role};
 use crate::desired::ResourceId;
 use crate::desired::Slot;
 use crate::observed::Observed;
@@ -130,7 +130,7 @@ fn keep_quorum(builder: &mut Builder<'_>) {
     let (staying, going): (Vec<_>, Vec<_>) = members.partition(|(slot, ..)| builder.is_wanted(slot));
     let Some((first, ..)) = going.iter().find(|(slot, _, phase)| phase.serves() && !builder.is_dead(slot)) else { return };
     let dead: Vec<&str> = staying.iter().map(|(slot, ..)| *slot).filter(|slot| builder.is_dead(slot)).collect();
-    if !dead.is_empty() && dead.len() * 2 >= staying.len() {
+    if !dead.is_empty() && !Quorum::full(staying.len()).less(dead.len()).is_kept() {
         let dead = dead.join(", ");
         builder.error(
             format!("etcd would lose its quorum without host {first}: there is no answer from {dead}"),

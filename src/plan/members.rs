@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::change::{Change, Ref};
-use crate::cluster::{Platform, Role};
+use crate::cluster::{Platform, Quorum, Role};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::plan::action::{Call, Until, Work};
 use crate::plan::builder::{Builder, Input};
@@ -101,7 +101,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
         Platform::Ec2(_) => builder.exists(&ResourceId::Instance((*slot).into())),
         Platform::Hosts => builder.is_wanted(slot),
     };
-    if dead.is_empty() || dead.len() * 2 < voters.len() {
+    if dead.is_empty() || Quorum::full(voters.len()).less(dead.len()).is_kept() {
         return;
     }
     if !runs && !dead.iter().any(is_kept) {

@@ -4,35 +4,38 @@
 //! instance, in this order. Without room for a new machine the old one goes first, if the others keep the quorum. The old machine's
 //! member is removed before its instance ends: a member that is gone without having been removed still counts (kubeone#3577).
 
-use crate::rolling::{
-    Address, Cordon, Decision, Group, LOOK, Machine, Member, PATIENCE, Quorum, READY, Stage, Step, View, Work, in_work,
-};
-use crate::rolling::{Health, nodes};
+use crate::cluster::Quorum;
+use crate::rolling::gate::{self, machine_of, member_of, no_quorum};
+use crate::rolling::{Address, Cordon, Decision, Group, Machine, Member, PATIENCE, Stage, Step, View, Work, in_work, nodes};
 
 /// What control planes ask for next; done where they are at rest.
 pub(super) fn next(view: &View) -> Decision {
-    let site = Planes::new(view);
-    for machine in &site.planes {
+    let control = ControlPlane::new(view);
+    for machine in &control.planes {
         if let Some(work) = &machine.work {
             return in_work(view, machine, work);
         }
     }
-    if !site.selected().any(|group| site.is_restless(group)) {
+    if !control.selected().any(|group| control.needs_work(group)) {
         return Decision::Done;
     }
-    if let Some(machine) = site.planes.iter().find(|machine| view.is_stuck(machine)) {
+    if let Some(machine) = control.planes.iter().find(|machine| view.is_stuck(machine)) {
         return super::failed(view, machine);
     }
-    let Some(members) = &view.members else { return site.silent() };
-    site.tidy(members).or_else(|| site.join(members)).or_else(|| site.restore(members)).unwrap_or_else(|| site.replace(members))
+    let Some(members) = &view.members else { return gate::wait_for_member_list(view) };
+    control
+        .tidy(members)
+        .or_else(|| control.join(members))
+        .or_else(|| control.restore(members))
+        .unwrap_or_else(|| control.replace(members))
 }
 
-struct Planes<'a> {
+struct ControlPlane<'a> {
     view: &'a View,
     planes: Vec<&'a Machine>,
 }
 
-impl<'a> Planes<'a> {
+impl<'a> ControlPlane<'a> {
     fn new(view: &'a View) -> Self {
         let of_control = |machine: &&Machine| view.groups.get(machine.group).is_some_and(|group| group.control_plane);
         Self { view, planes: view.machines.iter().filter(of_control).collect() }
@@ -59,8 +62,8 @@ impl<'a> Planes<'a> {
         i64::try_from(live).unwrap_or(i64::MAX) - i64::from(count)
     }
 
-    fn is_restless(&self, group: usize) -> bool {
-        let orphan = self.view.members.iter().flatten().any(|member| self.machine_of(member).is_none());
+    fn needs_work(&self, group: usize) -> bool {
+        let orphan = self.view.members.iter().flatten().any(|member| machine_of(self.view, member).is_none());
         let machine = |machine: &Machine| {
             machine.stage != Stage::Joined
                 || machine.is_leaving()
@@ -70,28 +73,13 @@ impl<'a> Planes<'a> {
         orphan || self.surplus(group) != 0 || self.of(group).any(machine)
     }
 
-    fn machine_of(&self, member: &Member) -> Option<&'a Machine> {
-        self.planes.iter().copied().find(|machine| !machine.instance.is_empty() && machine.instance == member.instance)
-    }
-
-    fn silent(&self) -> Decision {
-        let until = self.view.told + PATIENCE;
-        match self.view.now < until {
-            true => Decision::Wait { what: "etcd to tell its members".into(), until },
-            false => Decision::blocked(
-                "etcd does not tell its members, so nothing may be taken from it or added to it",
-                "kubewright validate names what blocks; then run the same command again",
-            ),
-        }
-    }
-
     fn step(&self, machine: &Machine, work: Work) -> Decision {
         Decision::Do(Step { slot: machine.slot.clone(), group: machine.group, work })
     }
 
     /// What is left of machines that are gone, and of members whose machine is.
     fn tidy(&self, members: &[Member]) -> Option<Decision> {
-        if let Some(member) = members.iter().find(|member| self.machine_of(member).is_none()) {
+        if let Some(member) = members.iter().find(|member| machine_of(self.view, member).is_none()) {
             let what = format!("etcd has a member {} that belongs to no machine of this cluster", member.id);
             return Some(Decision::blocked(what, format!("on a control plane:  etcdctl member remove {}", member.id)));
         }
@@ -147,13 +135,15 @@ impl<'a> Planes<'a> {
             });
         }
         if let Some(learner) = members.iter().find(|other| other.learner && Some(*other) != member) {
-            return Some(self.learning(learner));
+            return Some(gate::wait_for_learner(self.view, learner));
         }
         let quorum = Quorum::of(members);
         let added = usize::from(member.is_none_or(|member| member.learner));
         let after = Quorum { voters: quorum.voters + added, healthy: quorum.healthy + added };
         if !(self.view.has_etcd_apart() || quorum.is_kept() && after.is_kept()) {
-            return Some(self.ill(members, None).unwrap_or_else(|| no_quorum(machine, quorum, "joins")));
+            return Some(
+                gate::others_are_healthy(self.view, members, None).unwrap_or_else(|| no_quorum(machine, quorum, "joins")),
+            );
         }
         Some(self.step(machine, Work::Join))
     }
@@ -186,13 +176,13 @@ impl<'a> Planes<'a> {
             if surplus > 0
                 && let Some(target) = target
             {
-                return self.ill(members, Some(target)).unwrap_or_else(|| self.leave(members, target));
+                return gate::others_are_healthy(self.view, members, Some(target)).unwrap_or_else(|| self.leave(members, target));
             }
             if surplus < 0 {
-                return self.ill(members, None).unwrap_or_else(|| self.create(number, group, None));
+                return gate::others_are_healthy(self.view, members, None).unwrap_or_else(|| self.create(number, group, None));
             }
             let Some(target) = target.filter(|machine| machine.is_behind() && !self.view.abort) else { continue };
-            if let Some(wait) = self.ill(members, Some(target)) {
+            if let Some(wait) = gate::others_are_healthy(self.view, members, Some(target)) {
                 return wait;
             }
             let first = group.max_surge > 0 && group.refused.is_none() && !target.is_dead(self.view.now);
@@ -204,10 +194,10 @@ impl<'a> Planes<'a> {
             }
             return self.create(number, group, Some(target));
         }
-        // Restless, and nothing to be done about it: what there is to wait for.
+        // Nothing can be done now, but a node may still have to be published.
         let late = self.planes.iter().find(|machine| machine.address != Address::Published);
         match late {
-            Some(machine) => self.unwell(machine).unwrap_or(Decision::Done),
+            Some(machine) => gate::node_is_ready(self.view, machine, PATIENCE).unwrap_or(Decision::Done),
             None => Decision::Done,
         }
     }
@@ -303,8 +293,7 @@ impl<'a> Planes<'a> {
         let (before, after) = (Quorum::of(members), Quorum::without(members, &member.id));
         match before.is_kept() && after.is_kept() {
             true => self.step(machine, Work::RemoveMember(member.id.clone())),
-            false => self
-                .ill(members, Some(machine))
+            false => gate::others_are_healthy(self.view, members, Some(machine))
                 .unwrap_or_else(|| no_quorum(machine, if before.is_kept() { after } else { before }, "goes")),
         }
     }
@@ -312,79 +301,10 @@ impl<'a> Planes<'a> {
     /// A healthy voter that takes over; one that stays rather than one that goes next.
     fn successor(&self, members: &[Member], target: &Machine) -> Option<crate::desired::Slot> {
         let able = members.iter().filter(|member| !member.learner && member.healthy == Some(true));
-        let machines = able.filter_map(|member| self.machine_of(member));
+        let machines = able.filter_map(|member| machine_of(self.view, member));
         let others = machines.filter(|machine| machine.slot != target.slot && machine.is_ready());
         others.min_by_key(|machine| (machine.is_behind(), &machine.slot)).map(|machine| machine.slot.clone())
     }
-
-    /// Why nothing may be begun: a member or a control plane that is not well, but for the one that goes.
-    fn ill(&self, members: &[Member], but: Option<&Machine>) -> Option<Decision> {
-        for member in members {
-            let machine = self.machine_of(member);
-            if machine.is_some_and(|machine| but.is_some_and(|but| but.slot == machine.slot)) {
-                continue;
-            }
-            if member.learner {
-                return Some(self.learning(member));
-            }
-            let name = machine.map_or_else(|| member.id.clone(), |machine| machine.slot.to_string());
-            let until = member.since + PATIENCE;
-            match member.healthy {
-                Some(true) => {}
-                // Nobody waits for a machine that is known to be dead.
-                Some(false) if self.view.force && machine.is_some_and(|machine| machine.is_dead(self.view.now)) => {}
-                _ if self.view.now < until => return Some(Decision::Wait { what: format!("the etcd member of {name}"), until }),
-                Some(false) if self.view.force => {}
-                health => {
-                    let is = if health.is_none() { "is silent" } else { "is not healthy" };
-                    let what = format!("the etcd member of {name} {is}: {}", Quorum::of(members));
-                    return Some(Decision::blocked(what, self.view.mend()));
-                }
-            }
-        }
-        let others = self.planes.iter().filter(|machine| but.is_none_or(|but| but.slot != machine.slot));
-        others.filter(|machine| machine.stage == Stage::Joined && !machine.is_ready()).find_map(|machine| self.unwell(machine))
-    }
-
-    fn learning(&self, member: &Member) -> Decision {
-        let name = self.machine_of(member).map_or_else(|| member.id.clone(), |machine| machine.slot.to_string());
-        let until = member.since + READY;
-        match self.view.now < until {
-            true => Decision::Wait { what: format!("the etcd member of {name} to catch up"), until },
-            false => Decision::blocked(
-                format!("the etcd member of {name} has been a learner for {} min", (self.view.now - member.since) / 60),
-                format!("look at the log of etcd there; or {}, which takes it out again", self.view.abort_flag()),
-            ),
-        }
-    }
-
-    /// A control plane that stays and is not Ready.
-    fn unwell(&self, machine: &Machine) -> Option<Decision> {
-        let (patience, why) = match &machine.health {
-            Health::Ready => return None,
-            Health::NotReady(_) if machine.ill_before && self.view.force => return None,
-            Health::NotReady(why) => (if machine.ill_before { 0 } else { PATIENCE }, why.as_str()),
-            Health::Unknown => (PATIENCE, "it cannot be asked"),
-        };
-        let until = machine.since + patience;
-        Some(match self.view.now < until {
-            true => {
-                Decision::Wait { what: format!("{} to be Ready: {why}", machine.slot), until: until.max(self.view.now + LOOK) }
-            }
-            false => Decision::blocked(format!("control plane {} is not Ready: {why}", machine.slot), self.view.mend()),
-        })
-    }
-}
-
-fn no_quorum(machine: &Machine, quorum: Quorum, does: &str) -> Decision {
-    Decision::blocked(
-        format!("etcd would lose its quorum if {} {does}: {quorum}", machine.slot),
-        "kubewright validate names the members that are not healthy; mend them, then run the same command again",
-    )
-}
-
-fn member_of<'a>(members: &'a [Member], machine: &Machine) -> Option<&'a Member> {
-    members.iter().find(|member| !machine.instance.is_empty() && member.instance == machine.instance)
 }
 
 /// A record that was lost said so: what a roll had done to it by then is still to be seen.

@@ -1,10 +1,9 @@
 //! etcd's own machines: before all others, one at a time, and only while every other member is healthy.
 
 use crate::cluster::policy::etcd::is_short;
+use crate::rolling::gate;
 use crate::rolling::upgrade::SETTLED;
 use crate::rolling::{Decision, Health, Machine, Member, PATIENCE, Stage, Step, View, Work, in_work};
-
-const MEND: &str = "kubewright etcd status names what is wrong; kubewright update --yes replaces a machine that is dead";
 
 pub(super) fn next(view: &View) -> Decision {
     let all = || view.machines.iter().filter(|machine| view.is_of_etcd(machine));
@@ -22,10 +21,11 @@ pub(super) fn next(view: &View) -> Decision {
     let lacks_patch = |machine: &Machine| {
         view.etcd.zip(member(view, machine).and_then(|member| member.version)).is_some_and(|(least, has)| is_short(has, least))
     };
-    // One that a killed run left ill comes first, all have their patch before one gets the next minor, and the leader goes last.
+    // One that a killed run left unhealthy comes first, all have their patch before one gets the next minor, and the leader goes last.
     let leads = |machine: &Machine| member(view, machine).is_some_and(|member| member.leader);
-    let target =
-        all().filter(is_due).min_by_key(|machine| (is_well(view, machine), !lacks_patch(machine), leads(machine), &machine.slot));
+    let target = all()
+        .filter(is_due)
+        .min_by_key(|machine| (is_healthy(view, machine), !lacks_patch(machine), leads(machine), &machine.slot));
     if target.is_none() && (view.to.is_none() || view.force) {
         return Decision::Done;
     }
@@ -33,10 +33,13 @@ pub(super) fn next(view: &View) -> Decision {
     let others = all().filter(|machine| {
         view.etcd.is_some() || target.is_none_or(|target| target.slot != machine.slot || target.stage != Stage::Joined)
     });
-    if let Some(wait) = others.into_iter().find_map(|machine| unwell(view, machine)) {
+    if let Some(wait) = others.into_iter().find_map(|machine| is_settled(view, machine)) {
         return wait;
     }
     let Some(target) = target else { return Decision::Done };
+    if let Some(stop) = view.members.as_ref().and_then(|members| gate::may_restart(view, members, target)) {
+        return stop;
+    }
     match view.to {
         None if !view.refreshes => step(target, Work::Replace),
         _ if view.snapshot.as_ref() != Some(&target.instance) => step(target, Work::Snapshot),
@@ -47,32 +50,40 @@ pub(super) fn next(view: &View) -> Decision {
 }
 
 fn member<'a>(view: &'a View, machine: &Machine) -> Option<&'a Member> {
-    view.members.iter().flatten().find(|member| member.instance == machine.instance)
+    gate::member_of(view.members.as_ref()?, machine)
 }
 
-fn is_well(view: &View, machine: &Machine) -> bool {
+fn is_healthy(view: &View, machine: &Machine) -> bool {
     let works =
         |member: &Member| member.healthy == Some(true) && !member.learner && (view.etcd.is_none() || member.version.is_some());
     machine.health == Health::Ready && member(view, machine).is_some_and(works)
 }
 
-fn unwell(view: &View, machine: &Machine) -> Option<Decision> {
+/// Passes if the machine has joined, its member passes the health gate, and an upgraded kubelet has had time to restart its pod.
+fn is_settled(view: &View, machine: &Machine) -> Option<Decision> {
     let what = format!("the etcd member of {}", machine.slot);
     if machine.stage != Stage::Joined {
         return Some(Decision::blocked(
             format!("{} is gone, or has not joined", machine.slot),
-            "kubewright update --yes mends that first",
+            "kubewright update --yes fixes that first",
         ));
     }
-    if is_well(view, machine) {
-        // A kubelet of another version may start the pod anew.
-        let until = machine.since + SETTLED;
-        return (view.to.is_some() && machine.kubelet == view.to && view.now < until).then_some(Decision::Wait { what, until });
+    let Some(members) = &view.members else { return Some(gate::wait_for_member_list(view)) };
+    let own = member(view, machine);
+    if let Some(stop) =
+        own.and_then(|own| gate::member_is_healthy(view, members, own)).or_else(|| gate::node_is_ready(view, machine, PATIENCE))
+    {
+        return Some(stop);
     }
-    let since =
-        if view.members.is_some() { member(view, machine).map_or(machine.since, |member| member.since) } else { view.told };
-    Some(match view.now < since + PATIENCE {
-        true => Decision::Wait { what, until: since + PATIENCE },
-        false => Decision::blocked(format!("{what} is not healthy"), MEND),
-    })
+    if own.is_none_or(|own| view.etcd.is_some() && own.version.is_none()) {
+        let until = own.map_or(machine.since, |own| own.since) + PATIENCE;
+        let next = "kubewright etcd status shows what is wrong; kubewright update --yes replaces a machine that is dead";
+        return Some(if view.now < until {
+            Decision::Wait { what, until }
+        } else {
+            Decision::blocked(format!("{what} is not healthy"), next)
+        });
+    }
+    let until = machine.since + SETTLED;
+    (view.to.is_some() && machine.kubelet == view.to && view.now < until).then_some(Decision::Wait { what, until })
 }

@@ -11,17 +11,16 @@
 
 mod control;
 mod decision;
+mod gate;
 mod members;
 mod nodes;
 mod outline;
-mod quorum;
 pub mod upgrade;
 mod view;
 
 pub use decision::{Blocked, Decision, Step, Work};
 pub use nodes::floor;
 pub use outline::{Line, Outline, outline, outlined};
-pub use quorum::Quorum;
 pub use view::{Address, Blocker, Cordon, Group, Health, Machine, Member, Stage, Time, View};
 
 /// Seconds that something may be not Ready before it counts as lost rather than as late. kube-controller-manager evicts after
@@ -63,7 +62,7 @@ pub fn next_step(view: &View) -> Decision {
 }
 
 fn of_nodes(view: &View) -> Decision {
-    if view.to.is_some() || view.refreshes {
+    if view.is_in_place() {
         return upgrade::next(view);
     }
     match control::next(view) {

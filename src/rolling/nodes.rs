@@ -25,7 +25,7 @@ pub(super) fn next(view: &View, number: usize, group: &Group) -> Decision {
 pub fn floor(view: &View, number: usize, group: &Group) -> usize {
     let out_before = |machine: &&Machine| {
         let foreign = machine.cordon == Cordon::Foreign;
-        machine.group == number && !view.is_due(machine) && !machine.is_available() && (machine.ill_before || foreign)
+        machine.group == number && !view.is_due(machine) && !machine.is_available() && (machine.unhealthy_before || foreign)
     };
     let ill = view.machines.iter().filter(|machine| machine.stage == Stage::Joined).filter(out_before).count();
     (group.count.saturating_sub(group.max_unavailable) as usize).saturating_sub(ill)
@@ -271,7 +271,7 @@ impl<'a> Crew<'a> {
     /// A node that is not Ready and may still become so, or has had its time.
     fn late(&self) -> Option<(&'a Machine, Time, &'a str)> {
         let joined = self.machines.iter().copied().filter(|machine| machine.stage == Stage::Joined && !machine.is_ready());
-        let known = joined.filter(|machine| !machine.ill_before || self.view.is_due(machine));
+        let known = joined.filter(|machine| !machine.unhealthy_before || self.view.is_due(machine));
         known
             .map(|machine| {
                 let patience = if self.view.is_due(machine) { PATIENCE } else { READY };

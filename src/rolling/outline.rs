@@ -1,7 +1,8 @@
 //! What a roll will do, step by step: [`next_step`] asked against a cluster in which everything goes well.
 
+use crate::cluster::Quorum;
 use crate::cluster::policy::{EtcdVersion, etcd_version, policy};
-use crate::rolling::{Address, Cordon, Decision, Health, Machine, Member, Quorum, Stage, Step, Time, View, Work, next_step};
+use crate::rolling::{Address, Cordon, Decision, Health, Machine, Member, Stage, Step, Time, View, Work, next_step};
 
 /// One step of a roll that goes well.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +58,7 @@ pub fn outlined(view: &View, at_once: usize) -> Outline {
                 view.now = next.max(view.now);
                 // Nobody who is silent now begins to talk: the roll would wait for ever.
                 if view.members.is_some() {
-                    view.told = view.now;
+                    view.members_listed = view.now;
                 }
                 finish(&mut view);
             }

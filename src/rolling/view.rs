@@ -17,8 +17,8 @@ pub struct View {
     pub machines: Vec<Machine>,
     /// Members of etcd; `None`: nobody could be asked.
     pub members: Option<Vec<Member>>,
-    /// When etcd last told its members.
-    pub told: Time,
+    /// When etcd last listed its members.
+    pub members_listed: Time,
     /// Instance before whose replacement the last etcd snapshot was taken.
     pub snapshot: Option<String>,
     /// Begin nothing, finish or undo what was begun.
@@ -81,7 +81,7 @@ pub struct Machine {
     pub drained: bool,
     pub address: Address,
     /// Was not well when the roll began.
-    pub ill_before: bool,
+    pub unhealthy_before: bool,
     /// When `work` was begun, or else since when this run has seen it in its stage and health.
     pub since: Time,
     /// What is being done with it now.
@@ -173,6 +173,11 @@ pub struct Member {
 
 impl View {
     /// Control planes have no members.
+    /// Whether control-plane nodes are changed in place and come back, instead of being replaced.
+    pub fn is_in_place(&self) -> bool {
+        self.to.is_some() || self.refreshes
+    }
+
     pub fn has_etcd_apart(&self) -> bool {
         self.groups.iter().any(|group| group.etcd)
     }
@@ -193,7 +198,7 @@ impl View {
     }
 
     /// What to do about a machine or a member that is not well.
-    pub(super) fn mend(&self) -> String {
+    pub(super) fn how_to_fix(&self) -> String {
         let force = "; --force goes on with what was unhealthy before, as far as the quorum allows";
         format!("kubewright validate says what to do{}", if self.in_update.is_none() { force } else { "" })
     }
@@ -269,7 +274,7 @@ impl Machine {
             cordon: Cordon::No,
             drained: false,
             address: Address::None,
-            ill_before: false,
+            unhealthy_before: false,
             since: 0,
             work: None,
             failed: None,
@@ -299,7 +304,7 @@ impl Machine {
     pub fn is_dead(&self, now: Time) -> bool {
         self.stage == Stage::Joined
             && matches!(self.health, Health::NotReady(_))
-            && (self.ill_before || now >= self.since + super::PATIENCE)
+            && (self.unhealthy_before || now >= self.since + super::PATIENCE)
     }
 
     pub fn is_behind(&self) -> bool {

@@ -1,13 +1,11 @@
 //! A cluster that is upgraded hop by hop, with ends of steps and deaths of runs as dice have it, and what must hold at every step.
 
-use kubewright::cluster::KubernetesVersion;
 use kubewright::cluster::policy::etcd::{bridge, is_short};
 use kubewright::cluster::policy::{EtcdVersion, etcd_version, policy};
+use kubewright::cluster::{KubernetesVersion, Quorum};
 use kubewright::desired::Slot;
 use kubewright::rolling::upgrade::{SETTLED, room, skew};
-use kubewright::rolling::{
-    Address, Cordon, Decision, FORGETTING, Group, Health, Machine, Member, Quorum, Stage, Step, View, Work,
-};
+use kubewright::rolling::{Address, Cordon, Decision, FORGETTING, Group, Health, Machine, Member, Stage, Step, View, Work};
 
 pub fn version(minor: u32, patch: u32) -> KubernetesVersion {
     KubernetesVersion { major: 1, minor, patch }
@@ -296,7 +294,7 @@ fn die(view: &mut View, dice: &mut impl Iterator<Item = u8>) {
         }
         let machine = &mut view.machines[place];
         machine.since = view.now;
-        machine.ill_before = machine.stage == Stage::Joined && machine.health != Health::Ready;
+        machine.unhealthy_before = machine.stage == Stage::Joined && machine.health != Health::Ready;
         // The next run knows nothing of it.
         machine.overdue = None;
     }
@@ -325,7 +323,7 @@ fn run(
             }
         }
         view.now += 1;
-        view.told = view.now;
+        view.members_listed = view.now;
         match decide(view) {
             Decision::Do(step) => {
                 check(view, &step);

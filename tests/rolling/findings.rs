@@ -16,7 +16,8 @@ pub fn view(planes: u32, nodes: u32) -> View {
         selected: true,
         ..Group::default()
     };
-    let mut view = View { now: 1_000, told: 1_000, groups: vec![group("cp", planes), group("n", nodes)], ..View::default() };
+    let mut view =
+        View { now: 1_000, members_listed: 1_000, groups: vec![group("cp", planes), group("n", nodes)], ..View::default() };
     view.members = Some(vec![]);
     for (group, count) in [(0, planes), (1, nodes)] {
         for n in 0..count {

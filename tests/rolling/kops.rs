@@ -67,7 +67,7 @@ fn a_node_that_is_not_ready_in_a_group_that_is_not_rolled_stops_nobody() {
     }
     behind(&mut view, 1);
     let ill = of_group(&view, 2)[0];
-    (view.machines[ill].health, view.machines[ill].ill_before) = (Health::NotReady("kubelet".into()), true);
+    (view.machines[ill].health, view.machines[ill].unhealthy_before) = (Health::NotReady("kubelet".into()), true);
     assert_eq!((step(&view).group, step(&view).work), (1, Work::Create));
 }
 
@@ -84,7 +84,7 @@ fn a_node_that_became_ill_in_the_group_that_is_rolled_is_waited_for_and_then_nam
     view.now = NOW + READY;
     assert!(blocked(&view).contains("is not Ready: kubelet"), "{}", blocked(&view));
     // It was so before: the others are the ones that count.
-    view.machines[nodes[1]].ill_before = true;
+    view.machines[nodes[1]].unhealthy_before = true;
     assert_eq!(step(&view).work, Work::Cordon);
 }
 

@@ -298,7 +298,7 @@ impl Model {
             }
             machine.blockers.retain(|blocker| blocker.never);
             // What is being taken away by us was not ill before.
-            machine.ill_before = machine.stage == Stage::Joined && machine.health != Health::Ready;
+            machine.unhealthy_before = machine.stage == Stage::Joined && machine.health != Health::Ready;
         }
         for member in self.members_mut() {
             member.since = now;

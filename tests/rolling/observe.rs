@@ -118,7 +118,7 @@ impl Model {
             _ => {}
         }
         if !silent {
-            self.view.told = now;
+            self.view.members_listed = now;
         }
     }
 }

@@ -104,7 +104,7 @@ fn too_few(model: &Model, step: &Step, machine: &Machine) -> Option<String> {
         other.stage == Stage::Joined && well && other.cordon == Cordon::No && !takes(&other.work)
     };
     let out_before = of_group().filter(|(other, truth)| {
-        let before = other.ill_before || other.cordon == Cordon::Foreign;
+        let before = other.unhealthy_before || other.cordon == Cordon::Foreign;
         other.stage == Stage::Joined && !behind(&model.view, other) && !serves(other, truth) && before
     });
     let needed = (group.count as usize).saturating_sub(group.max_unavailable as usize + out_before.count());
@@ -199,7 +199,7 @@ pub fn unfinished(model: &Model) -> Option<String> {
             }
             machine if behind(view, machine) && !view.abort => return Some(format!("{slot}: is behind")),
             Machine { cordon: Cordon::Ours, .. } => return Some(format!("{slot}: is cordoned by us")),
-            machine if group.control_plane && machine.address != Address::Published && !machine.ill_before => {
+            machine if group.control_plane && machine.address != Address::Published && !machine.unhealthy_before => {
                 return Some(format!("{slot}: is not published"));
             }
             _ => {}

@@ -85,7 +85,7 @@ fn a_member_that_does_not_tell_its_version_is_waited_for_and_then_named() {
         let mut view = crossing();
         view.members.as_mut().unwrap()[place].version = None;
         assert!(matches!(next_step(&view), Decision::Wait { .. }), "{:?}", next_step(&view));
-        (view.now, view.told) = (PATIENCE, PATIENCE);
+        (view.now, view.members_listed) = (PATIENCE, PATIENCE);
         let stop = next_step(&view);
         assert!(stop.stop().is_some_and(|stop| stop.what.contains("does not tell its version")), "{stop:?}");
     }
@@ -149,7 +149,7 @@ fn what_is_not_well_stops_it_and_what_comes_back_does_not() {
         Decision::Blocked(stop) => assert!(stop.what.contains(says), "{}", stop.what),
         other => panic!("{says}: {other:?}"),
     };
-    let ill = |machine: &mut Machine| (machine.health, machine.ill_before) = (Health::NotReady("broken".into()), true);
+    let ill = |machine: &mut Machine| (machine.health, machine.unhealthy_before) = (Health::NotReady("broken".into()), true);
     stopped(&|view| ill(&mut view.machines[4]), "is not Ready: broken");
     stopped(&|view| view.machines[4].cordon = Cordon::Foreign, "and not by kubewright");
     stopped(&|view| view.machines[4].kubelet = Some(version(36, 0)), "by hand");
@@ -189,7 +189,7 @@ fn what_is_not_well_stops_it_and_what_comes_back_does_not() {
     let back = |view: &mut View| {
         answers(view);
         let machine = &mut view.machines[1];
-        (machine.cordon, machine.address, machine.ill_before) = (Cordon::No, Address::Withdrawn(0), true);
+        (machine.cordon, machine.address, machine.unhealthy_before) = (Cordon::No, Address::Withdrawn(0), true);
     };
     let again = |view: &mut View| {
         back(view);

@@ -242,7 +242,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let seen = eyes.look(&site, &state, &mut memory).await?;
     let view = view::view(&site, &state, &seen, &mut memory, look::now(env));
     let (lines, seconds, end) = outline(&view, env.node_limit);
-    let ill = view.machines.iter().filter(|machine| machine.ill_before && !machine.is_behind());
+    let ill = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     Ok(RollPrepared {
         cluster: opened.cluster.name.clone(),
         ill: ill.map(|machine| format!("{} is not Ready", machine.slot)).collect(),

@@ -70,7 +70,7 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
         let ill = view.machines.iter().filter(|machine| machine.stage == Stage::Joined && machine.health != Health::Ready);
         let ill: BTreeSet<String> = ill.map(|machine| machine.instance.clone()).collect();
         for machine in &mut view.machines {
-            machine.ill_before = ill.contains(&machine.instance);
+            machine.unhealthy_before = ill.contains(&machine.instance);
         }
         memory.ill = Some(ill);
     }
@@ -78,7 +78,7 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
     if site.request.dead {
         come_back(site, seen, &mut view);
     }
-    view.told = *memory.told.get_or_insert(now);
+    view.members_listed = *memory.told.get_or_insert(now);
     let saved = state.nodes.values().filter_map(|node| Some((node.snapshot.as_ref()?, &node.instance)));
     view.snapshot = saved.max().map(|(_, instance)| instance.clone());
     view
@@ -239,7 +239,7 @@ fn machine(
         cordon,
         drained,
         address,
-        ill_before: memory.ill.as_ref().is_some_and(|ill| ill.contains(instance)),
+        unhealthy_before: memory.ill.as_ref().is_some_and(|ill| ill.contains(instance)),
         since,
         work: work.map(|(_, work, _)| work),
         failed: memory.failed.get(&text).cloned(),

@@ -15,7 +15,7 @@ use crate::apply::{Addresses, NodeInputs, fleet_of, observe};
 use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
 use crate::cloud::none::NoAccount;
-use crate::cluster::{Cluster, Host, InstanceGroup};
+use crate::cluster::{Cluster, Host, InstanceGroup, Quorum};
 use crate::desired::Slot;
 use crate::inspect::Query;
 use crate::observed::{Observed, SeenHost};
@@ -147,11 +147,12 @@ async fn ask(env: &Env, state: &State, inputs: &NodeInputs) -> Answers {
 /// Whether etcd needs the member on this host: the others that answer are no majority.
 /// `members` has their private addresses, by slot.
 fn is_needed(members: &BTreeMap<String, Option<String>>, slot: &str, answers: &Answers, owner: &str) -> Fact<bool> {
-    let is_well = |(member, address): &(&String, &Option<String>)| {
+    let is_healthy = |(member, address): &(&String, &Option<String>)| {
         let said = answers.get(*member).and_then(|said| said.as_ref().ok()).filter(|said| said.facts.cluster == owner);
         *member != slot && said.zip(address.as_ref()).is_some_and(|(said, address)| said.has_address(address))
     };
-    match members.contains_key(slot) && members.iter().filter(is_well).count() * 2 <= members.len() {
+    let quorum = Quorum { voters: members.len(), healthy: members.iter().filter(is_healthy).count() };
+    match members.contains_key(slot) && !quorum.is_kept() {
         true => Fact::Unknown("too few other members of etcd answer".into()),
         false => Fact::Known(false),
     }

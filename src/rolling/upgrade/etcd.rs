@@ -3,9 +3,10 @@
 //!
 //! [`View::etcd`]: crate::rolling::View::etcd
 
-use super::{AGAIN, Hop, member_of};
+use super::{AGAIN, Hop};
 use crate::cluster::policy::EtcdVersion;
 use crate::cluster::policy::etcd::is_short;
+use crate::rolling::gate::member_of;
 use crate::rolling::{Cordon, Decision, Machine, Member, PATIENCE};
 
 impl Hop<'_> {

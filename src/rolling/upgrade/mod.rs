@@ -20,25 +20,26 @@ pub use course::{NoWay, blocks, changes, course, images};
 pub use skew::skew;
 
 use crate::cluster::KubernetesVersion;
+use crate::rolling::gate::{self, member_of};
 use crate::rolling::{
-    Address, Cordon, Decision, Group, Health, LOOK, Machine, Member, PATIENCE, Quorum, READY, Stage, Step, Time, View, Work,
-    beside, in_work, node_groups, nodes, stuck,
+    Address, Cordon, Decision, Group, Health, Machine, Member, PATIENCE, READY, Stage, Step, Time, View, Work, beside, in_work,
+    node_groups, nodes, stuck,
 };
 
 /// What comes next for machines that stay where they are.
 pub(super) fn next(view: &View) -> Decision {
-    let site = Hop { view, to: view.to };
-    if let Some((machine, work)) = site.planes().find_map(|machine| Some((machine, machine.work.as_ref()?))) {
+    let hop = Hop { view, to: view.to };
+    if let Some((machine, work)) = hop.planes().find_map(|machine| Some((machine, machine.work.as_ref()?))) {
         return in_work(view, machine, work);
     }
-    match site.unfit().or_else(|| site.control_planes()) {
+    match hop.unfit().or_else(|| hop.control_planes()) {
         // What is in work elsewhere has an end of its own.
         Some(stop @ Decision::Blocked(_)) => super::last(view, stop),
         Some(other) => other,
         // Node groups beside each other.
         None => beside(node_groups(view).map(|(number, group)| match group.replace {
-            true => site.replace(number, group),
-            false => site.group(number, group),
+            true => hop.replace(number, group),
+            false => hop.group(number, group),
         })),
     }
 }
@@ -103,8 +104,8 @@ impl<'a> Hop<'a> {
                 (Stage::Requested | Stage::Created, _) => {
                     return Some(Decision::blocked(format!("{slot} has not joined"), "kubewright update --yes joins it first"));
                 }
-                (Stage::Joined, Health::NotReady(why)) if machine.ill_before && !begun && !self.view.force => {
-                    return Some(Decision::blocked(format!("{slot} is not Ready: {why}"), self.view.mend()));
+                (Stage::Joined, Health::NotReady(why)) if machine.unhealthy_before && !begun && !self.view.force => {
+                    return Some(Decision::blocked(format!("{slot} is not Ready: {why}"), self.view.how_to_fix()));
                 }
                 _ => {}
             }
@@ -132,9 +133,9 @@ impl<'a> Hop<'a> {
         }
         let open = |machine: &&Machine| !self.is_there(machine) || machine.cordon == Cordon::Ours || is_away(machine);
         if !self.planes().any(|machine| open(&machine)) {
-            return self.planes().find_map(|machine| self.unwell(machine, PATIENCE));
+            return self.planes().find_map(|machine| gate::node_is_ready(self.view, machine, PATIENCE));
         }
-        let Some(members) = &self.view.members else { return Some(self.silent()) };
+        let Some(members) = &self.view.members else { return Some(self.without_member_list()) };
         let leads = |machine: &Machine| member_of(members, machine).is_some_and(|member| member.leader);
         let begun = |machine: &Machine| machine.cordon == Cordon::Ours || is_away(machine) || self.has_new_api(machine);
         // All members have their patch before the first of them gets the next minor.
@@ -146,15 +147,15 @@ impl<'a> Hop<'a> {
             (!begun(machine), machine.cordon != Cordon::Ours, leads(machine), &machine.slot)
         })?;
         let others = self.planes().filter(|machine| machine.slot != target.slot);
-        if let Some(wait) = others.into_iter().find_map(|machine| self.unwell(machine, PATIENCE)) {
+        if let Some(wait) = others.into_iter().find_map(|machine| gate::node_is_ready(self.view, machine, PATIENCE)) {
             return Some(wait);
         }
         let is_patched = patching && !short(&target) && !self.is_half(members, target);
         if self.is_there(target) || is_patched {
-            return Some(self.unwell(target, READY).unwrap_or_else(|| self.back(target)));
+            return Some(gate::node_is_ready(self.view, target, READY).unwrap_or_else(|| self.back(target)));
         }
-        let ill = self.ill(members, target).or_else(|| self.untold(members, target));
-        Some(ill.unwrap_or_else(|| self.change(members, target)))
+        let stop = gate::may_restart(self.view, members, target).or_else(|| self.untold(members, target));
+        Some(stop.unwrap_or_else(|| self.change(members, target)))
     }
 
     /// What a control plane gets back that is there, or that has its patch of etcd before others have theirs.
@@ -196,64 +197,14 @@ impl<'a> Hop<'a> {
         }
     }
 
-    /// Nobody tells etcd's members.
-    fn silent(&self) -> Decision {
+    fn without_member_list(&self) -> Decision {
         let mut planes = self.planes();
         let (only, more) = (planes.next(), planes.next());
-        let until = self.view.told + PATIENCE;
         match (only, more) {
             // The only one is silent because it is being upgraded: its upgrade continues.
             (Some(only), None) if only.cordon == Cordon::Ours && only.drained => self.upgrade(only),
-            _ if self.view.now < until => Decision::Wait { what: "etcd to tell its members".into(), until },
-            _ => Decision::blocked("etcd does not tell its members, so no control plane may be stopped", self.view.mend()),
+            _ => gate::wait_for_member_list(self.view),
         }
-    }
-
-    /// What is wrong with etcd, or would be while this machine's member is away.
-    fn ill(&self, members: &[Member], target: &Machine) -> Option<Decision> {
-        let own = member_of(members, target);
-        for member in members.iter().filter(|member| Some(*member) != own) {
-            let machine = self.planes().find(|machine| machine.instance == member.instance);
-            let name = machine.map_or_else(|| member.id.clone(), |machine| machine.slot.to_string());
-            let (is, patience) = match member {
-                Member { learner: true, .. } => ("is a learner", READY),
-                Member { healthy: Some(true), .. } => continue,
-                Member { healthy: Some(false), .. } if self.view.force && self.view.now >= member.since + PATIENCE => continue,
-                Member { healthy: None, .. } => ("is silent", PATIENCE),
-                _ => ("is not healthy", PATIENCE),
-            };
-            let until = member.since + patience;
-            return Some(match self.view.now < until {
-                true => Decision::Wait { what: format!("the etcd member of {name}"), until },
-                false => Decision::blocked(format!("the etcd member of {name} {is}: {}", Quorum::of(members)), self.view.mend()),
-            });
-        }
-        let during = Quorum::of(members).less(usize::from(own.is_some_and(|member| member.healthy == Some(true))));
-        // One or two members have no quorum without each of them: they are away for a moment, and come back.
-        (during.voters > 2 && !during.is_kept()).then(|| {
-            let what = format!("etcd would lose its quorum while {} is upgraded: {during}", target.slot);
-            Decision::blocked(
-                what,
-                "kubewright validate names the members that are not healthy; mend them, then run the same command again",
-            )
-        })
-    }
-
-    /// A machine that is not Ready and should be.
-    fn unwell(&self, machine: &Machine, patience: Time) -> Option<Decision> {
-        let why = match &machine.health {
-            Health::Ready => return None,
-            Health::NotReady(_) if machine.ill_before && self.view.force && machine.cordon != Cordon::Ours => return None,
-            Health::NotReady(why) => why.as_str(),
-            Health::Unknown => "it cannot be asked",
-        };
-        let until = machine.since + patience;
-        Some(match self.view.now < until {
-            true => {
-                Decision::Wait { what: format!("{} to be Ready: {why}", machine.slot), until: until.max(self.view.now + LOOK) }
-            }
-            false => Decision::blocked(format!("{} is not Ready: {why}", machine.slot), AGAIN),
-        })
     }
 
     /// As in a roll, once it is known which machines are old.
@@ -266,7 +217,7 @@ impl<'a> Hop<'a> {
         let mut of_group = self.view.machines.iter().filter(|machine| machine.group == number);
         match of_group.find_map(|machine| Some((machine, machine.work.as_ref()?))) {
             Some((machine, work)) => in_work(self.view, machine, work),
-            None => self.unwell(unknown, PATIENCE).unwrap_or(Decision::Done),
+            None => gate::node_is_ready(self.view, unknown, PATIENCE).unwrap_or(Decision::Done),
         }
     }
 
@@ -277,7 +228,7 @@ impl<'a> Hop<'a> {
         let mut late = None;
         for machine in idle().filter(|machine| machine.cordon == Cordon::Ours) {
             match machine {
-                _ if self.is_there(machine) => match self.unwell(machine, READY) {
+                _ if self.is_there(machine) => match gate::node_is_ready(self.view, machine, READY) {
                     None => return self.step(machine, Work::Uncordon),
                     wait => late = late.or(wait),
                 },
@@ -290,7 +241,7 @@ impl<'a> Hop<'a> {
                 },
             }
         }
-        let counts = |machine: &&&Machine| !(machine.is_available() || machine.ill_before && self.view.force);
+        let counts = |machine: &&&Machine| !(machine.is_available() || machine.unhealthy_before && self.view.force);
         let out = machines.iter().filter(counts).count();
         let room = out < room(group);
         let mut left = idle().filter(|machine| !self.is_there(machine) && machine.cordon != Cordon::Ours).collect::<Vec<_>>();
@@ -303,9 +254,9 @@ impl<'a> Hop<'a> {
             let available = machine.is_available();
             match machine.cordon {
                 Cordon::No if machine.is_ready() && room => return self.step(machine, Work::Cordon),
-                Cordon::No if machine.ill_before && self.view.force => return self.step(machine, Work::Cordon),
+                Cordon::No if machine.unhealthy_before && self.view.force => return self.step(machine, Work::Cordon),
                 Cordon::Foreign => return nodes::drain(self.view, machine),
-                _ if !available => late = self.unwell(machine, PATIENCE),
+                _ if !available => late = gate::node_is_ready(self.view, machine, PATIENCE),
                 _ => {}
             }
         }
@@ -317,7 +268,7 @@ impl<'a> Hop<'a> {
             (None, Some(stop)) => stop,
             // Room that is taken by machines that are there already, and not well.
             (None, None) if !left.is_empty() => {
-                let out = machines.iter().find_map(|machine| self.unwell(machine, PATIENCE));
+                let out = machines.iter().find_map(|machine| gate::node_is_ready(self.view, machine, PATIENCE));
                 out.unwrap_or_else(|| {
                     let what = format!("no machine of {} may go: {} of them are not available", group.name, out_of(&machines));
                     Decision::blocked(what, "uncordon those that are cordoned, or raise max_unavailable")
@@ -339,8 +290,4 @@ fn out_of(machines: &[&Machine]) -> usize {
 /// Machines of a group that may be away at the same time: where it stands a machine cannot be upgraded without being away.
 pub fn room(group: &Group) -> usize {
     (group.max_unavailable as usize).max(1)
-}
-
-fn member_of<'a>(members: &'a [Member], machine: &Machine) -> Option<&'a Member> {
-    members.iter().find(|member| !machine.instance.is_empty() && member.instance == machine.instance)
 }
