@@ -24,6 +24,7 @@ pub mod clock;
 pub mod cloud;
 pub mod cluster;
 pub mod desired;
+pub mod diagnostic;
 pub mod digest;
 pub mod inspect;
 pub mod observed;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::{Failed, Failure, Outcome, Skipped};
 use crate::cloud::{CloudError, ErrorClass};
+use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
 use crate::plan::{Action, Call, Verb, Work};
 
@@ -27,79 +28,43 @@ pub mod exit {
     pub const INTERRUPTED: u8 = 130;
 }
 
-/// Something that went wrong: what, why, what is left, what next.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Trouble {
-    pub what: String,
-    /// `(label, text)`, in the order in which a person asks.
-    pub rows: Vec<(String, String)>,
-    /// What to type or do.
-    pub next: Option<String>,
-}
-
-impl Trouble {
-    pub fn new(what: impl Into<String>) -> Self {
-        Self { what: what.into(), ..Self::default() }
-    }
-
-    #[must_use]
-    pub fn row(mut self, label: &str, text: impl Into<String>) -> Self {
-        self.rows.push((label.into(), text.into()));
-        self
-    }
-
-    /// The same with other words for what to do.
-    #[must_use]
-    pub fn with(mut self, words: impl Fn(&str) -> String) -> Self {
-        self.rows.iter_mut().for_each(|(_, text)| *text = words(text));
-        self.next = self.next.as_deref().map(words);
-        self
-    }
-
-    #[must_use]
-    pub fn next(mut self, next: impl Into<String>) -> Self {
-        self.next = Some(next.into());
-        self
-    }
-}
-
-impl From<&OperationError> for Trouble {
+impl From<&OperationError> for Diagnostic {
     fn from(error: &OperationError) -> Self {
-        let mut trouble = match error {
+        let mut diagnostic = match error {
             OperationError::Cloud(error) => of_cloud(&error.message.clone(), error),
             OperationError::Unsettled(Failure::Cloud(cloud)) => {
-                let mut trouble = of_cloud("an earlier run could not be settled", cloud);
-                trouble.rows.push(("left".into(), "nothing new was started".into()));
-                trouble
+                let mut diagnostic = of_cloud("an earlier run could not be settled", cloud);
+                diagnostic.rows.push(("left".into(), "nothing new was started".into()));
+                diagnostic
             }
             OperationError::Node(error) => of_failure(&error.to_string(), &Failure::Node(error.clone())),
             OperationError::Refused(problems) => {
-                let mut trouble = Self::new("the plan cannot be applied; nothing was changed");
-                trouble.rows = problems.iter().map(|problem| ("why".to_owned(), problem.what.clone())).collect();
-                trouble.next = problems.first().map(|problem| problem.next.clone());
-                trouble
+                let mut diagnostic = Self::new("the plan cannot be applied; nothing was changed");
+                diagnostic.rows = problems.iter().map(|problem| ("why".to_owned(), problem.what.clone())).collect();
+                diagnostic.next = problems.first().and_then(|problem| problem.next.clone());
+                diagnostic
             }
             OperationError::Store(store) => Self::new(store.what()),
             other => Self::new(other.to_string()),
         };
-        trouble.rows.extend(error.rows().into_iter().map(|(label, text)| (label.to_owned(), text)));
-        trouble.next = error.next().or(trouble.next);
-        trouble
+        diagnostic.rows.extend(error.rows().into_iter().map(|(label, text)| (label.to_owned(), text)));
+        diagnostic.next = error.next().or(diagnostic.next);
+        diagnostic
     }
 }
 
 /// The call, the reason by class, and what a person may do about that class.
-fn of_cloud(what: &str, error: &CloudError) -> Trouble {
+fn of_cloud(what: &str, error: &CloudError) -> Diagnostic {
     let request = error.request_id.as_ref().map(|id| format!(" (request {id})")).unwrap_or_default();
-    let mut trouble = Trouble::new(what).row("call", format!("{}: {}{request}", error.action, error.code));
+    let mut diagnostic = Diagnostic::new(what).row("call", format!("{}: {}{request}", error.action, error.code));
     if what != error.message {
-        trouble = trouble.row("why", error.message.clone());
+        diagnostic = diagnostic.row("why", error.message.clone());
     }
     if let Some(quota) = crate::cloud::codes::quota(&error.code).filter(|quota| !error.message.contains(quota)) {
-        trouble = trouble.row("quota", quota);
+        diagnostic = diagnostic.row("quota", quota);
     }
     if let Some(remedy) = refusals::of(error) {
-        return trouble.next(remedy);
+        return diagnostic.next(remedy);
     }
     let next = match error.class {
         ErrorClass::Denied => {
@@ -114,45 +79,45 @@ fn of_cloud(what: &str, error: &CloudError) -> Trouble {
             "run the same command again; it goes on where this one stopped".into()
         }
         ErrorClass::NotFound | ErrorClass::Exists | ErrorClass::InUse | ErrorClass::TokenSpent | ErrorClass::Fatal => {
-            return trouble;
+            return diagnostic;
         }
     };
-    trouble.next(next)
+    diagnostic.next(next)
 }
 
 /// `what` an action could not do, for example `instance nodes-us-east-1a-1 cannot be created`.
-pub fn of_failure(what: &str, failure: &Failure) -> Trouble {
+pub fn of_failure(what: &str, failure: &Failure) -> Diagnostic {
     match failure {
         Failure::Cloud(error) => of_cloud(what, error),
-        Failure::Blocked { resource, blocker, owner } => Trouble::new(format!("{resource} cannot be deleted: {blocker}"))
+        Failure::Blocked { resource, blocker, owner } => Diagnostic::new(format!("{resource} cannot be deleted: {blocker}"))
             .row("owner", format!("{owner}, not made by kubewright"))
             .next("delete that first, then run the same command again"),
         Failure::Node(error) => {
-            let mut trouble = Trouble::new(format!(
+            let mut diagnostic = Diagnostic::new(format!(
                 "node {}: step `{}` failed after {}",
                 error.machine(),
                 error.step,
                 crate::clock::in_words(error.seconds as f64)
             ));
             let rows = [("command", error.command.clone()), ("exit", error.exit.map(|code| code.to_string()))];
-            trouble.rows.extend(rows.into_iter().filter_map(|(label, text)| Some((label.to_owned(), text?))));
+            diagnostic.rows.extend(rows.into_iter().filter_map(|(label, text)| Some((label.to_owned(), text?))));
             let lines =
                 |label: &str, lines: &[String]| lines.iter().map(|line| (label.to_owned(), line.clone())).collect::<Vec<_>>();
-            trouble.rows.extend(lines("stderr", &error.stderr));
-            trouble.rows.extend(lines("log", &error.log));
-            trouble.row("cause", error.cause.clone()).row("left", error.left.clone())
+            diagnostic.rows.extend(lines("stderr", &error.stderr));
+            diagnostic.rows.extend(lines("log", &error.log));
+            diagnostic.row("cause", error.cause.clone()).row("left", error.left.clone())
         }
         Failure::Record(why) => {
-            let mut trouble = Trouble::new(what).row("why", why.what.clone());
-            trouble.rows.extend(why.rows.iter().map(|(label, text)| ((*label).to_owned(), text.clone())));
-            trouble.next.clone_from(&why.next);
-            trouble
+            let mut diagnostic = Diagnostic::new(what).row("why", why.what.clone());
+            diagnostic.rows.extend(why.rows.iter().map(|(label, text)| ((*label).to_owned(), text.clone())));
+            diagnostic.next.clone_from(&why.next);
+            diagnostic
         }
-        Failure::Timeout(text) => Trouble::new(what).row("why", text.clone()),
-        Failure::Ended { .. } => Trouble::new(what).row("why", failure.to_string()),
-        Failure::Stopped => Trouble::new(what).row("why", failure.to_string()),
+        Failure::Timeout(text) => Diagnostic::new(what).row("why", text.clone()),
+        Failure::Ended { .. } => Diagnostic::new(what).row("why", failure.to_string()),
+        Failure::Stopped => Diagnostic::new(what).row("why", failure.to_string()),
         Failure::Defect(text) => {
-            Trouble::new(what).row("why", format!("{text}; this is a defect of kubewright, please report it"))
+            Diagnostic::new(what).row("why", format!("{text}; this is a defect of kubewright, please report it"))
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::apply::record::Unkept;
 use crate::bootstrap::{NodeError, NodeEvent};
 use crate::cloud::CloudError;
+use crate::diagnostic::Diagnostic;
 use crate::plan::Action;
 
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ pub enum Failure {
     Node(Box<NodeError>),
     /// The store refused a record: another run took over, or it cannot be written.
     #[error("{0}")]
-    Record(Unkept),
+    Record(Diagnostic),
     #[error("{0}")]
     Timeout(String),
     /// AWS ended an instance before it ran.

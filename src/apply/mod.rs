@@ -18,5 +18,5 @@ pub mod world;
 pub use event::{Event, Failure, Sink, is_for_the_owner};
 pub use executor::{Done, Failed, Outcome, PutOff, Skipped, run};
 pub use fleet::{addresses, fleet_of};
-pub use record::{Edit, MemoryRecord, Record, Unkept};
+pub use record::{Edit, MemoryRecord, Record};
 pub use world::{Addresses, NodeInputs, World};

@@ -4,20 +4,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 
+use crate::diagnostic::Diagnostic;
 use crate::recorded::State;
 
 /// A change of the state, to be written by compare-and-swap.
 pub type Edit = Box<dyn FnOnce(&mut State) + Send>;
-
-/// Why something could not be written down, as people are told it.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what}")]
-pub struct Unkept {
-    pub what: String,
-    /// Labels with their texts.
-    pub rows: Vec<(&'static str, String)>,
-    pub next: Option<String>,
-}
 
 /// The state of one cluster, held by the run that has the lock. An error means that nothing more may be started: another run
 /// has taken over, or the store cannot be written.
@@ -27,9 +18,9 @@ pub trait Record: Send + Sync {
     fn state(&self) -> Arc<State>;
     /// Returns when the edit is durable, where it announces something that is not done yet: an intent, a machine that is about to leave. What
     /// only follows an answer is durable soon. Edits made at the same time may share one write.
-    async fn update(&self, edit: Edit) -> Result<(), Unkept>;
+    async fn update(&self, edit: Edit) -> Result<(), Diagnostic>;
     /// Returns when all edits are durable.
-    async fn flush(&self) -> Result<(), Unkept>;
+    async fn flush(&self) -> Result<(), Diagnostic>;
 }
 
 /// Keeps the state in memory: for tests.
@@ -51,12 +42,12 @@ impl Record for MemoryRecord {
         Arc::clone(&self.lock())
     }
 
-    async fn update(&self, edit: Edit) -> Result<(), Unkept> {
+    async fn update(&self, edit: Edit) -> Result<(), Diagnostic> {
         edit(Arc::make_mut(&mut self.lock()));
         Ok(())
     }
 
-    async fn flush(&self) -> Result<(), Unkept> {
+    async fn flush(&self) -> Result<(), Diagnostic> {
         Ok(())
     }
 }

@@ -67,13 +67,6 @@ pub struct Facts {
     pub unknown: BTreeSet<String>,
 }
 
-/// Something that keeps a machine from becoming a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
-    pub what: String,
-    pub fix: String,
-}
-
 impl Facts {
     /// Reads the script's output; `now` is our clock halfway through the call, in seconds since 1970.
     pub fn parse(text: &str, now: f64) -> Self {
@@ -232,7 +225,10 @@ mod tests {
                 worst = worst.replace("os_id debian", "os_id fedora");
             }
             let problems = judge(&Facts::parse(&text, 1000.0), &cluster, &group(Role::ControlPlane), "demo.example.com sha256:0");
-            assert!(problems.len() == 1 && problems[0].what.contains(told) && !problems[0].fix.is_empty(), "{bad}: {problems:?}");
+            assert!(
+                problems.len() == 1 && problems[0].what.contains(told) && !problems[0].advice().is_empty(),
+                "{bad}: {problems:?}"
+            );
             worst = worst.replacen(good, bad, 1);
         }
         let all = judge(&Facts::parse(&worst, 1000.0), &cluster, &group(Role::ControlPlane), "demo.example.com sha256:0");

@@ -10,8 +10,9 @@ use super::line::ROOT;
 use super::run::{Run, SHORT};
 use crate::clean;
 use crate::cluster::{KubernetesVersion, Packages};
+use crate::diagnostic::Diagnostic;
 use crate::inspect::cause;
-use crate::inspect::{CRASHES, Cause, Look, release};
+use crate::inspect::{CRASHES, Look, release};
 use crate::recipe::steps::Step;
 
 impl Run<'_> {
@@ -55,7 +56,8 @@ impl Run<'_> {
                         None => Vec::new(),
                     };
                     let crash = look.crash().filter(|_| crashes && !late);
-                    let found = crash.map(|crash| crash.what).or(missing).or_else(|| look.cause().map(|Cause { what, .. }| what));
+                    let found =
+                        crash.map(|crash| crash.what).or(missing).or_else(|| look.cause().map(|Diagnostic { what, .. }| what));
                     let cause = found.or_else(|| cause::guess(&log)).unwrap_or(state.why);
                     let after = if late { format!(" after {} minutes", wait.minutes(self.clock.now())) } else { String::new() };
                     return Err(Failure { log, ..Failure::at(step.name, format!("{what}{after}: {cause}")) });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use super::facts::{self, Facts, Problem, advice, clock, judge, missing, suits};
+use super::facts::{self, Facts, advice, clock, judge, missing, suits};
 use super::failure::Failure;
 use super::line::{Line, PROBE, ROOT, UNPACK};
 use super::ssh::{Call, Output, SshError, Stdin};
@@ -14,6 +14,7 @@ use super::{Events, NodeEvent};
 use crate::clean;
 use crate::clock::{Clock, Ids};
 use crate::cluster::UpgradeBy;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::cause;
 use crate::pki::Pki;
 use crate::recipe::Machine;
@@ -413,8 +414,8 @@ impl<'a> Run<'a> {
     }
 }
 
-fn refused(problems: &[Problem]) -> Result<(), Failure> {
-    let list: Vec<String> = problems.iter().map(|problem| format!("{}: {}", problem.what, problem.fix)).collect();
+fn refused(problems: &[Diagnostic]) -> Result<(), Failure> {
+    let list: Vec<String> = problems.iter().map(|problem| format!("{}: {}", problem.what, problem.advice())).collect();
     if list.is_empty() { Ok(()) } else { Err(Failure::at("facts", list.join("; "))) }
 }
 

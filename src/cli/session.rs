@@ -10,12 +10,13 @@ use crate::cli::advice::Meant;
 use crate::cli::args::{Global, Output};
 use crate::cli::outside::Outside;
 use crate::cli::progress::Progress;
-use crate::cli::render::{outcome, trouble};
+use crate::cli::render::{diagnostic, outcome};
 use crate::cli::spec_files::{self, OwnFiles};
 use crate::cli::text::{Ink, Page, ink};
 use crate::cli::ui::Ui;
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Env, Here, LockManners, OperationError, SpecFile, registered_files};
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 use crate::spec::{Code, Loaded, Problems, Typed, place};
 
 /// Why a command ended early.
@@ -25,7 +26,7 @@ pub enum Refusal {
     Usage(String),
     Spec(Problems),
     Operation(OperationError),
-    Trouble(Trouble),
+    Diagnostic(Diagnostic),
 }
 
 impl From<OperationError> for Refusal {
@@ -34,9 +35,9 @@ impl From<OperationError> for Refusal {
     }
 }
 
-impl From<Trouble> for Refusal {
-    fn from(trouble: Trouble) -> Self {
-        Self::Trouble(trouble)
+impl From<Diagnostic> for Refusal {
+    fn from(diagnostic: Diagnostic) -> Self {
+        Self::Diagnostic(diagnostic)
     }
 }
 
@@ -46,7 +47,7 @@ impl Refusal {
             Self::Usage(_) => exit::USAGE,
             Self::Spec(_) => exit::BAD_SPEC,
             Self::Operation(error) => error.exit_code(),
-            Self::Trouble(_) => exit::ERROR,
+            Self::Diagnostic(_) => exit::ERROR,
         }
     }
 }
@@ -153,7 +154,7 @@ impl Session<'_> {
 
     /// Prints a value in the form that was asked for; for people, as this page.
     pub fn show(&self, value: &impl Serialize, page: impl FnOnce() -> Page) -> Result<(), Refusal> {
-        let failed = |why: String| Refusal::Trouble(Trouble::new("the result cannot be written").row("why", why));
+        let failed = |why: String| Refusal::Diagnostic(Diagnostic::new("the result cannot be written").row("why", why));
         match self.global.output {
             Output::Table | Output::Wide => self.ui.result(&page()),
             Output::Json => {
@@ -205,9 +206,11 @@ impl Session<'_> {
                 return self.ui.status_as_is(&problems.render(self.ui.width(), self.ui.colour_of_status()));
             }
             Refusal::Operation(error) => {
-                trouble::trouble(&mut page, &Trouble::from(error).with(|text| self.meant().complete(text)))
+                diagnostic::diagnostic(&mut page, &Diagnostic::from(error).with(|text| self.meant().complete(text)))
             }
-            Refusal::Trouble(what) => trouble::trouble(&mut page, &what.clone().with(|text| self.meant().complete(text))),
+            Refusal::Diagnostic(what) => {
+                diagnostic::diagnostic(&mut page, &what.clone().with(|text| self.meant().complete(text)))
+            }
         }
         self.ui.status(&page);
     }

@@ -42,7 +42,6 @@ pub use ports::Ports;
 pub use quorum::Quorum;
 pub use role::Role;
 pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
-pub use size::TooSmall;
 pub use version::KubernetesVersion;
 
 /// One cluster, as the spec describes it.

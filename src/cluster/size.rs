@@ -1,19 +1,13 @@
 //! How large a machine has to be for its role.
 
 use super::{Cluster, InstanceGroup, Machines, Role};
+use crate::diagnostic::Diagnostic;
 
 /// What kubeadm's preflight wants of a control plane: `ControlPlaneNumCPU` and, in MiB, `ControlPlaneMem` of
 /// `cmd/kubeadm/app/constants/constants.go` (v1.34.2).
 const CONTROL_PLANE: (u64, u64) = (2, 1700);
 /// MiB that kubelet, containerd and a pod network take; kubeadm has no such check for nodes.
 const NODE_MEMORY: u64 = 700;
-
-/// One thing that a machine has too little of.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TooSmall {
-    pub what: String,
-    pub fix: String,
-}
 
 impl Cluster {
     /// Whether the spec lets this check of kubeadm's preflight fail on machines of the group. kubeadm compares without case.
@@ -23,7 +17,7 @@ impl Cluster {
     }
 
     /// What a machine of the group lacks, unless the spec ignores the check of that name.
-    pub fn too_small(&self, group: &InstanceGroup, cpus: u64, memory_mib: u64) -> Vec<TooSmall> {
+    pub fn too_small(&self, group: &InstanceGroup, cpus: u64, memory_mib: u64) -> Vec<Diagnostic> {
         let (least_cpus, least_memory, role) = match group.role {
             Role::ControlPlane => (CONTROL_PLANE.0, CONTROL_PLANE.1, "control plane"),
             Role::Node => (1, NODE_MEMORY, "node"),
@@ -41,6 +35,6 @@ impl Cluster {
         };
         let fix =
             |check: &str| format!("use a larger {machine}, or name {check} in ignore_preflight_errors of the instance group");
-        failed.map(|(check, _, what)| TooSmall { what, fix: fix(check) }).collect()
+        failed.map(|(check, _, what)| Diagnostic::new(what).next(fix(check))).collect()
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::clean;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::cause;
 
 /// Restarts of the kubelet that are no accident any more: systemd waits ten seconds between two.
@@ -36,13 +37,6 @@ pub struct Look {
     /// Telling lines of the kubelet's log, the last one last.
     pub kubelet_log: Vec<String>,
     pub containerd_log: Vec<String>,
-}
-
-/// Why a node does not work, and what to run on it; no command where none would mend it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Cause {
-    pub what: String,
-    pub mend: Option<String>,
 }
 
 impl Look {
@@ -110,17 +104,18 @@ impl Look {
     }
 
     /// A kubelet that crashes, by its last words.
-    pub fn crash(&self) -> Option<Cause> {
+    pub fn crash(&self) -> Option<Diagnostic> {
         let times = if self.kubelet_restarts > 0 { format!(" ({} restarts)", self.kubelet_restarts) } else { String::new() };
         let words = self.last_words().unwrap_or_else(|| "its log does not say why".to_owned());
         let why = cause::guess(&self.kubelet_log).map_or_else(|| words.clone(), |known| format!("{known} ({words})"));
         let mend = Some("journalctl --unit=kubelet --lines=50".to_owned());
-        Some(Cause { what: format!("the kubelet crashes{times}: {why}"), mend })
+        Some(Diagnostic::new(format!("the kubelet crashes{times}: {why}")).maybe_next(mend))
     }
 
     /// The one cause, the most fundamental first; `None` if the machine looks well.
-    pub fn cause(&self) -> Option<Cause> {
-        let cause = |what: String, mend: &str| Some(Cause { what, mend: (!mend.is_empty()).then(|| mend.to_owned()) });
+    pub fn cause(&self) -> Option<Diagnostic> {
+        let cause =
+            |what: String, mend: &str| Some(Diagnostic::new(what).maybe_next((!mend.is_empty()).then(|| mend.to_owned())));
         if self.disk_free_kib.is_some_and(|free| free < 100 * 1024) {
             return cause(
                 format!("the disk is full: {} MiB are free on /var/lib", self.disk_free_kib.unwrap_or_default() / 1024),
@@ -168,7 +163,7 @@ mod tests {
         fact containerd active\nfact cni 1\nfact disk_free_kib 44511904\nfact inodes_free 15927883\nfact certificate valid\n\
         fact ended_etcd \nfact ended_kube-apiserver \nfact clock 1000.4\n";
 
-    fn cause_of(good: &str, bad: &str) -> Option<Cause> {
+    fn cause_of(good: &str, bad: &str) -> Option<Diagnostic> {
         assert!(WELL.contains(good), "{good}");
         Look::parse(&WELL.replacen(good, bad, 1), 1000.0).cause()
     }
@@ -193,7 +188,7 @@ mod tests {
             ("kubelet_config yes", "kubelet_config no", "has not joined", ""),
         ] {
             let cause = cause_of(good, bad).unwrap_or_else(|| panic!("{bad}"));
-            assert!(cause.what.contains(what) && cause.mend.unwrap_or_default().contains(mend), "{bad}: {}", cause.what);
+            assert!(cause.what.contains(what) && cause.next.unwrap_or_default().contains(mend), "{bad}: {}", cause.what);
         }
     }
 

@@ -22,7 +22,7 @@ pub use deprecated::{Api, Deprecated};
 pub use etcd::Etcd;
 pub use etcd_status::{Alarm, EtcdStatus, MemberStatus};
 pub use etcdctl::Member;
-pub use look::{CLOCK_LIMIT, CRASHES, Cause, Look};
+pub use look::{CLOCK_LIMIT, CRASHES, Look};
 pub use news::News;
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
 

@@ -16,6 +16,7 @@ use crate::cluster::Platform;
 use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
 use crate::desired::dns::owner_uid;
 use crate::desired::{ResourceId, tags};
+use crate::diagnostic::Diagnostic;
 use crate::observed::{Account, Observed, meant};
 use crate::operation::OperationError;
 use crate::operation::lock::unless_stopped;
@@ -23,7 +24,7 @@ use crate::operation::locked::LockedRun;
 use crate::operation::opened::Seen;
 use crate::operation::session::{Env, same_account};
 use crate::plan::found::objects;
-use crate::plan::{Blocker, Plan, Problem, Verb, blockers, delete, foreign_rules, going, leftovers};
+use crate::plan::{Blocker, Plan, Verb, blockers, delete, foreign_rules, going, leftovers};
 use crate::recorded::State;
 use crate::store::{ClusterStore, Held, Recorder};
 
@@ -108,7 +109,7 @@ async fn open(env: &Env, name: &str, purge: bool) -> Result<Opened, OperationErr
     let on_hosts = hosts::was_on_hosts(&store).await?;
     if on_hosts && store.has_lost_state().await? {
         let what = format!("the state of {name} is lost, and no account lists its hosts");
-        return Err(OperationError::Refused(vec![Problem { what, next: format!("kubewright recover {name} --yes") }]));
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next(format!("kubewright recover {name} --yes"))]));
     }
     let (cloud, account) = if on_hosts { env.account_of(&Platform::Hosts, "").await? } else { env.account_in(None).await? };
     let (uid, zone, only_history) = match by_tags(env, cloud.as_ref(), name).await {

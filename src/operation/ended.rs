@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use crate::apply::is_for_the_owner;
 use crate::change::Change;
 use crate::desired::tags;
+use crate::diagnostic::Diagnostic;
 use crate::observed::{Instance, Observed};
 use crate::operation::planning::Prepared;
 use crate::operation::request::UpdateRequest;
-use crate::plan::{Plan, Problem};
+use crate::plan::Plan;
 
 /// Reasons of machines that ran, and were ended on purpose.
 const ON_PURPOSE: [&str; 3] = ["Client.UserInitiated", "Client.InstanceInitiated", "Client.InstanceTerminated"];
@@ -27,7 +28,7 @@ const KMS: &str = "if volumes have a KMS key of yours, enable it and allow these
     kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext and kms:ReEncrypt* on it";
 
 /// One for each reason. AWS lists what was ended for about an hour.
-fn problems(plan: &Plan, observed: &Observed) -> Vec<Problem> {
+fn problems(plan: &Plan, observed: &Observed) -> Vec<Diagnostic> {
     let made = plan.actions.iter().flat_map(|action| action.changes()).filter_map(|change| match change {
         Change::RunInstance { request, .. } => request.tags.get(tags::GROUP).map(String::as_str),
         _ => None,
@@ -45,10 +46,8 @@ fn problems(plan: &Plan, observed: &Observed) -> Vec<Problem> {
         let is_of_key = ["Client.InvalidKMSKey", "Client.InternalError"].iter().any(|code| reason.contains(code));
         let fix = if is_of_key { KMS } else { "mend that" };
         let (they, them) = if instances.len() == 1 { ("it", "it") } else { ("they", "them") };
-        Problem {
-            what: format!("AWS ended {names} before {they} ran: {reason}"),
-            next: format!("{fix}, then have {them} made again:  kubewright update {} --retry --yes", plan.cluster),
-        }
+        Diagnostic::new(format!("AWS ended {names} before {they} ran: {reason}"))
+            .next(format!("{fix}, then have {them} made again:  kubewright update {} --retry --yes", plan.cluster))
     };
     by_reason.into_iter().map(one).collect()
 }

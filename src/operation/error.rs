@@ -4,7 +4,8 @@ use crate::apply::Failure;
 use crate::bootstrap::NodeError;
 use crate::cloud::CloudError;
 use crate::cluster::KubernetesVersion;
-use crate::plan::{NoPlan, Problem};
+use crate::diagnostic::Diagnostic;
+use crate::plan::NoPlan;
 use crate::rolling::upgrade::NoWay;
 use crate::store::StoreError;
 
@@ -38,7 +39,7 @@ pub enum OperationError {
     Protected(String),
     /// The plan names what is wrong.
     #[error("the plan cannot be applied")]
-    Refused(Vec<Problem>),
+    Refused(Vec<Diagnostic>),
     #[error("{file} is no plan that can be applied; nothing was changed")]
     NoPlan { file: String, why: NoPlan },
     #[error("the plan {file} is out of date; nothing was changed")]

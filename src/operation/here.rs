@@ -5,9 +5,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::cluster::{Cluster, Packages, SshAuth};
+use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
 use crate::operation::request::SpecFile;
-use crate::plan::{Action, Plan, Problem, Work};
+use crate::plan::{Action, Plan, Work};
 use crate::recipe::{Bundle, credentials};
 use crate::spec::{Typed, place};
 use crate::task::NodeTask;
@@ -80,7 +81,7 @@ pub(super) fn anywhere(cluster: &Cluster) -> Cluster {
 }
 
 /// What machines that a plan makes would lack: known before they cost anything.
-pub(super) fn missing(cluster: &Cluster, plan: &Plan) -> Option<Problem> {
+pub(super) fn missing(cluster: &Cluster, plan: &Plan) -> Option<Diagnostic> {
     let Packages::Bundle(folder) = &cluster.packages else { return None };
     let installs = |action: &Action| {
         let task = match action.work {
@@ -90,15 +91,15 @@ pub(super) fn missing(cluster: &Cluster, plan: &Plan) -> Option<Problem> {
         task.joins()
     };
     let why = Bundle::version(folder).err().filter(|_| plan.actions.iter().any(installs))?;
-    Some(Problem { what: format!("no machine can be made: {why}"), next: "say where it is: --bundle DIR".into() })
+    Some(Diagnostic::new(format!("no machine can be made: {why}")).next("say where it is: --bundle DIR"))
 }
 
 /// Passwords of registries that a plan would send, and that whoever runs it has not set.
-pub(super) fn unset(cluster: &Cluster, plan: &Plan) -> Vec<Problem> {
+pub(super) fn unset(cluster: &Cluster, plan: &Plan) -> Vec<Diagnostic> {
     let sends = plan
         .actions
         .iter()
         .any(|action| matches!(action.work, Work::Node { task: NodeTask::Prepare | NodeTask::Registries, .. }));
     let unset = cluster.registries.iter().filter(|_| sends).filter_map(|registry| credentials(registry).err());
-    unset.map(|what| Problem { what, next: "export it, then run the same command again".into() }).collect()
+    unset.map(|what| Diagnostic::new(what).next("export it, then run the same command again")).collect()
 }

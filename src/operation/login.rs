@@ -5,10 +5,11 @@ use crate::bootstrap::Barred;
 use crate::change::Change;
 use crate::cluster::{Cluster, Ssh, SshAuth};
 use crate::desired::tags;
+use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
 use crate::operation::opened::Opened;
 use crate::operation::session::Env;
-use crate::plan::{Action, Plan, Problem, Work};
+use crate::plan::{Action, Plan, Work};
 use crate::task::NodeTask;
 
 /// Adds to a plan what is wrong: an error where it is to be applied, a warning for those who only look.
@@ -45,7 +46,7 @@ pub(super) async fn before_settling(env: &Env, opened: &Opened) -> Result<(), Op
 }
 
 /// A change of the key needs both private keys: the old one to log in, and the new one to prove it.
-async fn rotation(env: &Env, opened: &Opened, plan: &Plan) -> Option<Problem> {
+async fn rotation(env: &Env, opened: &Opened, plan: &Plan) -> Option<Diagnostic> {
     let (old, new) = (&opened.state.model.ssh, &opened.cluster.ssh);
     let authorizes = plan.actions.iter().any(|action| matches!(action.work, Work::Node { task: NodeTask::Authorize, .. }));
     if !authorizes || old.key().public == new.key().public {
@@ -57,7 +58,7 @@ async fn rotation(env: &Env, opened: &Opened, plan: &Plan) -> Option<Problem> {
         let elsewhere = [SshAuth::Agent, other.auth.clone()].map(|auth| Ssh { auth, ..ssh.clone() });
         if futures::future::join_all(elsewhere.iter().map(|ssh| nodes.barred(ssh))).await.iter().all(Option::is_some) {
             let what = format!("ssh.public_key changes, and the {which} private key is not here: {}", barred.cause);
-            return Some(Problem { what, next: "add it to the SSH agent with ssh-add, then run the same command again".into() });
+            return Some(Diagnostic::new(what).next("add it to the SSH agent with ssh-add, then run the same command again"));
         }
     }
     None
@@ -67,11 +68,9 @@ async fn barred(env: &Env, opened: &Opened) -> Option<Barred> {
     env.nodes(std::sync::Arc::clone(&opened.cloud)).barred(&opened.cluster.ssh).await
 }
 
-fn problem(barred: &Barred) -> Problem {
-    Problem {
-        what: format!("nobody gets into the machines from here: {}", barred.cause),
-        next: "mend that on this machine, then run the same command again".into(),
-    }
+fn problem(barred: &Barred) -> Diagnostic {
+    Diagnostic::new(format!("nobody gets into the machines from here: {}", barred.cause))
+        .next("mend that on this machine, then run the same command again")
 }
 
 /// Another key than the cluster's opens no machine of an official image. An image of one's own may know it.

@@ -58,4 +58,4 @@ pub use saved::SavedPlan;
 pub use session::{CloudConsoles, Connect, Env, LockManners, MakeNodes};
 pub use status::{GroupPhases, LockSummary, OpenIntent, Pending, Status, status};
 pub use update::{Report, apply_update, prepare_update};
-pub use validate::{NodeRow, Problem, Validation, validate};
+pub use validate::{NodeRow, Validation, validate};

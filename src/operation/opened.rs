@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use crate::cloud::Cloud;
 use crate::cluster::Cluster;
+use crate::diagnostic::Diagnostic;
 use crate::observed::Account;
 use crate::operation::OperationError;
 use crate::operation::files::Given;
 use crate::operation::request::UpdateRequest;
 use crate::operation::session::{Env, same_account};
-use crate::plan::Problem;
 use crate::recorded::State;
 use crate::store::{ClusterStore, Held};
 use std::mem::discriminant;
@@ -61,8 +61,8 @@ pub(super) async fn open(env: &Env, request: &UpdateRequest) -> Result<Opened, O
         (_, None) => return Err(env.unknown(&name).await?),
     };
     if held.as_ref().is_some_and(|held| discriminant(&held.state.model.platform) != discriminant(&cluster.platform)) {
-        let what = "a cluster cannot move between EC2 and hosts".into();
-        return Err(OperationError::Refused(vec![Problem { what, next: "set it back, or create another cluster".into() }]));
+        let what = "a cluster cannot move between EC2 and hosts";
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next("set it back, or create another cluster")]));
     }
     let revisions = if held.is_none() { Some(store.refuse_foreign().await?) } else { None };
     let region = held.as_ref().map_or(cluster.region(), |held| &held.state.region);

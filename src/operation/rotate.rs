@@ -7,13 +7,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::{Event, Sink};
 use crate::cluster::Role;
+use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
 use crate::operation::etcd::LiveCluster;
 use crate::operation::keys::set_keyring;
 use crate::operation::locked::LockedRun;
 use crate::operation::session::Env;
 use crate::pki::Phase;
-use crate::plan::Problem;
 use crate::task::NodeTask;
 
 /// What a rotation does, or did.
@@ -95,5 +95,5 @@ async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     } else {
         return Ok(site);
     };
-    Err(OperationError::Refused(vec![Problem { what, next }]))
+    Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]))
 }

@@ -7,12 +7,13 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 
-use crate::apply::{Edit, Record, Unkept};
+use crate::apply::{Edit, Record};
 use crate::bootstrap::{Consoles, Nodes, Permission};
 use crate::clock::{Clock, Ids};
 use crate::cloud::none::NoAccount;
 use crate::cloud::{Cloud, CloudError};
 use crate::cluster::Platform;
+use crate::diagnostic::Diagnostic;
 use crate::observed::Account;
 use crate::operation::OperationError;
 use crate::operation::delegation::Resolver;
@@ -200,8 +201,8 @@ pub fn same_account(state: &State, account: &Account) -> Result<(), OperationErr
     })
 }
 
-fn unkept(error: &StoreError) -> Unkept {
-    Unkept { what: error.what(), rows: error.rows(), next: error.next() }
+fn unkept(error: &StoreError) -> Diagnostic {
+    Diagnostic::new(error.what()).rows(error.rows()).maybe_next(error.next())
 }
 
 #[async_trait::async_trait]
@@ -210,11 +211,11 @@ impl Record for Recorder {
         Recorder::state(self)
     }
 
-    async fn update(&self, edit: Edit) -> Result<(), Unkept> {
+    async fn update(&self, edit: Edit) -> Result<(), Diagnostic> {
         Recorder::record(self, edit).await.map_err(|error| unkept(&error))
     }
 
-    async fn flush(&self) -> Result<(), Unkept> {
+    async fn flush(&self) -> Result<(), Diagnostic> {
         Recorder::flush(self).await.map_err(|error| unkept(&error))
     }
 }

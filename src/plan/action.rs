@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Ref};
 use crate::desired::ResourceId;
+use crate::diagnostic::Diagnostic;
 use crate::plan::{Blocker, Drift};
 use crate::recorded::PinnedImage;
 use crate::task::NodeTask;
@@ -43,7 +44,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<Blocker>,
     /// Reasons why this plan may not be applied at all.
-    pub errors: Vec<Problem>,
+    pub errors: Vec<Diagnostic>,
     /// The key of the spec that an error is about, by the error's place.
     #[serde(skip)]
     pub keys: BTreeMap<usize, String>,
@@ -55,14 +56,6 @@ pub struct Plan {
     pub images: BTreeMap<String, PinnedImage>,
     /// Calls of an earlier run that had no answer.
     pub unanswered: u32,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Problem {
-    /// What is wrong.
-    pub what: String,
-    /// What to do about it.
-    pub next: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -7,7 +7,8 @@ use crate::cluster::serving::ASKS;
 use crate::cluster::{Cluster, Packages};
 use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES, digests, wanted};
 use crate::desired::{ResourceId, Slot};
-use crate::plan::action::{Action, Plan, Problem, Work};
+use crate::diagnostic::Diagnostic;
+use crate::plan::action::{Action, Plan, Work};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::{task, task_id};
 use crate::recorded::State;
@@ -100,8 +101,8 @@ pub fn after_upgrade(state: &State) -> Option<Action> {
 /// Adds to a plan that has no other work: every add-on is applied, in the release that a new cluster gets.
 pub fn again(plan: &mut Plan, cluster: &Cluster, state: &State) {
     let Some(plane) = serving(cluster, state).filter(|_| plan.is_empty()) else {
-        let what = "all add-ons are applied again only when nothing else is to do".into();
-        return plan.errors.push(Problem { what, next: "run the same command without --all-addons first".into() });
+        let what = "all add-ons are applied again only when nothing else is to do";
+        return plan.errors.push(Diagnostic::new(what).next("run the same command without --all-addons first"));
     };
     let details: Vec<String> = wanted(cluster, &state.uid).into_iter().map(|addon| format!("~ {}", addon.name)).collect();
     if !details.is_empty() {

@@ -7,8 +7,9 @@ use crate::change::{Ref, Tags};
 use crate::cluster::{Cluster, InstanceGroup, Platform, Role};
 use crate::desired::settings::{Telling, telling};
 use crate::desired::{Desired, Machine, ResourceId, Rule, Slot, tags};
+use crate::diagnostic::Diagnostic;
 use crate::observed::{Catalogue, Observed};
-use crate::plan::action::{Action, Call, Plan, Problem, Verb, Work};
+use crate::plan::action::{Action, Call, Plan, Verb, Work};
 use crate::plan::drift::Drift;
 use crate::plan::found::Found;
 use crate::recorded::State;
@@ -167,7 +168,7 @@ impl<'a> Builder<'a> {
     }
 
     pub fn error(&mut self, what: impl Into<String>, next: impl Into<String>) {
-        self.plan.errors.push(Problem { what: what.into(), next: next.into() });
+        self.plan.errors.push(Diagnostic::new(what).next(next));
     }
 
     /// The same about one key of the spec.

@@ -10,9 +10,10 @@ use std::collections::BTreeSet;
 use crate::change::{Change, Ref};
 use crate::cluster::{Cluster, Platform, Role};
 use crate::desired::{ResourceId, Slot};
+use crate::diagnostic::Diagnostic;
 use crate::observed::Instance;
 use crate::observed::InstanceState;
-use crate::plan::action::{Action, Call, Dead, Problem, Until, Verb, Work, delete_id};
+use crate::plan::action::{Action, Call, Dead, Until, Verb, Work, delete_id};
 use crate::plan::builder::{Builder, Input};
 use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::found::Found;
@@ -39,7 +40,7 @@ pub struct Lost<'a> {
     /// Zones whose network is suspected.
     cut_off: BTreeSet<&'a str>,
     pub warnings: Vec<String>,
-    pub errors: Vec<Problem>,
+    pub errors: Vec<Diagnostic>,
 }
 
 impl<'a> Lost<'a> {
@@ -94,10 +95,10 @@ impl<'a> Lost<'a> {
         let there = found.instances.values().filter_map(|twins| twins.first()).filter(|one| has_role(one, Role::ControlPlane));
         let ids: Vec<&str> = there.map(|one| one.id.as_str()).collect();
         for dead in std::mem::take(&mut self.planes).iter().filter(|dead| !ids.contains(&dead.instance.as_str())) {
-            self.errors.push(Problem {
-                what: format!("control plane {} ({}) is gone, and none of the others runs", dead.slot, dead.instance),
-                next: format!("start or reboot {}, then run the same command again", ids.join(", ")),
-            });
+            self.errors.push(
+                Diagnostic::new(format!("control plane {} ({}) is gone, and none of the others runs", dead.slot, dead.instance))
+                    .next(format!("start or reboot {}, then run the same command again", ids.join(", "))),
+            );
         }
     }
 

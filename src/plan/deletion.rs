@@ -6,9 +6,10 @@ use crate::change::{Change, Elb, Ref};
 use crate::cluster::Role;
 use crate::desired::dns::owner_value;
 use crate::desired::{Peer, ResourceId, Rule, tags};
+use crate::diagnostic::Diagnostic;
 use crate::observed::InstanceState;
 use crate::observed::{Observed, RecordSet, SecurityGroup, interfaces_of, meant};
-use crate::plan::action::{Action, Call, Plan, Problem, Until, Verb, Work, delete_id};
+use crate::plan::action::{Action, Call, Plan, Until, Verb, Work, delete_id};
 use crate::plan::found::Found;
 use crate::plan::zone::{Tie, tie};
 use crate::plan::{balancer, dns, roles};
@@ -127,10 +128,10 @@ fn records(plan: &mut Plan, cluster: &str, uid: &str, recorded: &State, observed
     let special: Vec<&str> =
         ours.iter().filter(|record| record.is_foreign_to(cluster)).map(|record| record.name.as_str()).collect();
     if !special.is_empty() {
-        plan.errors.push(Problem {
-            what: format!("records have a routing policy that kubewright did not set: {}", special.join(", ")),
-            next: "delete them by hand, then run the same command again".into(),
-        });
+        plan.errors.push(
+            Diagnostic::new(format!("records have a routing policy that kubewright did not set: {}", special.join(", ")))
+                .next("delete them by hand, then run the same command again"),
+        );
         return None;
     }
     let zone = zone_of(recorded, observed)?;

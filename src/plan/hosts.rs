@@ -3,8 +3,9 @@
 use crate::cluster::{Host, Quorum, Role};
 use crate::desired::ResourceId;
 use crate::desired::Slot;
+use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
-use crate::plan::action::{Action, Behind, Call, Plan, Problem};
+use crate::plan::action::{Action, Behind, Call, Plan};
 use crate::plan::builder::{Builder, create};
 use crate::plan::leaving::{release, release_id, retire};
 use crate::plan::nodes::{forced_drain, task, task_id};
@@ -185,10 +186,10 @@ pub fn delete(state: &State, observed: &Observed, abandon: bool) -> Plan {
                     after = vec![task_id(NodeTask::Reset, slot)];
                 }
                 Some(_) if abandon => plan.kept.extend(unreset(slot, known, false)),
-                Some(why) => plan.errors.push(Problem {
-                    what: format!("host {slot} cannot be reset: {why}"),
-                    next: format!("bring it back; or:  kubewright delete cluster {} --abandon --yes", state.cluster),
-                }),
+                Some(why) => plan.errors.push(
+                    Diagnostic::new(format!("host {slot} cannot be reset: {why}"))
+                        .next(format!("bring it back; or:  kubewright delete cluster {} --abandon --yes", state.cluster)),
+                ),
             }
             before.push(release_id(slot));
             plan.actions.push(Action { after, reasons: vec![], ..release(slot, "") });

@@ -35,7 +35,7 @@ mod versions;
 mod vpc_dns;
 pub mod zone;
 
-pub use action::{Action, Behind, Call, Dead, GroupSummary, PHASES, Plan, Problem, Totals, Until, Verb, Work};
+pub use action::{Action, Behind, Call, Dead, GroupSummary, PHASES, Plan, Totals, Until, Verb, Work};
 pub use blockers::{Blocker, blockers, foreign_rules};
 pub use builder::Input;
 pub use deletion::{delete, going};

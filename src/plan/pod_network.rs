@@ -1,7 +1,8 @@
 //! Another release of the pod network, where somebody asks for it.
 
 use crate::cluster::{Cluster, Cni};
-use crate::plan::action::{Plan, Problem};
+use crate::diagnostic::Diagnostic;
+use crate::plan::action::Plan;
 use crate::plan::addons::{fetches, serving};
 use crate::plan::nodes::task;
 use crate::recorded::State;
@@ -34,5 +35,5 @@ pub fn take(plan: &mut Plan, cluster: &Cluster, state: &State, version: &str) {
             "run the same command without --new-network first".into(),
         ),
     };
-    plan.errors.push(Problem { what: what.into(), next });
+    plan.errors.push(Diagnostic::new(what).next(next));
 }

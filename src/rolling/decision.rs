@@ -2,6 +2,7 @@
 
 use crate::cluster::KubernetesVersion;
 use crate::desired::Slot;
+use crate::diagnostic::Diagnostic;
 use crate::rolling::Time;
 
 /// The answer of [`super::next_step`].
@@ -14,15 +15,7 @@ pub enum Decision {
     /// The cluster is where it is to be, and at rest.
     Done,
     /// It cannot go on by itself.
-    Blocked(Blocked),
-}
-
-/// Why a roll stops.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Blocked {
-    pub what: String,
-    /// What to do about it.
-    pub next: String,
+    Blocked(Diagnostic),
 }
 
 /// One thing to do with one machine.
@@ -183,7 +176,7 @@ impl std::fmt::Display for Step {
 
 impl Decision {
     /// Why it cannot go on.
-    pub fn stop(&self) -> Option<&Blocked> {
+    pub fn stop(&self) -> Option<&Diagnostic> {
         match self {
             Self::Blocked(stop) => Some(stop),
             _ => None,
@@ -191,6 +184,6 @@ impl Decision {
     }
 
     pub(super) fn blocked(what: impl Into<String>, next: impl Into<String>) -> Self {
-        Self::Blocked(Blocked { what: what.into(), next: next.into() })
+        Self::Blocked(Diagnostic::new(what).next(next))
     }
 }

@@ -18,7 +18,7 @@ mod outline;
 pub mod upgrade;
 mod view;
 
-pub use decision::{Blocked, Decision, Step, Work};
+pub use decision::{Decision, Step, Work};
 pub use nodes::floor;
 pub use outline::{Line, Outline, outline, outlined};
 pub use view::{Address, Blocker, Cordon, Group, Health, Machine, Member, Stage, Time, View};

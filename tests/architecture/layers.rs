@@ -7,7 +7,8 @@ use crate::none;
 
 /// Stages that only compute, and the modules that each may name.
 const PURE: &[(&str, &[&str])] = &[
-    ("cluster", &[]),
+    ("diagnostic.rs", &[]),
+    ("cluster", &["diagnostic"]),
     ("spec", &["cluster", "desired", "clean"]),
     ("desired", &["cluster", "digest"]),
     ("observed", &["desired"]),
@@ -15,8 +16,8 @@ const PURE: &[(&str, &[&str])] = &[
     ("task.rs", &["cluster"]),
     ("recorded", &["cluster", "desired", "change", "task"]),
     ("remedy.rs", &[]),
-    ("plan", &["remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
-    ("rolling", &["cluster", "desired"]),
+    ("plan", &["diagnostic", "remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
+    ("rolling", &["diagnostic", "cluster", "desired"]),
 ];
 
 /// The modules that act, and those that none of them may name.

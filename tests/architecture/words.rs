@@ -44,7 +44,9 @@ fn the_platform_is_taken_apart_by_exhaustive_matches() {
     for source in sources("src") {
         for (number, line) in source.shipped.lines().enumerate() {
             let names_a_variant = line.contains("Platform::") || line.contains("Machines::");
-            if names_a_variant && ["==", "!=", "matches!", "let Platform::", "let Machines::"].iter().any(|test| line.contains(test)) {
+            if names_a_variant
+                && ["==", "!=", "matches!", "let Platform::", "let Machines::"].iter().any(|test| line.contains(test))
+            {
                 let is_arm = line.trim_start().starts_with("Platform::") || line.trim_start().starts_with("Machines::");
                 findings.extend((!is_arm).then(|| format!("{}:{}", source.path.display(), number + 1)));
             }

@@ -84,8 +84,8 @@ pub fn play(schedule: &Schedule, seed: u64, decide: Decide<'_>, trace: bool) -> 
                     break;
                 }
                 Decision::Blocked(stop) => {
-                    told(format!("{:>6} blocked: {} -> {}", model.view.now, stop.what, stop.next));
-                    if stop.what.is_empty() || stop.next.is_empty() {
+                    told(format!("{:>6} blocked: {} -> {}", model.view.now, stop.what, stop.advice()));
+                    if stop.what.is_empty() || stop.advice().is_empty() {
                         return Err(broken("it does not say what blocks, or what next".into(), &model));
                     }
                     if model.view.machines.iter().any(|machine| machine.work.is_some()) {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use super::{Facts, Problem, judge, missing};
+use super::{Facts, judge, missing};
 use crate::clean;
 use crate::cluster::{Cluster, Cni, Host, InstanceGroup, Packages};
+use crate::diagnostic::Diagnostic;
 use crate::recipe::Bundle;
 use crate::recipe::steps::containerd_sums;
 use crate::recipe::system::system;
@@ -83,7 +84,7 @@ impl HostFacts {
     }
 
     /// Why its facts cannot be trusted.
-    pub fn blind(&self, host: &Host) -> Option<Problem> {
+    pub fn blind(&self, host: &Host) -> Option<Diagnostic> {
         if self.facts.root {
             return super::unknown(&self.facts);
         }
@@ -93,11 +94,11 @@ impl HostFacts {
             false => format!("let {user} run sudo without a password or a terminal, or log in as root"),
         };
         let said = if said.is_empty() { "sudo asks for a password, or is refused" } else { said };
-        Some(Problem { what: format!("{user} cannot become root: {said}"), fix })
+        Some(Diagnostic::new(format!("{user} cannot become root: {said}")).next(fix))
     }
 
     /// What drop-ins do to containerd at its next start.
-    pub fn containerd(&self) -> Option<Problem> {
+    pub fn containerd(&self) -> Option<Diagnostic> {
         let [files, lost, refuses] = ["containerd_drop_ins", "containerd_lost", "containerd_refuses"].map(|name| self.said(name));
         let what = match (lost, refuses) {
             ("", "") => return None,
@@ -106,13 +107,13 @@ impl HostFacts {
                 format!("at its next start containerd loses {lost}, because {files} replaces the table of its CRI plugin")
             }
         };
-        Some(Problem { what, fix: "move those settings into [containerd] of the spec, and delete the file".into() })
+        Some(Diagnostic::new(what).next("move those settings into [containerd] of the spec, and delete the file"))
     }
 
     /// All that keeps it from joining.
-    pub fn problems(&self, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Problem> {
+    pub fn problems(&self, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Diagnostic> {
         let mut problems = judge(&self.facts, cluster, group, identity);
-        let mut add = |is: bool, what: String, fix: String| problems.extend(is.then_some(Problem { what, fix }));
+        let mut add = |is: bool, what: String, fix: String| problems.extend(is.then_some(Diagnostic::new(what).next(fix)));
         let [remains, ports, swappers, units] = ["remains", "ports", "swappers", "unknown_units"].map(|name| self.said(name));
         if self.facts.kubernetes.is_empty() {
             add(
@@ -147,15 +148,15 @@ impl HostFacts {
         problems
     }
 
-    fn bundle(&self, cluster: &Cluster, group: &InstanceGroup) -> Vec<Problem> {
+    fn bundle(&self, cluster: &Cluster, group: &InstanceGroup) -> Vec<Diagnostic> {
         let (Packages::Bundle(root), arch) = (&cluster.packages, &self.facts.arch) else { return vec![] };
         let bundle = match Bundle::load(&Bundle::folder(root, arch), cluster.kubernetes, cluster.network.cni) {
             Ok(bundle) => bundle,
-            Err(what) => return vec![Problem { what, fix: "mend the bundle, or say where it is: --bundle DIR".into() }],
+            Err(what) => return vec![Diagnostic::new(what).next("mend the bundle, or say where it is: --bundle DIR")],
         };
-        let foreign = bundle.foreign(arch).ok().flatten().map(|(program, other)| Problem {
-            what: format!("the bundle's {program} is for {other}, the host is {arch}"),
-            fix: "put a bundle for it into the folder arm64 or amd64 of that bundle".into(),
+        let foreign = bundle.foreign(arch).ok().flatten().map(|(program, other)| {
+            Diagnostic::new(format!("the bundle's {program} is for {other}, the host is {arch}"))
+                .next("put a bundle for it into the folder arm64 or amd64 of that bundle")
         });
         foreign
             .into_iter()

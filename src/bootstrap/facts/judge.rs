@@ -4,10 +4,11 @@ use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
 
-use super::{Facts, Problem};
+use super::Facts;
 use crate::cluster::policy::has_old_signatures;
 use crate::cluster::ranges::{free_range, overlap};
 use crate::cluster::{Cluster, InstanceGroup, Network, Packages, Platform, policy};
+use crate::diagnostic::Diagnostic;
 use crate::inspect::CLOCK_LIMIT;
 
 /// How to get a system with something: an instance is made from an image, and a host has an owner.
@@ -25,12 +26,12 @@ fn accepts_cgroup_v1(cluster: &Cluster, group: &InstanceGroup) -> bool {
 }
 
 /// What of a machine this version of Kubernetes does not take: asked also where it ran an older one until now.
-pub fn suits(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> Vec<Problem> {
+pub fn suits(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> Vec<Diagnostic> {
     let (policy, version) = (policy(cluster.kubernetes), cluster.kubernetes);
     let mut problems = Vec::new();
     let mut add = |is: bool, what: String, fix: &str| {
         if is {
-            problems.push(Problem { what, fix: fix.into() });
+            problems.push(Diagnostic::new(what).next(fix));
         }
     };
     let old = facts.cgroup == 1 && !policy.cgroup_v1;
@@ -57,25 +58,25 @@ pub fn suits(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> Vec<Pro
 }
 
 /// A clock that would make certificates of another time.
-pub fn clock(facts: &Facts) -> Option<Problem> {
+pub fn clock(facts: &Facts) -> Option<Diagnostic> {
     let is = if facts.clock_ahead > 0.0 { "ahead" } else { "behind" };
-    (facts.clock_ahead.abs() > CLOCK_LIMIT).then(|| Problem {
-        what: format!("the clock is {:.0} s {is}", facts.clock_ahead.abs()),
-        fix: "set the clocks of this machine and of the node right (chrony)".into(),
+    (facts.clock_ahead.abs() > CLOCK_LIMIT).then(|| {
+        Diagnostic::new(format!("the clock is {:.0} s {is}", facts.clock_ahead.abs()))
+            .next("set the clocks of this machine and of the node right (chrony)")
     })
 }
 
 /// A command of the script has failed, and its facts would read as if there were nothing.
-pub(super) fn unknown(facts: &Facts) -> Option<Problem> {
+pub(super) fn unknown(facts: &Facts) -> Option<Diagnostic> {
     let commands = Vec::from_iter(facts.unknown.iter().map(String::as_str)).join(", ");
-    (!commands.is_empty()).then(|| Problem {
-        what: format!("it cannot be judged, because these commands fail there: {commands}"),
-        fix: "install or fix them, then run the same command again".into(),
+    (!commands.is_empty()).then(|| {
+        Diagnostic::new(format!("it cannot be judged, because these commands fail there: {commands}"))
+            .next("install or fix them, then run the same command again")
     })
 }
 
 /// Everything that is wrong with a machine of a group, at once. `identity` is the cluster's, as in [`Facts::cluster`].
-pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Problem> {
+pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Diagnostic> {
     if let Some(problem) = unknown(facts) {
         return vec![problem];
     }
@@ -86,7 +87,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     let mut problems = Vec::new();
     let mut add = |is: bool, what: String, fix: &str| {
         if is {
-            problems.push(Problem { what, fix: fix.into() });
+            problems.push(Diagnostic::new(what).next(fix));
         }
     };
     add(
@@ -107,12 +108,12 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     );
     let control_plane = group.role.serves_api();
     for small in cluster.too_small(group, facts.cpus, facts.memory_kib / 1024) {
-        add(true, small.what, &small.fix);
+        add(true, small.what.clone(), small.advice());
     }
     let (disk, wanted) = (facts.disk_free_kib / 1024, if control_plane { 4096 } else { 2048 });
     add(disk < wanted, format!("{disk} MiB free on /var/lib are too few ({wanted})"), more_disk);
     if let Some(wrong) = clock(facts) {
-        add(true, wrong.what, &wrong.fix);
+        add(true, wrong.what.clone(), wrong.advice());
     }
     add(
         facts.cloud_init == "error",
@@ -144,7 +145,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     problems.extend(suits(facts, cluster, group));
     let mut add = |is: bool, what: String, fix: &str| {
         if is {
-            problems.push(Problem { what, fix: fix.into() });
+            problems.push(Diagnostic::new(what).next(fix));
         }
     };
     match &cluster.packages {

@@ -1,8 +1,9 @@
 //! Programs of a machine that kubeadm misses, or that its makers advise against.
 
-use super::{Facts, Problem};
+use super::Facts;
 use crate::cluster::policy::{containerd_of, containerd_recommended};
 use crate::cluster::{Cluster, InstanceGroup};
+use crate::diagnostic::Diagnostic;
 
 /// Program, the last minor whose kubeadm wants it, and the Debian package that has it (`addExecChecks` in `cmd/kubeadm/app/preflight` of each minor). Of
 /// the others every Debian has all.
@@ -13,18 +14,17 @@ const WANTED: [(&str, u32, &str); 3] = [
 ];
 
 /// What neither the machine nor its bundle has. With apt, the step `packages` installs all of them.
-pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: impl Fn(&str) -> bool) -> Vec<Problem> {
+pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: impl Fn(&str) -> bool) -> Vec<Diagnostic> {
     let version = cluster.kubernetes;
     let is_wanted = |(program, last, _): &&(&str, u32, &str)| {
         let accepted = cluster.ignores(group, &format!("FileExisting-{program}"));
         version.minor <= *last && !accepted && facts.lacks.iter().any(|lacks| lacks == program) && !brings(program)
     };
-    let problem = |(program, _, package): &(&str, u32, &str)| Problem {
-        what: format!("{program} is missing, which kubeadm {} wants", version.minor_line()),
-        fix: super::system_with(
+    let problem = |(program, _, package): &(&str, u32, &str)| {
+        Diagnostic::new(format!("{program} is missing, which kubeadm {} wants", version.minor_line())).next(super::system_with(
             cluster,
             &format!("the package {package}, or add the program to the bundle's folder bin and to its SHA256SUMS"),
-        ),
+        ))
     };
     WANTED.iter().filter(is_wanted).map(problem).collect()
 }
@@ -68,7 +68,7 @@ mod tests {
             ("1.33.13", &[]),
         ] {
             let (facts, mut cluster, group) = of(version, "fact lacks crictl iptables conntrack \n");
-            let told = |problems: Vec<Problem>| problems.into_iter().map(|problem| problem.what).collect::<Vec<_>>();
+            let told = |problems: Vec<Diagnostic>| problems.into_iter().map(|problem| problem.what).collect::<Vec<_>>();
             let all = told(missing(&facts, &cluster, &group, |_| false));
             assert_eq!(all.len(), wants.len(), "{version}: {all:?}");
             assert!(all.iter().zip(wants).all(|(what, program)| what.starts_with(&format!("{program} is missing"))), "{all:?}");

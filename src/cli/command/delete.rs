@@ -112,7 +112,7 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
     let plan = planned.into_inner().unwrap_or_default();
     session.show(&serde_json::json!({ "plan": plan, "report": json::deleted(&report) }), || outcome::deleted(&report, width))?;
     if let Some(left) = outcome::left_behind(&report) {
-        session.complain(&Refusal::Trouble(left));
+        session.complain(&Refusal::Diagnostic(left));
         return Ok(exit::DELETE_BLOCKED);
     }
     if !report.outcome.is_complete() {

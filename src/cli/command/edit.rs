@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use crate::cli::args::{ApplyArgs, EditArgs, cluster_in};
 use crate::cli::command::change;
 use crate::cli::session::{Refusal, Session};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
 use crate::plan::images::newer::Images;
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
@@ -44,8 +45,8 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
 /// A file in the current folder: there the paths in the spec mean what they mean to every other command.
 fn draft(cluster: &str, text: &[u8]) -> Result<PathBuf, Refusal> {
     let failed = |error: std::io::Error| {
-        let trouble = Trouble::new("the spec cannot be written to the current folder").row("why", error.to_string());
-        Refusal::Trouble(trouble.next("cd to a folder that you may write to, then run the same command again"))
+        let diagnostic = Diagnostic::new("the spec cannot be written to the current folder").row("why", error.to_string());
+        Refusal::Diagnostic(diagnostic.next("cd to a folder that you may write to, then run the same command again"))
     };
     let name = format!("{cluster}.");
     let mut file = tempfile::Builder::new().prefix(&name).suffix(".toml").rand_bytes(4).tempfile_in(".").map_err(failed)?;
@@ -65,12 +66,12 @@ async fn edit(session: &Session<'_>, file: &Path, before: &[u8]) -> Result<(), R
         }
     };
     done.map_err(|why| {
-        let mut trouble = Trouble::new("the spec was not edited").row("why", why);
+        let mut diagnostic = Diagnostic::new("the spec was not edited").row("why", why);
         match std::fs::read(file).is_ok_and(|text| text == before) {
             true => discard(session, file),
-            false => trouble = trouble.row("left", format!("what was written: {}", file.display())),
+            false => diagnostic = diagnostic.row("left", format!("what was written: {}", file.display())),
         }
-        trouble.next("name an editor in EDITOR, then run the same command again").into()
+        diagnostic.next("name an editor in EDITOR, then run the same command again").into()
     })
 }
 

@@ -7,9 +7,10 @@ use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Env, apply_restore, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
 use crate::remedy::{self, Fact};
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 
 pub async fn run(session: &Session<'_>, command: EtcdCommand) -> Result<u8, Refusal> {
     match command {
@@ -35,14 +36,14 @@ async fn status(session: &Session<'_>, args: EtcdStatusArgs) -> Result<u8, Refus
         return Ok(exit::ERROR);
     }
     if let Fact::Unknown(why) = &report.has_quorum {
-        let trouble = Trouble::new(format!("the state of etcd of {name} is not known: its machines cannot be asked"));
-        session.complain(&trouble.row("why", why).next(format!("kubewright validate {name}")).into());
+        let diagnostic = Diagnostic::new(format!("the state of etcd of {name} is not known: its machines cannot be asked"));
+        session.complain(&diagnostic.row("why", why).next(format!("kubewright validate {name}")).into());
         return Ok(exit::ERROR);
     }
     if let Some(restore) = remedy::restore(name, &report.has_quorum) {
         let why = if etcd.answers { "too few of its members are healthy" } else { "none of its members can tell who is in it" };
         let next = format!("kubewright validate {name}; if its members cannot be brought back: {restore}");
-        session.complain(&Trouble::new(format!("etcd of {name} has no quorum")).row("why", why).next(next).into());
+        session.complain(&Diagnostic::new(format!("etcd of {name} has no quorum")).row("why", why).next(next).into());
         return Ok(exit::ERROR);
     }
     if let Some(alarm) = etcd.alarms.first() {
@@ -51,7 +52,7 @@ async fn status(session: &Session<'_>, args: EtcdStatusArgs) -> Result<u8, Refus
             _ => format!("kubewright rolling-update {name}      (replace the member's machine)"),
         };
         session.complain(
-            &Trouble::new(format!("etcd of {name} has an alarm: {} of {}", alarm.kind, alarm.member)).next(next).into(),
+            &Diagnostic::new(format!("etcd of {name} has an alarm: {} of {}", alarm.kind, alarm.member)).next(next).into(),
         );
         return Ok(exit::ERROR);
     }

@@ -9,9 +9,10 @@ use crate::cli::kubeconfig::{merge_into, target};
 use crate::cli::output_file::Destination;
 use crate::cli::session::{Refusal, Session};
 use crate::desired::Slot;
+use crate::diagnostic::Diagnostic;
 use crate::operation::{ADMIN_VALIDITY, Access, kubeconfig};
 use crate::pki::Holder;
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 use crate::shell::word;
 
 /// Shorter ones end before they are used.
@@ -24,7 +25,7 @@ pub async fn run(session: &Session<'_>, command: ExportCommand) -> Result<u8, Re
 }
 
 async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refusal> {
-    let failed = |error: crate::cli::kubeconfig::KubeconfigError| Refusal::Trouble(Trouble::new(error.to_string()));
+    let failed = |error: crate::cli::kubeconfig::KubeconfigError| Refusal::Diagnostic(Diagnostic::new(error.to_string()));
     let variable = session.outside.variable("KUBECONFIG");
     let path = target(args.kubeconfig.as_deref(), variable.as_deref(), session.outside.home().as_deref()).map_err(failed)?;
     let env = session.env().await?;
@@ -48,14 +49,15 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
             return Ok(exit::DONE);
         }
         Destination::Stream if args.kubeconfig.is_none() => {
-            let trouble = Trouble::new(format!("KUBECONFIG names {}, which is no file; nothing was written", path.display()));
-            return Err(trouble.next(format!("kubewright export kubeconfig {cluster} --kubeconfig kubeconfig")).into());
+            let diagnostic =
+                Diagnostic::new(format!("KUBECONFIG names {}, which is no file; nothing was written", path.display()));
+            return Err(diagnostic.next(format!("kubewright export kubeconfig {cluster} --kubeconfig kubeconfig")).into());
         }
         // A pipe has nothing to merge with.
         Destination::Stream => {
             let written = std::fs::write(&path, kubeconfig.expose()).map(|()| exit::DONE);
-            let trouble = Trouble::new(format!("{} cannot be written", path.display()));
-            return written.map_err(|error| trouble.row("why", error.to_string()).into());
+            let diagnostic = Diagnostic::new(format!("{} cannot be written", path.display()));
+            return written.map_err(|error| diagnostic.row("why", error.to_string()).into());
         }
     }
     // The file of mode 0600 keeps the client's key from other users.

@@ -9,8 +9,9 @@ use crate::apply::Sink;
 use crate::cli::output_file::OutputFile;
 use crate::cli::session::{Refusal, Session};
 use crate::clock::{Clock, in_words};
+use crate::diagnostic::Diagnostic;
+use crate::report::picture;
 use crate::report::timeline::Timeline;
-use crate::report::{Trouble, picture};
 
 pub struct Recording {
     clock: Arc<dyn Clock>,
@@ -55,6 +56,6 @@ impl Recording {
     }
 }
 
-fn unwritable(path: &Path, why: String) -> Trouble {
-    Trouble::new(format!("the timeline {} cannot be written", path.display())).row("why", why)
+fn unwritable(path: &Path, why: String) -> Diagnostic {
+    Diagnostic::new(format!("the timeline {} cannot be written", path.display())).row("why", why)
 }

@@ -9,11 +9,12 @@ use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::OwnFiles;
 use crate::cli::text::{Page, count};
 use crate::cluster::Platform;
+use crate::diagnostic::Diagnostic;
 use crate::operation::{
     Env, Recovery, Sources, SpecFile, apply_recover, earlier_states, prepare_recover, registered_files, registered_specs,
     restore_previous,
 };
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 use crate::shell::word;
 use crate::spec::{self, Problems};
 
@@ -45,7 +46,7 @@ async fn previous(session: &Session<'_>, env: &Env, given: Option<&str>, yes: bo
             Some(earlier) => earlier,
             None => {
                 let next = format!("kubewright recover {name}");
-                return Err(Trouble::new(format!("no earlier state of {name} is kept")).row("next", next).into());
+                return Err(Diagnostic::new(format!("no earlier state of {name} is kept")).row("next", next).into());
             }
         },
     };
@@ -86,7 +87,7 @@ async fn sources(session: &Session<'_>, env: &Env, given: Option<&str>, file: Op
         (None, Some((_, bytes))) => of_store(env, &name, bytes, &files).map_err(Refusal::Spec)?,
         (None, None) => {
             let next = format!("kubewright recover {name} -f FILE");
-            return Err(Trouble::new(format!("the store has no spec of {name}")).row("next", next).into());
+            return Err(Diagnostic::new(format!("the store has no spec of {name}")).row("next", next).into());
         }
     };
     // One that cannot be read here any more is only not used.

@@ -8,8 +8,9 @@ use crate::cli::args::RenderArgs;
 use crate::cli::output_file::OutputFile;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::count;
+use crate::diagnostic::Diagnostic;
 use crate::operation::render_files;
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: RenderArgs) -> Result<u8, Refusal> {
@@ -40,10 +41,11 @@ pub async fn run(session: &Session<'_>, args: RenderArgs) -> Result<u8, Refusal>
 fn write(folder: &Path, path: &str, bytes: &[u8]) -> Result<(), Refusal> {
     let inside = Path::new(path.trim_start_matches('/'));
     if !inside.components().all(|part| matches!(part, Component::Normal(_))) {
-        return Err(Trouble::new(format!("{path} is no path inside the folder; this is a defect of kubewright")).into());
+        return Err(Diagnostic::new(format!("{path} is no path inside the folder; this is a defect of kubewright")).into());
     }
     let whole = folder.join(inside);
     let made = whole.parent().map_or(Ok(()), std::fs::create_dir_all);
     let written = made.and_then(|()| OutputFile::reserve(&whole, 0o666)?.write(&String::from_utf8_lossy(bytes)));
-    written.map_err(|error| Trouble::new(format!("{} cannot be written", whole.display())).row("why", error.to_string()).into())
+    written
+        .map_err(|error| Diagnostic::new(format!("{} cannot be written", whole.display())).row("why", error.to_string()).into())
 }

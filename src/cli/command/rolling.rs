@@ -8,9 +8,9 @@ use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, rolling};
 use crate::cli::session::{Refusal, Session};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{End, Env, RollRequest, apply_roll, prepare_roll};
 use crate::report::{self, exit};
-use crate::rolling::Blocked;
 
 pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
@@ -73,14 +73,14 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
 pub(super) fn planned(
     session: &Session<'_>,
     cluster: &str,
-    blocked: Option<&Blocked>,
+    blocked: Option<&Diagnostic>,
     nothing: bool,
     (proposal, command): (&str, &str),
     detailed: bool,
 ) -> u8 {
     if let Some(stop) = blocked {
         session.say("Nothing was changed.");
-        session.say(&format!("Next:  {}", stop.next));
+        session.say(&format!("Next:  {}", stop.advice()));
         exit::REFUSED
     } else if nothing {
         session.next("Next:", &format!("kubewright validate {cluster}"), None);
@@ -98,7 +98,7 @@ pub(super) fn ended(session: &Session<'_>, cluster: &str, end: &End, outcome: &O
         End::Done => session.next("Next:", &format!("kubewright validate {cluster}"), None),
         End::Stopped => session.next("Next:", again, Some(GOES_ON)),
         End::Blocked(stop) => {
-            session.say(&format!("To mend it:  {}", stop.next));
+            session.say(&format!("To mend it:  {}", stop.advice()));
             session.next("Next:", again, Some(&format!("{GOES_ON}{besides}")));
         }
     }

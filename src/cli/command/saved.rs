@@ -10,11 +10,11 @@ use crate::cli::render::plan::PlanView;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::DiskFiles;
 use crate::cli::text::Page;
+use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::operation::{SavedPlan, SpecFile, UpdateRequest};
 use crate::plan::document::Command;
 use crate::plan::images::newer::Images;
-use crate::report::Trouble;
 use crate::shell::word;
 use crate::spec::SpecFiles;
 
@@ -50,7 +50,7 @@ pub async fn request(
 
 fn read(path: &Path) -> Result<SavedPlan, Refusal> {
     let failed =
-        |why: String| Refusal::Trouble(Trouble::new(format!("the plan {} cannot be read", path.display())).row("why", why));
+        |why: String| Refusal::Diagnostic(Diagnostic::new(format!("the plan {} cannot be read", path.display())).row("why", why));
     let mut bytes = vec![];
     let file = File::open(path).map_err(|error| failed(error.to_string()))?;
     file.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(|error| failed(error.to_string()))?;
@@ -103,8 +103,8 @@ pub fn page(session: &Session<'_>, saved: &SavedPlan) -> Page {
 /// Writes a plan whole or not at all, for its owner only.
 pub fn write(path: &Path, text: &str) -> Result<(), Refusal> {
     let failed = |why: String| {
-        let trouble = Trouble::new(format!("the plan {} cannot be written", path.display()));
-        Refusal::Trouble(trouble.row("why", why).row("left", "nothing was changed"))
+        let diagnostic = Diagnostic::new(format!("the plan {} cannot be written", path.display()));
+        Refusal::Diagnostic(diagnostic.row("why", why).row("left", "nothing was changed"))
     };
     OutputFile::reserve(path, 0o600).and_then(|file| file.write(text)).map_err(|error| failed(error.to_string()))
 }

@@ -9,8 +9,8 @@ use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, upgrade};
 use crate::cli::session::{Refusal, Session};
 use crate::cluster::KubernetesVersion;
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Env, UpgradeRequest, apply_upgrade, prepare_upgrade};
-use crate::report::Trouble;
 use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal> {
@@ -40,7 +40,7 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         .collect();
     let command = format!("kubewright upgrade {name} --to {to}{flags}");
     let absolute = |path: &std::path::PathBuf| {
-        let failed = |error: std::io::Error| Trouble::new(format!("{}: {error}", path.display()));
+        let failed = |error: std::io::Error| Diagnostic::new(format!("{}: {error}", path.display()));
         std::path::absolute(path).map_err(failed)
     };
     let bundles = bundles.iter().map(absolute).collect::<Result<_, _>>()?;

@@ -6,8 +6,9 @@ use crate::cli::progress::Progress;
 use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, count, ink};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Validation, validate};
-use crate::report::{Trouble, exit};
+use crate::report::exit;
 
 pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusal> {
     let name = session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?);
@@ -29,12 +30,12 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
         return Ok(exit::DONE);
     };
     let is = if validation.is_unknown { "could not be checked" } else { "does not work" };
-    let mut trouble = Trouble::new(format!("{} {is}: {}", validation.cluster, first.what));
-    trouble.rows = others.iter().map(|problem| ("also".to_owned(), problem.what.clone())).collect();
+    let mut diagnostic = Diagnostic::new(format!("{} {is}: {}", validation.cluster, first.what));
+    diagnostic.rows = others.iter().map(|problem| ("also".to_owned(), problem.what.clone())).collect();
     let network = if args.network { " --network" } else { "" };
     let again = || args.wait.is_none().then(|| format!("kubewright validate {}{network} --wait 10m", validation.cluster));
-    trouble.next = first.next.clone().or_else(again);
-    session.complain(&Refusal::Trouble(trouble));
+    diagnostic.next = first.next.clone().or_else(again);
+    session.complain(&Refusal::Diagnostic(diagnostic));
     Ok(exit::ERROR)
 }
 

@@ -1,5 +1,6 @@
 //! Values as people read them, and as machines do.
 
+pub mod diagnostic;
 mod entry;
 pub mod etcd;
 pub mod json;
@@ -7,6 +8,5 @@ pub mod outcome;
 pub mod plan;
 pub mod rolling;
 pub mod table;
-pub mod trouble;
 pub mod upgrade;
 pub mod words;

@@ -1,19 +1,20 @@
 //! The end of a run: what was done, in how long, with how many calls, what is left.
 
 use crate::apply::Outcome;
-use crate::cli::render::{plan, trouble, words};
+use crate::cli::render::{diagnostic, plan, words};
 use crate::cli::text::{Ink, Page, Span, count, ink};
 use crate::clock::in_words;
 use crate::cloud::Calls;
+use crate::diagnostic::Diagnostic;
 use crate::operation::{DeleteReport, End, Report};
 use crate::plan::Work;
-use crate::report::{self, Trouble};
+use crate::report::{self};
 use crate::task::NodeTask;
 
 /// What failed, for stderr; empty where nothing did.
 pub fn failures(outcome: &Outcome, width: usize) -> Page {
     let mut page = Page::new(width);
-    trouble::failures(&mut page, outcome);
+    diagnostic::failures(&mut page, outcome);
     page
 }
 
@@ -150,13 +151,13 @@ pub fn deleted(report: &DeleteReport, width: usize) -> Page {
 }
 
 /// What a delete left, where no failed action says why.
-pub fn left_behind(report: &DeleteReport) -> Option<Trouble> {
+pub fn left_behind(report: &DeleteReport) -> Option<Diagnostic> {
     if report.remaining.is_empty() || !report.outcome.failed.is_empty() || report.outcome.stopped {
         return None;
     }
-    let mut trouble = Trouble::new("objects that carry the cluster's tags remain in the account");
-    trouble.rows = report.remaining.iter().take(20).map(|id| ("left".to_owned(), id.clone())).collect();
-    Some(trouble.next("run the same command again"))
+    let mut diagnostic = Diagnostic::new("objects that carry the cluster's tags remain in the account");
+    diagnostic.rows = report.remaining.iter().take(20).map(|id| ("left".to_owned(), id.clone())).collect();
+    Some(diagnostic.next("run the same command again"))
 }
 
 /// `Next:  kubewright validate demo.k8s.example.com`. A command is never broken over two lines: it is there to be copied.

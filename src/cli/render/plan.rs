@@ -65,7 +65,7 @@ impl PlanView<'_> {
         }
         for problem in &self.plan.errors {
             page.flow(0, 4, vec![ink(Ink::Bad, "error: "), ink(Ink::Strong, &problem.what)]);
-            page.labelled(2, 10, "next", vec![self.meant.complete(&problem.next).into()]);
+            page.labelled(2, 10, "next", vec![self.meant.complete(problem.advice()).into()]);
         }
         if !self.plan.warnings.is_empty() || !self.plan.errors.is_empty() {
             page.blank();

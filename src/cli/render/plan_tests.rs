@@ -4,8 +4,9 @@ use super::*;
 use crate::cli::advice::Meant;
 use crate::cli::text::Page;
 use crate::desired::fixture;
+use crate::diagnostic::Diagnostic;
 use crate::observed::{Catalogue, HostedZone, Image, MachineType, Observed};
-use crate::plan::{Input, Problem, plan};
+use crate::plan::{Input, plan};
 use crate::recorded::State;
 
 /// With a pod network that the plan does not warn of.
@@ -183,7 +184,7 @@ fn nothing_to_do_is_said_in_one_line_per_group() {
 fn an_interrupted_run_and_a_refusal_are_told() {
     let mut plan = first_plan(&cluster());
     plan.unanswered = 2;
-    plan.errors.push(Problem { what: "hosted zone k8s.example.com does not exist".into(), next: "create it".into() });
+    plan.errors.push(Diagnostic::new("hosted zone k8s.example.com does not exist").next("create it"));
     plan.warnings.push("instance x is stopped".into());
     let run = Run {
         by: "ops@build-7".into(),

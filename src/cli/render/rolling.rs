@@ -183,6 +183,6 @@ pub(super) fn ended_json(cluster: &str, end: &End, outcome: &Outcome, seconds: f
     })
 }
 
-pub(super) fn blocked(stop: Option<&crate::rolling::Blocked>) -> Value {
+pub(super) fn blocked(stop: Option<&crate::diagnostic::Diagnostic>) -> Value {
     stop.map_or(Value::Null, |stop| json!({ "what": stop.what, "next": stop.next }))
 }

@@ -9,6 +9,7 @@ use crate::cloud::optional::or_poorer;
 use crate::cloud::{Calls, Scope};
 use crate::cluster::{Cluster, Platform};
 use crate::desired::tags;
+use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::observed::{Account, Catalogue, Observed};
 use crate::operation::here::{anywhere, missing, unset};
@@ -22,7 +23,7 @@ use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
 use crate::plan::images::newer::Images;
-use crate::plan::{Input, Plan, Problem, addons, plan, pod_network};
+use crate::plan::{Input, Plan, addons, plan, pod_network};
 use crate::recipe::addons::unbundled;
 use crate::recipe::cni::release::FLANNEL;
 use crate::recipe::user_data;
@@ -114,7 +115,7 @@ pub(super) fn refuse_early(opened: &Opened, request: &UpdateRequest) -> Result<(
 struct Read {
     observed: Observed,
     catalogue: Option<Catalogue>,
-    errors: Vec<Problem>,
+    errors: Vec<Diagnostic>,
     warnings: Vec<String>,
     /// Sentences about newer images.
     newer: Vec<String>,
@@ -198,10 +199,12 @@ pub(super) async fn make_plan(
     // One look that fails must not cost the data. A saved plan has said so, and was read.
     if plan.abandons_etcd && !request.abandon && request.saved.is_none() {
         let file = request.spec.as_ref().map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
-        plan.errors.push(Problem {
-            what: "no host that has etcd's data answers, so the new ones would begin empty".into(),
-            next: format!("bring one back; or, if they are gone for good:  kubewright update {}{file} --abandon", cluster.name),
-        });
+        plan.errors.push(
+            Diagnostic::new("no host that has etcd's data answers, so the new ones would begin empty").next(format!(
+                "bring one back; or, if they are gone for good:  kubewright update {}{file} --abandon",
+                cluster.name
+            )),
+        );
     }
     name_lines(&mut plan, request.spec.as_ref());
     let without_uid =

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use crate::apply::{addresses, fleet_of};
 use crate::cluster::KubernetesVersion;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{Api, Deprecated, Query};
 use crate::recorded::State;
-use crate::rolling::{Blocked, Time};
+use crate::rolling::Time;
 
 use super::look::{Eyes, Seen, live_planes};
 
@@ -60,14 +61,12 @@ impl std::fmt::Display for ApiUse {
 }
 
 /// Why a hop is not begun that would take these away.
-pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Blocked> {
+pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Diagnostic> {
     let list = gone.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let next = "bring those clients to a newer version of the API, then --force: what an API server was asked for it tells until it starts \
                 anew. The audit log on each control plane, /var/log/kubernetes/audit, has k8s.io/removed-release where such an API is asked for";
-    (!gone.is_empty()).then(|| Blocked {
-        what: format!("clients use what Kubernetes {} does not serve: {list}", to.minor_line()),
-        next: next.into(),
-    })
+    (!gone.is_empty())
+        .then(|| Diagnostic::new(format!("clients use what Kubernetes {} does not serve: {list}", to.minor_line())).next(next))
 }
 
 /// Asks every API server, since each one counts for itself.

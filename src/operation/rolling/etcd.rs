@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use crate::cluster::policy::etcd::{Bridge, bridge, fitting, is_short};
 use crate::cluster::policy::{EtcdVersion, etcd_version, policy};
 use crate::cluster::{Cluster, KubernetesVersion, Packages};
+use crate::diagnostic::Diagnostic;
 use crate::recipe::Bundle;
-use crate::rolling::{Blocked, View};
+use crate::rolling::View;
 
 /// What a hop asks of etcd's members before their next minor.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,7 +20,7 @@ pub(super) struct Patch {
     /// Tag of the image that they get.
     pub tag: Option<String>,
     /// Nobody has that image.
-    pub stop: Option<Blocked>,
+    pub stop: Option<Diagnostic>,
 }
 
 /// The patch of each hop; with `force` one that cannot be had is left out.
@@ -65,7 +66,7 @@ fn patch(to: KubernetesVersion, bridge: &Bridge, has: EtcdVersion, bundle: Optio
                 "add an archive of registry.k8s.io/etcd:{} to its folder images, and to SHA256SUMS; --force goes on without",
                 bridge.tag
             );
-            Patch { stop: Some(Blocked { what, next }), ..Patch::default() }
+            Patch { stop: Some(Diagnostic::new(what).next(next)), ..Patch::default() }
         }
         (None, _) => {
             let tells = format!("etcd: no image of {least} or newer, so its members go on from {has}: {}", bridge.or);

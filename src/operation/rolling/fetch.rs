@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use crate::apply::{Event, Failure, NodeInputs, Outcome, World};
 use crate::cluster::{Cluster, KubernetesVersion, Packages};
+use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
 use crate::plan::Action;
 use crate::recipe::Bundle;
-use crate::rolling::Blocked;
 
 use super::{End, run, steps};
 
@@ -44,7 +44,7 @@ pub(super) fn end_of(outcome: &Outcome, subject: fn(&Action) -> String) -> End {
                 other => other.to_string(),
             };
             let what = format!("{} cannot be upgraded: {why}", subject(&failed.action));
-            End::Blocked(Blocked { what, next: "mend that, then run the same command again".into() })
+            End::Blocked(Diagnostic::new(what).next("mend that, then run the same command again"))
         }
     }
 }

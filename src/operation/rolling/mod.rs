@@ -28,6 +28,7 @@ use crate::cloud::Calls;
 use crate::cluster::policy::EtcdVersion;
 use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
 use crate::desired::{ResourceId, Slot, desired};
+use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
 use crate::operation::OperationError;
 use crate::operation::etcd::{Next, saving_nodes};
@@ -40,7 +41,7 @@ use crate::operation::request::UpdateRequest;
 use crate::operation::session::Env;
 use crate::plan::{Action, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
 use crate::recorded::{NodePhase, State};
-use crate::rolling::{Blocked, Decision, Line, Time, View, outline};
+use crate::rolling::{Decision, Line, Time, View, outline};
 use crate::store::Recorder;
 use crate::task::NodeTask;
 use look::{Eyes, Memory};
@@ -84,7 +85,7 @@ pub struct RollPrepared {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
     Done,
-    Blocked(Blocked),
+    Blocked(Diagnostic),
     /// By an interrupt.
     Stopped,
 }

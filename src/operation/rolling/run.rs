@@ -7,13 +7,13 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 
-use crate::apply::Unkept;
 use crate::apply::{self, Event, Failure, NodeInputs, Outcome, World};
 use crate::cloud::{CloudError, ErrorClass};
 use crate::cluster::DrainEnd;
+use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
 use crate::recorded::State;
-use crate::rolling::{Blocked, Decision, LOOK, Machine, Stage, Step, View, Work, next_step};
+use crate::rolling::{Decision, LOOK, Machine, Stage, Step, View, Work, next_step};
 
 use super::look::{Eyes, Memory};
 use super::{End, Site, steps, view};
@@ -193,7 +193,7 @@ pub(super) fn is_lost(failure: &Failure) -> bool {
 }
 
 /// Records since when an address is out of the records of the API.
-async fn note(world: &World, slot: &str, withdrawn: Option<String>) -> Result<(), Unkept> {
+async fn note(world: &World, slot: &str, withdrawn: Option<String>) -> Result<(), Diagnostic> {
     let slot = slot.to_owned();
     let edit = move |state: &mut State| {
         if let Some(node) = state.nodes.get_mut(&slot) {
@@ -203,14 +203,14 @@ async fn note(world: &World, slot: &str, withdrawn: Option<String>) -> Result<()
     world.record.update(Box::new(edit)).await
 }
 
-fn failed(plan: &crate::plan::Plan, why: Unkept) -> Outcome {
+fn failed(plan: &crate::plan::Plan, why: Diagnostic) -> Outcome {
     let action = plan.actions.first().cloned();
     let failed = action.map(|action| apply::Failed { action, failure: Failure::Record(why) });
     Outcome { failed: failed.into_iter().collect(), ..Outcome::default() }
 }
 
 /// Remembers how a step ended; gives what ends the roll, if it does.
-fn keep(site: &Site, memory: &mut Memory, all: &mut Outcome, step: &Step, ended: Result<Outcome, String>) -> Option<Blocked> {
+fn keep(site: &Site, memory: &mut Memory, all: &mut Outcome, step: &Step, ended: Result<Outcome, String>) -> Option<Diagnostic> {
     let slot = step.slot.to_string();
     memory.works.remove(&slot);
     // Whatever comes next with this slot begins anew.
@@ -250,13 +250,13 @@ fn keep(site: &Site, memory: &mut Memory, all: &mut Outcome, step: &Step, ended:
     };
     match (&step.work, &failure) {
         (_, Failure::Record(why)) => {
-            let next = "kubewright lock status says who works on this cluster now".into();
-            return Some(Blocked { what: why.to_string(), next });
+            let next = "kubewright lock status says who works on this cluster now";
+            return Some(Diagnostic::new(why.to_string()).next(next));
         }
         // Only where there is no room does the old machine go first: after any other refusal nothing may be taken away.
         (Work::Create, failure) if !is_want_of_room(failure) => {
             let what = format!("no machine can be made in {}: {why}", step.slot.group);
-            return Some(Blocked { what, next: "mend that, then run the same command again".into() });
+            return Some(Diagnostic::new(what).next("mend that, then run the same command again"));
         }
         (Work::Create, _) => drop(memory.refused.insert(step.slot.group.clone(), why)),
         (work, _) => drop(memory.failed.insert(slot, (work.clone(), why))),

@@ -15,6 +15,7 @@ use crate::apply::{Event, NodeInputs, Outcome, Sink};
 use crate::cloud::{Calls, Scope};
 use crate::cluster::policy::etcd_version;
 use crate::cluster::{Cluster, KubernetesVersion, Packages, Role, UpgradeBy, policy};
+use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
 use crate::operation::OperationError;
 use crate::operation::keys::stored_pki;
@@ -26,7 +27,7 @@ use crate::operation::session::Env;
 use crate::pki::Pki;
 use crate::recorded::State;
 use crate::rolling::upgrade::{blocks, changes, course, images};
-use crate::rolling::{Address, Blocked, Cordon, Decision, Line, Outline, Time, View, outlined};
+use crate::rolling::{Address, Cordon, Decision, Line, Outline, Time, View, outlined};
 use crate::store::Recorder;
 
 use super::apis::{self, ApiUse, ApiUses};
@@ -106,7 +107,7 @@ pub(super) struct Way {
 
 impl Way {
     /// Why the hop of this number is not begun for the sake of clients. One that was begun is finished: there is no way back.
-    pub(super) fn lacks(&self, number: usize, registered: KubernetesVersion, force: bool) -> Option<Blocked> {
+    pub(super) fn lacks(&self, number: usize, registered: KubernetesVersion, force: bool) -> Option<Diagnostic> {
         let to = *self.hops.get(number)?;
         if force || to == registered { None } else { apis::stop(&self.apis.gone(&self.hops, number), to) }
     }
@@ -163,8 +164,8 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
     })
 }
 
-fn stop(what: &str, cluster: &str) -> Blocked {
-    Blocked { what: what.to_owned(), next: format!("take it out of the spec, then kubewright update {cluster} -f FILE --yes") }
+fn stop(what: &str, cluster: &str) -> Diagnostic {
+    Diagnostic::new(what).next(format!("take it out of the spec, then kubewright update {cluster} -f FILE --yes"))
 }
 
 /// As it is after a hop that went well, also where something blocks it.
@@ -278,7 +279,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     for &to in &way.hops {
         if let Some(what) = blocks(&state.model, to).first() {
             let stop = self::stop(what, &state.cluster);
-            return Err(OperationError::Refused(vec![crate::plan::Problem { what: stop.what, next: stop.next }]));
+            return Err(OperationError::Refused(vec![stop]));
         }
     }
     adopt(&world, &observed).await.map_err(OperationError::Unsettled)?;

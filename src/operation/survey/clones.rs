@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Survey;
 use crate::cluster::Cluster;
-use crate::plan::Problem;
+use crate::diagnostic::Diagnostic;
 use crate::recorded::{NodePhase, State};
 
 /// What no two hosts may share, and how one gets its own. Many boards have no product_uuid of their own, so that is only told.
@@ -51,7 +51,7 @@ pub(super) fn find(survey: &mut Survey, cluster: &Cluster, state: &State, twice:
         let value = if what == "host key" { String::new() } else { format!(" {value}") };
         let what = format!("hosts {} have the same {what}{value}", Vec::from_iter(slots).join(", "));
         match next {
-            Some(next) => survey.errors.push(Problem { what, next: next.into() }),
+            Some(next) => survey.errors.push(Diagnostic::new(what).next(next)),
             None => survey.warnings.push(what),
         }
     }

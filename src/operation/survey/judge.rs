@@ -4,9 +4,9 @@ use super::Survey;
 use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
 use crate::cluster::{Cluster, Host, InstanceGroup};
+use crate::diagnostic::Diagnostic;
 use crate::observed::SeenHost;
 use crate::operation::OperationError;
-use crate::plan::Problem;
 use crate::recorded::{KnownHost, NodePhase};
 use crate::remedy::{self, Fact};
 
@@ -36,7 +36,7 @@ impl Asked<'_> {
 
 impl Survey {
     fn refuse(&mut self, asked: &Asked<'_>, what: impl std::fmt::Display, next: impl Into<String>) {
-        self.errors.push(Problem { what: format!("host {}: {what}", asked.slot), next: next.into() });
+        self.errors.push(Diagnostic::new(format!("host {}: {what}", asked.slot)).next(next));
     }
 
     /// Keeps the private address with which a host has joined.
@@ -84,7 +84,7 @@ impl Survey {
         let (facts, cluster) = (&said.facts, asked.cluster);
         let mut seen = SeenHost { system: format!("{}, {}", facts.os_name, facts.arch), ..SeenHost::default() };
         if let Some(problem) = said.blind(host) {
-            self.refuse(asked, problem.what, problem.fix);
+            self.refuse(asked, &problem.what, problem.advice());
             return Ok(seen);
         }
         let is_ours = facts.cluster == self.identity;
@@ -110,7 +110,7 @@ impl Survey {
             Some(what) => self.refuse(asked, what, format!("kubewright update {} --yes", cluster.name)),
             None if asked.has_joined() => {
                 seen.behind = said.behind(cluster, group).map_err(OperationError::Failed)?;
-                self.warnings.extend(said.containerd().map(|problem| of_host(format!("{}; {}", problem.what, problem.fix))));
+                self.warnings.extend(said.containerd().map(|problem| of_host(format!("{}; {}", problem.what, problem.advice()))));
             }
             None if is_ours && !is_known && said.has_joined() => {
                 let reset = remedy::reset(&host.way(), said.said("node"), &Fact::Known(false)).unwrap_or_default();
@@ -118,7 +118,7 @@ impl Survey {
             }
             None => {
                 let problems = said.problems(cluster, group, &self.identity);
-                problems.into_iter().for_each(|problem| self.refuse(asked, problem.what, problem.fix));
+                problems.into_iter().for_each(|problem| self.refuse(asked, &problem.what, problem.advice()));
                 self.warnings.extend(said.warnings(cluster, group).into_iter().map(of_host));
                 seen.changes = said.changes();
             }

@@ -17,11 +17,11 @@ use crate::bootstrap::facts::HostFacts;
 use crate::cloud::none::NoAccount;
 use crate::cluster::{Cluster, Host, InstanceGroup, Quorum};
 use crate::desired::Slot;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 use crate::observed::{Observed, SeenHost};
 use crate::operation::keys::stored_pki;
 use crate::pki::Pki;
-use crate::plan::Problem;
 use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::Fact;
 
@@ -35,7 +35,7 @@ pub(super) struct Survey {
     pub facts: BTreeMap<String, HostFacts>,
     /// What a host of this cluster has as its owner.
     pub identity: String,
-    pub errors: Vec<Problem>,
+    pub errors: Vec<Diagnostic>,
     pub warnings: Vec<String>,
 }
 

@@ -8,10 +8,11 @@ use serde::Serialize;
 
 use crate::bootstrap::Nodes;
 use crate::clock::Clock;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{Query, certificates};
 use crate::recipe::Fleet;
 
-use super::{Examination, Problem};
+use super::Examination;
 
 /// Nobody waits long for what is only told.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -57,7 +58,7 @@ const LATE: i64 = 30 * 86_400;
 
 impl Examination<'_> {
     /// Certificates that have ended, or will soon. Whatever else does not work then may be because of it.
-    pub(super) fn ended(&self, ends: &[CertificateEnd]) -> Vec<Problem> {
+    pub(super) fn ended(&self, ends: &[CertificateEnd]) -> Vec<Diagnostic> {
         let now = self.env.clock.now();
         let told = ends.iter().filter(|end| end.until.duration_since(now).as_secs() < LATE);
         let told = told.map(|CertificateEnd { slot, certificate, until }| {
@@ -68,7 +69,7 @@ impl Examination<'_> {
                     format!("certificates of {slot} end soon, the first ({certificate}) on {day}, and nothing has renewed them")
                 }
             };
-            Problem::new(what).next(format!("kubewright certs renew {} --yes", self.state.cluster))
+            Diagnostic::new(what).next(format!("kubewright certs renew {} --yes", self.state.cluster))
         });
         told.collect()
     }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{NodeRow, Problem};
+use super::NodeRow;
 use crate::cluster::Cni;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{AddOn, CLOCK_LIMIT, SeenPod, Vitals};
 
 /// Namespaces of what kubewright installs: kubeadm's pods, and those of pod networks.
@@ -52,7 +53,7 @@ impl Seen<'_> {
     }
 
     /// Everything but nodes.
-    pub fn problems(&self) -> Vec<Problem> {
+    pub fn problems(&self) -> Vec<Diagnostic> {
         let mut problems = self.clocks();
         problems.extend(self.etcd());
         problems.extend(self.static_pods());
@@ -66,15 +67,15 @@ impl Seen<'_> {
     }
 
     /// Nodes that look well by themselves, and yet date their leases into the future.
-    fn clocks(&self) -> Vec<Problem> {
+    fn clocks(&self) -> Vec<Diagnostic> {
         let rows = self.rows.iter().filter(|row| row.ready && row.cause.is_none());
         let ahead = rows.filter_map(|row| Some((row, odd_lease(self.vitals, row.node()).filter(|age| *age < 0.0)?)));
         ahead
-            .map(|(row, age)| Problem::new(format!("the clocks of {} and {} differ by {:.0} s", row.slot, self.asked, -age)))
+            .map(|(row, age)| Diagnostic::new(format!("the clocks of {} and {} differ by {:.0} s", row.slot, self.asked, -age)))
             .collect()
     }
 
-    fn etcd(&self) -> Vec<Problem> {
+    fn etcd(&self) -> Vec<Diagnostic> {
         let Some(members) = self.vitals.etcd.as_ref().filter(|_| !self.has_etcd_apart) else { return vec![] };
         let mut problems = vec![];
         let control_planes: Vec<&NodeRow> = self.rows.iter().filter(|row| row.role.serves_api()).collect();
@@ -86,33 +87,33 @@ impl Seen<'_> {
             let name = if member.name.is_empty() { &member.address } else { &member.name };
             match owner {
                 None => problems.push(
-                    Problem::new(format!("etcd member {name} ({}) belongs to no machine of the cluster", member.id))
+                    Diagnostic::new(format!("etcd member {name} ({}) belongs to no machine of the cluster", member.id))
                         .next(remove(asked, &member.id)),
                 ),
                 Some(row) if self.is_down(row.node()) => {}
                 Some(row) if member.name.is_empty() => {
                     problems.push(
-                        Problem::new(format!("etcd member {} of {} has never started", member.id, row.slot))
+                        Diagnostic::new(format!("etcd member {} of {} has never started", member.id, row.slot))
                             .next(remove(asked, &member.id)),
                     );
                 }
                 Some(row) if member.learner => {
-                    problems.push(Problem::new(format!("etcd of {} is a learner: it has no vote yet", row.slot)));
+                    problems.push(Diagnostic::new(format!("etcd of {} is a learner: it has no vote yet", row.slot)));
                 }
                 Some(row) if !member.healthy => {
-                    problems.push(Problem::new(format!("etcd of {} is not healthy: {}", row.slot, member.error)));
+                    problems.push(Diagnostic::new(format!("etcd of {} is not healthy: {}", row.slot, member.error)));
                 }
                 Some(_) => {}
             }
         }
         let is_in = |row: &NodeRow| members.iter().any(|member| member.name == row.node() || member.address == row.address);
         let lacking = control_planes.iter().filter(|row| row.ready && !is_in(row));
-        problems.extend(lacking.map(|row| Problem::new(format!("{} has no member of etcd", row.slot))));
+        problems.extend(lacking.map(|row| Diagnostic::new(format!("{} has no member of etcd", row.slot))));
         problems
     }
 
     /// kubeadm's static pods, as the kubelets mirror them.
-    fn static_pods(&self) -> Vec<Problem> {
+    fn static_pods(&self) -> Vec<Diagnostic> {
         let name = |part: &str, row: &NodeRow| format!("{part}-{}", row.node());
         let rows: Vec<&NodeRow> =
             self.rows.iter().filter(|row| row.role.serves_api() && row.ready && row.cause.is_none()).collect();
@@ -127,11 +128,11 @@ impl Seen<'_> {
                 let wanted = name(part, row);
                 match self.pods.iter().find(|pod| is(pod, &wanted)) {
                     None => problems.push(
-                        Problem::new(format!("{part} of {} is missing", row.slot))
+                        Diagnostic::new(format!("{part} of {} is missing", row.slot))
                             .next(row.on(&format!("ls -l /etc/kubernetes/manifests/{part}.yaml"))),
                     ),
                     Some(pod) if !pod.ready => problems.push(
-                        Problem::new(format!("{part} of {} does not run: {}", row.slot, pod.reason))
+                        Diagnostic::new(format!("{part} of {} does not run: {}", row.slot, pod.reason))
                             .next(format!("kubectl -n kube-system logs {wanted} --previous")),
                     ),
                     Some(_) => {}
@@ -142,7 +143,7 @@ impl Seen<'_> {
     }
 
     /// DaemonSets and Deployments of the system, each by its name, and the pods that are told with them.
-    fn addons(&self) -> (Vec<(&str, Problem)>, BTreeSet<&str>) {
+    fn addons(&self) -> (Vec<(&str, Diagnostic)>, BTreeSet<&str>) {
         let (mut problems, mut told) = (vec![], BTreeSet::new());
         let Some(addons) = &self.vitals.addons else { return (problems, told) };
         let mut required = vec![("kube-system", "kube-proxy"), ("kube-system", "coredns")];
@@ -161,14 +162,14 @@ impl Seen<'_> {
             if addon.wanted == 0 && addon.name == "coredns" {
                 problems.push((
                     name,
-                    Problem::new("coredns has no replicas, so no name in the cluster is found")
+                    Diagnostic::new("coredns has no replicas, so no name in the cluster is found")
                         .next(format!("kubectl -n {} scale {kind}/{name} --replicas=2", addon.namespace)),
                 ));
             } else if addon.wanted.saturating_sub(addon.ready) > excused {
                 let why = own.iter().find(|pod| !self.is_down(&pod.node)).map(|pod| format!(": {} {}", pod.name, pod.reason));
                 problems.push((
                     name,
-                    Problem::new(format!(
+                    Diagnostic::new(format!(
                         "{name}: {} of {} pods are ready{}",
                         addon.ready,
                         addon.wanted,
@@ -181,8 +182,8 @@ impl Seen<'_> {
         (problems, told)
     }
 
-    fn missing(&self, namespace: &str, name: &str) -> Problem {
-        let problem = Problem::new(format!("{name} is missing in the namespace {namespace}"));
+    fn missing(&self, namespace: &str, name: &str) -> Diagnostic {
+        let problem = Diagnostic::new(format!("{name} is missing in the namespace {namespace}"));
         let first = self.rows.iter().find(|row| row.role.serves_api());
         let by = match name {
             "kube-proxy" | "coredns" => format!("kubeadm init phase addon {name} --config /etc/kubernetes/kubewright/init.yaml"),
@@ -195,14 +196,14 @@ impl Seen<'_> {
         }
     }
 
-    fn dns(&self) -> Option<Problem> {
+    fn dns(&self) -> Option<Diagnostic> {
         let dns = self.vitals.dns.as_ref().filter(|dns| !dns.answered)?;
         let what =
             format!("the cluster's DNS ({}) gives {} no address of kubernetes.default: {}", dns.server, self.asked, dns.error);
-        Some(Problem::new(what).next("kubectl -n kube-system logs deployment/coredns"))
+        Some(Diagnostic::new(what).next("kubectl -n kube-system logs deployment/coredns"))
     }
 
-    fn other_pods(&self, told: &BTreeSet<&str>) -> Vec<Problem> {
+    fn other_pods(&self, told: &BTreeSet<&str>) -> Vec<Diagnostic> {
         let is_static =
             |pod: &SeenPod| pod.name.strip_suffix(&pod.node).is_some_and(|part| STATIC.contains(&part.trim_end_matches('-')));
         let pods = self.pods.iter().filter(|pod| {
@@ -212,23 +213,23 @@ impl Seen<'_> {
                 && !self.is_down(&pod.node)
                 && !is_static(pod)
         });
-        let mut problems: Vec<Problem> = pods
+        let mut problems: Vec<Diagnostic> = pods
             .map(|pod| {
-                Problem::new(format!("pod {}/{} is not ready: {}", pod.namespace, pod.name, pod.reason))
+                Diagnostic::new(format!("pod {}/{} is not ready: {}", pod.namespace, pod.name, pod.reason))
                     .next(format!("kubectl -n {} describe pod/{}", pod.namespace, pod.name))
             })
             .collect();
         let more = problems.len().saturating_sub(PODS_TOLD);
         problems.truncate(PODS_TOLD);
-        problems.extend((more > 0).then(|| Problem::new(format!("{more} more pods are not ready"))));
+        problems.extend((more > 0).then(|| Diagnostic::new(format!("{more} more pods are not ready"))));
         problems
     }
 
-    fn requests(&self) -> Option<Problem> {
+    fn requests(&self) -> Option<Diagnostic> {
         let [first, rest @ ..] = self.vitals.pending.as_slice() else { return None };
         let more = if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };
         let what = format!("a request for a certificate waits to be approved: {} of {}{more}", first.name, first.user);
-        Some(Problem::new(what).next(format!("kubectl certificate approve {}", first.name)))
+        Some(Diagnostic::new(what).next(format!("kubectl certificate approve {}", first.name)))
     }
 }
 

@@ -2,8 +2,9 @@
 
 use futures::StreamExt;
 
-use super::{Examination, Problem, Validation};
+use super::{Examination, Validation};
 use crate::bootstrap::facts::HostFacts;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 
 /// Logins at once, as in the survey.
@@ -16,11 +17,12 @@ impl Examination<'_> {
         let asked = slots.map(async |slot| Some((slot, HostFacts::parse(&self.ask(Query::Host, slot).await.ok()?, 0.0))));
         let answers: Vec<_> = futures::stream::iter(Vec::from_iter(asked)).buffered(AT_ONCE).collect().await;
         for (slot, facts) in answers.into_iter().flatten() {
-            let runtime = facts.containerd().map(|wrong| Problem::new(format!("host {slot}: {}", wrong.what)).next(wrong.fix));
+            let runtime =
+                facts.containerd().map(|wrong| Diagnostic::new(format!("host {slot}: {}", wrong.what)).next(wrong.advice()));
             validation.problems.extend(runtime);
             if let Some(firewall) = facts.firewall(&self.state.model).filter(|_| network_fails) {
                 let problem =
-                    Problem::new(format!("host {slot}: {firewall}")).next("open that there, then run the same command again");
+                    Diagnostic::new(format!("host {slot}: {firewall}")).next("open that there, then run the same command again");
                 validation.problems.insert(0, problem);
             }
         }

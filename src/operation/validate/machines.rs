@@ -4,16 +4,11 @@ use std::collections::BTreeMap;
 
 use futures::StreamExt as _;
 
-use super::{Examination, NodeRow, Problem, Validation, findings};
+use super::{Examination, NodeRow, Validation, findings};
 use crate::cluster::Platform;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{Look, Query, Vitals};
 use crate::remedy::{self, Fact};
-
-/// Why, and what to type.
-struct Cause {
-    what: String,
-    next: Option<String>,
-}
 
 impl Examination<'_> {
     /// Asks the machines of nodes that do not work, all at once; gives what to type for each slot.
@@ -47,8 +42,8 @@ impl Examination<'_> {
     }
 
     /// Why a node does not work: what AWS says of its instance, then what its machine says of itself.
-    async fn cause(&self, row: &NodeRow) -> (Option<Look>, Option<Cause>) {
-        let cause = |what: String, next: Option<String>| (None, Some(Cause { what, next }));
+    async fn cause(&self, row: &NodeRow) -> (Option<Look>, Option<Diagnostic>) {
+        let cause = |what: String, next: Option<String>| (None, Some(Diagnostic::new(what).maybe_next(next)));
         let update = Some(format!("kubewright update {} --yes", self.state.cluster));
         match self.observed.instances.iter().find(|instance| instance.id == row.instance) {
             Some(instance) if instance.runs() => {}
@@ -75,14 +70,14 @@ impl Examination<'_> {
         let look = Look::parse(&text, self.env.clock.now().as_duration().as_secs_f64());
         let network = findings::network(self.state.model.network.cni);
         let cause = look.cause().map(|cause| {
-            let next = match (&cause.mend, network) {
+            let next = match (&cause.next, network) {
                 (Some(mend), _) => Some(row.on(mend)),
                 (None, _) if look.has_expired() => Some(format!("kubewright certs renew {} --yes", self.state.cluster)),
                 (None, _) if !look.joined => update,
                 (None, Some((namespace, name))) => Some(format!("kubectl -n {namespace} rollout restart daemonset/{name}")),
                 (None, None) => None,
             };
-            Cause { what: cause.what, next }
+            Diagnostic::new(cause.what).maybe_next(next)
         });
         (Some(look), cause)
     }
@@ -134,7 +129,7 @@ impl Examination<'_> {
         };
         Some(Validation {
             cluster: self.state.cluster.clone(),
-            problems: vec![Problem::new(format!("SSH reaches no control-plane node: {why}")).next(next)],
+            problems: vec![Diagnostic::new(format!("SSH reaches no control-plane node: {why}")).next(next)],
             is_unknown: true,
             warnings: vec![],
             nodes: self.rows(None),

@@ -22,6 +22,7 @@ use crate::cloud::{Cloud, Scope};
 use crate::cluster::{Cni, Role};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, tags};
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{self, Look, Query, SeenNode, Vitals};
 use crate::observed::InstanceState;
 use crate::observed::{Instance, Observed};
@@ -41,7 +42,7 @@ use findings::Seen;
 pub struct Validation {
     pub cluster: String,
     /// What is wrong, the most fundamental first: the first one blocks the others. Empty: the cluster works.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Diagnostic>,
     /// No control-plane node could be asked, although their machines run: the problems say nothing of Kubernetes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_unknown: bool,
@@ -59,25 +60,6 @@ pub struct Validation {
     /// How many ways between pods were tried, where that was asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ways: Option<usize>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct Problem {
-    pub what: String,
-    /// What to type.
-    pub next: Option<String>,
-}
-
-impl Problem {
-    pub fn new(what: impl Into<String>) -> Self {
-        Self { what: what.into(), next: None }
-    }
-
-    #[must_use]
-    pub fn next(mut self, next: impl Into<String>) -> Self {
-        self.next = Some(next.into());
-        self
-    }
 }
 
 #[derive(Clone, Debug, serde::Serialize)]
@@ -208,11 +190,11 @@ impl Examination<'_> {
                         .extend((!seen.is_empty() && seen.iter().all(|node| node.is_reserved)).then(|| NO_WORKLOADS.to_owned()));
                     rows = self.rows(Some(&seen));
                 }
-                Err(error) => problems.push(Problem::new(error)),
+                Err(error) => problems.push(Diagnostic::new(error)),
             }
             match all_pods.and_then(|json| inspect::pods(&json)) {
                 Ok(seen) => pods = seen,
-                Err(error) => problems.push(Problem::new(error)),
+                Err(error) => problems.push(Diagnostic::new(error)),
             }
             vitals = rest.map(|text| Vitals::parse(&text)).unwrap_or_default();
         }
@@ -223,10 +205,10 @@ impl Examination<'_> {
             let why = row.and_then(|row| row.cause.clone()).unwrap_or_else(|| error.clone());
             let next = mends.get(slot).cloned().flatten();
             let is = if unasked.contains_key(slot) { "could not be asked" } else { "does not answer" };
-            problems.push(Problem { what: format!("the API server of {slot} {is}: {why}"), next });
+            problems.push(Diagnostic::new(format!("the API server of {slot} {is}: {why}")).maybe_next(next));
         }
         if answering.is_empty() {
-            problems.push(Problem::new("no API server answers: the state of nodes and pods is not known"));
+            problems.push(Diagnostic::new("no API server answers: the state of nodes and pods is not known"));
         }
         // One that could not be asked may serve.
         let serving: Vec<String> = answering.iter().chain(unasked.keys().filter(|slot| self.runs(slot))).cloned().collect();
@@ -292,7 +274,12 @@ impl Examination<'_> {
         self.state.model.network.cni == Cni::None && !row.ready && (words.contains("network") || words.contains("cni"))
     }
 
-    fn of_node(&self, row: &NodeRow, silent: &[(String, String)], mends: &BTreeMap<String, Option<String>>) -> Option<Problem> {
+    fn of_node(
+        &self,
+        row: &NodeRow,
+        silent: &[(String, String)],
+        mends: &BTreeMap<String, Option<String>>,
+    ) -> Option<Diagnostic> {
         // Its API server is told already, for the same reason.
         if self.waits_for_network(row) || silent.iter().any(|(slot, _)| *slot == row.slot) {
             return None;
@@ -304,7 +291,7 @@ impl Examination<'_> {
             (true, Some(_)) => format!("node {} ({}) is about to be NotReady: {why}", row.slot, row.instance),
             (false, _) => format!("node {} ({}) is not Ready: {why}", row.slot, row.instance),
         };
-        Some(Problem { what, next })
+        Some(Diagnostic::new(what).maybe_next(next))
     }
 
     /// `None`: no API server has listed the Nodes.
@@ -338,7 +325,7 @@ impl Examination<'_> {
 }
 
 /// Instances that are missing or do not run.
-fn machines(state: &State, observed: &Observed) -> Vec<Problem> {
+fn machines(state: &State, observed: &Observed) -> Vec<Diagnostic> {
     let mut problems = vec![];
     for group in &state.model.groups {
         let live: Vec<&Instance> = observed
@@ -350,13 +337,13 @@ fn machines(state: &State, observed: &Observed) -> Vec<Problem> {
             let what = format!("instance group {}: {} of {} instances exist", group.name, live.len(), group.count);
             // `update` makes no lost control plane anew.
             let next = (!group.role.serves_api()).then(|| format!("kubewright update {} --yes", state.cluster));
-            problems.push(Problem { what, next });
+            problems.push(Diagnostic::new(what).maybe_next(next));
         }
         let still = live.iter().filter(|instance| !instance.runs());
         problems.extend(still.map(|instance| {
             let what = format!("instance {} of group {} is {}", instance.id, group.name, instance.state);
             let start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
-            Problem { what, next: (instance.state == InstanceState::Stopped).then_some(start) }
+            Diagnostic::new(what).maybe_next((instance.state == InstanceState::Stopped).then_some(start))
         }));
     }
     problems

@@ -5,7 +5,8 @@ use std::net::Ipv4Addr;
 
 use futures::StreamExt as _;
 
-use super::{Examination, NodeRow, Problem, Validation};
+use super::{Examination, NodeRow, Validation};
+use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 
 const WAYS: [&str; 3] = ["address", "service", "name"];
@@ -16,7 +17,7 @@ impl Examination<'_> {
     pub(super) async fn network(&self, validation: &mut Validation) {
         let rows: Vec<&NodeRow> = validation.nodes.iter().filter(|row| row.ready && row.cause.is_none()).collect();
         let Some(plane) = rows.iter().find(|row| self.fleet.ready_control_planes.contains(&row.slot)) else {
-            return validation.problems.push(Problem::new("the network was not tried: no control plane is Ready"));
+            return validation.problems.push(Diagnostic::new("the network was not tried: no control plane is Ready"));
         };
         let names: Vec<String> = (1..=rows.len()).map(|n| format!("probe-{n}")).collect();
         let probes = names.iter().cloned().zip(rows.iter().map(|row| row.node().to_owned())).collect();
@@ -36,10 +37,10 @@ impl Examination<'_> {
                 problems.extend(each.buffered(self.env.node_limit.max(1)).concat().await);
             }
         }
-        validation.problems.extend(problems.into_iter().map(Problem::new));
+        validation.problems.extend(problems.into_iter().map(Diagnostic::new));
         if let Err(why) = self.ask(Query::Probes(vec![]), &plane.slot).await {
             let what = format!("the pods that tried the network are left: {why}");
-            validation.problems.push(Problem::new(what).next("kubectl delete namespace kubewright-network"));
+            validation.problems.push(Diagnostic::new(what).next("kubectl delete namespace kubewright-network"));
         }
     }
 

@@ -1,12 +1,13 @@
 //! Whether names and addresses lead to the API, and the API servers to etcd.
 
-use super::{Examination, Problem};
+use super::Examination;
 use crate::cluster::{Platform, Role};
 use crate::desired::ResourceId;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{Etcd, Query};
 
 impl Examination<'_> {
-    pub(super) async fn ways(&self, answering: &[String]) -> Vec<Problem> {
+    pub(super) async fn ways(&self, answering: &[String]) -> Vec<Diagnostic> {
         let model = &self.state.model;
         let mut problems = match model.platform {
             Platform::Hosts => Vec::from_iter(self.endpoint(answering).await),
@@ -21,28 +22,30 @@ impl Examination<'_> {
         for machine in self.fleet.machines.values() {
             if self.state.nodes.get(&machine.slot).is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
                 let what = format!("{} is pointed at other machines than those that serve", machine.slot);
-                problems.push(Problem::new(what).next(format!("kubewright update {} --yes", model.name)));
+                problems.push(Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name)));
             }
         }
         problems
     }
 
     /// Asked of a worker where one answers: a control plane may have the address itself.
-    async fn endpoint(&self, answering: &[String]) -> Option<Problem> {
+    async fn endpoint(&self, answering: &[String]) -> Option<Diagnostic> {
         let endpoint = self.state.model.api.endpoint.as_ref()?;
         let url = format!("https://{}:{}", endpoint.address, endpoint.port);
         for slot in self.state.served(&self.state.model, Role::Node).map(|(slot, ..)| slot).take(3).chain(answering) {
             let error = self.nodes.ask(Query::Endpoint(url.clone()), slot, self.fleet.clone()).await.err()?;
             if error.exit.is_some() {
                 let what = format!("api.endpoint {url} does not lead to the API from {slot}: {}", error.cause);
-                return Some(Problem::new(what).next("let it pass TCP to port 6443 of the control planes, without ending TLS"));
+                return Some(
+                    Diagnostic::new(what).next("let it pass TCP to port 6443 of the control planes, without ending TLS"),
+                );
             }
         }
         None
     }
 
     /// etcd's own machines, as the first that answers sees them.
-    pub(super) async fn members(&self) -> Vec<Problem> {
+    pub(super) async fn members(&self) -> Vec<Diagnostic> {
         let mut members = None;
         for slot in &self.fleet.etcd_machines {
             if members.is_none() {
@@ -68,27 +71,27 @@ impl Examination<'_> {
         let strangers = members.iter().flatten().filter(|member| machines.iter().all(|machine| machine.node != member.name));
         let strangers = strangers.map(|member| format!("etcd member {} belongs to no machine of the cluster", member.id));
         ill.chain(strangers)
-            .map(|what| Problem::new(what).next(format!("kubewright etcd status {}", self.state.cluster)))
+            .map(|what| Diagnostic::new(what).next(format!("kubewright etcd status {}", self.state.cluster)))
             .collect()
     }
 
     /// A private hosted zone that does not answer the cluster's machines.
-    fn zone(&self) -> Option<Problem> {
+    fn zone(&self) -> Option<Diagnostic> {
         let id = |resource| self.state.resources.get(&resource).map(|record| &record.id);
         let (records, vpc) = (id(ResourceId::Records)?, id(ResourceId::Vpc)?);
         let zone = self.observed.hosted_zones.iter().find(|zone| zone.id == *records)?;
         let what = format!("private hosted zone {} does not serve {vpc}: machines do not find the API by its name", zone.id);
         let next = format!("kubewright update {} --yes", self.state.cluster);
-        (zone.serves(vpc) == Some(false)).then(|| Problem::new(what).next(next))
+        (zone.serves(vpc) == Some(false)).then(|| Diagnostic::new(what).next(next))
     }
 
     /// What keeps the API's name from leading through the load balancer to the control planes that answer.
-    fn balancer(&self, answering: &[String]) -> Vec<Problem> {
+    fn balancer(&self, answering: &[String]) -> Vec<Diagnostic> {
         let model = &self.state.model;
         if model.api.load_balancer.is_none() {
             return vec![];
         }
-        let mend = |what: String| Problem::new(what).next(format!("kubewright update {} --yes", model.name));
+        let mend = |what: String| Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name));
         let mut values =
             self.observed.records.iter().filter(|record| record.name == model.api_name()).flat_map(|one| &one.values);
         let is_named = values.any(|value| self.observed.load_balancers.iter().any(|one| one.dns_name == *value));
@@ -100,7 +103,7 @@ impl Examination<'_> {
             match group.targets.iter().find(|target| target.instance == *instance) {
                 None => Some(mend(format!("{slot} is no target of the load balancer"))),
                 Some(target) => {
-                    Some(Problem::new(format!("the load balancer sends nothing to {slot}: {}", target.unwell.as_ref()?)))
+                    Some(Diagnostic::new(format!("the load balancer sends nothing to {slot}: {}", target.unwell.as_ref()?)))
                 }
             }
         });
@@ -108,7 +111,7 @@ impl Examination<'_> {
     }
 
     /// Names that do not lead to the control planes that answer.
-    fn records(&self, name: &str, is_public: bool, answering: &[String]) -> Option<Problem> {
+    fn records(&self, name: &str, is_public: bool, answering: &[String]) -> Option<Diagnostic> {
         let records = self.observed.records.iter().filter(|record| record.name == name && record.kind == "A");
         let mut published: Vec<String> = records.flat_map(|record| record.values.clone()).collect();
         published.sort();
@@ -122,6 +125,6 @@ impl Examination<'_> {
         // An update publishes those that run, whether they answer or not.
         let next = (answering.len() == self.fleet.ready_control_planes.len())
             .then(|| format!("kubewright update {} --yes", self.state.cluster));
-        (published != serving).then_some(Problem { what, next })
+        (published != serving).then_some(Diagnostic::new(what).maybe_next(next))
     }
 }

@@ -1,8 +1,9 @@
 //! What answers of a cluster come to.
 
+use super::NodeRow;
 use super::findings::{Seen, odd_lease};
-use super::{NodeRow, Problem};
 use crate::cluster::Cni;
+use crate::diagnostic::Diagnostic;
 use crate::inspect::{AddOn, Dns, Lease, Member, Request, SeenPod, Vitals};
 
 fn row(slot: &str, instance: &str, role: &str) -> NodeRow {
@@ -79,7 +80,7 @@ impl Case {
         self.vitals.etcd.as_mut().unwrap()
     }
 
-    fn problems(&self) -> Vec<Problem> {
+    fn problems(&self) -> Vec<Diagnostic> {
         Seen {
             has_etcd_apart: Default::default(),
             rows: &self.rows,

@@ -36,7 +36,8 @@ pub(super) fn machine_type(builder: &mut Builder<'_>, group: &InstanceGroup, mac
     let known = |number: u64| if number == 0 { u64::MAX } else { number };
     let (cpus, memory) = (known(u64::from(machine_type.vcpus)), known(machine_type.memory_mib));
     for small in builder.input.cluster.too_small(group, cpus, memory) {
-        builder.error(format!("instance group {}: machine type {}: {}", group.name, machine_type.name, small.what), small.fix);
+        builder
+            .error(format!("instance group {}: machine type {}: {}", group.name, machine_type.name, small.what), small.advice());
     }
 }
 

@@ -1,0 +1,58 @@
+//! A problem as a person reads it: what failed, why, what is left, and what to type.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Something that is wrong, and how to fix it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, thiserror::Error)]
+#[schemars(rename = "Problem")]
+#[error("{what}")]
+pub struct Diagnostic {
+    /// What is wrong.
+    pub what: String,
+    /// Details as `(label, text)`, such as `why` and `left`, in the order in which they are shown.
+    #[serde(skip)]
+    pub rows: Vec<(String, String)>,
+    /// What to do about it.
+    pub next: Option<String>,
+}
+
+impl Diagnostic {
+    pub fn new(what: impl Into<String>) -> Self {
+        Self { what: what.into(), ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn row(mut self, label: &str, text: impl Into<String>) -> Self {
+        self.rows.push((label.into(), text.into()));
+        self
+    }
+
+    #[must_use]
+    pub fn rows(self, rows: Vec<(&str, String)>) -> Self {
+        rows.into_iter().fold(self, |diagnostic, (label, text)| diagnostic.row(label, text))
+    }
+
+    #[must_use]
+    pub fn next(self, next: impl Into<String>) -> Self {
+        self.maybe_next(Some(next.into()))
+    }
+
+    #[must_use]
+    pub fn maybe_next(self, next: Option<String>) -> Self {
+        Self { next, ..self }
+    }
+
+    /// What to do next; empty if nothing is known to help.
+    pub fn advice(&self) -> &str {
+        self.next.as_deref().unwrap_or_default()
+    }
+
+    /// Rewrites the details and the advice, for example to complete the commands in them.
+    #[must_use]
+    pub fn with(mut self, rewrite: impl Fn(&str) -> String) -> Self {
+        self.rows.iter_mut().for_each(|(_, text)| *text = rewrite(text));
+        self.next = self.next.as_deref().map(rewrite);
+        self
+    }
+}
