@@ -182,7 +182,7 @@ fn facts_are_judged_and_shown_safely() {
         let host = HostFacts::parse(text, 1000.0);
         for problem in cluster.groups.iter().flat_map(|group| host.problems(&cluster, group, "mine")) {
             is_printable(&problem.what);
-            is_printable(&problem.next);
+            is_printable(problem.advice());
         }
         host.has_address("192.168.1.11")
     });

@@ -36,6 +36,8 @@ impl Given {
             observed: &self.observed,
             catalogue: self.catalogue.as_ref(),
             user_data: &self.user_data,
+            options: Default::default(),
+            findings: &Default::default(),
         })
     }
 

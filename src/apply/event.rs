@@ -43,12 +43,6 @@ pub enum Event {
 
 pub type Sink = Arc<dyn Fn(Event) + Send + Sync>;
 
-/// Whether AWS ended a machine for something in the account, such as a key or a quota: then its owner has to do something. Reasons of AWS's own
-/// begin with `Server.` (EC2 API reference, `StateReason`).
-pub fn is_for_the_owner(reason: &str) -> bool {
-    reason.starts_with("Client.")
-}
-
 /// Why an action failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Failure {

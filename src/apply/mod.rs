@@ -15,7 +15,7 @@ mod wait;
 mod work;
 pub mod world;
 
-pub use event::{Event, Failure, Sink, is_for_the_owner};
+pub use event::{Event, Failure, Sink};
 pub use executor::{Done, Failed, Outcome, PutOff, Skipped, run};
 pub use fleet::{addresses, fleet_of};
 pub use record::{Edit, MemoryRecord, Record};

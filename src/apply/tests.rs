@@ -125,6 +125,8 @@ impl Lab {
             observed: &observed,
             catalogue: sells.as_ref(),
             user_data: &self.user_data,
+            options: Default::default(),
+            findings: &Default::default(),
         });
         assert_eq!(made.check(), Vec::<String>::new());
         made

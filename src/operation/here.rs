@@ -5,13 +5,9 @@
 use std::path::{Path, PathBuf};
 
 use crate::cluster::{Cluster, Packages, SshAuth};
-use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
 use crate::operation::request::SpecFile;
-use crate::plan::{Action, Plan, Work};
-use crate::recipe::{Bundle, credentials};
 use crate::spec::{Typed, place};
-use crate::task::NodeTask;
 
 /// The machine at which a command was typed.
 #[derive(Clone, Debug, Default)]
@@ -78,28 +74,4 @@ pub(super) fn anywhere(cluster: &Cluster) -> Cluster {
         *folder = PathBuf::new();
     }
     cluster
-}
-
-/// What machines that a plan makes would lack: known before they cost anything.
-pub(super) fn missing(cluster: &Cluster, plan: &Plan) -> Option<Diagnostic> {
-    let Packages::Bundle(folder) = &cluster.packages else { return None };
-    let installs = |action: &Action| {
-        let task = match action.work {
-            Work::Node { task, .. } => task,
-            Work::Calls(_) => return false,
-        };
-        task.joins()
-    };
-    let why = Bundle::version(folder).err().filter(|_| plan.actions.iter().any(installs))?;
-    Some(Diagnostic::new(format!("no machine can be made: {why}")).next("say where it is: --bundle DIR"))
-}
-
-/// Passwords of registries that a plan would send, and that whoever runs it has not set.
-pub(super) fn unset(cluster: &Cluster, plan: &Plan) -> Vec<Diagnostic> {
-    let sends = plan
-        .actions
-        .iter()
-        .any(|action| matches!(action.work, Work::Node { task: NodeTask::Prepare | NodeTask::Registries, .. }));
-    let unset = cluster.registries.iter().filter(|_| sends).filter_map(|registry| credentials(registry).err());
-    unset.map(|what| Diagnostic::new(what).next("export it, then run the same command again")).collect()
 }

@@ -3,7 +3,7 @@
 
 use crate::bootstrap::Barred;
 use crate::change::Change;
-use crate::cluster::{Cluster, Ssh, SshAuth};
+use crate::cluster::{Cluster, Platform, Ssh, SshAuth};
 use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::operation::OperationError;
@@ -12,25 +12,32 @@ use crate::operation::session::Env;
 use crate::plan::{Action, Plan, Work};
 use crate::task::NodeTask;
 
-/// Adds to a plan what is wrong: an error where it is to be applied, a warning for those who only look.
-pub(super) async fn check(env: &Env, opened: &Opened, plan: &mut Plan, applies: bool) {
-    // Upkeep waits for the next update by somebody who gets in.
+/// What keeps the operator from logging in.
+pub(super) enum Obstacle {
+    Error(Diagnostic),
+    Warning(String),
+}
+
+/// Looks at keys and agent only if the plan needs a login. A dry run gets a warning where an apply gets an error.
+pub(super) async fn check(env: &Env, opened: &Opened, plan: &Plan, applies: bool) -> Option<Obstacle> {
+    // Maintenance waits for the next update by somebody who can log in.
     let needs_key = |action: &Action| matches!(action.work, Work::Node { task, .. } if task != NodeTask::Maintain);
-    // The survey has logged in to every host, perhaps with a key of `~/.ssh/config`.
-    if plan.on_hosts || (!plan.actions.iter().any(needs_key) && plan.dead.is_empty()) {
-        return;
+    match opened.cluster.platform {
+        Platform::Ec2(_) if plan.actions.iter().any(needs_key) || !plan.dead.is_empty() => {}
+        // Every host was logged in to for its facts, perhaps with a key of `~/.ssh/config`.
+        Platform::Ec2(_) | Platform::Hosts => return None,
     }
     if let Some(problem) = rotation(env, opened, plan).await {
-        return plan.errors.push(problem);
+        return Some(Obstacle::Error(problem));
     }
     let is_rotating = opened.state.model.ssh.key().public != opened.cluster.ssh.key().public && !opened.state.nodes.is_empty();
-    let Some(barred) = barred(env, opened).await.filter(|_| !is_rotating) else { return };
+    let barred = barred(env, opened).await.filter(|_| !is_rotating)?;
     let refuses = refuses(&barred, &opened.cluster, plan.actions.iter().flat_map(|action| action.changes()));
-    match (refuses, applies) {
-        (true, true) => plan.errors.push(problem(&barred)),
-        (true, false) => plan.warnings.push(format!("{}; until that is mended --yes is refused", problem(&barred).what)),
-        (false, _) => plan.warnings.push(format!("{}: machines that do not know it let nobody in", barred.cause)),
-    }
+    Some(match (refuses, applies) {
+        (true, true) => Obstacle::Error(problem(&barred)),
+        (true, false) => Obstacle::Warning(format!("{}; until that is mended --yes is refused", problem(&barred).what)),
+        (false, _) => Obstacle::Warning(format!("{}: machines that do not know it let nobody in", barred.cause)),
+    })
 }
 
 /// Refuses to go on where an earlier run stopped, if that alone may make a machine.

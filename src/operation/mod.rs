@@ -6,7 +6,6 @@ mod certs;
 mod changed;
 mod delegation;
 mod delete;
-mod ended;
 mod error;
 mod etcd;
 mod files;

@@ -19,7 +19,7 @@ pub struct UpdateRequest {
     pub saved: Option<Arc<SavedPlan>>,
     /// What aliases such as `debian-12` stand for.
     pub images: Images,
-    /// Make machines again that AWS ended before they ran: the cause is mended.
+    /// Launch instances again that AWS terminated before they ran: the cause is fixed.
     pub retry: bool,
     /// Bring the pod network to the release that a new cluster gets.
     pub new_network: bool,
@@ -27,8 +27,6 @@ pub struct UpdateRequest {
     pub all_addons: bool,
     /// The hosts that have etcd's data are gone for good.
     pub abandon: bool,
-    /// The plan is for a rolling update or an upgrade, which joins no reinstalled host again.
-    pub is_roll: bool,
 }
 
 /// A spec that was read and checked.

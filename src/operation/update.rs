@@ -12,11 +12,11 @@ use crate::operation::etcd::{Next, saving_nodes};
 use crate::operation::keys::pki_of;
 use crate::operation::locked::LockedRun;
 use crate::operation::opened::{Opened, open};
-use crate::operation::planning::{NO_UID, Prepared, make_plan, refuse_early};
+use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::request::UpdateRequest;
 use crate::operation::rolling::{End, Rolled, replace_dead};
 use crate::operation::session::Env;
-use crate::operation::{OperationError, ended, login};
+use crate::operation::{OperationError, login};
 use crate::plan::{Blocker, PHASES};
 use crate::recorded::{NodePhase, State};
 use crate::store::Recorder;
@@ -25,7 +25,7 @@ use crate::store::Recorder;
 pub struct Report {
     pub cluster: String,
     pub outcome: Outcome,
-    /// How the replacement of dead control planes ended, where there were some.
+    /// How the replacement of dead control planes where there were some.
     pub rolled: Option<End>,
     pub settled: Vec<Settled>,
     pub calls: Calls,
@@ -50,10 +50,7 @@ pub async fn prepare_update(env: &Env, request: &UpdateRequest) -> Result<Prepar
         state.uid = NO_UID.to_owned();
     }
     refuse_early(&opened, request)?;
-    let mut prepared = make_plan(env, &opened, request, state).await?;
-    ended::check(&mut prepared, request);
-    login::check(env, &opened, &mut prepared.plan, false).await;
-    Ok(prepared)
+    make_plan(env, &opened, request, state, Purpose::DryRun).await
 }
 
 /// Locks, settles what an earlier run left, plans, shows the plan through `on_plan`, and applies it.
@@ -87,9 +84,7 @@ async fn locked(
         recorder = Some(held);
     }
     let state = recorder.as_ref().map_or_else(|| opened.state.clone(), |recorder| Arc::unwrap_or_clone(recorder.state()));
-    let mut prepared = make_plan(env, &opened, request, state).await?;
-    ended::check(&mut prepared, request);
-    login::check(env, &opened, &mut prepared.plan, true).await;
+    let prepared = make_plan(env, &opened, request, state, Purpose::Apply).await?;
     on_plan(&prepared);
     if !prepared.plan.errors.is_empty() {
         return Err(OperationError::Refused(prepared.plan.errors));

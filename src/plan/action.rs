@@ -45,13 +45,7 @@ pub struct Plan {
     pub kept: Vec<Blocker>,
     /// Reasons why this plan may not be applied at all.
     pub errors: Vec<Diagnostic>,
-    /// The key of the spec that an error is about, by the error's place.
-    #[serde(skip)]
-    pub keys: BTreeMap<usize, String>,
     pub warnings: Vec<String>,
-    /// It begins an empty etcd because the hosts that have the data do not answer.
-    #[serde(skip)]
-    pub abandons_etcd: bool,
     /// Images to be pinned when the plan is applied, as in [`crate::recorded::State::images`].
     pub images: BTreeMap<String, PinnedImage>,
     /// Calls of an earlier run that had no answer.

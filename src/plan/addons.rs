@@ -98,8 +98,12 @@ pub fn after_upgrade(state: &State) -> Option<Action> {
     Some(task(NodeTask::Addons, plane, vec![]))
 }
 
-/// Adds to a plan that has no other work: every add-on is applied, in the release that a new cluster gets.
-pub fn again(plan: &mut Plan, cluster: &Cluster, state: &State) {
+/// `--all-addons`: if the plan has no other work, every add-on is applied in the release that a new cluster gets.
+pub(super) fn apply_all(builder: &mut Builder<'_>) {
+    if !builder.input.options.all_addons {
+        return;
+    }
+    let (cluster, state, plan) = (builder.input.cluster, builder.input.recorded, &mut builder.plan);
     let Some(plane) = serving(cluster, state).filter(|_| plan.is_empty()) else {
         let what = "all add-ons are applied again only when nothing else is to do";
         return plan.errors.push(Diagnostic::new(what).next("run the same command without --all-addons first"));

@@ -12,10 +12,11 @@ use crate::observed::{Catalogue, Observed};
 use crate::plan::action::{Action, Call, Plan, Verb, Work};
 use crate::plan::drift::Drift;
 use crate::plan::found::Found;
+use crate::plan::request::{Findings, Options};
 use crate::recorded::State;
 
 /// All that a plan is made from.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Input<'a> {
     pub cluster: &'a Cluster,
     /// The spec revision that was applied before; for reasons, and for changes that are not possible.
@@ -28,6 +29,8 @@ pub struct Input<'a> {
     pub catalogue: Option<&'a Catalogue>,
     /// User-data by instance group.
     pub user_data: &'a BTreeMap<String, String>,
+    pub options: Options<'a>,
+    pub findings: &'a Findings,
 }
 
 /// Where machines are, may not be, and are asked for.
@@ -173,8 +176,8 @@ impl<'a> Builder<'a> {
 
     /// The same about one key of the spec.
     pub fn error_at(&mut self, key: &str, what: impl Into<String>, next: impl Into<String>) {
-        self.plan.keys.insert(self.plan.errors.len(), key.to_owned());
-        self.error(what, next);
+        let place = self.input.options.locate_key.and_then(|locate| locate(key));
+        self.error(what.into() + &place.map(|place| format!(" ({place})")).unwrap_or_default(), next);
     }
 
     /// Tags of a resource: the spec's, ours, and those of its kind.

@@ -76,7 +76,7 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
             .error("no control plane answers", "bring one back; or take all of them out of the spec, and name new ones");
     }
     if !serves && !planes.is_empty() && !cluster.has_etcd_apart() {
-        builder.plan.abandons_etcd = true;
+        refuse_empty_etcd(builder);
         builder.plan.warnings.push(remedy::restore_afterwards(&cluster.name, machines::ALL_GONE));
     }
     let mut last = vec![];
@@ -121,6 +121,16 @@ pub(super) fn let_go(builder: &mut Builder<'_>) {
             }
         }
         give_back(builder, &mut last, slot);
+    }
+}
+
+/// Hosts may only be out of reach, and one failed attempt to reach them must not cost etcd's data.
+pub(super) fn refuse_empty_etcd(builder: &mut Builder<'_>) {
+    if let Some(command) = builder.input.options.abandon_command {
+        builder.error(
+            "no host that has etcd's data answers, so the new ones would begin empty",
+            format!("bring one back; or, if they are gone for good:  {command}"),
+        );
     }
 }
 

@@ -107,7 +107,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
     if !runs && !dead.iter().any(is_kept) {
         match builder.input.cluster.platform {
             Platform::Ec2(_) => {}
-            Platform::Hosts => builder.plan.abandons_etcd = true,
+            Platform::Hosts => hosts::refuse_empty_etcd(builder),
         }
         let what = "all machines of etcd are gone: the new ones begin empty, and pods end";
         return builder.plan.warnings.push(remedy::restore_afterwards(name, what));

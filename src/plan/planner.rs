@@ -9,8 +9,8 @@ use crate::plan::builder::{Builder, Input, Slots};
 use crate::plan::dead::Lost;
 use crate::plan::found::Found;
 use crate::plan::{
-    addons, balancer, balancer_subnets, dead, deletion, departures, dns, existing, firewall, hosts, images, immutable, logins,
-    machines, members, network, nodes, peers, retag, roles, settings, versions, zone,
+    addons, balancer, balancer_subnets, dead, deletion, departures, dns, existing, failed_launches, firewall, hosts, images,
+    immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, settings, versions, zone,
 };
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
@@ -36,6 +36,10 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
         Platform::Ec2(_) => on_ec2(&mut builder, &lost),
         Platform::Hosts => on_hosts(&mut builder),
     }
+    pod_network::move_to_new_release(&mut builder);
+    addons::apply_all(&mut builder);
+    failed_launches::refuse(&mut builder);
+    request::add_findings(&mut builder);
     builder.plan
 }
 

@@ -2,10 +2,9 @@
 
 use crate::cluster::{Cluster, Cni};
 use crate::diagnostic::Diagnostic;
-use crate::plan::action::Plan;
 use crate::plan::addons::{fetches, serving};
+use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
-use crate::recorded::State;
 use crate::task::NodeTask;
 
 /// How a cluster's pod network gets to a newer release: only what has run in tests is done by kubewright.
@@ -19,8 +18,10 @@ pub fn way(cluster: &Cluster) -> String {
     }
 }
 
-/// Adds the work to a plan that has no other.
-pub fn take(plan: &mut Plan, cluster: &Cluster, state: &State, version: &str) {
+/// `--new-network`: if the plan has no other work, the pod network moves to the release that a new cluster gets.
+pub(super) fn move_to_new_release(builder: &mut Builder<'_>) {
+    let Some(version) = builder.input.options.new_network else { return };
+    let (cluster, state, plan) = (builder.input.cluster, builder.input.recorded, &mut builder.plan);
     let (what, next) = match serving(cluster, state) {
         _ if cluster.network.cni != Cni::Flannel => ("kubewright brings only Flannel to another release", way(cluster)),
         Some(plane) if plan.is_empty() => {

@@ -159,6 +159,9 @@ fn the_world_enters_where_it_is_said_to() {
             &[
                 "aws_sdk_ec2",
                 "aws_sdk_route53",
+                "aws_sdk_iam",
+                "aws_sdk_elasticloadbalancing",
+                "aws_sdk_elasticloadbalancingv2",
                 "aws_sdk_s3",
                 "aws_sdk_sts",
                 "aws_config",
@@ -201,4 +204,26 @@ fn the_world_enters_where_it_is_said_to() {
         }
     }
     none(findings, "the world enters where it should not");
+}
+
+#[test]
+fn only_the_planner_writes_the_plan_of_an_update() {
+    let mut findings = Vec::new();
+    // A delete reads the account in rounds, and hands its plan to the planner's functions between them.
+    for source in sources("src")
+        .into_iter()
+        .filter(|source| !source.is_in(&["src/plan", "src/operation/delete.rs", "src/operation/delete"]))
+    {
+        for word in [
+            "&mut Plan",
+            "plan.errors.push",
+            "plan.errors.extend",
+            "plan.warnings.push",
+            "plan.warnings.extend",
+            "plan.actions.push",
+        ] {
+            findings.extend(source.places(&source.shipped, word).map(|place| format!("{place}: {word}")));
+        }
+    }
+    none(findings, "give it to the planner as an input instead");
 }

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::{Failure, is_for_the_owner};
+use crate::apply::Failure;
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
@@ -17,6 +17,7 @@ use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Page, count};
 use crate::operation::{End, Env, OperationError, Prepared, Report, UpdateRequest, apply_update, news, prepare_update};
 use crate::plan::document::Command;
+use crate::plan::failed_launches::is_client_reason;
 use crate::plan::images::newer::Images;
 use crate::plan::{Plan, Work};
 use crate::report::{self, exit};
@@ -252,7 +253,7 @@ fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
         .outcome
         .failed
         .iter()
-        .any(|failed| matches!(&failed.failure, Failure::Ended { reason, .. } if is_for_the_owner(reason)))
+        .any(|failed| matches!(&failed.failure, Failure::Ended { reason, .. } if is_client_reason(reason)))
     {
         let again = format!("kubewright update {cluster} --retry --yes");
         return session.next("Next:", &again, Some("once it is mended why AWS ended machines"));

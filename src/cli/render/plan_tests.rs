@@ -66,6 +66,8 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
         observed: &observed,
         catalogue: Some(&catalogue),
         user_data: &BTreeMap::new(),
+        options: Default::default(),
+        findings: &Default::default(),
     })
 }
 

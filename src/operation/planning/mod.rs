@@ -1,5 +1,6 @@
 //! The making of a plan: the account is read, compared with spec and state, and what the plan stands on is kept with it.
 
+mod findings;
 mod images;
 
 use std::collections::BTreeMap;
@@ -12,25 +13,24 @@ use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::observed::{Account, Catalogue, Observed};
-use crate::operation::here::{anywhere, missing, unset};
+use crate::operation::here::anywhere;
 use crate::operation::opened::Opened;
 use crate::operation::request::{SpecFile, UpdateRequest};
 use crate::operation::saved::settled;
 use crate::operation::session::Env;
 use crate::operation::survey::{Survey, survey};
-use crate::operation::{OperationError, changed, delegation};
+use crate::operation::{OperationError, changed, login};
 use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
 use crate::plan::images::newer::Images;
-use crate::plan::{Input, Plan, addons, plan, pod_network};
-use crate::recipe::addons::unbundled;
-use crate::recipe::cni::release::FLANNEL;
+use crate::plan::{Input, Options, Plan, plan};
+use crate::recipe::cni::release::release;
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::shell::word;
 use crate::spec::line_of;
-use crate::store::{Held, foreign};
+use crate::store::Held;
 
 /// A plan with all that it was made from.
 pub struct Prepared {
@@ -156,11 +156,21 @@ async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State
     Ok(Read { observed, catalogue, errors: vec![], warnings: Vec::from_iter(unasked), newer })
 }
 
+/// What a plan is made for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    DryRun,
+    Apply,
+    /// A rolling update or an upgrade. It has refusals of its own, and does not join a reinstalled host again.
+    Roll,
+}
+
 pub(super) async fn make_plan(
     env: &Env,
     opened: &Opened,
     request: &UpdateRequest,
     state: State,
+    purpose: Purpose,
 ) -> Result<Prepared, OperationError> {
     let begun = env.clock.now();
     let Opened { cloud, cluster, .. } = opened;
@@ -171,11 +181,29 @@ pub(super) async fn make_plan(
         Platform::Ec2(_) => read(env, opened, request, &state).await?,
         Platform::Hosts => {
             let Survey { observed, errors, warnings, .. } =
-                Box::pin(survey(env, Some(cluster), !request.is_roll, &mut state)).await?;
+                Box::pin(survey(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
             Read { observed, errors, warnings, catalogue: None, newer: vec![] }
         }
     };
     let user_data = user_data_of(cluster)?;
+    let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
+    findings.warnings.extend(newer);
+
+    let spec = request.spec.as_ref();
+    let file = spec.map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
+    let abandon_command = format!("kubewright update {}{file} --abandon", cluster.name);
+    let locate_key = |key: &str| spec.and_then(|spec| Some(format!("{}:{}", spec.file, line_of(&spec.bytes, key)?)));
+    // Whoever applies a saved plan has read it, so it needs no further consent.
+    let asks_for_consent = request.saved.is_none();
+    let options = Options {
+        new_network: request
+            .new_network
+            .then(|| release(cluster.network.cni, cluster.kubernetes.minor).map_or("", |release| release.version)),
+        all_addons: request.all_addons,
+        refuse_failed_launches: asks_for_consent && !request.retry && purpose != Purpose::Roll,
+        abandon_command: (asks_for_consent && !request.abandon).then_some(&abandon_command),
+        locate_key: Some(&locate_key),
+    };
     let input = Input {
         cluster,
         previous: state.applied_model.as_ref(),
@@ -185,42 +213,18 @@ pub(super) async fn make_plan(
         observed: &observed,
         catalogue: catalogue.as_ref(),
         user_data: &user_data,
+        options,
+        findings: &findings,
     };
-    let mut plan = plan(input);
-    if request.new_network {
-        pod_network::take(&mut plan, cluster, &state, FLANNEL.version);
-    }
-    if request.all_addons {
-        addons::again(&mut plan, cluster, &state);
-    }
-    if !addons::ids(&plan).is_empty() {
-        plan.warnings.extend(unbundled(cluster));
-    }
-    // One look that fails must not cost the data. A saved plan has said so, and was read.
-    if plan.abandons_etcd && !request.abandon && request.saved.is_none() {
-        let file = request.spec.as_ref().map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
-        plan.errors.push(
-            Diagnostic::new("no host that has etcd's data answers, so the new ones would begin empty").next(format!(
-                "bring one back; or, if they are gone for good:  kubewright update {}{file} --abandon",
-                cluster.name
-            )),
-        );
-    }
-    name_lines(&mut plan, request.spec.as_ref());
-    let without_uid =
-        (is_new && request.saved.is_some() && state.uid != NO_UID).then(|| crate::plan::plan(Input { uid: NO_UID, ..input }));
-    plan.warnings.extend(warnings.into_iter().chain(opened.given.warnings.clone()));
-    // What hosts have told is often the reason of the planner's errors.
-    plan.errors.splice(0..0, errors);
-    plan.errors.extend(missing(cluster, &plan).into_iter().chain(unset(cluster, &plan)));
-    let zone = observed.hosted_zones.iter().find(|zone| !zone.private);
-    if let (true, Some(zone)) = (state.applied == 0, zone) {
-        plan.warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);
-    }
-    if is_new {
-        plan.warnings.extend(warnings_of_the_store(env).await?);
-    }
-    plan.warnings.extend(newer);
+    let first = plan(input);
+    // Keys are read only for a plan that needs a login, so an obstacle means planning again.
+    let obstacle =
+        if purpose == Purpose::Roll { None } else { login::check(env, opened, &first, purpose == Purpose::Apply).await };
+    let without_uid = (is_new && request.saved.is_some() && state.uid != NO_UID).then(|| plan(Input { uid: NO_UID, ..input }));
+    let plan = match obstacle {
+        Some(obstacle) => plan(Input { findings: &findings::with(findings.clone(), obstacle), ..input }),
+        None => first,
+    };
     let defects = plan.check();
     if let Some(defect) = defects.first() {
         return Err(OperationError::Failed(format!("the planner made a wrong plan, nothing was changed: {defect}")));
@@ -250,36 +254,6 @@ pub(super) async fn make_plan(
         Some(saved) => saved.refuse(saved.document.moved(&prepared.document()?)).map(|()| prepared),
         None => Ok(prepared),
     }
-}
-
-/// Says where in the file the keys stand that are refused.
-fn name_lines(plan: &mut Plan, spec: Option<&SpecFile>) {
-    for (place, key) in std::mem::take(&mut plan.keys) {
-        if let (Some(spec), Some(error)) = (spec, plan.errors.get_mut(place))
-            && let Some(line) = line_of(&spec.bytes, &key)
-        {
-            error.what += &format!(" ({}:{line})", spec.file);
-        }
-    }
-}
-
-/// Warnings about a store that a first state goes into.
-async fn warnings_of_the_store(env: &Env) -> Result<Vec<String>, OperationError> {
-    let location = env.objects.location();
-    let mut warnings = vec![];
-    if let Some(example) = foreign(env.objects.as_ref()).await? {
-        warnings.push(format!(
-            "{location} also holds what is not kubewright's, for example {example}; it is left alone, but a place of its own is safer: \
-             --state {location}/kubewright"
-        ));
-    }
-    if env.objects.keeps_history().await == Some(false) {
-        warnings.push(format!(
-            "{location} keeps no versions: a damaged state could not be restored from it; switch versioning on \
-             (aws s3api put-bucket-versioning)"
-        ));
-    }
-    Ok(warnings)
 }
 
 pub(super) fn user_data_of(cluster: &Cluster) -> Result<BTreeMap<String, String>, OperationError> {

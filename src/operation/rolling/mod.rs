@@ -36,7 +36,7 @@ use crate::operation::keys::{pki_of, stored_pki};
 use crate::operation::locked::LockedRun;
 use crate::operation::news::outdated;
 use crate::operation::opened::{Opened, open};
-use crate::operation::planning::{make_plan, user_data_of};
+use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
 use crate::operation::session::Env;
 use crate::plan::{Action, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
@@ -217,20 +217,22 @@ impl Site {
             observed: &self.observed,
             catalogue: None,
             user_data: &self.user_data,
+            options: Default::default(),
+            findings: &Default::default(),
         };
         plan_with(input, slots)
     }
 }
 
 fn of(request: &RollRequest) -> UpdateRequest {
-    UpdateRequest { name: request.name.clone(), is_roll: true, ..UpdateRequest::default() }
+    UpdateRequest { name: request.name.clone(), ..UpdateRequest::default() }
 }
 
 /// The dry run: looks, and asks [`crate::rolling::next_step`] what it would do if all went well.
 pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepared, OperationError> {
     let opened = open(env, &of(request)).await?;
     check(&opened.cluster, request)?;
-    let prepared = make_plan(env, &opened, &of(request), opened.state.clone()).await?;
+    let prepared = make_plan(env, &opened, &of(request), opened.state.clone(), Purpose::Roll).await?;
     let state = with_images(prepared.state, &prepared.plan);
     refuse_unborn(&state)?;
     refuse_hosts(&prepared.plan)?;
@@ -322,7 +324,7 @@ async fn rolled(
     let run = &run.with_nodes(saving_nodes(&run.env, &opened.store, recorder, run.lock, Next::Replaced));
     let env = &run.env;
     let (world, settled) = run.settled(opened, recorder).await?;
-    let prepared = make_plan(env, opened, &of(request), Arc::unwrap_or_clone(recorder.state())).await?;
+    let prepared = make_plan(env, opened, &of(request), Arc::unwrap_or_clone(recorder.state()), Purpose::Roll).await?;
     let state = with_images(Arc::unwrap_or_clone(recorder.state()), &prepared.plan);
     refuse_hosts(&prepared.plan)?;
     let mut site = Site::new(&opened.cluster, request, &state, prepared.observed)?;

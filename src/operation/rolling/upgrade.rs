@@ -21,7 +21,7 @@ use crate::operation::OperationError;
 use crate::operation::keys::stored_pki;
 use crate::operation::locked::LockedRun;
 use crate::operation::opened::{Opened, open};
-use crate::operation::planning::{make_plan, user_data_of};
+use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
 use crate::operation::session::Env;
 use crate::pki::Pki;
@@ -287,7 +287,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     if replaces(&state.model) {
         // For the images of new machines; what it says of the version is what an upgrade is for.
         let now = Arc::unwrap_or_clone(recorder.state());
-        let plan = make_plan(env, &opened, &of(request), now.clone()).await?.plan;
+        let plan = make_plan(env, &opened, &of(request), now.clone(), Purpose::Roll).await?.plan;
         images = with_images(now, &plan).images;
     }
     let begun = env.begin(0);

@@ -1,25 +1,29 @@
-//! Machines that AWS ended before they ran, because of something in the account: a key that may not be used, a quota. Another one would end in
-//! the same way, at each run; so it is made when somebody says that the cause is mended.
+//! Instances that AWS terminated before they ran, because of something in the account, such as a KMS key or a quota.
+//!
+//! Every further launch would fail in the same way, so the plan refuses it until `--retry` says that the cause is fixed.
 
 use std::collections::BTreeMap;
 
-use crate::apply::is_for_the_owner;
 use crate::change::Change;
 use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::observed::{Instance, Observed};
-use crate::operation::planning::Prepared;
-use crate::operation::request::UpdateRequest;
 use crate::plan::Plan;
+use crate::plan::builder::Builder;
 
-/// Reasons of machines that ran, and were ended on purpose.
+/// State reasons of instances that ran, and were terminated on purpose.
 const ON_PURPOSE: [&str; 3] = ["Client.UserInitiated", "Client.InstanceInitiated", "Client.InstanceTerminated"];
 
-/// Keeps a plan from making such machines again, until that is asked for.
-pub(super) fn check(prepared: &mut Prepared, request: &UpdateRequest) {
-    if !request.retry && request.saved.is_none() {
-        let problems = problems(&prepared.plan, &prepared.observed);
-        prepared.plan.errors.extend(problems);
+/// Whether a state reason names something that the account's owner must fix. AWS's own faults begin with `Server.`
+/// (EC2 API reference, `StateReason`).
+pub fn is_client_reason(reason: &str) -> bool {
+    reason.starts_with("Client.")
+}
+
+pub(super) fn refuse(builder: &mut Builder<'_>) {
+    if builder.input.options.refuse_failed_launches {
+        let problems = problems(&builder.plan, builder.input.observed);
+        builder.plan.errors.extend(problems);
     }
 }
 
@@ -27,7 +31,7 @@ pub(super) fn check(prepared: &mut Prepared, request: &UpdateRequest) {
 const KMS: &str = "if volumes have a KMS key of yours, enable it and allow these credentials kms:CreateGrant, kms:Decrypt, \
     kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext and kms:ReEncrypt* on it";
 
-/// One for each reason. AWS lists what was ended for about an hour.
+/// One for each reason. AWS lists terminated instances for about an hour.
 fn problems(plan: &Plan, observed: &Observed) -> Vec<Diagnostic> {
     let made = plan.actions.iter().flat_map(|action| action.changes()).filter_map(|change| match change {
         Change::RunInstance { request, .. } => request.tags.get(tags::GROUP).map(String::as_str),
@@ -37,7 +41,7 @@ fn problems(plan: &Plan, observed: &Observed) -> Vec<Diagnostic> {
     groups.sort_unstable();
     groups.dedup();
     let mut by_reason: BTreeMap<&str, Vec<&Instance>> = BTreeMap::new();
-    for instance in groups.into_iter().filter_map(|group| last_ended(group, &plan.uid, observed)) {
+    for instance in groups.into_iter().filter_map(|group| last_failed(group, &plan.uid, observed)) {
         by_reason.entry(instance.reason.as_deref().unwrap_or_default()).or_default().push(instance);
     }
     let one = |(reason, instances): (&str, Vec<&Instance>)| {
@@ -52,18 +56,18 @@ fn problems(plan: &Plan, observed: &Observed) -> Vec<Diagnostic> {
     by_reason.into_iter().map(one).collect()
 }
 
-/// The machine of a group that was made last, if it ended before it ran; a later one that runs proves that the cause is gone.
-fn last_ended<'a>(group: &str, uid: &str, observed: &'a Observed) -> Option<&'a Instance> {
+/// The group's newest instance, if its launch failed. A later one that runs proves that the cause is gone.
+fn last_failed<'a>(group: &str, uid: &str, observed: &'a Observed) -> Option<&'a Instance> {
     let of_group = observed.instances.iter().filter(|instance| {
         instance.tags.get(tags::GROUP).is_some_and(|name| name == group)
             && instance.tags.get(tags::CLUSTER_UID).is_some_and(|of| of == uid)
     });
-    // The one that ended counts among those that were made in the same second.
-    let last = of_group.max_by_key(|instance| (&instance.launched, ended_before_it_ran(instance)))?;
-    ended_before_it_ran(last).then_some(last)
+    // Among launches of the same second, a failed one counts as the newest.
+    let last = of_group.max_by_key(|instance| (&instance.launched, has_failed_to_launch(instance)))?;
+    has_failed_to_launch(last).then_some(last)
 }
 
-fn ended_before_it_ran(instance: &Instance) -> bool {
+fn has_failed_to_launch(instance: &Instance) -> bool {
     let reason = instance.reason.as_deref().unwrap_or_default();
-    !instance.is_live() && is_for_the_owner(reason) && !ON_PURPOSE.iter().any(|other| reason.starts_with(other))
+    !instance.is_live() && is_client_reason(reason) && !ON_PURPOSE.iter().any(|other| reason.starts_with(other))
 }

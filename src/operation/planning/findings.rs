@@ -1,0 +1,75 @@
+//! The checks before a plan that need I/O: of the bundle, the environment, DNS delegation and the state store.
+
+use crate::cluster::Packages;
+use crate::diagnostic::Diagnostic;
+use crate::observed::Observed;
+use crate::operation::login::Obstacle;
+use crate::operation::opened::Opened;
+use crate::operation::session::Env;
+use crate::operation::{OperationError, delegation};
+use crate::plan::Findings;
+use crate::recipe::Bundle;
+use crate::recipe::addons::unbundled;
+use crate::recipe::credentials;
+use crate::recorded::State;
+use crate::store::foreign;
+
+pub(super) async fn gather(
+    env: &Env,
+    opened: &Opened,
+    state: &State,
+    observed: &Observed,
+    host_errors: Vec<Diagnostic>,
+    mut warnings: Vec<String>,
+) -> Result<Findings, OperationError> {
+    let cluster = &opened.cluster;
+    warnings.extend(opened.given.warnings.clone());
+    if let Some(zone) = observed.hosted_zones.iter().find(|zone| !zone.private).filter(|_| state.applied == 0) {
+        warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);
+    }
+    if opened.held.is_none() {
+        warnings.extend(warnings_of_the_store(env).await?);
+    }
+    Ok(Findings {
+        host_errors,
+        unreadable_bundle: match &cluster.packages {
+            Packages::Bundle(directory) => Bundle::version(directory).err().map(|error| error.to_string()),
+            Packages::Apt { .. } => None,
+        },
+        unset_credentials: cluster.registries.iter().filter_map(|registry| credentials(registry).err()).collect(),
+        unbundled_addons: if cluster.features == Default::default() && cluster.addons.is_empty() {
+            None
+        } else {
+            unbundled(cluster)
+        },
+        login_error: None,
+        warnings,
+    })
+}
+
+pub(super) fn with(mut findings: Findings, obstacle: Obstacle) -> Findings {
+    match obstacle {
+        Obstacle::Error(error) => findings.login_error = Some(error),
+        Obstacle::Warning(warning) => findings.warnings.push(warning),
+    }
+    findings
+}
+
+/// Warnings about a store that a first state goes into.
+async fn warnings_of_the_store(env: &Env) -> Result<Vec<String>, OperationError> {
+    let location = env.objects.location();
+    let mut warnings = vec![];
+    if let Some(example) = foreign(env.objects.as_ref()).await? {
+        warnings.push(format!(
+            "{location} also holds what is not kubewright's, for example {example}; it is left alone, but a place of its own is safer: \
+             --state {location}/kubewright"
+        ));
+    }
+    if env.objects.keeps_history().await == Some(false) {
+        warnings.push(format!(
+            "{location} keeps no versions: a damaged state could not be restored from it; switch versioning on \
+             (aws s3api put-bucket-versioning)"
+        ));
+    }
+    Ok(warnings)
+}

@@ -1,0 +1,63 @@
+//! What the planner is given besides spec, state and account: the command's flags, and what was found on the operator's machine.
+
+use crate::diagnostic::Diagnostic;
+use crate::plan::action::Work;
+use crate::plan::addons;
+use crate::plan::builder::Builder;
+use crate::task::NodeTask;
+
+/// The flags of `update` that change a plan. The default asks for nothing extra and refuses nothing extra.
+#[derive(Clone, Copy, Default)]
+pub struct Options<'a> {
+    /// `--new-network`: the release of the pod network to move to.
+    pub new_network: Option<&'a str>,
+    /// `--all-addons`: apply every add-on, changed or not.
+    pub all_addons: bool,
+    /// Without `--retry`: refuse to launch instances like those that AWS terminated before they ran.
+    pub refuse_failed_launches: bool,
+    /// Without `--abandon`: refuse to start an empty etcd while the hosts with its data do not answer. This is the command that allows it.
+    pub abandon_command: Option<&'a str>,
+    /// Returns `FILE:LINE` of a key of the spec.
+    pub locate_key: Option<&'a Locate<'a>>,
+}
+
+pub type Locate<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
+
+/// Results of checks that need I/O. The planner decides which of them matter for this plan.
+#[derive(Clone, Debug, Default)]
+pub struct Findings {
+    /// Problems of hosts. They come first, because they often cause the planner's own errors.
+    pub host_errors: Vec<Diagnostic>,
+    /// Why the bundle cannot be read. It matters if a machine joins.
+    pub unreadable_bundle: Option<String>,
+    /// Registry credentials that are not in the environment. They matter if they would be sent.
+    pub unset_credentials: Vec<String>,
+    /// What add-ons need and the bundle lacks. It matters if add-ons are applied.
+    pub unbundled_addons: Option<String>,
+    /// Why the operator cannot log in to the machines.
+    pub login_error: Option<Diagnostic>,
+    pub warnings: Vec<String>,
+}
+
+/// Adds the findings that matter. This is the planner's last step, because it looks at the actions.
+pub(super) fn add_findings(builder: &mut Builder<'_>) {
+    let (findings, plan) = (builder.input.findings, &mut builder.plan);
+    let has = |wanted: fn(NodeTask) -> bool| {
+        plan.actions.iter().any(|action| matches!(action.work, Work::Node { task, .. } if wanted(task)))
+    };
+    let joins = has(NodeTask::joins);
+    let sends_credentials = has(|task| matches!(task, NodeTask::Prepare | NodeTask::Registries));
+
+    plan.errors.splice(0..0, findings.host_errors.iter().cloned());
+    if let Some(why) = findings.unreadable_bundle.as_ref().filter(|_| joins) {
+        plan.errors.push(Diagnostic::new(format!("no machine can be set up: {why}")).next("say where it is: --bundle DIR"));
+    }
+    for what in findings.unset_credentials.iter().filter(|_| sends_credentials) {
+        plan.errors.push(Diagnostic::new(what).next("export it, then run the same command again"));
+    }
+    plan.errors.extend(findings.login_error.clone());
+    if !addons::ids(plan).is_empty() {
+        plan.warnings.extend(findings.unbundled_addons.clone());
+    }
+    plan.warnings.extend(findings.warnings.iter().cloned());
+}
