@@ -16,8 +16,9 @@ use kubewright::bootstrap::FakeNodes;
 use kubewright::clock::{CountingIds, VirtualClock};
 use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::{FakeCloud, Options};
-use kubewright::operation::{Env, FakeResolver, Here, LockManners, SpecFile, UpdateRequest, apply_update, prepare_update};
+use kubewright::operation::{UpdateRequest, apply_update, prepare_update};
 use kubewright::plan::Plan;
+use kubewright::run::{Env, FakeResolver, Here, LockOptions, SpecFile};
 use kubewright::store::{Condition, MemoryObjects, Object, ObjectError, Objects, Version};
 use support::{load, spec_text};
 use tokio_util::sync::CancellationToken;
@@ -106,7 +107,7 @@ fn env(cloud: &FakeCloud, store: &Arc<Counting>, clock: &Arc<VirtualClock>) -> E
         command: "update --yes".into(),
         settle: Duration::from_secs(60),
         node_limit: 32,
-        lock: LockManners::default(),
+        lock: LockOptions::default(),
         hold: None,
         here: Here::default(),
     }

@@ -8,7 +8,8 @@
 //! computes the resources that the cluster calls for, [`observed`] is what the account holds, [`recorded`] what the state
 //! store remembers. [`plan`] compares the three and yields an inert, printable value. [`apply`] runs it: intents first, then
 //! calls through [`cloud`], then records through [`store`]; node tasks go to [`bootstrap`], which brings machines over SSH what
-//! [`recipe`] has for them. [`rolling`] decides the next step of a rolling update. [`cli`] is one thin file per command.
+//! [`recipe`] has for them. [`rolling`] decides the next step of a rolling update. [`observe`] reads the world, [`run`] holds the lock and
+//! the environment, [`operation`] has one module for each command, and [`cli`] one thin file.
 //!
 //! Invariants, kept by `tests/architecture`: `spec`, `cluster`, `desired`, `observed`, `recorded`, `plan` and `rolling` contain no
 //! `async`, no clock and no file access, and import nothing from the modules below them.
@@ -27,6 +28,7 @@ pub mod desired;
 pub mod diagnostic;
 pub mod digest;
 pub mod inspect;
+pub mod observe;
 pub mod observed;
 pub mod operation;
 pub mod pki;
@@ -36,6 +38,7 @@ pub mod recorded;
 pub mod remedy;
 pub mod report;
 pub mod rolling;
+pub mod run;
 pub mod secret;
 pub mod shell;
 pub mod spec;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::apply::{Failed, Failure, Outcome, Skipped};
 use crate::cloud::{CloudError, ErrorClass};
 use crate::diagnostic::Diagnostic;
-use crate::operation::OperationError;
 use crate::plan::{Action, Call, Verb, Work};
+use crate::run::OperationError;
 
 #[cfg(test)]
 mod made_up;

@@ -14,8 +14,8 @@ use kubewright::cli::ui::Streams;
 use kubewright::clock::{Clock, CountingIds, VirtualClock};
 use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::FakeCloud;
-use kubewright::operation::{Env, OperationError};
 use kubewright::plan::{Plan, Totals};
+use kubewright::run::{Env, OperationError};
 use kubewright::store::{Location, MemoryObjects};
 use kubewright::task::NodeTask;
 
@@ -49,7 +49,7 @@ impl Outside for Inside {
             }),
             accounts: Default::default(),
             make_nodes: Arc::new(move |_, _| Arc::new(nodes.clone())),
-            resolver: Arc::new(kubewright::operation::FakeResolver(Ok(vec!["ns-0.awsdns-fake.example.".into()]))),
+            resolver: Arc::new(kubewright::run::FakeResolver(Ok(vec!["ns-0.awsdns-fake.example.".into()]))),
             clock: self.clock.clone(),
             ids: self.ids.clone(),
             by: "ops@build-7".into(),
@@ -59,9 +59,9 @@ impl Outside for Inside {
             command: command.into(),
             settle: std::time::Duration::from_secs(10),
             node_limit: 8,
-            lock: kubewright::operation::LockManners::default(),
+            lock: kubewright::run::LockOptions::default(),
             hold: None,
-            here: kubewright::operation::Here::default(),
+            here: kubewright::run::Here::default(),
         })
     }
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use kubewright::apply::observe;
 use kubewright::change::{Change, Changed, Ref};
 use kubewright::cloud::Scope;
 use kubewright::cloud::fake::{FakeCloud, Options};
 use kubewright::cluster::Cluster;
 use kubewright::desired::ResourceId;
+use kubewright::observe::account;
 use kubewright::observed::{Catalogue, Instance, Observed};
 use kubewright::plan::{Call, Input, Plan, Verb, images, plan};
 use kubewright::recipe::user_data;
@@ -63,7 +63,7 @@ pub async fn before_and_after(cluster: &Cluster) -> (Given, Given) {
     cloud.plant_zone(&cluster.api.dns_zone, false);
     let state = State::new(cluster.clone(), UID, "123456789012", "aws");
     let catalogue = match images::needs_catalogue(cluster, &state) {
-        Some(query) => observe::catalogue(&cloud, &query).await.ok(),
+        Some(query) => account::catalogue(&cloud, &query).await.ok(),
         None => None,
     };
     let observed = look(&cloud, cluster, None).await;
@@ -105,7 +105,7 @@ pub async fn before_and_after(cluster: &Cluster) -> (Given, Given) {
 
 async fn look(cloud: &FakeCloud, cluster: &Cluster, state: Option<&State>) -> Observed {
     let scope = Scope::Uid(UID.into());
-    match observe::observe(cloud, &scope, &cluster.api.dns_zone, &cluster.name, state).await {
+    match account::observe(cloud, &scope, &cluster.api.dns_zone, &cluster.name, state).await {
         Ok(observed) => observed,
         Err(error) => panic!("{error:?}"),
     }

@@ -6,12 +6,11 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::apply::event::{Event, Failure};
-use crate::apply::observe::{SETTLE, around};
 use crate::apply::world::World;
 use crate::change::{Change, Changed, Elb, Iam, RecordVerb, Ref, Tags};
 use crate::cloud::calls::{self, Grant, Part};
 use crate::cloud::optional::or_poorer;
-use crate::cloud::{CloudError, ErrorClass, NetworkInterface, Scope};
+use crate::cloud::{CloudError, ErrorClass, NetworkInterface, SETTLE, Scope, around};
 use crate::desired::{Leftover, tags};
 use crate::plan::found::Tagged;
 use crate::plan::{Blocker, blockers};

@@ -5,7 +5,6 @@ pub mod event;
 mod executor;
 mod fleet;
 mod graph;
-pub mod observe;
 pub mod record;
 pub mod resume;
 mod task;

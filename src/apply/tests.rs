@@ -7,7 +7,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 
-use super::observe::{catalogue, observe, observe_settled};
 use super::resume::{adopt, look_up, settle};
 use super::{MemoryRecord, NodeInputs, Outcome, Record, World, run};
 use crate::bootstrap::{Events, NodeError, Nodes};
@@ -17,6 +16,7 @@ use crate::cloud::fake::{FakeCloud, Fault, When};
 use crate::cloud::{Cloud, Scope};
 use crate::cluster::{Cluster, Nat, Role, Topology};
 use crate::desired::{ResourceId, fixture};
+use crate::observe::account::{catalogue, observe, observe_settled};
 use crate::pki::Pki;
 use crate::plan::{Input, Plan, Totals, delete, images, plan};
 use crate::recipe::Fleet;

@@ -7,11 +7,10 @@ use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
 use crate::apply::call::{elapsed, is_young};
 use crate::apply::event::{Event, Failure};
-use crate::apply::observe::SETTLE;
 use crate::apply::world::World;
 use crate::bootstrap::NodeEvent;
 use crate::cloud::optional::if_there;
-use crate::cloud::{CloudError, ErrorClass, Scope};
+use crate::cloud::{CloudError, ErrorClass, SETTLE, Scope};
 use crate::desired::balancer;
 use crate::observed::InstanceState;
 use crate::observed::{Instance, LoadBalancer, NatGateway};

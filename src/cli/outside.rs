@@ -12,7 +12,7 @@ use crate::clock::{Clock, Ids, RandomIds, SystemClock};
 use crate::cloud::aws::objects::{Patience, S3Objects};
 use crate::cloud::aws::{AwsCloud, connect};
 use crate::cloud::{Cloud, CloudError};
-use crate::operation::{CloudConsoles, Env, Here, LockManners, OperationError, SystemResolver};
+use crate::run::{CloudConsoles, Env, Here, LockOptions, OperationError, SystemResolver};
 use crate::store::{FileObjects, Location, Objects};
 
 /// Machines worked on at the same time; each costs a thread and an SSH connection.
@@ -91,9 +91,9 @@ impl Outside for Process {
             pid: std::process::id(),
             process_exists,
             command: command.to_owned(),
-            settle: crate::apply::observe::SETTLE,
+            settle: crate::cloud::SETTLE,
             node_limit: NODE_LIMIT,
-            lock: LockManners::default(),
+            lock: LockOptions::default(),
             hold: None,
             here: Here::default(),
         };
@@ -144,7 +144,7 @@ impl Process {
             return Err(OperationError::Failed(format!("{SWITCH} needs an emulator on 127.0.0.1 in AWS_ENDPOINT_URL: {why}")));
         }
         let nodes = Arc::new(crate::bootstrap::fake::ResumedNodes::default());
-        let resolver = crate::operation::FakeResolver(Err("the emulator has no DNS server".into()));
+        let resolver = crate::run::FakeResolver(Err("the emulator has no DNS server".into()));
         Ok(Env { make_nodes: Arc::new(move |_, _| nodes.clone()), resolver: Arc::new(resolver), ..env })
     }
 }

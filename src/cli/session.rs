@@ -15,8 +15,8 @@ use crate::cli::spec_files::{self, OwnFiles};
 use crate::cli::text::{Ink, Page, ink};
 use crate::cli::ui::Ui;
 use crate::diagnostic::Diagnostic;
-use crate::operation::{Env, Here, LockManners, OperationError, SpecFile, registered_files};
 use crate::report::exit;
+use crate::run::{Env, Here, LockOptions, OperationError, SpecFile, registered_files};
 use crate::spec::{Code, Loaded, Problems, Typed, place};
 
 /// Why a command ended early.
@@ -79,7 +79,7 @@ impl Session<'_> {
             page.flow(0, 2, vec![text.into()]);
             ui.status(&page);
         };
-        let lock = LockManners { wait: self.global.lock_wait.unwrap_or_default(), tell: Arc::new(tell) };
+        let lock = LockOptions { wait: self.global.lock_wait.unwrap_or_default(), report: Arc::new(tell) };
         Ok(Env { lock, here: self.here(), ..self.outside.env(&self.global.state, &self.command).await? })
     }
 

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use crate::operation::Here;
+use crate::run::Here;
 use crate::spec::{self, Code, Loaded, MAX_BYTES, Problems, SpecFiles, place};
 
 /// Reads real files, each at most 1 MiB.

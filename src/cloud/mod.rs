@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
+mod around;
 pub mod aws;
 pub mod calls;
 pub mod codes;
@@ -25,6 +26,11 @@ use crate::observed::{
     InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
     TargetGroup, Vpc,
 };
+pub use around::around;
+
+/// An object that AWS made less than this ago may be missing from a listing (EC2 developer guide, "Eventual consistency"). A
+/// negative answer counts once the record is older, and two reads agree.
+pub const SETTLE: std::time::Duration = std::time::Duration::from_secs(60);
 
 /// Which objects a listing returns. Listings follow every page, at the largest page size.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,12 +9,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::Sink;
 use crate::inspect::{Query, certificates};
-use crate::operation::OperationError;
-use crate::operation::asked::refuse_blind;
+use crate::observe::unreachable::refuse_blind;
 use crate::operation::etcd::LiveCluster;
-use crate::operation::locked::LockedRun;
-use crate::operation::session::Env;
 use crate::pki::Phase;
+use crate::run::locked::LockedRun;
+use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
 
 /// Certificates of a kubelet that it cannot renew once they have ended: its client certificate, and one that it has signed itself.

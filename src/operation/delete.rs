@@ -7,25 +7,24 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::observe::{around, observe, observe_settled};
 use crate::apply::resume::{adopt, look_up};
 use crate::apply::{self, Event, Failure, MemoryRecord, Outcome, Record, Sink};
 use crate::cloud::optional::if_allowed;
-use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, Scope};
+use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, Scope, around};
 use crate::cluster::Platform;
 use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
 use crate::desired::dns::owner_uid;
 use crate::desired::{ResourceId, tags};
 use crate::diagnostic::Diagnostic;
+use crate::observe::account::{observe, observe_settled};
 use crate::observed::{Account, Observed, meant};
-use crate::operation::OperationError;
-use crate::operation::lock::unless_stopped;
-use crate::operation::locked::LockedRun;
-use crate::operation::opened::Seen;
-use crate::operation::session::{Env, same_account};
 use crate::plan::found::objects;
 use crate::plan::{Blocker, Plan, Verb, blockers, delete, foreign_rules, going, leftovers};
 use crate::recorded::State;
+use crate::run::lock::unless_stopped;
+use crate::run::locked::LockedRun;
+use crate::run::opened::Lockable;
+use crate::run::{Env, OperationError, same_account};
 use crate::store::{ClusterStore, Held, Recorder};
 
 /// What goes only where somebody asks for it.
@@ -80,7 +79,7 @@ struct Opened {
     only_history: bool,
 }
 
-impl Seen for Opened {
+impl Lockable for Opened {
     fn store(&self) -> &ClusterStore {
         &self.store
     }

@@ -6,10 +6,9 @@ use crate::change::Change;
 use crate::cluster::{Cluster, Platform, Ssh, SshAuth};
 use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
-use crate::operation::OperationError;
-use crate::operation::opened::Opened;
-use crate::operation::session::Env;
 use crate::plan::{Action, Plan, Work};
+use crate::run::opened::Opened;
+use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
 
 /// What keeps the operator from logging in.

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::apply::{Addresses, NodeInputs, fleet_of, observe};
+use crate::apply::{Addresses, NodeInputs, fleet_of};
 use crate::cluster::{API_PORT, Platform, Role};
 use crate::desired::dns::names as names_of;
 use crate::desired::{ResourceId, tags};
-use crate::operation::OperationError;
-use crate::operation::keys::stored_pki;
-use crate::operation::session::Env;
+use crate::observe::account;
 use crate::pki::{self, Holder, Pki};
 use crate::recorded::{NodePhase, State};
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::clusters as names;
 
@@ -107,7 +107,7 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
     let (_, held) = env.held(&name).await?;
     let state = held.state;
     let cloud = env.cloud_of(&state).await?;
-    let mut rows: Vec<InstanceRow> = observe::machines(cloud.as_ref(), &state)
+    let mut rows: Vec<InstanceRow> = account::machines(cloud.as_ref(), &state)
         .await?
         .into_iter()
         .filter(crate::observed::Instance::is_live)

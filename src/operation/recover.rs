@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::observe::observe;
 use crate::apply::resume::reconcile;
 use crate::apply::{Addresses, NodeInputs, Sink, fleet_of};
 use crate::cloud::{Cloud, CloudError, Scope};
@@ -13,17 +12,16 @@ use crate::cluster::{Cluster, Marks, Platform, Role};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot, tags};
 use crate::inspect::{self, Etcd, News, Query};
+use crate::observe::account::observe;
+use crate::observe::hosts::gather_facts;
 use crate::observed::{Account, Instance, Observed, meant};
-use crate::operation::OperationError;
 use crate::operation::delete::by_tags;
-use crate::operation::keys::stored_pki;
-use crate::operation::locked::LockedRun;
-use crate::operation::opened::Seen;
-use crate::operation::request::SpecFile;
-use crate::operation::session::Env;
-use crate::operation::survey::survey;
 use crate::plan::images;
 use crate::recorded::{NodePhase, PinnedImage, Recorded, Run, State};
+use crate::run::keys::stored_pki;
+use crate::run::locked::LockedRun;
+use crate::run::opened::Lockable;
+use crate::run::{Env, OperationError, SpecFile};
 use crate::store::{ClusterStore, Earlier, StoreError};
 use crate::task::upkeep;
 
@@ -61,7 +59,7 @@ struct Opened {
     account: Account,
 }
 
-impl Seen for Opened {
+impl Lockable for Opened {
     fn store(&self) -> &ClusterStore {
         &self.store
     }
@@ -175,7 +173,7 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
 /// Each host has the cluster's uid, and a journal that tells how far it came. One that says nothing counts as joined, so that it leaves as such.
 async fn from_hosts(env: &Env, state: &mut State) -> Result<(), OperationError> {
     let cluster = state.model.clone();
-    let survey = survey(env, Some(&cluster), false, state).await?;
+    let survey = gather_facts(env, Some(&cluster), false, state).await?;
     let Some(ours) = survey.facts.values().find(|said| said.facts.cluster == survey.identity) else {
         return Err(if survey.errors.is_empty() {
             env.nowhere(&cluster.name).await?

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cluster::{Cluster, Peers};
 use crate::desired::machines::node_name;
 use crate::desired::{self, ResourceId, Slot};
-use crate::operation::OperationError;
-use crate::operation::session::Env;
 use crate::recipe::{Machine, render};
 use crate::recorded::State;
+use crate::run::{Env, OperationError};
 
 /// The files that bootstrap would put on each machine, by path; secrets are left out.
 pub async fn render_files(

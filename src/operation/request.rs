@@ -1,10 +1,11 @@
-//! What is asked of an update, and the spec that it may bring.
+//! The arguments of an update.
 
 use std::sync::Arc;
 
-use crate::cluster::Cluster;
 use crate::operation::saved::SavedPlan;
 use crate::plan::images::newer::Images;
+use crate::run::SpecFile;
+use crate::run::opened::Target;
 
 /// What is asked for.
 #[derive(Clone, Debug, Default)]
@@ -29,11 +30,8 @@ pub struct UpdateRequest {
     pub abandon: bool,
 }
 
-/// A spec that was read and checked.
-#[derive(Clone, Debug)]
-pub struct SpecFile {
-    /// As it was typed.
-    pub file: String,
-    pub bytes: Vec<u8>,
-    pub cluster: Cluster,
+impl UpdateRequest {
+    pub(super) fn target(&self) -> Target<'_> {
+        Target { name: self.name.as_deref(), spec: self.spec.as_ref(), create: self.create }
+    }
 }

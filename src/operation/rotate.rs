@@ -8,12 +8,11 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::{Event, Sink};
 use crate::cluster::Role;
 use crate::diagnostic::Diagnostic;
-use crate::operation::OperationError;
 use crate::operation::etcd::LiveCluster;
-use crate::operation::keys::set_keyring;
-use crate::operation::locked::LockedRun;
-use crate::operation::session::Env;
 use crate::pki::Phase;
+use crate::run::keys::set_keyring;
+use crate::run::locked::LockedRun;
+use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
 
 /// What a rotation does, or did.

@@ -1,7 +1,7 @@
 //! Plans from files.
 
-use crate::operation::OperationError;
 use crate::plan::document::{Command, Document};
+use crate::run::OperationError;
 use crate::shell::word;
 
 /// A plan from a file.

@@ -11,15 +11,15 @@ use crate::cluster::Role;
 use crate::desired::Slot;
 use crate::observed::Observed;
 use crate::operation::etcd::newest;
-use crate::operation::keys::stored_pki;
-use crate::operation::session::Env;
 use crate::operation::validate::CertificateEnd;
 use crate::operation::validate::certificates::ends;
-use crate::operation::{OperationError, Prepared, UpdateRequest, prepare_update};
+use crate::operation::{Prepared, UpdateRequest, prepare_update};
 use crate::pki::Pki;
 use crate::pki::expiry;
 use crate::recipe::Machine;
 use crate::recorded::{NodePhase, Run, State};
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
 use crate::store::{LockStatus, Snapshot};
 
 /// One cluster. Nothing was written to find it out.

@@ -9,16 +9,16 @@ use crate::apply::{self, Event, NodeInputs, Outcome, Record, Sink};
 use crate::cloud::Calls;
 use crate::cluster::{Cluster, Cni, Platform, Role};
 use crate::operation::etcd::{Next, saving_nodes};
-use crate::operation::keys::pki_of;
-use crate::operation::locked::LockedRun;
-use crate::operation::opened::{Opened, open};
+use crate::operation::login;
 use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::request::UpdateRequest;
 use crate::operation::rolling::{End, Rolled, replace_dead};
-use crate::operation::session::Env;
-use crate::operation::{OperationError, login};
 use crate::plan::{Blocker, PHASES};
 use crate::recorded::{NodePhase, State};
+use crate::run::keys::pki_of;
+use crate::run::locked::LockedRun;
+use crate::run::opened::{Opened, open};
+use crate::run::{Env, OperationError};
 use crate::store::Recorder;
 
 /// What a run did.
@@ -43,7 +43,7 @@ pub struct Report {
 
 /// The dry run: reads, and writes nothing, not even to the store.
 pub async fn prepare_update(env: &Env, request: &UpdateRequest) -> Result<Prepared, OperationError> {
-    let opened = open(env, request).await?;
+    let opened = open(env, request.target()).await?;
     let mut state = opened.state.clone();
     if opened.held.is_none() {
         // The uid is made when the cluster is registered; until then every look at the plan is the same.
@@ -62,7 +62,7 @@ pub async fn apply_update(
     on_plan: &(dyn Fn(&Prepared) + Sync),
 ) -> Result<Report, OperationError> {
     let look = async |env: &Env| {
-        let opened = open(env, request).await?;
+        let opened = open(env, request.target()).await?;
         refuse_early(&opened, request)?;
         login::before_settling(env, &opened).await?;
         Ok(opened)

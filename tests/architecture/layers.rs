@@ -29,7 +29,9 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("recipe", &["apply", "bootstrap", "cloud", "store", "operation", "report", "cli", "recorded", "observed", "plan", "change"]),
     ("cloud", &["apply", "bootstrap", "operation", "report", "cli", "recorded", "plan", "task"]),
     ("store", &["plan", "apply", "bootstrap", "cloud", "operation", "report", "cli"]),
-    ("apply", &["store", "operation", "report", "cli", "spec"]),
+    ("apply", &["store", "run", "observe", "operation", "report", "cli", "spec"]),
+    ("run", &["observe", "operation", "report", "cli"]),
+    ("observe", &["operation", "report", "cli"]),
     ("operation", &["report", "cli"]),
 ];
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use kubewright::cli::outside::Outside as _;
 use kubewright::cli::spec_files::DiskFiles;
 use kubewright::cloud::fake::draw;
-use kubewright::operation::{Env, SpecFile, UpdateRequest, apply_update, prepare_update};
+use kubewright::operation::{UpdateRequest, apply_update, prepare_update};
+use kubewright::run::{Env, SpecFile};
 use kubewright::spec;
 use tokio_util::sync::CancellationToken;
 

@@ -15,8 +15,8 @@ use kubewright::clock::{Clock, CountingIds};
 use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::{Delays, FakeCloud, Fault, Options};
 use kubewright::inspect::Query;
-use kubewright::operation::{Env, OperationError};
 use kubewright::recipe::Fleet;
+use kubewright::run::{Env, OperationError};
 use kubewright::store::{Condition, Location, Objects};
 use kubewright::task::NodeTask;
 

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
-use kubewright::operation::{Env, OperationError};
+use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
 
 use crate::world::*;

@@ -7,7 +7,7 @@ use kubewright::change::{Change, Ref};
 use kubewright::cloud::calls::{self, CALLS, Grant, OPTIONAL, Service};
 use kubewright::cloud::fake::{Fault, When};
 use kubewright::cloud::{Cloud, ErrorClass};
-use kubewright::operation::CloudConsoles;
+use kubewright::run::CloudConsoles;
 
 #[path = "blockers.rs"]
 mod blockers;

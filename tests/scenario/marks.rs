@@ -11,8 +11,8 @@ use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::cluster::Marks;
 use kubewright::inspect::Query;
-use kubewright::operation::{Env, OperationError};
 use kubewright::recipe::Fleet;
+use kubewright::run::{Env, OperationError};
 use kubewright::store::{Condition, Location, Objects as _};
 use kubewright::task::NodeTask;
 

@@ -15,7 +15,7 @@ use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::cloud::Cloud;
-use kubewright::operation::{Ask, Env, Guarded, OperationError};
+use kubewright::run::{Ask, Env, Guarded, OperationError};
 use kubewright::store::lock::STALE;
 use kubewright::store::{Condition, Location, Object, ObjectError, Objects, Version};
 
@@ -111,7 +111,7 @@ impl Outside for Pausable<'_> {
         let env = self.world.env(state, command).await?;
         let (connect, gate) = (env.connect.clone(), self.gate.clone());
         let objects = Arc::new(GatedObjects { inner: env.objects.clone(), gate: gate.clone() });
-        let connect: kubewright::operation::Connect = Arc::new(move |region| {
+        let connect: kubewright::run::Connect = Arc::new(move |region| {
             let (connect, gate) = (connect.clone(), gate.clone());
             Box::pin(async move {
                 let ask: Ask = Arc::new(move |_| {

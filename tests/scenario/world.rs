@@ -17,8 +17,8 @@ use kubewright::cloud::{Cloud, CloudError};
 use kubewright::cluster::Marks;
 use kubewright::inspect::Query;
 use kubewright::observed::InstanceState;
-use kubewright::operation::{Env, Here, LockManners, OperationError};
 use kubewright::recipe::Fleet;
+use kubewright::run::{Env, Here, LockOptions, OperationError};
 use kubewright::store::{FileObjects, Location, MemoryObjects, Objects};
 use kubewright::task::NodeTask;
 
@@ -269,7 +269,7 @@ impl Outside for World {
             }),
             accounts: Default::default(),
             make_nodes: Arc::new(move |_, _| Arc::new(nodes.clone())),
-            resolver: Arc::new(kubewright::operation::FakeResolver(Ok(vec!["ns-0.awsdns-fake.example.".into()]))),
+            resolver: Arc::new(kubewright::run::FakeResolver(Ok(vec!["ns-0.awsdns-fake.example.".into()]))),
             clock: self.clock.clone(),
             ids: self.ids.clone(),
             by: "ops@build-7".into(),
@@ -279,7 +279,7 @@ impl Outside for World {
             command: command.into(),
             settle: Duration::from_secs(10),
             node_limit: 8,
-            lock: LockManners::default(),
+            lock: LockOptions::default(),
             hold: None,
             here: Here::default(),
         })

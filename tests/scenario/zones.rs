@@ -10,7 +10,7 @@ use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::cloud::fake::{Fault, When};
 use kubewright::desired::ResourceId;
-use kubewright::operation::{Env, FakeResolver, OperationError};
+use kubewright::run::{Env, FakeResolver, OperationError};
 use kubewright::store::Location;
 
 use crate::world::*;

@@ -11,9 +11,10 @@ use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, count, ink};
 use crate::clock::in_words;
-use crate::operation::{Certificate, CertsReport, Env, Rotation, apply_rotation, certs_status, prepare_rotation, renew_certs};
+use crate::operation::{Certificate, CertsReport, Rotation, apply_rotation, certs_status, prepare_rotation, renew_certs};
 use crate::pki::Phase;
 use crate::report::exit;
+use crate::run::Env;
 
 pub async fn run(session: &Session<'_>, command: CertsCommand) -> Result<u8, Refusal> {
     match command {

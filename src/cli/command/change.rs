@@ -15,12 +15,13 @@ use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Page, count};
-use crate::operation::{End, Env, OperationError, Prepared, Report, UpdateRequest, apply_update, news, prepare_update};
+use crate::operation::{End, Prepared, Report, UpdateRequest, apply_update, available_updates, prepare_update};
 use crate::plan::document::Command;
 use crate::plan::failed_launches::is_client_reason;
 use crate::plan::images::newer::Images;
 use crate::plan::{Plan, Work};
 use crate::report::{self, exit};
+use crate::run::{Env, OperationError};
 use crate::shell::word;
 use crate::task::NodeTask;
 
@@ -118,7 +119,10 @@ async fn dry_run(
             session.ui.result(&page(session, &prepared));
             // After the plan, which waits for no machine.
             let mut below = Page::new(session.ui.width());
-            news(env, &prepared).await.iter().for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
+            available_updates(env, &prepared)
+                .await
+                .iter()
+                .for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
             session.ui.result(&below);
         }
         None => session.show(&prepared.document()?, || page(session, &prepared))?,

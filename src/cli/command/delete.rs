@@ -11,8 +11,9 @@ use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::Page;
-use crate::operation::{Also, DeletePrepared, Env, OperationError, apply_delete, prepare_delete};
+use crate::operation::{Also, DeletePrepared, apply_delete, prepare_delete};
 use crate::report::{self, exit};
+use crate::run::{Env, OperationError};
 
 pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
     let name = name(session, &args)?;

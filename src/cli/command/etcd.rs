@@ -8,9 +8,10 @@ use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
-use crate::operation::{Env, apply_restore, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
+use crate::operation::{apply_restore, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
 use crate::remedy::{self, Fact};
 use crate::report::exit;
+use crate::run::Env;
 
 pub async fn run(session: &Session<'_>, command: EtcdCommand) -> Result<u8, Refusal> {
     match command {

@@ -10,8 +10,9 @@ use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
 use crate::cluster::Image;
 use crate::desired::{ResourceId, Slot};
-use crate::operation::{ClusterSummary, Env, InstanceRow, Registered, clusters, instances, registered};
+use crate::operation::{ClusterSummary, InstanceRow, Registered, clusters, instances, registered};
 use crate::report::exit;
+use crate::run::Env;
 
 pub async fn run(session: &Session<'_>, args: GetArgs) -> Result<u8, Refusal> {
     if args.revision.is_some() && args.kind != Kind::Spec {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::cli::session::Session;
-use crate::operation::{Env, OperationError};
 use crate::report::exit;
+use crate::run::{Env, OperationError};
 
 /// How long the second interrupt may take to give the lock back.
 const GOODBYE: Duration = Duration::from_secs(3);

@@ -5,8 +5,8 @@ use serde_json::json;
 use crate::cli::args::LockCommand;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::Page;
-use crate::operation::OperationError;
 use crate::report::exit;
+use crate::run::OperationError;
 use crate::store::{LockStatus, clusters};
 
 pub async fn run(session: &Session<'_>, command: LockCommand) -> Result<u8, Refusal> {

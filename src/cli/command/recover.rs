@@ -10,11 +10,9 @@ use crate::cli::spec_files::OwnFiles;
 use crate::cli::text::{Page, count};
 use crate::cluster::Platform;
 use crate::diagnostic::Diagnostic;
-use crate::operation::{
-    Env, Recovery, Sources, SpecFile, apply_recover, earlier_states, prepare_recover, registered_files, registered_specs,
-    restore_previous,
-};
+use crate::operation::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 use crate::report::exit;
+use crate::run::{Env, SpecFile, registered_files};
 use crate::shell::word;
 use crate::spec::{self, Problems};
 

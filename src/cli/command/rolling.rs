@@ -9,8 +9,9 @@ use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, rolling};
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
-use crate::operation::{End, Env, RollRequest, apply_roll, prepare_roll};
+use crate::operation::{End, RollRequest, apply_roll, prepare_roll};
 use crate::report::{self, exit};
+use crate::run::Env;
 
 pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;

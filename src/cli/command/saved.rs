@@ -12,9 +12,10 @@ use crate::cli::spec_files::DiskFiles;
 use crate::cli::text::Page;
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
-use crate::operation::{SavedPlan, SpecFile, UpdateRequest};
+use crate::operation::{SavedPlan, UpdateRequest};
 use crate::plan::document::Command;
 use crate::plan::images::newer::Images;
+use crate::run::SpecFile;
 use crate::shell::word;
 use crate::spec::SpecFiles;
 

@@ -10,7 +10,8 @@ use crate::cli::render::{outcome, upgrade};
 use crate::cli::session::{Refusal, Session};
 use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
-use crate::operation::{Env, UpgradeRequest, apply_upgrade, prepare_upgrade};
+use crate::operation::{UpgradeRequest, apply_upgrade, prepare_upgrade};
+use crate::run::Env;
 use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal> {

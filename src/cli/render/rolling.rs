@@ -39,8 +39,8 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
         more(&mut page, of.len().saturating_sub(limit), "machine");
     }
     steps(&mut page, &prepared.lines, if whole { prepared.lines.len() } else { STEPS });
-    for ill in &prepared.ill {
-        page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{ill}; it is left as it is.").into()]);
+    for unhealthy in &prepared.unhealthy {
+        page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left as it is.").into()]);
     }
     if !prepared.bastions.is_empty() {
         let list = prepared.bastions.join(", ");

@@ -3,7 +3,7 @@
 use super::*;
 use crate::apply::NodeInputs;
 use crate::cluster::Platform;
-use crate::operation::survey::{keys, survey};
+use crate::observe::hosts::{gather_facts, keys};
 use crate::spec::Typed;
 
 /// No account is asked about a cluster without a state whose last spec had none.
@@ -19,7 +19,7 @@ pub(super) async fn plan(
     also: Also,
 ) -> Result<(DeletePrepared, Observed), OperationError> {
     let begun = env.clock.now();
-    let mut survey = survey(env, None, false, &mut state.clone()).await?;
+    let mut survey = gather_facts(env, None, false, &mut state.clone()).await?;
     let mut plan = crate::plan::hosts::delete(state, &survey.observed, also.dead_hosts);
     // Who does not get in is told that, not to abandon the host.
     if !also.dead_hosts && !survey.errors.is_empty() {

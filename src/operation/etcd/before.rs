@@ -9,10 +9,9 @@ use crate::bootstrap::{Barred, EtcdWork, Events, NodeError, NodeEvent, Nodes};
 use crate::clock::{Clock, Ids};
 use crate::cluster::{KubernetesVersion, Platform, Ssh};
 use crate::inspect::Query;
-use crate::operation::OperationError;
-use crate::operation::session::{Env, MakeNodes};
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::NodePhase;
+use crate::run::{Env, MakeNodes, OperationError};
 use crate::store::{ClusterStore, Hold, Lock, Recorder};
 use crate::task::NodeTask;
 

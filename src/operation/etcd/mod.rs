@@ -10,21 +10,21 @@ use std::sync::Arc;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use crate::apply::{Event, Failure, NodeInputs, addresses, fleet_of, observe};
+use crate::apply::{Event, Failure, NodeInputs, addresses, fleet_of};
 use crate::bootstrap::Nodes;
 use crate::cluster::{KubernetesVersion, Platform, Role};
 use crate::digest::hex;
 use crate::inspect::{self, EtcdStatus, Query};
-use crate::operation::OperationError;
-use crate::operation::asked::refuse_blind;
-use crate::operation::keys::stored_pki;
-use crate::operation::locked::LockedRun;
-use crate::operation::opened::Seen;
-use crate::operation::session::Env;
+use crate::observe::account;
+use crate::observe::unreachable::refuse_blind;
 use crate::plan::node_action;
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::State;
 use crate::remedy::Fact;
+use crate::run::keys::stored_pki;
+use crate::run::locked::LockedRun;
+use crate::run::opened::Lockable;
+use crate::run::{Env, OperationError};
 use crate::store::{ClusterStore, Listed, Restore, Snapshot};
 use crate::task::NodeTask;
 
@@ -70,7 +70,7 @@ pub(in crate::operation) struct LiveCluster {
     pub unready: Vec<String>,
 }
 
-impl Seen for LiveCluster {
+impl Lockable for LiveCluster {
     fn store(&self) -> &ClusterStore {
         &self.store
     }
@@ -81,7 +81,7 @@ impl LiveCluster {
         let (store, held) = env.reached(name).await?;
         let state = held.state;
         let cloud = env.cloud_of(&state).await?;
-        let instances = observe::machines(cloud.as_ref(), &state).await?;
+        let instances = account::machines(cloud.as_ref(), &state).await?;
         let pki = stored_pki(&store).await?.ok_or_else(|| OperationError::NoKeys { cluster: name.to_owned() })?;
         let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
         let mut fleet = fleet_of(&state, &inputs, &addresses(&instances));
@@ -145,7 +145,7 @@ impl LiveCluster {
         let asked = self.fleet.members().iter().map(|slot| self.nodes.ask(Query::EtcdStatus, slot, Arc::clone(&self.fleet)));
         let answers = futures::future::join_all(asked).await;
         refuse_blind(&self.state.cluster, &answers)?;
-        let unasked = super::asked::unasked(&answers);
+        let unasked = crate::observe::unreachable::unasked(&answers);
         let (mut said, mut silent) = (vec![], BTreeMap::new());
         for (slot, answer) in self.fleet.members().iter().cloned().zip(answers) {
             match answer {

@@ -17,10 +17,9 @@ use crate::apply::{Event, Sink};
 use crate::bootstrap::{EtcdWork, Events, NodeEvent, Stage};
 use crate::cluster::{Cni, Role, policy};
 use crate::inspect::{self, Query};
-use crate::operation::OperationError;
-use crate::operation::keys::set_keyring;
-use crate::operation::locked::LockedRun;
-use crate::operation::session::Env;
+use crate::run::keys::set_keyring;
+use crate::run::locked::LockedRun;
+use crate::run::{Env, OperationError};
 use crate::store::{Restore, RestorePhase, Snapshot};
 use crate::task::NodeTask;
 

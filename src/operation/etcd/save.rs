@@ -11,9 +11,8 @@ use crate::clock::Clock;
 use crate::cluster::Schedule;
 use crate::digest::hex;
 use crate::inspect::EtcdStatus;
-use crate::operation::OperationError;
-use crate::operation::locked::LockedRun;
-use crate::operation::session::Env;
+use crate::run::locked::LockedRun;
+use crate::run::{Env, OperationError};
 use crate::store::{Hold, PART, Snapshot};
 
 use super::{LiveCluster, Reader};

@@ -2,16 +2,16 @@
 
 use crate::cluster::Packages;
 use crate::diagnostic::Diagnostic;
+use crate::observe::delegation;
 use crate::observed::Observed;
 use crate::operation::login::Obstacle;
-use crate::operation::opened::Opened;
-use crate::operation::session::Env;
-use crate::operation::{OperationError, delegation};
 use crate::plan::Findings;
 use crate::recipe::Bundle;
 use crate::recipe::addons::unbundled;
 use crate::recipe::credentials;
 use crate::recorded::State;
+use crate::run::opened::Opened;
+use crate::run::{Env, OperationError};
 use crate::store::foreign;
 
 pub(super) async fn gather(

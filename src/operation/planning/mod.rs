@@ -5,21 +5,18 @@ mod images;
 
 use std::collections::BTreeMap;
 
-use crate::apply::observe::{catalogue, mark_unreachable, observe, observe_settled};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{Calls, Scope};
 use crate::cluster::{Cluster, Platform};
 use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
+use crate::observe::account::{catalogue, mark_unreachable, observe, observe_settled};
+use crate::observe::hosts::{HostReport, gather_facts};
 use crate::observed::{Account, Catalogue, Observed};
-use crate::operation::here::anywhere;
-use crate::operation::opened::Opened;
-use crate::operation::request::{SpecFile, UpdateRequest};
+use crate::operation::request::UpdateRequest;
 use crate::operation::saved::settled;
-use crate::operation::session::Env;
-use crate::operation::survey::{Survey, survey};
-use crate::operation::{OperationError, changed, login};
+use crate::operation::{changed, login};
 use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
@@ -28,6 +25,9 @@ use crate::plan::{Input, Options, Plan, plan};
 use crate::recipe::cni::release::release;
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
+use crate::run::here::anywhere;
+use crate::run::opened::Opened;
+use crate::run::{Env, OperationError, SpecFile};
 use crate::shell::word;
 use crate::spec::line_of;
 use crate::store::Held;
@@ -85,6 +85,11 @@ impl Prepared {
         settled(&document)?;
         document.render().map_err(|error| OperationError::Failed(format!("the plan cannot be written as JSON: {error}")))
     }
+}
+
+/// When certificates expire and what has a newer release, for display below a plan.
+pub async fn available_updates(env: &Env, prepared: &Prepared) -> Vec<String> {
+    crate::observe::updates::describe(env, &prepared.cluster, &prepared.state, &prepared.observed).await
 }
 
 /// What a plan of this request stands on, but for the account's objects.
@@ -180,8 +185,8 @@ pub(super) async fn make_plan(
     let Read { observed, catalogue, errors, warnings, newer } = match cluster.platform {
         Platform::Ec2(_) => read(env, opened, request, &state).await?,
         Platform::Hosts => {
-            let Survey { observed, errors, warnings, .. } =
-                Box::pin(survey(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
+            let HostReport { observed, errors, warnings, .. } =
+                Box::pin(gather_facts(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
             Read { observed, errors, warnings, catalogue: None, newer: vec![] }
         }
     };

@@ -10,7 +10,7 @@ use crate::inspect::{Api, Deprecated, Query};
 use crate::recorded::State;
 use crate::rolling::Time;
 
-use super::look::{Eyes, Seen, live_planes};
+use super::observer::{Observer, Seen, live_planes};
 
 /// A deprecated API that somebody has asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,11 +70,11 @@ pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Diagnostic>
 }
 
 /// Asks every API server, since each one counts for itself.
-pub(super) async fn asked(eyes: &Eyes<'_>, state: &State, seen: &Seen) -> ApiUses {
-    let fleet = Arc::new(fleet_of(state, &eyes.inputs, &addresses(&seen.instances)));
+pub(super) async fn asked(observer: &Observer<'_>, state: &State, seen: &Seen) -> ApiUses {
+    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(&seen.instances)));
     let planes = live_planes(&fleet, &seen.instances);
-    let each = planes.iter().map(|slot| async { (slot.clone(), eyes.ask(Query::Deprecated, slot, &fleet).await) });
-    let (now, mut all) = (super::look::now(eyes.env), ApiUses::default());
+    let each = planes.iter().map(|slot| async { (slot.clone(), observer.ask(Query::Deprecated, slot, &fleet).await) });
+    let (now, mut all) = (super::observer::now(observer.env), ApiUses::default());
     let mut uses = BTreeMap::<Api, ApiUse>::new();
     for (slot, said) in futures::future::join_all(each).await {
         let told = match said.and_then(|text| Deprecated::parse(&text)) {

@@ -4,10 +4,10 @@
 //! decision is made from a fresh look, so the next run continues one that was killed.
 
 mod apis;
-mod climb;
 mod etcd;
 mod fetch;
-mod look;
+mod hops;
+mod observer;
 mod refusals;
 mod run;
 mod steps;
@@ -29,22 +29,21 @@ use crate::cluster::policy::EtcdVersion;
 use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
 use crate::desired::{ResourceId, Slot, desired};
 use crate::diagnostic::Diagnostic;
+use crate::observe::updates::outdated;
 use crate::observed::Observed;
-use crate::operation::OperationError;
 use crate::operation::etcd::{Next, saving_nodes};
-use crate::operation::keys::{pki_of, stored_pki};
-use crate::operation::locked::LockedRun;
-use crate::operation::news::outdated;
-use crate::operation::opened::{Opened, open};
 use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
-use crate::operation::session::Env;
 use crate::plan::{Action, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
 use crate::recorded::{NodePhase, State};
 use crate::rolling::{Decision, Line, Time, View, outline};
+use crate::run::keys::{pki_of, stored_pki};
+use crate::run::locked::LockedRun;
+use crate::run::opened::{Opened, open};
+use crate::run::{Env, OperationError};
 use crate::store::Recorder;
 use crate::task::NodeTask;
-use look::{Eyes, Memory};
+use observer::{Memory, Observer};
 use refusals::{check, refuse_hosts, refuse_unborn};
 
 /// What is asked for.
@@ -74,7 +73,7 @@ pub struct RollPrepared {
     pub seconds: Time,
     pub end: Decision,
     /// What was not well before, and is left as it is.
-    pub ill: Vec<String>,
+    pub unhealthy: Vec<String>,
     /// Bastions that are behind: nothing of a roll is for them.
     pub bastions: Vec<String>,
     pub calls: Calls,
@@ -101,7 +100,7 @@ pub struct RollReport {
 }
 
 /// A cluster on which a roll works: what does not change while it runs.
-struct Site {
+struct Rollout {
     cluster: Cluster,
     request: RollRequest,
     /// An upgrade: the version that machines are brought to.
@@ -121,11 +120,11 @@ struct Site {
     user_data: BTreeMap<String, String>,
 }
 
-impl Site {
+impl Rollout {
     fn new(cluster: &Cluster, request: &RollRequest, state: &State, observed: Observed) -> Result<Self, OperationError> {
         check(cluster, request)?;
         let user_data = user_data_of(cluster)?;
-        let mut site = Self {
+        let mut rollout = Self {
             cluster: cluster.clone(),
             request: request.clone(),
             to: None,
@@ -137,7 +136,7 @@ impl Site {
             observed,
             user_data,
         };
-        let plan = site.plan(state, &BTreeSet::new());
+        let plan = rollout.plan(state, &BTreeSet::new());
         if !plan.errors.is_empty() {
             return Err(OperationError::Refused(plan.errors));
         }
@@ -153,7 +152,7 @@ impl Site {
         if plan.actions.iter().any(is_untold) && !request.dead && !request.abort {
             return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
         }
-        let found = Found::new(&site.observed, &state.uid, state);
+        let found = Found::new(&rollout.observed, &state.uid, state);
         let id = |slot: &String| found.id(&ResourceId::Instance(slot.clone())).map(str::to_owned);
         let behind = plan.behind.iter().filter(|_| !request.dead);
         let behind = behind.filter_map(|behind| Some((id(&behind.slot)?, behind.reasons.clone())));
@@ -161,9 +160,9 @@ impl Site {
         let behind = behind.chain(dead).collect();
         let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
         let bastions = plan.behind.iter().filter(|behind| of_bastions(&behind.group)).map(|behind| behind.slot.clone()).collect();
-        let stopped = site.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();
-        (site.behind, site.stopped, site.bastions) = (behind, stopped, bastions);
-        Ok(site)
+        let stopped = rollout.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();
+        (rollout.behind, rollout.stopped, rollout.bastions) = (behind, stopped, bastions);
+        Ok(rollout)
     }
 
     /// Machines stay where they are, and come back.
@@ -230,26 +229,26 @@ fn of(request: &RollRequest) -> UpdateRequest {
 
 /// The dry run: looks, and asks [`crate::rolling::next_step`] what it would do if all went well.
 pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepared, OperationError> {
-    let opened = open(env, &of(request)).await?;
+    let opened = open(env, of(request).target()).await?;
     check(&opened.cluster, request)?;
     let prepared = make_plan(env, &opened, &of(request), opened.state.clone(), Purpose::Roll).await?;
     let state = with_images(prepared.state, &prepared.plan);
     refuse_unborn(&state)?;
     refuse_hosts(&prepared.plan)?;
-    let mut site = Site::new(&opened.cluster, request, &state, prepared.observed)?;
-    site.add_outdated(env, &state).await?;
+    let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
+    rollout.add_outdated(env, &state).await?;
     let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
-    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki: keys, in_place: site.is_in_place() });
-    let eyes = Eyes { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
+    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki: keys, in_place: rollout.is_in_place() });
+    let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let mut memory = Memory::default();
-    let seen = eyes.look(&site, &state, &mut memory).await?;
-    let view = view::view(&site, &state, &seen, &mut memory, look::now(env));
+    let seen = observer.look(&rollout, &state, &mut memory).await?;
+    let view = view::view(&rollout, &state, &seen, &mut memory, observer::now(env));
     let (lines, seconds, end) = outline(&view, env.node_limit);
-    let ill = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
+    let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     Ok(RollPrepared {
         cluster: opened.cluster.name.clone(),
-        ill: ill.map(|machine| format!("{} is not Ready", machine.slot)).collect(),
-        bastions: site.bastions,
+        unhealthy: unhealthy.map(|machine| format!("{} is not Ready", machine.slot)).collect(),
+        bastions: rollout.bastions,
         view,
         lines,
         seconds,
@@ -267,7 +266,7 @@ pub async fn apply_roll(
     stop: CancellationToken,
 ) -> Result<RollReport, OperationError> {
     let open = async |env: &Env| {
-        let opened = open(env, &of(request)).await?;
+        let opened = open(env, of(request).target()).await?;
         check(&opened.cluster, request)?;
         Ok(opened)
     };
@@ -307,7 +306,7 @@ pub(super) async fn replace_dead(
     let request = RollRequest {
         name: Some(opened.cluster.name.clone()),
         roles: vec![Role::ControlPlane.as_str().to_owned()],
-        // Another one may be ill as well: the quorum decides, whoever it is.
+        // Another one may be unhealthy as well: the quorum decides, whoever it is.
         force: true,
         dead: true,
         ..RollRequest::default()
@@ -327,17 +326,18 @@ async fn rolled(
     let prepared = make_plan(env, opened, &of(request), Arc::unwrap_or_clone(recorder.state()), Purpose::Roll).await?;
     let state = with_images(Arc::unwrap_or_clone(recorder.state()), &prepared.plan);
     refuse_hosts(&prepared.plan)?;
-    let mut site = Site::new(&opened.cluster, request, &state, prepared.observed)?;
-    site.add_outdated(env, &state).await?;
-    adopt(&world, &site.observed).await.map_err(OperationError::Unsettled)?;
+    let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
+    rollout.add_outdated(env, &state).await?;
+    adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
     let pki = pki_of(env, &opened.store, run.lock).await?;
-    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: site.is_in_place() });
+    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: rollout.is_in_place() });
     let (begun, images) = (env.begin(0), state.images);
     recorder.update(move |state| (state.last_run, state.images) = (Some(begun), images)).await?;
 
     (run.events)(Event::Phase("apply"));
-    let eyes = Eyes { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
-    let (outcome, end) = run.watched(async { run::roll(&mut site, &eyes, Arc::clone(&world), inputs).await }).await?;
+    let observer =
+        Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
+    let (outcome, end) = run.watched(async { run::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
     Ok(Rolled { settled, outcome, end })
 }
 

@@ -2,9 +2,9 @@
 
 use super::RollRequest;
 use crate::cluster::{Cluster, InstanceGroup};
-use crate::operation::OperationError;
 use crate::plan::Plan;
 use crate::recorded::{NodePhase, State};
+use crate::run::OperationError;
 
 /// What the survey has found.
 pub(super) fn refuse_hosts(plan: &Plan) -> Result<(), OperationError> {

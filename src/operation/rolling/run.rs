@@ -11,12 +11,12 @@ use crate::apply::{self, Event, Failure, NodeInputs, Outcome, World};
 use crate::cloud::{CloudError, ErrorClass};
 use crate::cluster::DrainEnd;
 use crate::diagnostic::Diagnostic;
-use crate::operation::OperationError;
 use crate::recorded::State;
 use crate::rolling::{Decision, LOOK, Machine, Stage, Step, View, Work, next_step};
+use crate::run::OperationError;
 
-use super::look::{Eyes, Memory};
-use super::{End, Site, steps, view};
+use super::observer::{Memory, Observer};
+use super::{End, Rollout, steps, view};
 
 /// How often a step is tried whose connection was lost.
 const ATTEMPTS: u32 = 3;
@@ -27,8 +27,8 @@ type Ended = (Step, Result<Outcome, String>);
 
 /// Rolls until there is nothing left to do, something blocks, or the run is stopped.
 pub(super) async fn roll(
-    site: &mut Site,
-    eyes: &Eyes<'_>,
+    rollout: &mut Rollout,
+    observer: &Observer<'_>,
     world: Arc<World>,
     inputs: Arc<NodeInputs>,
 ) -> Result<(Outcome, End), OperationError> {
@@ -43,7 +43,7 @@ pub(super) async fn roll(
             return Ok((all, End::Stopped));
         }
         let state = world.record.state();
-        let seen = match eyes.look(site, &state, &mut memory).await {
+        let seen = match observer.look(rollout, &state, &mut memory).await {
             Ok(seen) => seen,
             Err(OperationError::Cloud(error)) if is_passing(error.class) && refused < PATIENCE => {
                 refused += 1;
@@ -53,16 +53,16 @@ pub(super) async fn roll(
             // What is in work is recorded as it ends; the next run looks again.
             Err(error) => {
                 while let Some((step, ended)) = works.next().await {
-                    keep(site, &mut memory, &mut all, &step, ended);
+                    keep(rollout, &mut memory, &mut all, &step, ended);
                 }
                 return Err(error);
             }
         };
         refused = 0;
-        site.observed.records.clone_from(&seen.records);
-        site.observed.instances.clone_from(&seen.instances);
-        let mut view = view::view(site, &state, &seen, &mut memory, super::look::now(eyes.env));
-        let decision = begin(site, &world, &inputs, &mut view, &mut memory);
+        rollout.observed.records.clone_from(&seen.records);
+        rollout.observed.instances.clone_from(&seen.instances);
+        let mut view = view::view(rollout, &state, &seen, &mut memory, super::observer::now(observer.env));
+        let decision = begin(rollout, &world, &inputs, &mut view, &mut memory);
         let (begun, decision) = decision;
         for work in begun {
             works.push(work);
@@ -88,10 +88,10 @@ pub(super) async fn roll(
         };
         tokio::select! {
             Some((step, ended)) = works.next(), if !works.is_empty() => {
-                let stops = keep(site, &mut memory, &mut all, &step, ended);
+                let stops = keep(rollout, &mut memory, &mut all, &step, ended);
                 if let Some(stop) = stops {
                     while let Some((step, ended)) = works.next().await {
-                        keep(site, &mut memory, &mut all, &step, ended);
+                        keep(rollout, &mut memory, &mut all, &step, ended);
                     }
                     return Ok((all, End::Blocked(stop)));
                 }
@@ -104,7 +104,7 @@ pub(super) async fn roll(
 
 /// Begins all that may be begun at this moment; gives the works, and the decision that ended it.
 fn begin(
-    site: &Site,
+    rollout: &Rollout,
     world: &Arc<World>,
     inputs: &Arc<NodeInputs>,
     view: &mut View,
@@ -127,8 +127,8 @@ fn begin(
             (machine.work, machine.since) = (Some(step.work.clone()), view.now);
         }
         memory.works.insert(step.slot.to_string(), (step.slot.clone(), step.work.clone(), view.now));
-        let observed = site.observed.clone();
-        let plan = steps::plan_of(site, &world.record.state(), &observed, &step);
+        let observed = rollout.observed.clone();
+        let plan = steps::plan_of(rollout, &world.record.state(), &observed, &step);
         let (world, inputs) = (Arc::clone(world), Arc::clone(inputs));
         begun.push(Box::pin(async move {
             let ended = match plan {
@@ -210,12 +210,18 @@ fn failed(plan: &crate::plan::Plan, why: Diagnostic) -> Outcome {
 }
 
 /// Remembers how a step ended; gives what ends the roll, if it does.
-fn keep(site: &Site, memory: &mut Memory, all: &mut Outcome, step: &Step, ended: Result<Outcome, String>) -> Option<Diagnostic> {
+fn keep(
+    rollout: &Rollout,
+    memory: &mut Memory,
+    all: &mut Outcome,
+    step: &Step,
+    ended: Result<Outcome, String>,
+) -> Option<Diagnostic> {
     let slot = step.slot.to_string();
     memory.works.remove(&slot);
     // Whatever comes next with this slot begins anew.
     memory.overdue.remove(&slot);
-    let group = site.cluster.group(&step.slot.group);
+    let group = rollout.cluster.group(&step.slot.group);
     let forces = group.is_some_and(|group| group.rolling_update.on_drain_timeout == DrainEnd::Force);
     let ended = match (&step.work, ended) {
         (Work::Drain { force: false, .. }, Ok(outcome)) => match overdue(&outcome) {

@@ -12,10 +12,10 @@ use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Step, Work};
 use crate::task::NodeTask;
 
-use super::{Site, has_joined};
+use super::{Rollout, has_joined};
 
 /// The actions of a step, or why there are none.
-pub(super) fn plan_of(site: &Site, state: &State, observed: &Observed, step: &Step) -> Result<Plan, String> {
+pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, step: &Step) -> Result<Plan, String> {
     let slot = step.slot.to_string();
     let of = |actions| Plan {
         cluster: state.cluster.clone(),
@@ -29,23 +29,23 @@ pub(super) fn plan_of(site: &Site, state: &State, observed: &Observed, step: &St
     let gone = recorded.map(|node| node.instance.clone()).filter(|_| !live);
     let one = |task| Ok(of(vec![task_on(task, &slot, gone.clone(), vec![])]));
     match &step.work {
-        Work::Create => made(site, state, step, |action| action.verb == Verb::Create).map(of),
-        Work::Join => made(site, state, step, |action| matches!(action.work, Does::Node { .. })).map(of),
+        Work::Create => made(rollout, state, step, |action| action.verb == Verb::Create).map(of),
+        Work::Join => made(rollout, state, step, |action| matches!(action.work, Does::Node { .. })).map(of),
         Work::Clear if !live => one(NodeTask::Forget),
         Work::Clear | Work::Terminate => ended(state, &slot).map(of),
         Work::Refresh => one(NodeTask::Refresh),
-        Work::Replace => replaced(site, state, &slot).map(of),
+        Work::Replace => replaced(rollout, state, &slot).map(of),
         Work::Publish | Work::Withdraw => {
             let publish = step.work == Work::Publish;
-            match site.cluster.platform {
-                Platform::Ec2(_) => records(site, state, observed, &step.slot, publish).map(|action| of(vec![action])),
-                Platform::Hosts => Ok(of(workers(site, state, if publish { NodeTask::Point } else { NodeTask::Divert }))),
+            match rollout.cluster.platform {
+                Platform::Ec2(_) => records(rollout, state, observed, &step.slot, publish).map(|action| of(vec![action])),
+                Platform::Hosts => Ok(of(workers(rollout, state, if publish { NodeTask::Point } else { NodeTask::Divert }))),
             }
         }
         Work::Snapshot => one(NodeTask::Snapshot),
         Work::MoveLeader { .. } => one(NodeTask::MoveLeader),
         Work::Cordon => {
-            let mut actions = not_diverted(site, state, &slot);
+            let mut actions = not_diverted(rollout, state, &slot);
             let after = actions.iter().map(|action| action.id.clone()).collect();
             actions.push(task_on(NodeTask::Cordon, &slot, gone.clone(), after));
             Ok(of(actions))
@@ -74,34 +74,34 @@ fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<Stri
 }
 
 /// On hosts each worker has the addresses of the API.
-fn workers(site: &Site, state: &State, task: NodeTask) -> Vec<Action> {
-    state.served(&site.cluster, Role::Node).map(|(slot, ..)| task_on(task, slot, None, vec![])).collect()
+fn workers(rollout: &Rollout, state: &State, task: NodeTask) -> Vec<Action> {
+    state.served(&rollout.cluster, Role::Node).map(|(slot, ..)| task_on(task, slot, None, vec![])).collect()
 }
 
 /// An address is recorded as withdrawn before the workers are told, so a killed run may have left some out.
-fn not_diverted(site: &Site, state: &State, plane: &str) -> Vec<Action> {
-    let is_withdrawn = match site.cluster.platform {
+fn not_diverted(rollout: &Rollout, state: &State, plane: &str) -> Vec<Action> {
+    let is_withdrawn = match rollout.cluster.platform {
         Platform::Ec2(_) => false,
         Platform::Hosts => state.nodes.get(plane).is_some_and(|node| node.withdrawn.is_some()),
     };
     let record = state.resources.get(&ResourceId::Instance(plane.into())).filter(|_| is_withdrawn);
     let Some(address) = record.and_then(|record| record.private_address.as_ref()) else { return vec![] };
     state
-        .served(&site.cluster, Role::Node)
+        .served(&rollout.cluster, Role::Node)
         .filter(|(_, node, _)| node.unpointed || node.peers.planes.contains(address))
         .map(|(slot, ..)| task_on(NodeTask::Divert, slot, None, vec![]))
         .collect()
 }
 
 /// A machine of etcd is retired, and then an update's plan for etcd follows: either command finishes it.
-fn replaced(site: &Site, state: &State, slot: &str) -> Result<Vec<Action>, String> {
+fn replaced(rollout: &Rollout, state: &State, slot: &str) -> Result<Vec<Action>, String> {
     let mut state = state.clone();
     state.nodes.get_mut(slot).into_iter().for_each(|node| node.phase = NodePhase::Leaving);
-    let plan = site.plan(&state, &BTreeSet::new());
+    let plan = rollout.plan(&state, &BTreeSet::new());
     if let Some(error) = plan.errors.first() {
         return Err(error.what.clone());
     }
-    let of_etcd = |slot: &str| Slot::role(slot, &site.cluster) == Some(Role::Etcd);
+    let of_etcd = |slot: &str| Slot::role(slot, &rollout.cluster) == Some(Role::Etcd);
     let is_part = |action: &Action| {
         matches!(action.work, Does::Node { task: NodeTask::Point, .. })
             || matches!(&action.resource, ResourceId::Instance(slot) if of_etcd(slot))
@@ -130,8 +130,8 @@ pub(super) fn fetched(state: &State) -> Plan {
 }
 
 /// Actions of the machine of one slot, out of the plan of a cluster that calls for it.
-fn made(site: &Site, state: &State, step: &Step, wanted: impl Fn(&Action) -> bool) -> Result<Vec<Action>, String> {
-    let plan = site.plan(state, &BTreeSet::from([step.slot.clone()]));
+fn made(rollout: &Rollout, state: &State, step: &Step, wanted: impl Fn(&Action) -> bool) -> Result<Vec<Action>, String> {
+    let plan = rollout.plan(state, &BTreeSet::from([step.slot.clone()]));
     let resource = ResourceId::Instance(step.slot.to_string());
     let tasks = |action: &Action| match &action.work {
         Does::Node { task, .. } => {
@@ -170,8 +170,8 @@ fn ended(state: &State, slot: &str) -> Result<Vec<Action>, String> {
 }
 
 /// The records of the API with a control plane more or less; what is not a live control plane's goes with it.
-fn records(site: &Site, state: &State, observed: &Observed, slot: &Slot, publish: bool) -> Result<Action, String> {
-    let names = names(&site.cluster);
+fn records(rollout: &Rollout, state: &State, observed: &Observed, slot: &Slot, publish: bool) -> Result<Action, String> {
+    let names = names(&rollout.cluster);
     let zone = state.resources.get(&ResourceId::Records).map(|record| record.id.clone()).ok_or("no hosted zone is recorded")?;
     let by_id: BTreeMap<&str, _> =
         observed.instances.iter().filter(|one| one.is_live()).map(|one| (one.id.as_str(), one)).collect();

@@ -9,33 +9,32 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::observe::observe_settled;
 use crate::apply::resume::{Settled, adopt};
 use crate::apply::{Event, NodeInputs, Outcome, Sink};
 use crate::cloud::{Calls, Scope};
 use crate::cluster::policy::etcd_version;
 use crate::cluster::{Cluster, KubernetesVersion, Packages, Role, UpgradeBy, policy};
 use crate::diagnostic::Diagnostic;
+use crate::observe::account::observe_settled;
 use crate::observed::Observed;
-use crate::operation::OperationError;
-use crate::operation::keys::stored_pki;
-use crate::operation::locked::LockedRun;
-use crate::operation::opened::{Opened, open};
 use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
-use crate::operation::session::Env;
 use crate::pki::Pki;
 use crate::recorded::State;
 use crate::rolling::upgrade::{blocks, changes, course, images};
 use crate::rolling::{Address, Cordon, Decision, Line, Outline, Time, View, outlined};
+use crate::run::keys::stored_pki;
+use crate::run::locked::LockedRun;
+use crate::run::opened::{Opened, open};
+use crate::run::{Env, OperationError};
 use crate::store::Recorder;
 
 use super::apis::{self, ApiUse, ApiUses};
-use super::climb::Climb;
 use super::etcd::{Patch, patches};
 use super::fetch::bundles;
-use super::look::{Eyes, Memory};
-use super::{End, RollRequest, Site, record_end, view, with_images};
+use super::hops::UpgradeRun;
+use super::observer::{Memory, Observer};
+use super::{End, RollRequest, Rollout, record_end, view, with_images};
 
 /// What is asked for.
 #[derive(Clone, Debug)]
@@ -124,7 +123,7 @@ fn of(request: &UpgradeRequest) -> UpdateRequest {
 
 /// The dry run: looks, and asks what would be done if all went well.
 pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<UpgradePrepared, OperationError> {
-    let opened = open(env, &of(request)).await?;
+    let opened = open(env, of(request).target()).await?;
     let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
     let observed = look_around(env, &opened, &opened.state).await?;
     let way = way(env, &opened, request, keys, &observed, &opened.state).await?;
@@ -193,13 +192,13 @@ pub(super) async fn look_around(env: &Env, opened: &Opened, state: &State) -> Re
     Ok(observe_settled(opened.cloud.as_ref(), env.clock.as_ref(), &scope, zone, state).await?)
 }
 
-pub(super) fn site(
+pub(super) fn rollout(
     cluster: &Cluster,
     request: &UpgradeRequest,
     (to, then): (KubernetesVersion, Option<KubernetesVersion>),
     observed: Observed,
-) -> Result<Site, OperationError> {
-    Ok(Site {
+) -> Result<Rollout, OperationError> {
+    Ok(Rollout {
         cluster: cluster.clone(),
         request: RollRequest { name: request.name.clone(), force: request.force, ..RollRequest::default() },
         to: Some(to),
@@ -241,15 +240,15 @@ async fn way(
     let known: Vec<KubernetesVersion> = bundles.keys().copied().collect();
     // Before anybody is asked: what is refused anyway is refused at once.
     course(cluster, applied.kubernetes, None, request.to, &request.via, &known).map_err(no_way)?;
-    let site = site(cluster, request, (cluster.kubernetes, None), observed.clone())?;
+    let rollout = rollout(cluster, request, (cluster.kubernetes, None), observed.clone())?;
     let inputs = Arc::new(NodeInputs { cluster: cluster.clone(), pki, in_place: true });
-    let eyes = Eyes { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
+    let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let mut memory = Memory::default();
-    let seen = eyes.look(&site, state, &mut memory).await?;
-    let view = view::view(&site, state, &seen, &mut memory, super::look::now(env));
+    let seen = observer.look(&rollout, state, &mut memory).await?;
+    let view = view::view(&rollout, state, &seen, &mut memory, super::observer::now(env));
     let oldest = view.machines.iter().flat_map(|machine| machine.kubelet.into_iter().chain(machine.api)).min();
     let hops = course(cluster, applied.kubernetes, oldest, request.to, &request.via, &known).map_err(no_way)?;
-    let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&eyes, state, &seen).await };
+    let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&observer, state, &seen).await };
     let patches = patches(&view, cluster, &hops, &bundles, request.force);
     Ok(Way { hops, applied: applied.kubernetes, bundles, apis, patches, view })
 }
@@ -261,7 +260,7 @@ pub async fn apply_upgrade(
     events: Sink,
     stop: CancellationToken,
 ) -> Result<UpgradeReport, OperationError> {
-    let open = async |env: &Env| open(env, &of(request)).await;
+    let open = async |env: &Env| open(env, of(request).target()).await;
     env.locked(&events, &stop, open, async |run, opened| locked(run, opened, request).await).await
 }
 
@@ -294,8 +293,8 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     recorder.update(move |state| (state.last_run, state.images) = (Some(begun), images)).await?;
 
     (run.events)(Event::Phase("apply"));
-    let climb = Climb { run: &run, opened: &opened, request, recorder: &recorder };
-    let (reached, outcome, end) = run.watched(Box::pin(climb.hops(&way, observed))).await?;
+    let upgrade_run = UpgradeRun { run: &run, opened: &opened, request, recorder: &recorder };
+    let (reached, outcome, end) = run.watched(Box::pin(upgrade_run.hops(&way, observed))).await?;
     record_end(&recorder, &outcome, &end).await?;
     Ok(UpgradeReport {
         cluster: opened.cluster.name.clone(),

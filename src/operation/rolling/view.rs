@@ -13,14 +13,14 @@ use crate::observed::InstanceState;
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Address, Blocker, Cordon, Group, Health, Machine, Member, Stage, Time, View, Work};
 
-use super::look::{Memory, Seen, is_selected, seconds};
-use super::{Site, has_joined, slots};
+use super::observer::{Memory, Seen, is_selected, seconds};
+use super::{Rollout, has_joined, slots};
 
 /// Seconds for which an instance must be missing from listings before it counts as gone (EC2 developer guide, "Eventual consistency").
 const ABSENT: Time = 60;
 
-pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory, now: Time) -> View {
-    let of_spec: Vec<&InstanceGroup> = site.cluster.groups.iter().filter(|group| group.role.has_kubelet()).collect();
+pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut Memory, now: Time) -> View {
+    let of_spec: Vec<&InstanceGroup> = rollout.cluster.groups.iter().filter(|group| group.role.has_kubelet()).collect();
     let groups = of_spec.iter().map(|group| {
         let (max_surge, max_unavailable) =
             resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
@@ -35,26 +35,26 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
             force_drain: group.rolling_update.on_drain_timeout == DrainEnd::Force,
             replace: group.rolling_update.upgrade == UpgradeBy::Replace,
             zones: group.zones().to_vec(),
-            selected: is_selected(site, group),
+            selected: is_selected(rollout, group),
             refused: memory.refused.get(&group.name).cloned(),
         }
     });
     let mut view = View {
         now,
         groups: groups.collect(),
-        abort: site.request.abort,
-        force: site.request.force,
-        to: site.to,
-        then: site.then,
-        etcd: site.etcd,
-        refreshes: site.refreshes(),
-        balanced: site.observed.behind_balancer().is_some(),
-        in_update: site.request.dead.then(|| site.cluster.name.clone()),
+        abort: rollout.request.abort,
+        force: rollout.request.force,
+        to: rollout.to,
+        then: rollout.then,
+        etcd: rollout.etcd,
+        refreshes: rollout.refreshes(),
+        balanced: rollout.observed.behind_balancer().is_some(),
+        in_update: rollout.request.dead.then(|| rollout.cluster.name.clone()),
         ..View::default()
     };
-    for (slot, instance, node) in machines(site, state) {
+    for (slot, instance, node) in machines(rollout, state) {
         let Some(place) = view.groups.iter().position(|group| group.name == slot.group) else { continue };
-        if let Some(machine) = machine(site, seen, memory, &view, (slot, place), &instance, node) {
+        if let Some(machine) = machine(rollout, seen, memory, &view, (slot, place), &instance, node) {
             view.machines.push(machine);
         }
     }
@@ -66,32 +66,32 @@ pub(super) fn view(site: &Site, state: &State, seen: &Seen, memory: &mut Memory,
             view.machines.push(Machine { stage: Stage::Requested, work, since: *since, ..Machine::new(slot.clone(), "", place) });
         }
     }
-    if memory.ill.is_none() && seen.nodes.is_some() {
-        let ill = view.machines.iter().filter(|machine| machine.stage == Stage::Joined && machine.health != Health::Ready);
-        let ill: BTreeSet<String> = ill.map(|machine| machine.instance.clone()).collect();
+    if memory.unhealthy.is_none() && seen.nodes.is_some() {
+        let unhealthy = view.machines.iter().filter(|machine| machine.stage == Stage::Joined && machine.health != Health::Ready);
+        let unhealthy: BTreeSet<String> = unhealthy.map(|machine| machine.instance.clone()).collect();
         for machine in &mut view.machines {
-            machine.unhealthy_before = ill.contains(&machine.instance);
+            machine.unhealthy_before = unhealthy.contains(&machine.instance);
         }
-        memory.ill = Some(ill);
+        memory.unhealthy = Some(unhealthy);
     }
     view.members = members(seen, memory, &view, now);
-    if site.request.dead {
-        come_back(site, seen, &mut view);
+    if rollout.request.dead {
+        come_back(rollout, seen, &mut view);
     }
-    view.members_listed = *memory.told.get_or_insert(now);
+    view.members_listed = *memory.members_listed.get_or_insert(now);
     let saved = state.nodes.values().filter_map(|node| Some((node.snapshot.as_ref()?, &node.instance)));
     view.snapshot = saved.max().map(|(_, instance)| instance.clone());
     view
 }
 
 /// A machine that lives is not replaced by an update, also where it was dead when that began; without its member it must go all the same.
-fn come_back(site: &Site, seen: &Seen, view: &mut View) {
+fn come_back(rollout: &Rollout, seen: &Seen, view: &mut View) {
     let runs = |id: &String| {
         seen.instances.iter().any(|one| one.id == *id && matches!(one.state, InstanceState::Pending | InstanceState::Running))
     };
     let members: BTreeSet<&String> = view.members.iter().flatten().map(|member| &member.instance).collect();
     for machine in view.machines.iter_mut().filter(|machine| members.contains(&machine.instance)) {
-        let boots = site.stopped.contains(&machine.instance) && runs(&machine.instance) && !machine.is_leaving();
+        let boots = rollout.stopped.contains(&machine.instance) && runs(&machine.instance) && !machine.is_leaving();
         if machine.is_ready() || boots {
             machine.behind.clear();
         }
@@ -99,9 +99,9 @@ fn come_back(site: &Site, seen: &Seen, view: &mut View) {
 }
 
 /// Machines that are recorded, with the instance of each: those that are there, then those that are gone.
-fn machines<'a>(site: &Site, state: &'a State) -> Vec<(Slot, String, Option<&'a Node>)> {
-    let known = slots(&site.cluster, &site.observed, state);
-    let slot_of = |text: &str| known.get(text).cloned().or_else(|| Slot::read(text, site.cluster.region()));
+fn machines<'a>(rollout: &Rollout, state: &'a State) -> Vec<(Slot, String, Option<&'a Node>)> {
+    let known = slots(&rollout.cluster, &rollout.observed, state);
+    let slot_of = |text: &str| known.get(text).cloned().or_else(|| Slot::read(text, rollout.cluster.region()));
     let mut all = vec![];
     for (resource, record) in &state.resources {
         let ResourceId::Instance(text) = resource else { continue };
@@ -123,7 +123,7 @@ fn left_something(phase: NodePhase) -> bool {
 }
 
 fn machine(
-    site: &Site,
+    rollout: &Rollout,
     seen: &Seen,
     memory: &mut Memory,
     view: &View,
@@ -178,7 +178,7 @@ fn machine(
     let cordon = match (marked, ours) {
         (Some(true), true) | (None, true) => Cordon::Ours,
         // An upgrade that died around the mark: it is set, or taken back, again, and the record with it.
-        (Some(false), true) if site.is_in_place() => Cordon::Ours,
+        (Some(false), true) if rollout.is_in_place() => Cordon::Ours,
         (Some(true), false) => Cordon::Foreign,
         (Some(false) | None, _) => Cordon::No,
     };
@@ -186,11 +186,11 @@ fn machine(
     let deleted = matches!(its_node, Some(None));
     let drained = node.is_some_and(|node| node.phase >= NodePhase::Drained) && (cordon != Cordon::No || deleted);
     // Pods may have come back to one that is open.
-    let drained = drained && !(site.is_in_place() && marked == Some(false) && !deleted);
+    let drained = drained && !(rollout.is_in_place() && marked == Some(false) && !deleted);
     let withdrawn = node.and_then(|node| node.withdrawn.as_ref()).and_then(|at| at.parse::<Timestamp>().ok()).map(seconds);
     let private = live.and_then(|live| live.private_address.as_ref());
     // Both names: a new machine may have the private address of one that is gone.
-    let names = crate::desired::dns::names(&site.cluster);
+    let names = crate::desired::dns::names(&rollout.cluster);
     let public = if names.api_public { live.and_then(|live| live.public_address.as_ref()) } else { private };
     let has = |name: &String, address: Option<&String>| {
         let mut records = seen.records.iter().filter(|record| record.name == *name && record.kind == "A");
@@ -233,13 +233,13 @@ fn machine(
     Some(Machine {
         kubelet,
         api: seen.versions.get(&text).copied().filter(|_| control_plane),
-        behind: site.behind.get(instance).filter(|_| !memory.refreshed.contains(&text)).cloned().unwrap_or_default(),
+        behind: rollout.behind.get(instance).filter(|_| !memory.refreshed.contains(&text)).cloned().unwrap_or_default(),
         stage,
         health,
         cordon,
         drained,
         address,
-        unhealthy_before: memory.ill.as_ref().is_some_and(|ill| ill.contains(instance)),
+        unhealthy_before: memory.unhealthy.as_ref().is_some_and(|unhealthy| unhealthy.contains(instance)),
         since,
         work: work.map(|(_, work, _)| work),
         failed: memory.failed.get(&text).cloned(),

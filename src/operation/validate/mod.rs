@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use tokio::sync::OnceCell;
 
-use crate::apply::observe::observe;
 use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::bootstrap::Nodes;
 use crate::cloud::{Cloud, Scope};
@@ -24,15 +23,15 @@ use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, tags};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{self, Look, Query, SeenNode, Vitals};
+use crate::observe::account::observe;
+use crate::observe::unreachable::refuse_blind;
 use crate::observed::InstanceState;
 use crate::observed::{Instance, Observed};
-use crate::operation::OperationError;
-use crate::operation::asked::refuse_blind;
-use crate::operation::keys::stored_pki;
-use crate::operation::session::Env;
 use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::remedy::Fact;
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
 pub use certificates::CertificateEnd;
 use certificates::ends;
 use findings::Seen;

@@ -12,8 +12,8 @@ use kubewright::clock::Clock;
 use kubewright::cloud::fake::{Call, FakeCloud, Fault};
 use kubewright::cluster::Role;
 use kubewright::inspect::Query;
-use kubewright::operation::{Env, OperationError};
 use kubewright::recipe::{Fleet, Machine};
+use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 

@@ -13,8 +13,8 @@ use kubewright::clock::Clock;
 use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::console_text;
 use kubewright::inspect::Query;
-use kubewright::operation::{CloudConsoles, Env, OperationError};
 use kubewright::recipe::Fleet;
+use kubewright::run::{CloudConsoles, Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 

@@ -14,8 +14,8 @@ use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::{Fault, When};
 use kubewright::cluster::Ssh;
 use kubewright::inspect::Query;
-use kubewright::operation::{CloudConsoles, Env, OperationError};
 use kubewright::recipe::Fleet;
+use kubewright::run::{CloudConsoles, Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 

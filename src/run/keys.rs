@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::operation::{Env, OperationError};
 use crate::pki::{Keyring, Pki};
+use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::{ClusterStore, Lock};
 

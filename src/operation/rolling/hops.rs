@@ -7,31 +7,31 @@ use crate::apply::{Event, NodeInputs, Outcome, Record};
 use crate::cluster::policy::EtcdVersion;
 use crate::cluster::{Cluster, KubernetesVersion, Packages};
 use crate::observed::Observed;
-use crate::operation::OperationError;
 use crate::operation::etcd::{Next, saving_nodes};
-use crate::operation::keys::pki_of;
-use crate::operation::locked::LockedRun;
-use crate::operation::opened::Opened;
 use crate::plan::{Plan, addons};
 use crate::recipe::addons::unbundled;
 use crate::rolling::{Decision, next_step};
+use crate::run::OperationError;
+use crate::run::keys::pki_of;
+use crate::run::locked::LockedRun;
+use crate::run::opened::Opened;
 use crate::spec::with_version;
 use crate::store::Recorder;
 
 use super::fetch::{end_of, fetch};
-use super::look::Eyes;
-use super::upgrade::{UpgradeRequest, Way, arrive, look_around, replaces, site};
+use super::observer::Observer;
+use super::upgrade::{UpgradeRequest, Way, arrive, look_around, replaces, rollout};
 use super::{End, run};
 
 /// One run on its way.
-pub(super) struct Climb<'a> {
+pub(super) struct UpgradeRun<'a> {
     pub run: &'a LockedRun<'a>,
     pub opened: &'a Opened,
     pub request: &'a UpgradeRequest,
     pub recorder: &'a Arc<Recorder>,
 }
 
-impl Climb<'_> {
+impl UpgradeRun<'_> {
     pub async fn hops(
         &self,
         way: &Way,
@@ -163,12 +163,12 @@ impl Climb<'_> {
         }
         self.register(&cluster, moved).await?;
         let cloud = Arc::clone(&self.opened.cloud);
-        let eyes = Eyes { env: &self.run.env, cloud, nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
-        let mut site = site(&cluster, self.request, (to, then), observed)?;
-        site.etcd = etcd;
-        let (mut outcome, mut end) = run::roll(&mut site, &eyes, Arc::clone(&world), Arc::clone(&inputs)).await?;
+        let observer = Observer { env: &self.run.env, cloud, nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
+        let mut rollout = rollout(&cluster, self.request, (to, then), observed)?;
+        rollout.etcd = etcd;
+        let (mut outcome, mut end) = run::roll(&mut rollout, &observer, Arc::clone(&world), Arc::clone(&inputs)).await?;
         if let (End::Done, Some(action)) = (&end, addons::after_upgrade(&self.recorder.state())) {
-            let then = run::tried(&world, inputs, &site.observed, &Plan { actions: vec![action], ..Plan::default() }).await;
+            let then = run::tried(&world, inputs, &rollout.observed, &Plan { actions: vec![action], ..Plan::default() }).await;
             end = end_of(&then, |_| "add-ons".into());
             outcome.done.extend(then.done);
             outcome.failed.extend(then.failed);

@@ -3,12 +3,19 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::{Bucket, Cluster, Manifest, Packages, SshAuth};
-use crate::operation::OperationError;
-use crate::operation::request::SpecFile;
-use crate::operation::session::Env;
 use crate::recorded::State;
+use crate::run::{Env, OperationError};
 use crate::spec::Typed;
 use crate::store::{ClusterStore, Held, StoreError};
+
+/// A spec that was read and checked.
+#[derive(Clone, Debug)]
+pub struct SpecFile {
+    /// As it was typed.
+    pub file: String,
+    pub bytes: Vec<u8>,
+    pub cluster: Cluster,
+}
 
 fn names_files(model: &Cluster) -> bool {
     matches!(model.ssh.auth, SshAuth::KeyFile(_)) || matches!(model.packages, Packages::Bundle(_))
@@ -25,7 +32,7 @@ async fn typed(store: &ClusterStore, revision: u32) -> Result<Option<Typed>, Ope
 
 /// A spec that was given, as it is to be compared with the registered one.
 #[derive(Default)]
-pub(super) struct Given {
+pub(crate) struct Given {
     pub cluster: Option<Cluster>,
     /// Keys that are typed otherwise and mean the same here: with others they may mean something else.
     pub retyped: Vec<String>,
@@ -69,7 +76,7 @@ impl Given {
 
 impl Env {
     /// Puts the files of this machine into the models of a state, and into that of a spec which may follow it.
-    pub(super) async fn locate(
+    pub(crate) async fn locate(
         &self,
         store: &ClusterStore,
         state: Option<&mut State>,
@@ -124,7 +131,7 @@ impl Env {
     }
 
     /// The state of a registered cluster for whoever connects to its machines.
-    pub(super) async fn reached(&self, name: &str) -> Result<(ClusterStore, Held), OperationError> {
+    pub(crate) async fn reached(&self, name: &str) -> Result<(ClusterStore, Held), OperationError> {
         let (store, mut held) = self.held(name).await?;
         self.locate(&store, Some(&mut held.state), None).await?;
         Ok((store, held))

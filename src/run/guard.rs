@@ -61,7 +61,7 @@ fn unsent(action: String, error: &StoreError) -> CloudError {
 }
 
 /// Asked once more when a machine that was waited for is reached.
-pub(super) fn permission(hold: Hold) -> Permission {
+pub(crate) fn permission(hold: Hold) -> Permission {
     Arc::new(move || {
         let hold = hold.clone();
         Box::pin(async move {

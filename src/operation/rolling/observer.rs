@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use crate::apply::{NodeInputs, addresses, fleet_of, observe};
+use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::bootstrap::Nodes;
 use crate::cloud::Cloud;
 use crate::cluster::{InstanceGroup, KubernetesVersion, Role};
 use crate::desired::ResourceId;
 use crate::desired::machines::node_name;
 use crate::inspect::{self, Etcd, Kept, Query, SeenNode};
+use crate::observe::account;
+use crate::observe::unreachable::refuse_blind;
 use crate::observed::{Instance, RecordSet};
-use crate::operation::OperationError;
-use crate::operation::asked::refuse_blind;
-use crate::operation::session::Env;
 use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::rolling::{LOOK, Time, Work};
+use crate::run::{Env, OperationError};
 
-use super::Site;
+use super::Rollout;
 
 /// What one look has seen.
 pub(super) struct Seen {
@@ -49,11 +49,11 @@ pub(super) struct Memory {
     /// By group.
     pub refused: BTreeMap<String, String>,
     /// Instances that were not well at the first look.
-    pub ill: Option<BTreeSet<String>>,
+    pub unhealthy: Option<BTreeSet<String>>,
     /// By whatever it is about: how it was, and since when.
     pub since: BTreeMap<String, (String, Time)>,
     /// When etcd last told its members.
-    pub told: Option<Time>,
+    pub members_listed: Option<Time>,
     pub kept: Vec<Kept>,
     /// When budgets were last asked for.
     pub asked: Option<Time>,
@@ -69,15 +69,15 @@ const SETTLING: Time = 120;
 /// Seconds for which what is known of budgets is good enough; it takes every pod of the cluster to know it.
 const BUDGETS: Time = 15;
 
-pub(super) struct Eyes<'a> {
+pub(super) struct Observer<'a> {
     pub env: &'a Env,
     pub cloud: Arc<dyn Cloud>,
     pub nodes: Arc<dyn Nodes>,
     pub inputs: Arc<NodeInputs>,
 }
 
-impl Eyes<'_> {
-    pub async fn look(&self, site: &Site, state: &State, memory: &mut Memory) -> Result<Seen, OperationError> {
+impl Observer<'_> {
+    pub async fn look(&self, rollout: &Rollout, state: &State, memory: &mut Memory) -> Result<Seen, OperationError> {
         let zone = state.resources.get(&ResourceId::Records).map(|record| record.id.clone());
         let records = async {
             match &zone {
@@ -85,7 +85,7 @@ impl Eyes<'_> {
                 None => Ok(vec![]),
             }
         };
-        let (instances, records) = futures::try_join!(observe::machines(self.cloud.as_ref(), state), records)?;
+        let (instances, records) = futures::try_join!(account::machines(self.cloud.as_ref(), state), records)?;
         let fleet = Arc::new(fleet_of(state, &self.inputs, &addresses(&instances)));
         let planes = live_planes(&fleet, &instances);
         let (answering, silent) = self.apis(&state.cluster, &planes, &fleet).await?;
@@ -94,9 +94,9 @@ impl Eyes<'_> {
         let stale = memory.asked.is_none_or(|asked| now >= asked + BUDGETS);
         let going = memory.works.values().any(|(_, work, _)| matches!(work, Work::Drain { .. }))
             || memory.kept.iter().any(|kept| kept.never);
-        let budgets = (site.to.is_some() || !site.behind.is_empty()) && (memory.asked.is_none() || (going && stale));
-        let is_selected = site.cluster.groups_of(Role::ControlPlane).any(|group| is_selected(site, group));
-        let control = (is_selected || site.is_in_place()) && !site.cluster.has_etcd_apart();
+        let budgets = (rollout.to.is_some() || !rollout.behind.is_empty()) && (memory.asked.is_none() || (going && stale));
+        let is_selected = rollout.cluster.groups_of(Role::ControlPlane).any(|group| is_selected(rollout, group));
+        let control = (is_selected || rollout.is_in_place()) && !rollout.cluster.has_etcd_apart();
         let (mut nodes, mut etcd) = (None, None);
         for slot in &answering {
             let (seen, members, kept) = futures::join!(
@@ -124,13 +124,13 @@ impl Eyes<'_> {
             }
         }
         if etcd.is_some() {
-            memory.told = Some(now);
+            memory.members_listed = Some(now);
         }
         if let Some(slot) = answering.first() {
             self.settle(state, slot, &fleet, memory, now).await;
         }
         let mut versions = BTreeMap::new();
-        if site.to.is_some() {
+        if rollout.to.is_some() {
             let asked = answering
                 .iter()
                 .chain(&fleet.etcd_machines)
@@ -205,8 +205,8 @@ pub(super) fn seconds(time: Timestamp) -> Time {
 }
 
 /// Whether a group is asked for.
-pub(super) fn is_selected(site: &Site, group: &InstanceGroup) -> bool {
-    let request = &site.request;
+pub(super) fn is_selected(rollout: &Rollout, group: &InstanceGroup) -> bool {
+    let request = &rollout.request;
     let named = request.groups.is_empty() || request.groups.contains(&group.name);
     named && (request.roles.is_empty() || request.roles.iter().any(|role| role == group.role.as_str()))
 }

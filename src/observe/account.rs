@@ -6,23 +6,19 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::clock::Clock;
-use crate::cloud::optional::{if_allowed, or_poorer, together};
-use crate::cloud::{Cloud, CloudError, Scope};
+use crate::cloud::optional::if_allowed;
+use crate::cloud::{Cloud, CloudError, SETTLE, Scope};
 use crate::cluster::{Platform, Role, Selector};
 use crate::desired::{ResourceId, Slot, balancer, roles, tags};
 use crate::observed::InstanceState;
 use crate::observed::{
-    Around, Borrowed, Catalogue, GuestKind, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup,
-    Unreachable, meant,
+    Borrowed, Catalogue, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup, Unreachable, meant,
 };
 use crate::plan::found::{Tagged, objects};
 use crate::plan::images::CatalogueQuery;
 use crate::recorded::{KnownHost, State};
 use crate::rolling::PATIENCE;
 
-/// An object that AWS made less than this ago may be missing from a listing (EC2 developer guide, "Eventual consistency"). A
-/// negative answer counts once the record is older, and two reads agree.
-pub const SETTLE: Duration = Duration::from_secs(60);
 const BETWEEN_READS: Duration = Duration::from_secs(3);
 
 /// One listing of everything. `zone` is the hosted zone's name; with a VPC recorded, its default group is read as well.
@@ -319,23 +315,6 @@ pub fn mark_unreachable(instances: &mut [Instance], since: &BTreeMap<String, Str
         let lost = u64::try_from(seconds).is_ok_and(|seconds| seconds >= PATIENCE);
         instance.unreachable = Some(Unreachable { since, lost });
     }
-}
-
-/// Everything in a VPC, whoever made it; and what nobody knows because a policy refuses a listing.
-pub async fn around(cloud: &dyn Cloud, vpc: &str, cluster: &str) -> Result<(Around, Option<String>), CloudError> {
-    let scope = Scope::Vpc(vpc.to_owned());
-    let guests = GuestKind::ALL.map(|kind| async move { or_poorer(cloud.guests(kind, vpc).await) });
-    let ((interfaces, unknown), security_groups, subnets, route_tables, guests) = futures::try_join!(
-        async { or_poorer(cloud.network_interfaces(vpc).await) },
-        cloud.security_groups(&scope),
-        cloud.subnets(&scope),
-        cloud.route_tables(&scope),
-        futures::future::try_join_all(guests),
-    )?;
-    let (guests, more): (Vec<_>, Vec<_>) = guests.into_iter().unzip();
-    let unknown: Vec<String> = unknown.into_iter().chain(more.into_iter().flatten()).collect();
-    let around = Around { interfaces, security_groups, subnets, route_tables, guests: guests.concat() };
-    Ok((around.without_balancer_of(cluster), together(&unknown)))
 }
 
 /// Ids of everything that was seen, objects on their way out included.

@@ -8,14 +8,13 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::resume::{Settled, settle};
 use crate::apply::{Record, Sink, World};
 use crate::cloud::Cloud;
-use crate::operation::lock::watch_lock;
-use crate::operation::opened::{Opened, Seen};
-use crate::operation::session::{Env, MakeNodes};
-use crate::operation::{Guarded, OperationError};
+use crate::run::lock::watch_lock;
+use crate::run::opened::{Lockable, Opened};
+use crate::run::{Env, Guarded, MakeNodes, OperationError};
 use crate::store::{Lock, Recorder};
 
 /// What a command works with while it has the lock.
-pub(super) struct LockedRun<'a> {
+pub(crate) struct LockedRun<'a> {
     /// Its nodes are touched only while the lock is held.
     pub env: Env,
     pub lock: &'a Lock,
@@ -28,7 +27,7 @@ impl Env {
     /// Reads what is there, takes the lock, reads it again, and gives it to `work` with an account that is changed only while the lock is held.
     /// What is refused is refused by the first look, so that it leaves not even a lock behind; what counts is the second one, since the first may
     /// be old.
-    pub(super) async fn locked<S: Seen, T>(
+    pub(crate) async fn locked<S: Lockable, T>(
         &self,
         events: &Sink,
         stop: &CancellationToken,

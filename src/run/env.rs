@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 
+use super::guard::{self, GuardedNodes};
 use crate::apply::{Edit, Record};
 use crate::bootstrap::{Consoles, Nodes, Permission};
 use crate::clock::{Clock, Ids};
@@ -15,11 +16,8 @@ use crate::cloud::{Cloud, CloudError};
 use crate::cluster::Platform;
 use crate::diagnostic::Diagnostic;
 use crate::observed::Account;
-use crate::operation::OperationError;
-use crate::operation::delegation::Resolver;
-use crate::operation::guard::{self, GuardedNodes};
-use crate::operation::here::Here;
 use crate::recorded::{Run, State};
+use crate::run::{Here, OperationError, Resolver};
 use crate::store::{ClusterStore, Held, Hold, Objects, Owner, Recorder, StoreError, clusters};
 
 /// Opens the account in a region; `None`: the region of the environment.
@@ -33,17 +31,17 @@ pub type Accounts = Arc<Mutex<BTreeMap<Option<String>, (Arc<dyn Cloud>, Account)
 
 /// What a command does about a lock that another run holds.
 #[derive(Clone)]
-pub struct LockManners {
+pub struct LockOptions {
     /// How long it waits for a holder that lives.
     pub wait: Duration,
-    /// Hears of waiting and of taking over, one line each.
-    pub tell: Arc<dyn Fn(&str) + Send + Sync>,
+    /// Receives one line for each wait and each takeover.
+    pub report: Arc<dyn Fn(&str) + Send + Sync>,
 }
 
-impl Default for LockManners {
-    /// No wait, and nobody is told.
+impl Default for LockOptions {
+    /// Does not wait, and reports nothing.
     fn default() -> Self {
-        Self { wait: Duration::ZERO, tell: Arc::new(|_| {}) }
+        Self { wait: Duration::ZERO, report: Arc::new(|_| {}) }
     }
 }
 
@@ -71,7 +69,7 @@ pub struct Env {
     pub settle: Duration,
     /// Machines worked on at the same time.
     pub node_limit: usize,
-    pub lock: LockManners,
+    pub lock: LockOptions,
     /// The lock under which this run changes anything.
     pub hold: Option<Hold>,
     /// Where the files of specs are with whoever runs this.
@@ -157,7 +155,7 @@ impl Env {
         Ok(OperationError::UnknownCluster { name: name.to_owned(), location: self.objects.location(), known })
     }
 
-    /// The same of one of which nothing is left but its history, so that nothing can be recovered.
+    /// The error for a cluster of which only old revisions are left, so that `recover` is not suggested.
     pub async fn nowhere(&self, name: &str) -> Result<OperationError, OperationError> {
         let mut error = self.unknown(name).await?;
         if let OperationError::UnknownCluster { known, .. } = &mut error {

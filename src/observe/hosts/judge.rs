@@ -1,14 +1,14 @@
 //! What the answer of one host, or its silence, means for the plan.
 
-use super::Survey;
+use super::HostReport;
 use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
 use crate::cluster::{Cluster, Host, InstanceGroup};
 use crate::diagnostic::Diagnostic;
 use crate::observed::SeenHost;
-use crate::operation::OperationError;
 use crate::recorded::{KnownHost, NodePhase};
 use crate::remedy::{self, Fact};
+use crate::run::OperationError;
 
 pub(super) struct Asked<'a> {
     pub slot: &'a str,
@@ -34,7 +34,7 @@ impl Asked<'_> {
     }
 }
 
-impl Survey {
+impl HostReport {
     fn refuse(&mut self, asked: &Asked<'_>, what: impl std::fmt::Display, next: impl Into<String>) {
         self.errors.push(Diagnostic::new(format!("host {}: {what}", asked.slot)).next(next));
     }

@@ -9,26 +9,23 @@ use crate::cluster::{Cluster, Cni, Platform};
 use crate::desired::machines::node_name;
 use crate::inspect::{self, News, Query, certificates};
 use crate::observed::Observed;
-use crate::operation::OperationError;
-use crate::operation::keys::stored_pki;
-use crate::operation::planning::Prepared;
-use crate::operation::session::Env;
 use crate::plan::pod_network::way;
 use crate::recipe::cni::release::release;
 use crate::recorded::State;
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
 
 /// A dry run does not wait long for machines.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Machines that a sentence names.
 const NAMED: usize = 3;
 
-/// Sentences for whoever reads this plan.
-pub async fn news(env: &Env, prepared: &Prepared) -> Vec<String> {
-    let Prepared { state, cluster, .. } = prepared;
+/// Sentences to show below a plan.
+pub(crate) async fn describe(env: &Env, cluster: &Cluster, state: &State, observed: &Observed) -> Vec<String> {
     if state.applied == 0 {
         return vec![];
     }
-    let answers = ask(env, state, &prepared.observed, PATIENCE).await.unwrap_or_default();
+    let answers = ask(env, state, observed, PATIENCE).await.unwrap_or_default();
     if answers.is_empty() {
         return vec!["No control plane told of certificates and newer releases.".into()];
     }
@@ -51,7 +48,7 @@ pub async fn news(env: &Env, prepared: &Prepared) -> Vec<String> {
 }
 
 /// By instance, why a machine is outdated.
-pub(super) async fn outdated(
+pub(crate) async fn outdated(
     env: &Env,
     state: &State,
     observed: &Observed,

@@ -6,8 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::in_words;
-use crate::operation::OperationError;
-use crate::operation::session::Env;
+use crate::run::{Env, OperationError};
 use crate::store::lock::STALE;
 use crate::store::{ClusterStore, Lock, LockStatus, StoreError};
 
@@ -22,7 +21,7 @@ struct Silence {
 
 impl Env {
     /// Takes the lock. From a run that is dead it is taken over: one whose process is gone from this very machine, or that has been
-    /// silent for [`STALE`] by the store's clock. Of a run that lives it is waited for as long as [`super::LockManners::wait`] says; then, or
+    /// silent for [`STALE`] by the store's clock. Of a run that lives it is waited for as long as [`super::LockOptions::wait`] says; then, or
     /// when `stop` is cancelled, the error says who holds it.
     async fn acquire(&self, store: &ClusterStore, stop: &CancellationToken) -> Result<Lock, OperationError> {
         let mut waited = Duration::ZERO;
@@ -43,7 +42,7 @@ impl Env {
             if held.readable && (held.gone || held.stale || watched) {
                 match store.take_over(&self.owner(), &held).await {
                     Ok(lock) => {
-                        (self.lock.tell)(&took_over(&held, silence.map(|silence| silence.for_)));
+                        (self.lock.report)(&took_over(&held, silence.map(|silence| silence.for_)));
                         return Ok(lock);
                     }
                     // It woke up, or somebody else was faster.
@@ -56,7 +55,7 @@ impl Env {
             } else if waited >= self.lock.wait {
                 return Err(StoreError::Locked { cluster, location, held: Box::new(held) }.into());
             } else if waited.is_zero() {
-                (self.lock.tell)(&format!("waiting for the lock of {}, up to {}", holder(&held), words(self.lock.wait)));
+                (self.lock.report)(&format!("waiting for the lock of {}, up to {}", holder(&held), words(self.lock.wait)));
             }
             let pause = PAUSE.min(self.lock.wait.saturating_sub(waited)).max(Duration::from_millis(1));
             tokio::select! {
@@ -72,7 +71,7 @@ impl Env {
     }
 
     /// Does this under the lock, with nodes that are touched only while it is held, and releases it whatever comes out.
-    pub(super) async fn under_lock<T>(
+    pub(crate) async fn under_lock<T>(
         &self,
         store: &ClusterStore,
         stop: &CancellationToken,
@@ -95,14 +94,14 @@ impl Env {
 }
 
 /// Stops the run when the lock is lost, and then never ends.
-pub(super) async fn watch_lock(lock: &Lock, stop: CancellationToken) -> Infallible {
+pub(crate) async fn watch_lock(lock: &Lock, stop: CancellationToken) -> Infallible {
     lock.until_broken().await;
     stop.cancel();
     std::future::pending().await
 }
 
 /// What only reads may be dropped at any moment: the first interrupt ends it.
-pub(super) async fn unless_stopped<T>(
+pub(crate) async fn unless_stopped<T>(
     stop: &CancellationToken,
     reading: impl Future<Output = Result<T, OperationError>>,
 ) -> Result<T, OperationError> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Survey;
+use super::HostReport;
 use crate::cluster::Cluster;
 use crate::diagnostic::Diagnostic;
 use crate::recorded::{NodePhase, State};
@@ -22,7 +22,7 @@ const OWN: [(&str, Option<&str>); 7] = [
 ];
 
 /// Only what concerns a host that has not joined: the others work as they are. The slots of `twice` name a machine that is a member.
-pub(super) fn find(survey: &mut Survey, cluster: &Cluster, state: &State, twice: &[String]) {
+pub(super) fn find(survey: &mut HostReport, cluster: &Cluster, state: &State, twice: &[String]) {
     let is_new = |slot: &&str| state.nodes.get(*slot).is_none_or(|node| node.phase < NodePhase::Serving);
     let mut holders = BTreeMap::<_, BTreeSet<&str>>::new();
     let mut mtus = BTreeSet::new();

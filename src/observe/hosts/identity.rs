@@ -6,8 +6,8 @@ use super::Wanted;
 use crate::cluster::{Host, SshAuth, SshServer};
 use crate::desired::Slot;
 use crate::desired::settings::told;
-use crate::operation::Env;
 use crate::recorded::{NodePhase, State};
+use crate::run::Env;
 
 /// A host that keeps its name and its role keeps its Node, whatever its group is called.
 pub(super) fn follow_moves(state: &mut State, wanted: &Wanted<'_>) {

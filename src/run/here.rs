@@ -5,8 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::cluster::{Cluster, Packages, SshAuth};
-use crate::operation::OperationError;
-use crate::operation::request::SpecFile;
+use crate::run::{OperationError, SpecFile};
 use crate::spec::{Typed, place};
 
 /// The machine at which a command was typed.
@@ -24,7 +23,7 @@ pub struct Here {
 
 impl Here {
     /// From the folder of this file, if there is one.
-    pub(super) fn beside(&self, file: Option<&SpecFile>) -> Self {
+    pub(crate) fn beside(&self, file: Option<&SpecFile>) -> Self {
         let folder = file.and_then(|spec| self.folder.join(&spec.file).parent().map(Path::to_owned));
         Self { folder: folder.unwrap_or_else(|| self.folder.clone()), ..self.clone() }
     }
@@ -37,7 +36,7 @@ impl Here {
     }
 
     /// Puts the files of this machine into the model of a spec; `typed` is what that spec says of them, if it is known.
-    pub(super) fn locate(&self, model: &mut Cluster, typed: Option<&Typed>) {
+    pub(crate) fn locate(&self, model: &mut Cluster, typed: Option<&Typed>) {
         model.ssh.auth = match (&self.key, typed.map(|typed| &typed.private_key), &model.ssh.auth) {
             (Some(named), ..) => SshAuth::KeyFile(named.clone()),
             (None, Some(None), _) => SshAuth::Agent,
@@ -55,7 +54,7 @@ impl Here {
     }
 
     /// Refuses a bundle of which nothing would be taken.
-    pub(super) fn check(&self, model: &Cluster) -> Result<(), OperationError> {
+    pub(crate) fn check(&self, model: &Cluster) -> Result<(), OperationError> {
         match (&self.bundle, &model.packages) {
             (Some(bundle), Packages::Apt { .. }) if self.insists => {
                 let why = format!("the cluster's packages come from apt, so the bundle {} is for nothing", bundle.display());
@@ -67,7 +66,7 @@ impl Here {
 }
 
 /// A cluster without the places of its files: what everybody means by its spec.
-pub(super) fn anywhere(cluster: &Cluster) -> Cluster {
+pub(crate) fn anywhere(cluster: &Cluster) -> Cluster {
     let mut cluster = cluster.clone();
     cluster.ssh.auth = SshAuth::Agent;
     if let Packages::Bundle(folder) = &mut cluster.packages {

@@ -1,10 +1,10 @@
 //! No machine could be asked: whether that says anything of the cluster.
 
 use crate::bootstrap::NodeError;
-use crate::operation::OperationError;
+use crate::run::OperationError;
 
 /// Refuses to judge a cluster of which nobody could be asked, where the key, the agent or the login of whoever asks is the reason.
-pub(super) fn refuse_blind<T>(cluster: &str, answers: &[Result<T, NodeError>]) -> Result<(), OperationError> {
+pub(crate) fn refuse_blind<T>(cluster: &str, answers: &[Result<T, NodeError>]) -> Result<(), OperationError> {
     let spoke = |answer: &Result<T, NodeError>| answer.as_ref().map_or_else(NodeError::is_answer, |_| true);
     let here = answers.iter().filter_map(|answer| answer.as_ref().err()).find(|error| error.here);
     match here {
@@ -16,7 +16,7 @@ pub(super) fn refuse_blind<T>(cluster: &str, answers: &[Result<T, NodeError>]) -
 }
 
 /// Why machines did not run a question, one reason for each.
-pub(super) fn unasked<T>(answers: &[Result<T, NodeError>]) -> Vec<String> {
+pub(crate) fn unasked<T>(answers: &[Result<T, NodeError>]) -> Vec<String> {
     let errors = answers.iter().filter_map(|answer| answer.as_ref().err());
     errors.filter(|error| !error.is_answer()).map(|error| error.cause.clone()).collect()
 }

@@ -6,16 +6,15 @@ use crate::cloud::Cloud;
 use crate::cluster::Cluster;
 use crate::diagnostic::Diagnostic;
 use crate::observed::Account;
-use crate::operation::OperationError;
-use crate::operation::files::Given;
-use crate::operation::request::UpdateRequest;
-use crate::operation::session::{Env, same_account};
 use crate::recorded::State;
+use crate::run::SpecFile;
+use crate::run::files::Given;
+use crate::run::{Env, OperationError, same_account};
 use crate::store::{ClusterStore, Held};
 use std::mem::discriminant;
 
 /// What a command reads of a cluster before it does something.
-pub(super) trait Seen {
+pub(crate) trait Lockable {
     fn store(&self) -> &ClusterStore;
 
     /// The account, where the command changes something in it.
@@ -24,7 +23,7 @@ pub(super) trait Seen {
     }
 }
 
-pub(super) struct Opened {
+pub(crate) struct Opened {
     pub store: ClusterStore,
     pub held: Option<Held>,
     pub cluster: Cluster,
@@ -38,13 +37,24 @@ pub(super) struct Opened {
     pub given: Given,
 }
 
-pub(super) async fn open(env: &Env, request: &UpdateRequest) -> Result<Opened, OperationError> {
-    let name = match (&request.name, &request.spec) {
-        (Some(name), Some(spec)) if *name != spec.cluster.name => {
-            return Err(OperationError::OtherName { expected: name.clone(), found: spec.cluster.name.clone() });
+/// The cluster that a command is about.
+#[derive(Clone, Copy)]
+pub(crate) struct Target<'a> {
+    /// `None`: the cluster of `spec`, or the only one in the store.
+    pub name: Option<&'a str>,
+    /// A spec to use in place of the stored one.
+    pub spec: Option<&'a SpecFile>,
+    /// The cluster must be new, or its creation unfinished.
+    pub create: bool,
+}
+
+pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, OperationError> {
+    let name = match (request.name, request.spec) {
+        (Some(name), Some(spec)) if name != spec.cluster.name => {
+            return Err(OperationError::OtherName { expected: name.to_owned(), found: spec.cluster.name.clone() });
         }
         (_, Some(spec)) => spec.cluster.name.clone(),
-        (name, None) => env.name(name.as_deref()).await?,
+        (name, None) => env.name(name).await?,
     };
     let store = env.store(&name)?;
     let mut held = store.load().await?;
@@ -53,7 +63,7 @@ pub(super) async fn open(env: &Env, request: &UpdateRequest) -> Result<Opened, O
     {
         return Err(OperationError::Exists { name, location: env.objects.location() });
     }
-    let given = env.locate(&store, held.as_mut().map(|held| &mut held.state), request.spec.as_ref()).await?;
+    let given = env.locate(&store, held.as_mut().map(|held| &mut held.state), request.spec).await?;
     let cluster = match (&given.cluster, &held) {
         (Some(cluster), Some(_)) => cluster.clone(),
         (Some(cluster), None) if request.create => cluster.clone(),
@@ -87,7 +97,7 @@ pub(super) async fn open(env: &Env, request: &UpdateRequest) -> Result<Opened, O
     Ok(Opened { store, held, cluster, state, cloud, account, new_revision, revision, given })
 }
 
-impl Seen for Opened {
+impl Lockable for Opened {
     fn store(&self) -> &ClusterStore {
         &self.store
     }

@@ -10,8 +10,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 
 use self::judge::Asked;
-use super::{Env, OperationError};
-use crate::apply::{Addresses, NodeInputs, fleet_of, observe};
+use crate::apply::{Addresses, NodeInputs, fleet_of};
 use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
 use crate::cloud::none::NoAccount;
@@ -19,17 +18,19 @@ use crate::cluster::{Cluster, Host, InstanceGroup, Quorum};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
+use crate::observe::account;
 use crate::observed::{Observed, SeenHost};
-use crate::operation::keys::stored_pki;
 use crate::pki::Pki;
 use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::Fact;
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
 
 /// Logins at once: a bastion's sshd drops some from the tenth on (`MaxStartups`).
 const AT_ONCE: usize = 8;
 
 #[derive(Default)]
-pub(super) struct Survey {
+pub(crate) struct HostReport {
     pub observed: Observed,
     /// By slot, of those that answered.
     pub facts: BTreeMap<String, HostFacts>,
@@ -40,7 +41,7 @@ pub(super) struct Survey {
 }
 
 /// The cluster's keys. Before it has some, no host is its own: made-up ones say the same.
-pub(super) async fn keys(env: &Env, state: &State) -> Result<Pki, OperationError> {
+pub(crate) async fn keys(env: &Env, state: &State) -> Result<Pki, OperationError> {
     let store = env.store(&state.cluster)?;
     match stored_pki(&store).await? {
         Some(pki) => Ok(pki),
@@ -58,7 +59,12 @@ type Answers = BTreeMap<String, Result<HostFacts, NodeError>>;
 
 /// Asks the hosts of the state and those of the spec, which it enlists in the state. Without a spec all of them leave. With `rejoin`, a
 /// host that was reinstalled counts as two: a dead one that leaves, and a new one.
-pub(super) async fn survey(env: &Env, spec: Option<&Cluster>, rejoin: bool, state: &mut State) -> Result<Survey, OperationError> {
+pub(crate) async fn gather_facts(
+    env: &Env,
+    spec: Option<&Cluster>,
+    rejoin: bool,
+    state: &mut State,
+) -> Result<HostReport, OperationError> {
     let hosts = spec.iter().flat_map(|spec| spec.hosts());
     let wanted: Wanted<'_> =
         hosts.map(|(group, host)| (Slot::of_host(&group.name, &host.name).to_string(), (group, host))).collect();
@@ -77,7 +83,7 @@ pub(super) async fn survey(env: &Env, spec: Option<&Cluster>, rejoin: bool, stat
         NodeInputs { cluster: state.with_leaving(spec.unwrap_or(&state.model)), pki: keys(env, state).await?, in_place: true };
     let cluster = &inputs.cluster;
     let owner = crate::recipe::steps::identity(cluster, &inputs.pki).map_err(OperationError::Failed)?;
-    let mut survey = Survey { identity: owner, ..Survey::default() };
+    let mut survey = HostReport { identity: owner, ..HostReport::default() };
     let answers = ask(env, state, &inputs).await;
 
     for (slot, said) in answers.iter().filter(|(slot, _)| rejoin && wanted.contains_key(*slot)) {
@@ -126,7 +132,7 @@ pub(super) async fn survey(env: &Env, spec: Option<&Cluster>, rejoin: bool, stat
         clones::find(&mut survey, cluster, state, &twice);
         survey.warnings.extend(endpoint(env, cluster, state).await);
     }
-    survey.observed.instances = observe::hosts(state);
+    survey.observed.instances = account::hosts(state);
     Ok(survey)
 }
 

@@ -1,0 +1,22 @@
+//! What a command runs in: its environment, the cluster that it has opened, the lock, and the guards that stop it once the lock is lost.
+
+mod env;
+mod error;
+pub(crate) mod files;
+mod guard;
+pub(crate) mod here;
+pub(crate) mod keys;
+pub(crate) mod lock;
+pub(crate) mod locked;
+pub(crate) mod opened;
+mod resolver;
+
+pub(crate) use env::same_account;
+pub use env::{CloudConsoles, Connect, Env, LockOptions, MakeNodes};
+pub use error::OperationError;
+pub use files::{SpecFile, registered_files};
+pub use guard::{Ask, Guarded};
+pub use here::Here;
+#[cfg(any(test, feature = "stand-ins"))]
+pub use resolver::FakeResolver;
+pub use resolver::{Resolver, SystemResolver};
