@@ -108,8 +108,8 @@ impl EtcdWork {
 
     /// The script that defines `main`, below the prelude.
     pub(super) fn body(&self, fleet: &Fleet, slot: &str) -> Result<String, String> {
-        let script = |values| render(&format!("steps/{}.sh.j2", self.as_str()), values);
-        let asking = |script: String| render("steps/etcdctl.sh.j2", json!({})).map(|tool| tool + &script);
+        let script = |values| crate::recipe::steps::body(self.as_str(), values);
+        let asking = |script: String| render("lib/etcdctl.sh.j2", json!({})).map(|tool| tool + &script);
         let reading = |script: String| crate::recipe::steps::etcd_tool().map(|tool| tool + &script);
         match self {
             Self::Save { name } => asking(reading(script(json!({"name": name}))?)?),
@@ -225,7 +225,7 @@ impl SshNodes {
         }
         let prelude =
             json!({"step": work.as_str(), "hash": "-", "run": self.run, "take": "yes", "factor": fleet.cluster.timeout_factor});
-        let script = render("steps/prelude.sh.j2", prelude).map_err(Failure::plain)?
+        let script = render("lib/prelude.sh.j2", prelude).map_err(Failure::plain)?
             + &work.body(fleet, slot).map_err(Failure::plain)?
             + "\nown\nlock\nmain </dev/null\n";
         let output = line.script(ROOT, &script, work.limit(), &waiting).await?;

@@ -197,7 +197,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    scripts += &render("steps/pods.sh.j2", json!({"node": node}))?;
+    scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &steps::etcd("strays", json!({"addresses": address}))?;
     scripts += steps::init_files(place, &discovery.token)?.expose();
     scripts += steps::join_files(place, &discovery, place.machine)?.expose();
@@ -261,8 +261,7 @@ fn a_taint_that_is_gone_already_is_taken_away_and_another_error_is_told() {
 #[test]
 fn a_file_is_written_whole_with_its_mode_and_only_if_it_differs() {
     let dir = tempfile::tempdir().unwrap();
-    let prelude =
-        render("steps/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no", "factor": 1})).unwrap();
+    let prelude = render("lib/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no", "factor": 1})).unwrap();
     for (number, text) in HOSTILE.into_iter().chain(["", "no end of line", "two\nlines\n"]).enumerate() {
         let path = dir.path().join(format!("new/{number}"));
         let word = shell_word(text).unwrap();
@@ -288,8 +287,7 @@ fn a_block_in_a_shared_file_is_replaced_and_the_rest_kept() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("hosts");
     std::fs::write(&path, "127.0.0.1 localhost\n# mine\n").unwrap();
-    let prelude =
-        render("steps/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no", "factor": 1})).unwrap();
+    let prelude = render("lib/prelude.sh.j2", json!({"step": "s", "hash": "h", "run": "r", "take": "no", "factor": 1})).unwrap();
     let block = |name: &str, lines: &str| {
         let script = format!("{prelude}\nblock {} {name} {}", path.display(), shell_word(lines).unwrap());
         assert!(sh(&["-s"], &script).0);

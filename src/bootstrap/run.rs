@@ -22,7 +22,6 @@ use crate::recipe::bundle::{Bundle, needed_images};
 use crate::recipe::certificates::identity;
 use crate::recipe::kubeadm::Place;
 use crate::recipe::steps::{self, Step, Work};
-use crate::recipe::template::render;
 use crate::secret::Secret;
 use crate::task::NodeTask;
 
@@ -386,7 +385,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn part(&self, name: &str, values: serde_json::Value) -> Result<String, Failure> {
-        render(&format!("steps/{name}.sh.j2"), values).map_err(Failure::plain)
+        crate::recipe::steps::body(name, values).map_err(Failure::plain)
     }
 
     fn environment(&self) -> Result<String, Failure> {

@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn a_step_that_fails_is_the_last_one_and_what_others_said_or_set_is_not_its_own() {
-        let functions = include_str!("../../templates/steps/prelude.sh.j2").split_once("turn() {").unwrap().1;
+        let functions = include_str!("../../templates/lib/prelude.sh.j2").split_once("turn() {").unwrap().1;
         let functions = functions.split_once("finish()").unwrap().0;
         let folder = tempfile::tempdir().unwrap();
         let steps = [

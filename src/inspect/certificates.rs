@@ -51,7 +51,7 @@ mod tests {
         );
         write("scheduler.conf", &user);
         write("admin.conf", "users: []\n");
-        let script = render("steps/certificates.sh.j2", serde_json::json!({})).unwrap();
+        let script = render("lib/certificates.sh.j2", serde_json::json!({})).unwrap();
         let script = script.replace("/etc/kubernetes", folder.path().to_str().unwrap());
         let said = Command::new("sh").args(["-c", &format!("{script}\ncertificates")]).output().unwrap().stdout;
         let said = String::from_utf8(said).unwrap();

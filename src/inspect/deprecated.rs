@@ -52,7 +52,7 @@ struct Object {
 }
 
 impl Deprecated {
-    /// What `steps/deprecated.sh.j2` says; lines that are not understood are left out.
+    /// What `queries/deprecated.sh.j2` says; lines that are not understood are left out.
     pub fn parse(text: &str) -> Result<Self, String> {
         let seconds = |line: &str| line.strip_prefix("process_start_time_seconds ")?.trim().parse::<f64>().ok();
         let started = text.lines().find_map(seconds).ok_or("its metrics do not tell when it was started")?;
@@ -195,7 +195,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let audit = folder.path().join("audit.log");
         std::fs::write(&audit, log).unwrap();
-        let script = crate::recipe::template::render("steps/deprecated.sh.j2", serde_json::json!({})).unwrap();
+        let script = crate::recipe::template::render("queries/deprecated.sh.j2", serde_json::json!({})).unwrap();
         let script = script.replace("/var/log/kubernetes/audit/audit.log", audit.to_str().unwrap());
         let script = format!("kubectl() {{\n{kubectl}\n}}\n{script}");
         let output = std::process::Command::new("/bin/sh").args(["-c", &script]).output().unwrap();

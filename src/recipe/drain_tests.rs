@@ -26,7 +26,7 @@ fn run(step: &str, mut values: Value, kept: bool, takes: u32) -> Ran {
         1000 + takes,
         i32::from(kept)
     );
-    let script = format!("{stub}{}\nmain </dev/null\n", render(&format!("steps/{step}.sh.j2"), values).unwrap());
+    let script = format!("{stub}{}\nmain </dev/null\n", crate::recipe::steps::body(step, values).unwrap());
     let output = Command::new("/bin/sh").args(["-c", &script]).output().unwrap();
     let asked = std::fs::read_to_string(folder.path().join("asked")).unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -79,7 +79,7 @@ fn the_pods_of_a_machine_that_is_gone_or_goes_are_deleted_after_its_node_and_an_
                 "set -eu\nDIR={}\nkube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in *pods*) return {fails} ;; esac; }}\n",
                 folder.path().display()
             );
-            let script = format!("{stub}{}\nmain\n", render(&format!("steps/{step}.sh.j2"), values.clone()).unwrap());
+            let script = format!("{stub}{}\nmain\n", crate::recipe::steps::body(step, values.clone()).unwrap());
             assert!(Command::new("/bin/sh").args(["-c", &script]).status().unwrap().success(), "{step}");
             let asked = std::fs::read_to_string(folder.path().join("asked")).unwrap();
             let asked: Vec<&str> = asked.lines().collect();
@@ -95,7 +95,7 @@ fn the_pods_of_a_machine_that_is_gone_or_goes_are_deleted_after_its_node_and_an_
 
 #[test]
 fn a_drain_waits_for_the_volumes_of_its_node_unless_the_kubelet_is_away() {
-    let script = render("steps/leaving.sh.j2", json!({"node": "i-2", "excluded": "", "detached": 5})).unwrap();
+    let script = render("lib/leaving.sh.j2", json!({"node": "i-2", "excluded": "", "detached": 5})).unwrap();
     for (node, until, ready, waits, succeeds) in
         [("i-2", 3, "True", 3, true), ("i-2", 9, "True", 5, false), ("i-2", 9, "Unknown", 0, true), ("i-3", 9, "True", 0, true)]
     {

@@ -121,8 +121,9 @@ pub(crate) fn digest(text: &str) -> String {
     sha256(text).chars().take(24).collect()
 }
 
+/// Renders the shell template of this name, which is unique among steps, queries and libraries.
 pub(crate) fn body(name: &str, values: Value) -> Result<String, String> {
-    render(&format!("steps/{name}.sh.j2"), values)
+    render(super::template::script(name).ok_or_else(|| format!("there is no script {name}"))?, values)
 }
 
 /// What every script that has no prelude begins with.

@@ -56,6 +56,26 @@ fn the_platform_is_taken_apart_by_exhaustive_matches() {
 }
 
 #[test]
+fn only_their_own_directories_call_apt_and_containerd() {
+    let owners = [
+        ("templates/apt", &["apt-get ", "apt-cache ", "apt-config ", "apt-mark ", "dpkg ", "dpkg-query "][..]),
+        ("templates/containerd", &["ctr "]),
+    ];
+    let mut findings = Vec::new();
+    for path in files("templates") {
+        let text = read(&path.to_string_lossy());
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+        for line in lines {
+            let foreign = owners.iter().filter(|(owner, _)| !path.starts_with(owner)).flat_map(|(_, programs)| *programs);
+            findings.extend(
+                foreign.filter(|program| line.contains(**program)).map(|program| format!("{}: {program}", path.display())),
+            );
+        }
+    }
+    none(findings, "use the functions of lib/packages.sh.j2 and lib/runtime.sh.j2");
+}
+
+#[test]
 fn names_say_what_a_thing_is() {
     let vague = ["manager", "context", "handler", "helper", "helpers", "util", "utils", "common", "data", "info", "misc"];
     let mut findings = Vec::new();

@@ -16,7 +16,7 @@ pub fn script(cluster: &Cluster, host: Option<(&crate::cluster::InstanceGroup, &
         host.map(|(group, _)| crate::recipe::steps::containerd_configs(cluster, &cluster.containerd(group))).transpose()?;
     let host = host.map(|(_, other)| json!({"other": other, "after": cluster.network.underlay.after}));
     let values = json!({"source_host": source, "source_port": port, "bundle": bundle, "host": host, "configs": configs});
-    render("steps/facts.sh.j2", values)
+    render("queries/facts.sh.j2", values)
 }
 
 /// Host and port of a URL, for the question whether it can be reached.

@@ -71,30 +71,30 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             let other = other.map_or("", |host| host.private_address.as_ref().unwrap_or(&host.ssh.address));
             return facts::script(&fleet.cluster, fleet.group_of(machine).map(|group| (group, other)));
         }
-        Query::Endpoint(server) => return render("steps/ask-endpoint.sh.j2", serde_json::json!({"server": server})),
-        Query::Reach(targets) => return render("steps/reach.sh.j2", serde_json::json!({"targets": targets})),
+        Query::Endpoint(server) => return render("queries/ask-endpoint.sh.j2", serde_json::json!({"server": server})),
+        Query::Reach(targets) => return render("queries/reach.sh.j2", serde_json::json!({"targets": targets})),
         Query::Probes(probes) => {
             let probes: Vec<_> = probes.iter().map(|(name, node)| serde_json::json!({"name": name, "node": node})).collect();
             let manifest = (!probes.is_empty()).then(|| render("probes.yaml.j2", serde_json::json!({"probes": probes})));
-            return render("steps/probes.sh.j2", serde_json::json!({"manifest": manifest.transpose()?}));
+            return render("queries/probes.sh.j2", serde_json::json!({"manifest": manifest.transpose()?}));
         }
         Query::Version => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/version",
         Query::Pods => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get pods -A -o json",
-        Query::Vitals => return render("steps/vitals.sh.j2", serde_json::json!({})),
+        Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),
         Query::Look => return with_certificates("look"),
         Query::News => return with_certificates("news"),
         Query::Etcd | Query::EtcdStatus => {
             let asked = if query == Query::Etcd { "etcd" } else { "etcd-status" };
-            let [tool, asked] = ["etcdctl", asked].map(|name| render(&format!("steps/{name}.sh.j2"), serde_json::json!({})));
+            let [tool, asked] = ["etcdctl", asked].map(|name| crate::recipe::steps::body(name, serde_json::json!({})));
             return Ok(tool? + &asked?);
         }
-        Query::Deprecated => return render("steps/deprecated.sh.j2", serde_json::json!({})),
-        Query::Budgets => return render("steps/budgets.sh.j2", serde_json::json!({"selector": "status.phase!=Succeeded"})),
+        Query::Deprecated => return render("queries/deprecated.sh.j2", serde_json::json!({})),
+        Query::Budgets => return render("queries/budgets.sh.j2", serde_json::json!({"selector": "status.phase!=Succeeded"})),
     };
     Ok(fixed.to_owned())
 }
 
 fn with_certificates(name: &str) -> Result<String, String> {
-    ["certificates", name].iter().map(|name| render(&format!("steps/{name}.sh.j2"), serde_json::json!({}))).collect()
+    ["certificates", name].iter().map(|name| crate::recipe::steps::body(name, serde_json::json!({}))).collect()
 }

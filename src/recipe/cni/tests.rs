@@ -167,7 +167,7 @@ impl Site {
     /// Whether the step went well, and what it said.
     fn run(&self, cluster: &Cluster, source: Source<'_>) -> (bool, String) {
         let prelude = json!({"step": "cni", "hash": "h", "run": "r", "take": "no", "factor": 1});
-        let prelude = render("steps/prelude.sh.j2", prelude).unwrap();
+        let prelude = render("lib/prelude.sh.j2", prelude).unwrap();
         let body = script(cluster, source, &self.path("cni")).unwrap();
         let kube = format!("kube() {{ printf '%s\\n' \"$*\" >>{}; }}", self.path("calls"));
         let text = format!("{prelude}\nDIR={}\n{kube}\n{body}\nmain </dev/null", self.path("state"));

@@ -10,7 +10,7 @@ const AT_EACH_BOOT: &str = "/var/lib/cloud/scripts/per-boot/kubewright-updates";
 /// The step that lets them in, now and after each boot. The user data could not: it is the same for every version of kubewright, or machines would be
 /// behind.
 pub fn let_in() -> Result<String, String> {
-    let script = render("security-updates.sh.j2", json!({}))?;
+    let script = render("apt/security-updates.sh.j2", json!({}))?;
     body("updates", json!({"path": AT_EACH_BOOT, "script": script}))
 }
 
