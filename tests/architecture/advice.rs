@@ -26,12 +26,14 @@ fn harmful_advice_is_worded_in_one_place() {
 }
 
 /// Programs that ask the machine or the cluster, and so may fail.
-const ASKS: [&str; 15] = [
+const ASKS: [&str; 17] = [
+    "list_images ",
+    "running_containers ",
     "kube ",
     "kubectl ",
     "system ",
     "ctr ",
-    "runtime ",
+    "\"$@\" ",
     "crictl ",
     "systemctl ",
     "here ",
@@ -46,7 +48,7 @@ const ASKS: [&str; 15] = [
 
 /// Pipelines that lose the exit code of such a program, and why an empty output does no harm there.
 const HARMLESS: [(&str, &str, &str); 21] = [
-    ("reset.sh.j2", "runtime sandboxes ls", "the tasks are listed again, and that listing must succeed"),
+    ("ctr.sh.j2", "sandboxes ls", "the tasks are listed again, and that listing must succeed"),
     ("addons.sh.j2", "create configmap", "the apply fails without input"),
     ("addons.sh.j2", "get daemonset", "it is waited for"),
     ("approve.sh.j2", "certificatesigningrequests", "nothing is approved"),
@@ -57,9 +59,9 @@ const HARMLESS: [(&str, &str, &str); 21] = [
     ("etcd-patch.sh.j2", "endpoint status", "no version is never enough"),
     ("etcd-status.sh.j2", "here ", "an empty line reads as unknown"),
     ("etcd.sh.j2", "here ", "an empty line reads as unknown"),
-    ("etcdctl.sh.j2", "images ls", "the image is pulled"),
+    ("etcdctl.sh.j2", "list_images", "the image is pulled"),
     ("host.sh.j2", "route get", "the host is refused for its address"),
-    ("host.sh.j2", "Conffiles", "the plan says that config.toml is replaced"),
+    ("dpkg.sh.j2", "Conffiles", "the plan says that config.toml is replaced"),
     ("api.sh.j2", "readyz?verbose", "it only explains a failure"),
     ("look.sh.j2", "df -P", "an empty fact reads as unknown"),
     ("restart.sh.j2", "crictl ps", "the component is restarted, or waited for"),

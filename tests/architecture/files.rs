@@ -136,8 +136,8 @@ fn everything_that_the_lab_brings_along_is_part_of_it() {
         let is_test = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("test_"));
         // the files of a Go module stand in one line, after its folder
         let of_module = name.strip_prefix("components/").and_then(|rest| rest.split_once('/')).is_some_and(|(module, file)| {
-            let (module, file) = (format!("files!(\"{module}\":"), format!("\"{file}\""));
-            lines.iter().any(|line| line.contains(&module) && line.contains(&file))
+            let (etcd, module, file) = (format!("etcd!(\"{module}\","), format!("files!(\"{module}\":"), format!("\"{file}\""));
+            lines.iter().any(|line| line.contains(&etcd) || line.contains(&module) && line.contains(&file))
         });
         let embedded = |text: &String| text.contains(&format!("../{name}\")")) && text.contains("include_str!(");
         !is_test && !of_module && !name.ends_with("README.md") && !texts.iter().any(embedded)

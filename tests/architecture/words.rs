@@ -63,7 +63,7 @@ fn only_their_own_directories_call_apt_and_containerd() {
     ];
     let mut findings = Vec::new();
     for path in files("templates") {
-        let text = read(&path.to_string_lossy());
+        let text = read(&path);
         let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
         for line in lines {
             let foreign = owners.iter().filter(|(owner, _)| !path.starts_with(owner)).flat_map(|(_, programs)| *programs);

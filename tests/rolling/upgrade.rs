@@ -156,7 +156,7 @@ fn what_is_not_well_stops_it_and_what_comes_back_does_not() {
     stopped(&|view| view.machines[1].api = Some(version(33, 0)), "no minor may be skipped");
     stopped(&|view| view.machines[4].stage = Stage::Created, "has not joined");
     stopped(&|view| view.machines[1].stage = Stage::Lost, "is gone");
-    stopped(&|view| (view.members, view.now) = (None, 1000), "etcd does not tell its members");
+    stopped(&|view| (view.members, view.now) = (None, 1000), "etcd does not list its members");
     let sick = |view: &mut View| {
         view.now = 1000;
         view.members.as_mut().unwrap()[2].healthy = Some(false);
