@@ -13,7 +13,10 @@ pub fn way(cluster: &Cluster) -> String {
         Cni::Flannel => format!("`kubewright update {} --new-network` takes it", cluster.name),
         Cni::Calico => "on a control plane, put its manifest into /etc/kubernetes/kubewright/cni/release.yaml and apply that folder with kubectl apply \
                         --server-side --force-conflicts -k; skip at most one minor".into(),
-        Cni::Cilium => "run Cilium's preflight check, then helm upgrade with the values that it has and upgradeCompatibility, one minor at a time".into(),
+        Cni::Cilium => format!(
+            "`kubewright update {} --new-network` installs a newer patch; for another minor, follow Cilium's upgrade guide first",
+            cluster.name
+        ),
         Cni::None => "follow the steps of the pod network that you installed".into(),
     }
 }
@@ -23,11 +26,14 @@ pub(super) fn move_to_new_release(builder: &mut Builder<'_>) {
     let Some(version) = builder.input.options.new_network else { return };
     let (cluster, state, plan) = (builder.input.cluster, builder.input.recorded, &mut builder.plan);
     let (what, next) = match serving(cluster, state) {
-        _ if cluster.network.cni != Cni::Flannel => ("kubewright brings only Flannel to another release", way(cluster)),
+        _ if !matches!(cluster.network.cni, Cni::Flannel | Cni::Cilium) => {
+            ("kubewright upgrades only Flannel and Cilium", way(cluster))
+        }
         Some(plane) if plan.is_empty() => {
             plan.actions = fetches(cluster, state);
             let mut action = task(NodeTask::Network, plane, plan.actions.iter().map(|action| action.id.clone()).collect());
-            action.details = vec![format!("Flannel {version}")];
+            let name = if cluster.network.cni == Cni::Cilium { "Cilium" } else { "Flannel" };
+            action.details = vec![format!("{name} {version}")];
             action.disruptive = Some("its agents restart one after the other, where they differ; pods run on".into());
             return plan.actions.push(action);
         }

@@ -45,10 +45,19 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
 
 /// The pod network's release that a new cluster gets, for one that has an older one.
 pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle>) -> Result<(), String> {
-    let (Cni::Flannel, Some((command, install))) = (cluster.network.cni, cni::step(cluster, bundle)?) else {
-        return Err("only Flannel is brought to another release".into());
+    const UNSUPPORTED: &str = "kubewright upgrades only Flannel and Cilium";
+    let (command, install) = cni::step(cluster, bundle)?.ok_or(UNSUPPORTED)?;
+    let (name, namespace, daemon_set, release) = match cluster.network.cni {
+        Cni::Flannel => ("Flannel", "kube-flannel", "kube-flannel-ds", &cni::release::FLANNEL),
+        Cni::Cilium => ("Cilium", "kube-system", "cilium", &cni::release::CILIUM),
+        Cni::Calico | Cni::None => return Err(UNSUPPORTED.into()),
     };
-    let values = json!({"version": cni::release::FLANNEL.version, "patience": rollout(cluster).as_secs()});
+    let values = json!({
+        "name": name, "namespace": namespace, "daemon_set": daemon_set, "patience": rollout(cluster).as_secs(),
+        "version": format!("v{}", release.version.trim_start_matches('v')),
+        // Another minor of Cilium needs its preflight check and `upgradeCompatibility`.
+        "patches_only": cluster.network.cni == Cni::Cilium,
+    });
     let script = install.replacen("main()", "release()", 1) + &body("network", values)?;
     list.named("network", 10 * MINUTE + rollout(cluster), command, Work::Unit(script));
     Ok(())

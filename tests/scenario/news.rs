@@ -34,11 +34,11 @@ async fn a_plan_needs_no_answer_and_a_roll_of_outdated_machines_does() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_older_pod_network_is_told_with_its_way_and_only_flannel_is_taken() {
+async fn an_older_pod_network_is_told_with_its_way_and_calico_is_not_upgraded() {
     for (cni, agent, way, code) in [
         ("flannel", "kube-flannel-ds", "--new-network", 0),
         ("calico", "calico-node", "--server-side", 5),
-        ("cilium", "cilium", "helm upgrade", 5),
+        ("cilium", "cilium", "--new-network", 0),
     ] {
         let world = World::of(&edit(EXAMPLES[1].1, "cni = \"flannel\"", &format!("cni = \"{cni}\""))).await;
         let runs = |tag: &str| {

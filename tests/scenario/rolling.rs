@@ -348,5 +348,5 @@ async fn a_cluster_that_cannot_be_rolled_says_what_to_do_instead() {
 
     let world = behind(SMALL).await;
     world.nodes.inner.silence(&world.instance("control-plane-us-east-1a-1"));
-    let _ = world.run(&["rolling-update"]).await.expect(5).says(&["etcd does not tell its members", "kubewright validate"]);
+    let _ = world.run(&["rolling-update"]).await.expect(5).says(&["etcd does not list its members", "kubewright validate"]);
 }
