@@ -130,16 +130,21 @@ fn stamp(module: &Module) -> String {
     module.stamp.replace("VERSION", module.version).replace("MAJOR", major).replace("MINOR", minor)
 }
 
-/// A file of a dependency's own release, as it lies in Go's module cache.
+/// A file of a dependency's own release.
 pub fn asset(lab: &Lab, module: &Module, dependency: &str, file: &str) -> Result<Vec<u8>> {
+    let path = source(lab, module, dependency)?.join(file);
+    fs::read(&path).with_context(|| format!("reading {}", path.display()))
+}
+
+/// The directory of a dependency in Go's module cache.
+pub fn source(lab: &Lab, module: &Module, dependency: &str) -> Result<PathBuf> {
     let sources = sources(lab, module)?;
     let output = go(&sources).args(["mod", "download", "-json", dependency]).output().context("starting go")?;
     let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let words = answer["Error"].as_str().map_or_else(|| String::from_utf8_lossy(&output.stderr).into_owned(), str::to_owned);
     ensure!(output.status.success(), "go mod download {dependency}: {}", words.trim());
     let dir = answer["Dir"].as_str().with_context(|| format!("go mod download {dependency} names no folder"))?;
-    let path = Path::new(dir).join(file);
-    fs::read(&path).with_context(|| format!("reading {}", path.display()))
+    Ok(dir.into())
 }
 
 #[cfg(test)]

@@ -93,41 +93,31 @@ const ETCD_PROGRAMS: &[(&str, &str)] = &[
     ("go.etcd.io/etcd/etcdutl/v3", "etcdutl"),
 ];
 
-pub const ETCD: &[Module] = &[
-    Module {
-        name: "etcd",
-        version: "3.6.5",
-        files: files!("etcd": "go.mod" "go.sum"),
-        programs: ETCD_PROGRAMS,
-        stamp: "-X go.etcd.io/etcd/api/v3/version.GitSHA=lab",
-        c: false,
-        with: &[],
-        release: Some(&releases::ETCD),
-    },
-    Module {
-        name: "etcd-3.6.6",
-        version: "3.6.6",
-        files: files!("etcd-3.6.6": "go.mod" "go.sum"),
-        programs: ETCD_PROGRAMS,
-        stamp: "-X go.etcd.io/etcd/api/v3/version.GitSHA=lab",
-        c: false,
-        with: &[],
-        release: Some(&releases::ETCD),
-    },
-    OLD_ETCD,
-];
+macro_rules! etcd {
+    ($module:literal, $version:literal) => {
+        Module {
+            name: $module,
+            version: $version,
+            files: files!($module: "go.mod" "go.sum"),
+            programs: ETCD_PROGRAMS,
+            stamp: "-X go.etcd.io/etcd/api/v3/version.GitSHA=lab",
+            c: false,
+            with: &[],
+            release: Some(&releases::ETCD),
+        }
+    };
+}
 
-/// That of Kubernetes 1.34.0, for tests of its image.
-const OLD_ETCD: Module = Module {
-    name: "etcd-3.6.4",
-    version: "3.6.4",
-    files: files!("etcd-3.6.4": "go.mod" "go.sum"),
-    programs: ETCD_PROGRAMS,
-    stamp: "-X go.etcd.io/etcd/api/v3/version.GitSHA=lab",
-    c: false,
-    with: &[],
-    release: Some(&releases::ETCD),
-};
+/// Those of Kubernetes 1.34, 1.35 and 1.34.0, then those of conda-forge's patches of 1.29 to 1.33.
+pub const ETCD: &[Module] = &[
+    etcd!("etcd", "3.6.5"),
+    etcd!("etcd-3.6.6", "3.6.6"),
+    etcd!("etcd-3.6.4", "3.6.4"),
+    etcd!("etcd-3.5.12", "3.5.12"),
+    etcd!("etcd-3.5.15", "3.5.15"),
+    etcd!("etcd-3.5.16", "3.5.16"),
+    etcd!("etcd-3.5.21", "3.5.21"),
+];
 
 pub const COREDNS: &[Module] = &[
     Module {
@@ -277,8 +267,41 @@ pub const CLOUD_CONTROLLERS: &[Module] = &[
     },
 ];
 
+/// The release that kubewright pins.
+pub const CILIUM: Module = Module {
+    name: "cilium",
+    version: "1.19.6",
+    files: files!("cilium": "go.mod" "go.sum"),
+    programs: &[
+        ("github.com/cilium/cilium/daemon", "cilium-agent"),
+        ("github.com/cilium/cilium/operator", "cilium-operator-generic"),
+        ("github.com/cilium/cilium/cilium-dbg", "cilium-dbg"),
+        ("github.com/cilium/cilium/cilium-health", "cilium-health"),
+        ("github.com/cilium/cilium/cilium-health/responder", "cilium-health-responder"),
+        ("github.com/cilium/cilium/plugins/cilium-cni", "cilium-cni"),
+        ("github.com/cilium/cilium/tools/mount", "cilium-mount"),
+        ("github.com/cilium/cilium/tools/sysctlfix", "cilium-sysctlfix"),
+    ],
+    stamp: "-X github.com/cilium/cilium/pkg/version.ciliumVersion=VERSION",
+    c: false,
+    with: &[],
+    release: None,
+};
+
+/// The release that kubewright pins.
+pub const HELM: Module = Module {
+    name: "helm",
+    version: "3.18.4",
+    files: files!("helm": "go.mod" "go.sum"),
+    programs: &[("helm.sh/helm/v3/cmd/helm", "helm")],
+    stamp: "-X helm.sh/helm/v3/internal/version.version=vVERSION",
+    c: false,
+    with: &[],
+    release: None,
+};
+
 /// What every Kubernetes version of the lab shares.
-pub const SHARED: &[&Module] = &[&FLANNEL, &FLANNEL_CNI, &CRICTL, &TOOLBOX];
+pub const SHARED: &[&Module] = &[&FLANNEL, &FLANNEL_CNI, &TOOLBOX];
 
 impl Module {
     pub fn has(&self, program: &str) -> bool {
@@ -291,8 +314,8 @@ mod tests {
     use super::*;
 
     fn modules() -> impl Iterator<Item = &'static Module> {
-        let own = KUBERNETES.iter().flat_map(|module| module.with.iter().copied());
-        KUBERNETES.iter().chain(own).chain(SHARED.iter().copied()).chain([&CONFORMANCE, &OLD_ETCD, &CONTAINERD])
+        let single = [&CRICTL, &CONFORMANCE, &CONTAINERD, &CILIUM, &HELM];
+        KUBERNETES.iter().chain(ETCD).chain(COREDNS).chain(SHARED.iter().copied()).chain(single)
     }
 
     fn manifest(module: &Module) -> &'static str {

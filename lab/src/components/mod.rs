@@ -15,11 +15,11 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::run;
 use crate::state::Lab;
 use build::Target;
-use catalogue::{COREDNS, ETCD, KUBERNETES, Module, SHARED};
+use catalogue::{COREDNS, CRICTL, ETCD, KUBERNETES, Module, SHARED};
 use official::Outcome;
 use releases::Project;
 
-pub use build::asset;
+pub use build::{asset, source};
 pub use official::{Servers, mirror};
 
 /// Programs by their name, with where each one lies and its version.
@@ -53,6 +53,8 @@ struct Part {
     version: String,
     release: Option<&'static Project>,
     module: Option<&'static Module>,
+    /// Another version, which is taken if this one has no module and no server can be reached.
+    substitute: Option<&'static Module>,
 }
 
 impl Part {
@@ -62,7 +64,13 @@ impl Part {
 
     fn of(project: &'static Project, modules: &'static [Module], version: &str) -> Self {
         let module = modules.iter().find(|module| module.version == version);
-        Self { version: version.to_owned(), release: Some(project), module }
+        Self { version: version.to_owned(), release: Some(project), module, substitute: None }
+    }
+
+    /// The crictl of a Kubernetes version is the first release of the same minor.
+    fn crictl(kubernetes: &str) -> Self {
+        let minor = kubernetes.rsplit_once('.').map_or(kubernetes, |(minor, _)| minor);
+        Self { substitute: Some(&CRICTL), ..Self::of(&releases::CRICTL, &[CRICTL], &format!("{minor}.0")) }
     }
 
     fn programs(&self) -> Vec<&'static str> {
@@ -83,7 +91,7 @@ impl Part {
 
 impl From<&'static Module> for Part {
     fn from(module: &'static Module) -> Self {
-        Self { version: module.version.to_owned(), release: module.release, module: Some(module) }
+        Self { version: module.version.to_owned(), release: module.release, module: Some(module), substitute: None }
     }
 }
 
@@ -93,6 +101,7 @@ enum Way {
     Release,
     Conda,
     Module,
+    Substitute,
 }
 
 /// Programs, and what changes with each byte of them.
@@ -110,7 +119,7 @@ pub fn of(lab: &Lab, servers: &Servers, version: &str, only: &[String]) -> Resul
     let named = |program: &str| only.is_empty() || only.iter().any(|name| name == program);
     let kubernetes = Part::kubernetes(version);
     let below: Vec<&str> = [releases::ETCD, releases::COREDNS].iter().flat_map(|project| project.programs).copied().collect();
-    let shared: Vec<Part> = SHARED.iter().map(|module| Part::from(*module)).collect();
+    let shared: Vec<Part> = SHARED.iter().map(|module| Part::from(*module)).chain([Part::crictl(version)]).collect();
     let known: Vec<&str> = [&kubernetes].into_iter().chain(&shared).flat_map(Part::programs).chain(below.clone()).collect();
     if let Some(name) = only.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("there is no program {name} among the components");
@@ -179,7 +188,8 @@ fn below_of(images: &str) -> Result<[Part; 2]> {
         check_version(version).with_context(|| format!("kubeadm names {name}:{tag}"))?;
         anyhow::Ok(version.to_owned())
     };
-    Ok([Part::of(&releases::ETCD, ETCD, &tag("/etcd")?), Part::of(&releases::COREDNS, COREDNS, &tag("/coredns")?)])
+    let coredns = Part { substitute: COREDNS.first(), ..Part::of(&releases::COREDNS, COREDNS, &tag("/coredns")?) };
+    Ok([Part::of(&releases::ETCD, ETCD, &tag("/etcd")?), coredns])
 }
 
 impl Components {
@@ -205,6 +215,11 @@ impl Components {
                     self.programs.0.insert(program, (conda::path(lab, project, &part.version, program), part.version.clone()));
                 }
                 self.keys.push(format!("{} {} of conda-forge", project.name, part.version));
+            }
+            (Way::Substitute, Some(project), _) => {
+                let module = part.substitute.context("no substitute")?;
+                eprintln!("{} {} cannot be fetched or built: {} stands in for it", project.name, part.version, module.version);
+                self.add(lab, servers, &Part::from(module), only)?;
             }
             (_, _, Some(module)) => {
                 for target in targets(part, &wanted) {
@@ -248,6 +263,9 @@ fn way(lab: &Lab, servers: &Servers, part: &Part, wanted: &[&'static str]) -> Re
         && conda::take(micromamba, lab, project, &part.version)?
     {
         return Ok(Way::Conda);
+    }
+    if !builds && part.substitute.is_some() {
+        return Ok(Way::Substitute);
     }
     ensure!(builds, "{what} is not in the cache, the lab has no module to build it from{}, and {why}", built_of(project));
     Ok(Way::Module)

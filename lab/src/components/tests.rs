@@ -3,7 +3,6 @@
 use std::fs;
 use std::net::TcpListener;
 
-use super::catalogue::CRICTL;
 use super::*;
 
 /// A folder of its own and a server that nobody can reach.
@@ -67,6 +66,18 @@ fn a_version_without_a_module_needs_a_server() {
             }
         }
         assert_eq!(way(lab, servers, &Part::kubernetes("1.29.6"), &["kubeadm"]).unwrap(), Way::Module);
+    });
+}
+
+#[test]
+fn without_a_server_crictl_and_coredns_of_other_minors_get_a_substitute_and_etcd_does_not() {
+    with_lab("substitute", |lab, servers| {
+        let way_of = |part: &Part| way(lab, servers, part, &part.programs());
+        assert_eq!(way_of(&Part::crictl("1.34.3")).unwrap(), Way::Module);
+        assert_eq!(way_of(&Part::crictl("1.29.4")).unwrap(), Way::Substitute);
+        let [etcd, coredns] = below_of("r/etcd:3.5.9-0\nr/coredns/coredns:v1.11.1").unwrap();
+        assert_eq!(way_of(&coredns).unwrap(), Way::Substitute);
+        assert!(way_of(&etcd).is_err());
     });
 }
 

@@ -13,10 +13,6 @@ pub const PAUSE: [&str; 3] = ["registry.k8s.io/pause:3.10.1", "registry.k8s.io/p
 const TOOLBOX: &str = "lab.local/toolbox:1";
 
 const LIBC: &str = "/lib/x86_64-linux-gnu/libc.so.6";
-const XTABLES: &str = "/usr/sbin/xtables-nft-multi";
-const XTABLES_NAMES: [&str; 6] =
-    ["iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"];
-const XTABLES_EXTENSIONS: &str = "/usr/lib/x86_64-linux-gnu/xtables";
 
 /// What images are made from.
 pub struct Sources<'a> {
@@ -33,9 +29,9 @@ pub fn all(version: &str, from: &Sources) -> Result<Vec<(String, Image)>> {
     let named = components::images(from.programs.path("kubeadm")?, version)?;
     let mut images = Vec::new();
     for name in named.lines() {
-        let (path, tag) = name.rsplit_once(':').with_context(|| format!("{name} has no tag"))?;
+        let (path, _) = name.rsplit_once(':').with_context(|| format!("{name} has no tag"))?;
         let short = path.rsplit('/').next().unwrap_or(path);
-        images.push((short.to_owned(), of_kubeadm(short, name, tag, from)?));
+        images.push((short.to_owned(), of_kubeadm(short, name, from)?));
     }
     ensure!(images.len() >= 7, "kubeadm {version} names fewer images than a cluster needs:\n{named}");
     for name in named_in(from.network) {
@@ -69,17 +65,14 @@ fn has_etcdutl(etcd: &str) -> bool {
     }
 }
 
-fn of_kubeadm(short: &str, name: &str, tag: &str, from: &Sources) -> Result<Image> {
+fn of_kubeadm(short: &str, name: &str, from: &Sources) -> Result<Image> {
     let at = |image: Image, program: &str| -> Result<Image> {
         // conda-forge's builds are position-independent, and so need the dynamic loader.
         image.file(from.programs.path(program)?, &format!("/usr/local/bin/{program}")).system(from.system, &[LIBC])
     };
     Ok(match short {
         "etcd" => etcd(name, from.programs)?,
-        "coredns" => {
-            built("CoreDNS", from.programs.version("coredns")?, tag.trim_start_matches('v'))?;
-            Image::new(&[name], &["/coredns"]).file(from.programs.path("coredns")?, "/coredns")
-        }
+        "coredns" => Image::new(&[name], &["/coredns"]).file(from.programs.path("coredns")?, "/coredns"),
         "pause" => {
             let mut names = PAUSE.to_vec();
             names.extend((!PAUSE.contains(&name)).then_some(name));
@@ -87,7 +80,7 @@ fn of_kubeadm(short: &str, name: &str, tag: &str, from: &Sources) -> Result<Imag
         }
         "kube-proxy" => {
             let image = at(Image::new(&[name], &["/usr/local/bin/kube-proxy"]), "kube-proxy")?;
-            packet_filter(image, from.system)?.system(from.system, &["/usr/sbin/conntrack", "/usr/sbin/nft"])?
+            image.packet_filter(from.system)?.system(from.system, &["/usr/sbin/conntrack", "/usr/sbin/nft"])?
         }
         program => at(Image::new(&[name], &[&format!("/usr/local/bin/{program}")]), program)?,
     })
@@ -104,19 +97,13 @@ fn of_network(short: &str, name: &str, from: &Sources) -> Result<Image> {
     match short {
         "flannel" => {
             let image = Image::new(&[name], &["/opt/bin/flanneld"]).file(from.programs.path("flanneld")?, "/opt/bin/flanneld");
-            packet_filter(image, from.system)?.system(from.system, &["/usr/bin/cp", "/usr/sbin/nft"])
+            image.packet_filter(from.system)?.system(from.system, &["/usr/bin/cp", "/usr/sbin/nft"])
         }
         "flannel-cni-plugin" => Image::new(&[name], &["/flannel"])
             .file(from.programs.path("flannel")?, "/flannel")
             .system(from.system, &["/usr/bin/cp"]),
         other => bail!("the pod network's manifest asks for an image that the lab does not make: {other}"),
     }
-}
-
-fn packet_filter(image: Image, system: &Path) -> Result<Image> {
-    let image = image.system(system, &[XTABLES])?.system_folder(system, XTABLES_EXTENSIONS)?;
-    let link = |image: Image, name: &&str| image.link(&format!("/usr/sbin/{name}"), "xtables-nft-multi");
-    Ok(XTABLES_NAMES.iter().fold(image, link))
 }
 
 /// The images that a manifest names, each once.

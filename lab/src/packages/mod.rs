@@ -11,7 +11,6 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::components::catalogue::CRICTL;
 use crate::kubernetes::Release;
 use crate::state::Lab;
 use crate::{digest, run};
@@ -31,8 +30,6 @@ pub fn mirror() -> String {
 const REVISION: &str = "1.1";
 /// As the community's repository has it; the plugins themselves are Debian's.
 const CNI_VERSION: &str = "1.7.1";
-/// What kubelet's official package needs of Debian, all of it in the base image.
-const KUBELET_NEEDS: &str = "iptables (>= 1.4.21), kubernetes-cni (>= 1.2.0), mount, util-linux";
 const UNIT: &str = include_str!("../../stand-ins/kubelet.service");
 /// kubeadm's own drop-in; kubewright's comes over it.
 const DROP_IN: &str = include_str!("../../base/10-kubeadm.conf");
@@ -41,8 +38,7 @@ const DROP_IN: &str = include_str!("../../base/10-kubeadm.conf");
 pub fn provide(lab: &Lab, release: &Release) -> Result<()> {
     let start = Instant::now();
     let debs = assemble(lab, release)?;
-    let minor = release.version.rsplit_once('.').context("a version has three numbers")?.0;
-    let folder = lab.packages().join(format!("core:/stable:/v{minor}/deb"));
+    let folder = lab.packages().join(format!("core:/stable:/v1.{}/deb", minor(release)?));
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
     }
@@ -61,6 +57,19 @@ pub fn provide(lab: &Lab, release: &Release) -> Result<()> {
     fs::write(lab.packages_key(), format!("{fingerprint}\n"))?;
     eprintln!("apt repository of Kubernetes {} at {} ({:.1} s)", release.version, mirror(), start.elapsed().as_secs_f64());
     Ok(())
+}
+
+fn minor(release: &Release) -> Result<u32> {
+    release.version.split('.').nth(1).and_then(|minor| minor.parse().ok()).context("a version has three numbers")
+}
+
+/// From 1.32 on the community's packages name neither cri-tools nor kubernetes-cni. Returns what kubeadm and the kubelet depend on.
+fn dependencies(minor: u32) -> [&'static str; 2] {
+    if minor < 32 {
+        ["cri-tools (>= 1.28.0)", "iptables (>= 1.4.21), kubernetes-cni (>= 1.2.0), mount, util-linux"]
+    } else {
+        ["", "iptables (>= 1.4.21), mount, util-linux"]
+    }
 }
 
 /// The text that is signed: what the lists of packages have to be.
@@ -94,23 +103,26 @@ fn assemble(lab: &Lab, release: &Release) -> Result<Vec<PathBuf>> {
     }
     ensure!(!cni.is_empty(), "the base image has no CNI plugins");
     let package = |name, version: &str, needs, files| Package { name, version: version.to_owned(), needs, files };
+    let [kubeadm_needs, kubelet_needs] = dependencies(minor(release)?);
     let packages = [
         package(
             "kubelet",
             &version,
-            KUBELET_NEEDS,
+            kubelet_needs,
             vec![
                 program("kubelet")?,
                 text("kubelet.service", "usr/lib/systemd/system/kubelet.service", UNIT)?,
                 text("kubelet-keep", "etc/kubernetes/manifests/.kubelet-keep", "")?,
+                text("kubelet-keep", "var/lib/kubelet/.kubelet-keep", "")?,
+                text("kubelet.env", "etc/default/kubelet", "KUBELET_EXTRA_ARGS=\n")?,
             ],
         ),
-        package("kubeadm", &version, "cri-tools (>= 1.30.0)", {
+        package("kubeadm", &version, kubeadm_needs, {
             let path = "usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf";
             vec![program("kubeadm")?, text("10-kubeadm.conf", path, DROP_IN)?]
         }),
         package("kubectl", &version, "", vec![program("kubectl")?]),
-        package("cri-tools", &format!("{}-{REVISION}", CRICTL.version), "", vec![program("crictl")?]),
+        package("cri-tools", &format!("1.{}.0-{REVISION}", minor(release)?), "", vec![program("crictl")?]),
         package("kubernetes-cni", &format!("{CNI_VERSION}-{REVISION}"), "", cni),
     ];
     packages.iter().map(|package| package.build(&folder)).collect()

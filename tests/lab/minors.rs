@@ -1,0 +1,96 @@
+//! Every minor from 1.29 to 1.35 on real Kubernetes, installed from the lab's apt repository.
+
+use libtest_mimic::Trial;
+
+use crate::cluster::{Cluster, MINIMAL, Spec};
+use crate::hosts::{applied, done, restores};
+use crate::lab::{self, Lab};
+use crate::machine::machines;
+use crate::settings::with;
+use crate::upgrade::{TO, on_cgroup_v1};
+
+/// Up to 1.34 these are the patches that conda-forge has.
+const VERSIONS: [&str; 7] = ["1.29.4", "1.30.3", "1.31.4", "1.32.3", "1.33.4", "1.34.3", TO];
+
+pub fn trials() -> Vec<Trial> {
+    let trial = |name: String, test: fn(&Lab, &str), version: &'static str| {
+        Trial::test(name, move || lab::run(|lab| test(Restored(lab).0, version)))
+    };
+    let each = VERSIONS.map(|version| trial(format!("minors::{version}_is_created_changed_renewed_and_restored"), runs, version));
+    each.into_iter().chain([trial("minors::one_cluster_is_upgraded_through_all".into(), upgrades, VERSIONS[0])]).collect()
+}
+
+/// Gives the lab its own version of Kubernetes back when a test ends.
+struct Restored<'a>(&'a Lab);
+
+impl Drop for Restored<'_> {
+    fn drop(&mut self) {
+        provide(self.0, &self.0.kubernetes());
+    }
+}
+
+/// The repository gets this version's packages, and new machines get its images. The first time takes minutes.
+fn provide(lab: &Lab, version: &str) {
+    assert!(lab.command(&["up", "--kubernetes", version]).status().expect("the lab").success(), "the lab has no {version}");
+}
+
+fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
+    provide(lab, version);
+    let repository = &lab.json(&["status", "-o", "json"])["packages"];
+    let cluster = Cluster::real(lab, "minor", false);
+    let spec = if version == TO { on_cgroup_v1(&cluster.spec(MINIMAL)) } else { cluster.spec(MINIMAL) }.0;
+    let (spec, _) = spec.split_once("[packages]").expect("the lab's packages");
+    let spec =
+        Spec(format!("{spec}[packages]\nmirror = {}\nsigning_key = {}\n", repository["mirror"], repository["signing_key"]))
+            .set("schema", "kubernetes", &format!("{version:?}"))
+            // Machines cannot download Flannel here. Its manifest is applied below, and has this network.
+            .set("[network]", "cni", "\"none\"")
+            .set("[network]", "pods", "\"10.244.0.0/16\"");
+    applied(&cluster, "create", &spec, &[]);
+    cluster.kubeconfig();
+    cluster.kubectl(&["apply", "-f", &cluster.bundle().join("manifests/flannel.yml").display().to_string()]);
+    cluster.ok(&["validate", "--wait", "5m"]);
+    (cluster, spec)
+}
+
+fn assert_runs(cluster: &Cluster<'_>, version: &str) {
+    cluster.ok(&["validate", "--wait", "5m", "--network"]).says(&["Pods reach each other"]);
+    let kubelets = cluster.kubectl(&["get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"]);
+    assert_eq!(kubelets, format!("v{version} v{version}"));
+    let server = cluster.kubectl(&["get", "--raw", "/version"]);
+    assert!(server.contains(&format!("\"v{version}\"")), "{server}");
+    cluster.ok(&["update", "--detailed-exitcode"]);
+}
+
+fn runs(lab: &Lab, version: &str) {
+    let (cluster, spec) = create(lab, version);
+    applied(&cluster, "update", &with(&spec, "[controller_manager]", "extra_args = { node-monitor-period = \"6s\" }"), &[]);
+    machines(lab)[0].sh("grep -a node-monitor-period=6s /proc/$(pgrep -xo kube-controller)/cmdline");
+    let serial = || machines(lab)[0].sh("openssl s_client -connect 127.0.0.1:6443 </dev/null | openssl x509 -noout -serial");
+    let before = serial();
+    done(&cluster, &["certs", "renew"], &[]);
+    assert_ne!(serial(), before);
+    restores(&cluster, &[]);
+    assert_runs(&cluster, version);
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
+}
+
+fn upgrades(lab: &Lab, first: &str) {
+    let (cluster, mut spec) = create(lab, first);
+    cluster.kubectl(&["create", "secret", "generic", "first", "--from-literal=word=kept"]);
+    for version in &VERSIONS[1..] {
+        if *version == TO {
+            applied(&cluster, "update", &on_cgroup_v1(&spec), &[]);
+        }
+        spec = spec.set("schema", "kubernetes", &format!("{version:?}"));
+        provide(lab, version);
+        // The lab has no registry to pull from.
+        for image in std::fs::read_dir(cluster.bundle().join("images")).expect("images").flatten() {
+            machines(lab).iter().for_each(|machine| machine.import(&image.path()));
+        }
+        done(&cluster, &["upgrade", "--to", version], &[]).says(&[&format!("Upgraded to {version}")]);
+        assert_runs(&cluster, version);
+        assert_eq!(cluster.kubectl(&["get", "secret", "first", "-o", "jsonpath={.data.word}"]), "a2VwdA==");
+    }
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
+}
