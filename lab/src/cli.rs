@@ -118,6 +118,9 @@ enum Command {
         /// In `bundle-addons-VERSION`, with the cloud controller, the EBS driver and metrics-server
         #[arg(long, conflicts_with_all = ["stand_ins", "beside"])]
         addons: bool,
+        /// In `bundle-cilium-VERSION`, with Cilium and Helm
+        #[arg(long, conflicts_with_all = ["stand_ins", "beside", "addons"])]
+        cilium: bool,
     },
     /// Fetch Kubernetes' programs, or build them from source, and print where they are
     Components {
@@ -202,11 +205,12 @@ pub fn run() -> Result<ExitCode> {
         Command::Fault(command) => fault::run(&lab, command)?,
         Command::Limits(limits) => limits::run(&lab, &limits)?,
         Command::Iam(command) => iam::run(&lab, command)?,
-        Command::Bundle { kubernetes, stand_ins, beside, addons } => {
+        Command::Bundle { kubernetes, stand_ins, beside, addons, cilium } => {
             let kind = match (stand_ins, beside) {
                 (true, _) => bundle::Kind::StandIns,
                 (_, true) => bundle::Kind::Beside,
                 _ if addons => bundle::Kind::Addons,
+                _ if cilium => bundle::Kind::Cilium,
                 _ => bundle::Kind::Real,
             };
             bundle::run(&lab, &servers, &kubernetes, kind)?;

@@ -1,6 +1,7 @@
 //! `lab bundle`: an air-gapped bundle as the product reads it, with real components or with stand-ins.
 
 mod addons;
+mod cilium;
 mod stand_ins;
 
 use std::fs;
@@ -29,6 +30,8 @@ pub enum Kind {
     Beside,
     /// The same with what kubewright's features run.
     Addons,
+    /// The same with Cilium and Helm.
+    Cilium,
     StandIns,
 }
 
@@ -46,12 +49,15 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
         let dir = match kind {
             Kind::Beside => lab.bundle_of(version),
             Kind::Addons => lab.bundle_of(&format!("addons-{version}")),
+            Kind::Cilium => lab.bundle_of(&format!("cilium-{version}")),
             _ => lab.bundle(),
         };
         let dir = empty(&dir)?;
         fill(&release, &dir)?;
-        if kind == Kind::Addons {
-            addons::fill(lab, servers, &dir, version)?;
+        match kind {
+            Kind::Addons => addons::fill(lab, servers, &dir, version)?,
+            Kind::Cilium => cilium::fill(lab, servers, &dir)?,
+            Kind::Real | Kind::Beside | Kind::StandIns => {}
         }
         (dir, "bundle of")
     };

@@ -1,6 +1,5 @@
 //! `lab conformance`: Kubernetes' own tests, and the images that run in their pods, kept in the cache.
 
-mod debian;
 mod images;
 
 use std::fs;
@@ -11,9 +10,12 @@ use anyhow::{Context, Result, ensure};
 
 use crate::components::catalogue::CONFORMANCE;
 use crate::components::{self, Programs, Servers};
+use crate::image::debian;
 use crate::state::Lab;
 use crate::{digest, run};
 
+/// From Debian 13: the busybox of Debian 12 crashes where `wget` gets a time limit.
+const PACKAGES: &str = "busybox-static,bash,curl,netcat-openbsd,bind9-dnsutils,bind9-host,iproute2";
 /// What runs the tests.
 const RUNNERS: [&str; 3] = ["e2e_kubeadm.test", "e2e.test", "ginkgo"];
 
@@ -36,7 +38,7 @@ pub fn print(lab: &Lab, servers: &Servers, version: &str) -> Result<()> {
 /// How images are made is a part of what they are.
 const RECIPE: [&str; 5] = [
     include_str!("images.rs"),
-    include_str!("debian.rs"),
+    PACKAGES,
     include_str!("../../base/sh.c"),
     include_str!("../image/mod.rs"),
     include_str!("../image/system.rs"),
@@ -54,7 +56,7 @@ fn archives(lab: &Lab, servers: &Servers, programs: &Programs) -> Result<Vec<Pat
             fs::remove_dir_all(&folder)?; // half a run's, or of other parts
         }
         fs::create_dir_all(&folder)?;
-        let (debian, shell) = (debian::root(lab)?, shell(lab)?);
+        let (debian, shell) = (debian::root(&lab.cache().join("conformance"), "trixie", PACKAGES)?, shell(lab)?);
         let start = Instant::now();
         eprint!("  images of Kubernetes' tests ... ");
         let from = images::Sources { lab, programs, etcd: &etcd, debian: &debian, shell: &shell };

@@ -1,6 +1,7 @@
 //! Container images from scratch, as the archive that `docker save` writes and `ctr images import` reads: one layer,
 //! not compressed, the same bytes for the same files.
 
+pub mod debian;
 mod system;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,8 @@ enum Entry {
     File(PathBuf),
     /// A program that runs as its owner, root.
     Setuid(PathBuf),
-    Text(String),
+    /// A file's content and mode.
+    Text(String, u32),
     Link(String),
     Folder(u32),
 }
@@ -50,7 +52,7 @@ impl Image {
         for (folder, mode) in [("tmp", 0o1777), ("run", 0o755), ("var", 0o755), ("etc", 0o755)] {
             entries.insert(folder.to_owned(), Entry::Folder(mode));
         }
-        entries.insert("etc/passwd".into(), Entry::Text(PASSWD.to_owned()));
+        entries.insert("etc/passwd".into(), Entry::Text(PASSWD.to_owned(), 0o644));
         Self {
             names: owned(names),
             entry_point: owned(entry_point),
@@ -86,8 +88,22 @@ impl Image {
     }
 
     pub fn text(mut self, path: &str, text: &str) -> Self {
-        self.insert(path, Entry::Text(text.to_owned()));
+        self.insert(path, Entry::Text(text.to_owned(), 0o644));
         self
+    }
+
+    pub fn script(mut self, path: &str, text: &str) -> Self {
+        self.insert(path, Entry::Text(text.to_owned(), 0o755));
+        self
+    }
+
+    /// Every file below a directory of this machine, below `path` in the image.
+    pub fn tree(mut self, from: &Path, path: &str) -> Result<Self> {
+        for entry in fs::read_dir(from).with_context(|| format!("reading {}", from.display()))?.flatten() {
+            let (from, path) = (entry.path(), format!("{path}/{}", entry.file_name().to_string_lossy()));
+            self = if from.is_dir() { self.tree(&from, &path)? } else { self.file(&from, &path) };
+        }
+        Ok(self)
     }
 
     pub fn folder(mut self, path: &str) -> Self {
@@ -157,7 +173,9 @@ fn append<W: Write>(builder: &mut Builder<W>, path: &str, entry: &Entry) -> Resu
             };
             builder.append_data(&mut header(EntryType::Regular, mode, metadata.len()), path, &mut file)?;
         }
-        Entry::Text(text) => append_bytes(builder, path, text.as_bytes())?,
+        Entry::Text(text, mode) => {
+            builder.append_data(&mut header(EntryType::Regular, *mode, text.len() as u64), path, text.as_bytes())?
+        }
         Entry::Link(target) => builder.append_link(&mut header(EntryType::Symlink, 0o777, 0), path, target)?,
         Entry::Folder(mode) => {
             builder.append_data(&mut header(EntryType::Directory, *mode, 0), format!("{path}/"), std::io::empty())?;

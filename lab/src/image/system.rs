@@ -8,7 +8,17 @@ use anyhow::{Context, Result, ensure};
 use super::{Entry, Image};
 use crate::run;
 
+const XTABLES_NAMES: [&str; 6] =
+    ["iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"];
+
 impl Image {
+    /// iptables of the system at `root`, with its extensions.
+    pub fn packet_filter(self, root: &Path) -> Result<Self> {
+        let image =
+            self.system(root, &["/usr/sbin/xtables-nft-multi"])?.system_folder(root, "/usr/lib/x86_64-linux-gnu/xtables")?;
+        Ok(XTABLES_NAMES.iter().fold(image, |image, name| image.link(&format!("/usr/sbin/{name}"), "xtables-nft-multi")))
+    }
+
     /// Programs of the system at `root`, at the same paths, with every library that ldd names.
     pub fn system(mut self, root: &Path, programs: &[&str]) -> Result<Self> {
         let programs: Vec<String> = programs.iter().map(|program| (*program).to_owned()).collect();
