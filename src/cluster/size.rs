@@ -19,14 +19,14 @@ impl Cluster {
     /// What a machine of the group lacks, unless the spec ignores the check of that name.
     pub fn too_small(&self, group: &InstanceGroup, cpus: u64, memory_mib: u64) -> Vec<Diagnostic> {
         let (least_cpus, least_memory, role) = match group.role {
-            Role::ControlPlane => (CONTROL_PLANE.0, CONTROL_PLANE.1, "control plane"),
+            Role::ControlPlane => (CONTROL_PLANE.0, CONTROL_PLANE.1, "control-plane node"),
             Role::Node => (1, NODE_MEMORY, "node"),
             Role::Etcd => (1, NODE_MEMORY, "member of etcd"),
             Role::Bastion => return vec![],
         };
         let checks = [
             ("NumCPU", cpus < least_cpus, format!("{cpus} CPU is too few for a {role} ({least_cpus})")),
-            ("Mem", memory_mib < least_memory, format!("{memory_mib} MiB of memory are too few for a {role} ({least_memory})")),
+            ("Mem", memory_mib < least_memory, format!("{memory_mib} MiB of memory is too little for a {role} ({least_memory})")),
         ];
         let failed = checks.into_iter().filter(|(check, fails, _)| *fails && !self.ignores(group, check));
         let machine = match group.machines {

@@ -204,7 +204,7 @@ fn public_key_line(ssh: &SshKeys, around: &Surroundings, findings: &mut Findings
                 }
                 Err(reason) => {
                     Err(Fault::new(Code::PublicKey, format!("the public key {} cannot be read: {reason}", quoted(&path.0)))
-                        .help("`ssh-keygen -t ed25519` makes a pair; then name the file that ends with .pub"))
+                        .help("`ssh-keygen -t ed25519` generates a key pair; then name the file that ends with .pub"))
                 }
             }
         }
@@ -238,8 +238,8 @@ fn packages(keys: &PackageKeys, around: &Surroundings, findings: &mut Findings) 
             if let Err(reason) = around.files.read(&folder.join("VERSION")) {
                 let message = format!("there is no bundle in {}: its file VERSION cannot be read: {reason}", quoted(&named));
                 let fault = Fault::new(Code::Packages, message).help(
-                    "make the bundle first; or say where it is: --bundle DIR; or leave [packages] out: then packages come from the apt \
-                     repository",
+                    "create the bundle first (kubewright bundle create -f FILE); or give its path: --bundle DIR; or remove \
+                        [packages], so that packages come from the apt repository",
                 );
                 findings.error(&at.span, fault);
                 return None;
@@ -264,7 +264,7 @@ fn signing_key(at: &At<PathText>, around: &Surroundings, findings: &mut Findings
 pub(super) fn resolve(path: &PathText, span: &Span, around: &Surroundings, findings: &mut Findings) -> Option<PathBuf> {
     let found = place(&path.0, around.base, around.files.home().as_deref());
     if found.is_none() {
-        let message = format!("{} needs a home folder, and none is known", quoted(&path.0));
+        let message = format!("{} needs a home directory, and none is known", quoted(&path.0));
         findings.error(span, Fault::new(Code::Path, message).help("set HOME, or write the whole path"));
     }
     found

@@ -49,7 +49,7 @@ fn span(text: &str, keys: &[&str]) -> Result<Range<usize>, String> {
             _ => break,
         }
     }
-    Err(format!("its {} is no text", keys.join(".")))
+    Err(format!("its {} is not a string", keys.join(".")))
 }
 
 /// As a basic string of TOML.
@@ -84,7 +84,7 @@ mod tests {
     #[test]
     fn what_is_not_there_is_said() {
         assert_eq!(edited("name = 'x'", None).unwrap_err(), "it has no kubernetes");
-        assert_eq!(edited("kubernetes = 1", None).unwrap_err(), "its kubernetes is no text");
+        assert_eq!(edited("kubernetes = 1", None).unwrap_err(), "its kubernetes is not a string");
         assert_eq!(edited("kubernetes = '1.34.2'", Some("/b")).unwrap_err(), "it has no packages.bundle");
         assert!(edited("kubernetes = '1", None).is_err());
     }

@@ -27,19 +27,19 @@ use crate::cluster::{
 };
 
 table! {
-    /// A cluster, as kubewright builds and keeps it.
+    /// A Kubernetes cluster.
     SpecFile {
         /// Version of this file format.
         schema: SchemaVersion = required;
-        /// DNS name of the cluster; it lies in `api.dns_zone`, and the API answers at `api.<name>`. At most 53 characters.
+        /// DNS name of the cluster, inside `api.dns_zone`. The API is at `api.<name>`. At most 53 characters.
         name: ClusterName = required;
         /// Kubernetes version, all three numbers.
         kubernetes: KubernetesVersion = required;
         /// `delete cluster` refuses while this is true.
         prevent_destroy: bool = default(false);
-        /// Multiplies every time limit of work on the machines, kubeadm's included. Raise it for slow machines or links.
+        /// Multiplies every timeout on the machines, including kubeadm's. Raise it for slow machines or links.
         timeout_factor: Int<1, 20> = default(1);
-        /// Extra tags of everything that is created; at most 40 together with those of a group.
+        /// Extra tags for every AWS resource; at most 40 together with those of a group.
         tags: Map<TagKey, TagValue> = default({}) on Ec2;
         /// Where the cluster runs.
         aws: AwsKeys = required on Ec2;
@@ -51,37 +51,37 @@ table! {
         ssh: SshKeys = required;
         /// Services of type NodePort (tcp and udp 30000 to 32767).
         node_ports: NodePortKeys = default({}) on Ec2;
-        /// Where kubeadm, kubelet and the other programs come from.
+        /// Where kubeadm, the kubelet and the other binaries come from.
         packages: PackageKeys = default({});
-        /// kube-apiserver, beyond kubewright's own settings.
+        /// Extra settings for kube-apiserver.
         api_server: ComponentKeys = default({});
-        /// kube-controller-manager, beyond kubewright's own settings.
+        /// Extra settings for kube-controller-manager.
         controller_manager: ComponentKeys = default({});
-        /// kube-scheduler, beyond kubewright's own settings.
+        /// Extra settings for kube-scheduler.
         scheduler: ComponentKeys = default({});
-        /// etcd, beyond kubewright's own settings.
+        /// Extra settings for etcd.
         etcd: EtcdKeys = default({});
-        /// Fields of KubeletConfiguration (kubelet.config.k8s.io/v1beta1) of every machine, laid over kubewright's own.
+        /// Fields of KubeletConfiguration (kubelet.config.k8s.io/v1beta1) for every machine; they override kubewright's.
         kubelet: FreeFields = default({});
-        /// Fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1), laid over kubewright's own.
+        /// Fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1); they override kubewright's.
         kube_proxy: FreeFields = default({});
-        /// Fields of containerd's config.toml of every machine, laid over kubewright's own.
+        /// Fields of containerd's config.toml for every machine; they override kubewright's.
         containerd: FreeFields = default({});
-        /// How soon a node that falls silent is noticed, and loses its pods.
+        /// How soon an unresponsive node becomes NotReady, and its pods are evicted.
         lost_nodes: LostNodeKeys = default({});
         /// kubeadm's patches, for every machine that runs their target.
         patches: List<PatchKeys> = default([]);
-        /// kubeadm's preflight checks whose errors do not count, by name; never `all`.
+        /// kubeadm preflight checks whose errors are ignored, by name; `all` is refused.
         ignore_preflight_errors: List<PreflightCheck> = default([]);
-        /// Add-ons that kubewright brings along.
+        /// Built-in add-ons.
         features: FeatureKeys = default({});
         /// Manifests of your own, applied in this order after the features.
         addons: List<AddonKeys> = default([]);
-        /// IAM roles of the machines. A role is made only where a feature or a policy here needs it.
+        /// IAM roles of the machines. A role is created only if a feature or a policy needs it.
         iam: IamKeys = default({}) on Ec2;
         /// Mirrors and credentials of image registries.
         registries: List<RegistryKeys> = default([]);
-        /// Machines made alike; at least one group has the role `control-plane`.
+        /// Groups of identical machines. At least one has the role `control-plane`.
         instance_group: List<GroupKeys> = required;
     }
 }
@@ -99,32 +99,35 @@ table! {
 table! {
     /// Addresses and routes.
     NetworkKeys {
-        /// Network of the VPC, /16 to /24. Cut in 16 blocks: one subnet for each zone letter, and one for its NAT gateway and bastion.
+        /// CIDR of the VPC, /16 to /24. It is split into 16 blocks: for each zone letter one subnet, and one utility subnet for
+        /// NAT gateway and bastion.
         cidr: Cidr = default("10.20.0.0/16") on Ec2;
-        /// Addresses of pods, /8 to /24; each machine takes a /24 of it.
+        /// Pod CIDR, /8 to /24. Each node takes a /24 of it.
         pods: Cidr = default("192.168.0.0/16");
-        /// Addresses of services, /12 to /24.
+        /// Service CIDR, /12 to /24.
         services: Cidr = default("10.96.0.0/12");
-        /// Pod network; with `none` you install one yourself, and nodes stay NotReady until then.
+        /// The CNI. With `none` you install one yourself, and nodes stay NotReady until then.
         cni: Cni = default("calico");
-        /// What control planes take from each other and from nodes besides all TCP, UDP and ICMP but SSH and etcd: ports with their
-        /// protocol, such as "22/tcp" or "2379-2380/tcp", or `icmp`, `ipip` or `all`. Nodes take everything.
+        /// Extra traffic that cluster machines may send to control-plane nodes, such as "22/tcp", "2379-2380/tcp", `icmp`,
+        /// `ipip` or `all`. TCP, UDP and ICMP are open already, except SSH, and etcd from workers. Workers accept everything
+        /// from the cluster.
         ports: List<Ports> = default([]) on Ec2;
-        /// `public`: machines have public addresses. `private`: they have none, and reach out through NAT gateways.
+        /// `public`: machines have public addresses. `private`: they have none, and outbound traffic uses NAT gateways.
         topology: Reach = default("public") on Ec2;
-        /// NAT gateways of the private topology: one for each zone (default), or one for all, which is cheaper and is lost with its zone.
+        /// NAT gateways of the private topology: one per zone (default), or a single one, which is cheaper but fails with its
+        /// zone.
         nat: Nat = optional on Ec2;
-        /// A VPC that exists, by id or as `tag:KEY=VALUE`, in place of `cidr` and `nat`. Nothing of it is changed.
+        /// An existing VPC, by id or as `tag:KEY=VALUE`, instead of `cidr` and `nat`. kubewright does not change it.
         vpc: VpcName = optional on Ec2;
         /// With `vpc`: the subnets of the machines, by ids or tags; one in each zone.
         subnets: List<SubnetName> = optional on Ec2;
         /// With `vpc`: public subnets for the bastions of a private topology.
         utility_subnets: List<SubnetName> = optional on Ec2;
-        /// Interface that leads to the other hosts, such as "wg0": its address is the private address. Default: found by the routes.
+        /// The interface to the other hosts, such as "wg0". Its address is the private address. Default: found from the routes.
         interface: InterfaceName = optional on Hosts;
-        /// Smallest MTU on the way between hosts; pods get 50 less. Default: that of each host's interface.
+        /// Smallest MTU on the path between hosts; pods get 50 less. Default: that of each host's interface.
         mtu: Int<576, 9216> = optional on Hosts;
-        /// Units of systemd that start before the kubelet, such as "wg-quick@wg0.service".
+        /// systemd units that must start before the kubelet, such as "wg-quick@wg0.service".
         after: List<UnitName> = default([]) on Hosts;
     }
 }
@@ -132,17 +135,18 @@ table! {
 table! {
     /// How the Kubernetes API is reached.
     ApiKeys {
-        /// Route 53 hosted zone, which exists already, for `api.<name>`: its name, or its id where several have that name.
+        /// An existing Route 53 hosted zone for `api.<name>`: its name, or its id if several zones have that name.
         dns_zone: DnsZone = required on Ec2;
-        /// More names or addresses in the API server's certificate.
+        /// Extra names or addresses (SANs) in the API server's certificate.
         sans: List<San> = default([]);
-        /// Your own name, load balancer or address of the API, as `ADDRESS[:PORT]`. It goes into the certificate and into kubeconfigs.
+        /// Your own DNS name, load balancer or virtual IP for the API, as `ADDRESS[:PORT]`. It goes into the certificate and
+        /// into kubeconfigs.
         endpoint: Socket = optional on Hosts;
-        /// Each control plane has the address of `endpoint` on its loopback interface; you route it to them.
+        /// Each control-plane node gets the address of `endpoint` on its loopback interface; you route it to them.
         loopback: bool = default(false) on Hosts;
         /// CIDRs that may reach the API (tcp 6443). Empty: nobody outside the cluster.
         access: List<Cidr> = default([]) on Ec2;
-        /// A network load balancer in front of the control planes, with public addresses or with those of the VPC.
+        /// A Network Load Balancer (NLB) in front of the control-plane nodes, internet-facing or internal.
         load_balancer: Scheme = optional on Ec2;
     }
 }
@@ -150,23 +154,23 @@ table! {
 table! {
     /// How kubewright logs in to the machines.
     SshKeys {
-        /// Login user of hosts, and of images that are given by their ids; those of an alias have their own.
+        /// Login user of hosts, and of AMIs that are given by id. Image aliases have their own.
         user: User = optional;
         /// Port of the machines' SSH server. Default: 22; for a host, what ~/.ssh/config says.
         port: Int<1, 65535> = optional;
-        /// Public key that the machines let in: the path of an OpenSSH file, or its one line. ed25519 or RSA; on hosts also ECDSA.
+        /// The SSH public key: the path of an OpenSSH file, or the key itself. ed25519 or RSA; on hosts also ECDSA.
         public_key: KeyText = required;
         /// Path of the private key. A passphrase comes from KUBEWRIGHT_SSH_PASSPHRASE, never from here.
         private_key: PathText = optional;
         /// Use the agent at SSH_AUTH_SOCK. Default: true if there is no `private_key`.
         agent: bool = optional;
-        /// More public keys that the machines let in as the login user, each as its one OpenSSH line.
+        /// Extra public keys that may log in as the login user, each as one OpenSSH line.
         authorized_keys: List<AuthorizedKey> = default([]);
-        /// CIDRs that may reach SSH; where there is a bastion, of the bastion only. Empty: nobody.
+        /// CIDRs that may reach SSH, or the bastion if there is one. Empty: nobody.
         access: List<Cidr> = default([]) on Ec2;
         /// Which address of a machine is used. Default: that of the topology.
         address: SshAddress = optional on Ec2;
-        /// How host keys are known: from the instance's console output, or the first one seen is believed.
+        /// How host keys are verified: from the instance's console output, or by trusting the first one seen.
         host_keys: HostKeys = default("console") on Ec2;
     }
 }
@@ -180,31 +184,32 @@ table! {
 }
 
 table! {
-    /// Where kubeadm, kubelet and the other programs come from.
+    /// Where kubeadm, the kubelet and the other binaries come from.
     PackageKeys {
-        /// `apt`: the package repository of the Kubernetes minor. `bundle`: a folder that is uploaded to the machines.
+        /// `apt`: the package repository of the Kubernetes minor. `bundle`: a directory that is uploaded to the machines, for
+        /// air-gapped clusters.
         source: Source = default("apt");
         /// With `apt`: https address of a mirror of the repository.
         mirror: MirrorUrl = optional;
         /// With `mirror`: fingerprint of the key that signs it. Default: that of the community's key.
         signing_key: Fingerprint = optional;
-        /// With `apt`: a file with the ASCII-armored key that signs the repository, in place of its `Release.key`.
+        /// With `apt`: a file with the ASCII-armored key that signs the repository, instead of its `Release.key`.
         signing_key_file: PathText = optional;
-        /// With `bundle`: the folder, relative to this file.
+        /// With `bundle`: the directory, relative to this file.
         bundle: PathText = optional;
     }
 }
 
 table! {
-    /// Machines made alike.
+    /// A group of identical machines.
     GroupKeys {
         /// Name, at most 40 characters; instances are called `<name>-<zone>-<n>`, hosts `<name>.<host>`.
         name: GroupName = required;
-        /// What the machines do.
+        /// The machines' role: `node` is a worker, and `etcd` is external etcd.
         role: Role = required;
-        /// Machines that exist, in a spec without [aws].
+        /// Existing machines (bare metal or VMs), in a spec without [aws].
         hosts: List<MachineKeys> = required on Hosts;
-        /// How many machines; those that run etcd are 1, 3, 5 or 7 in all.
+        /// The number of machines. Those that run etcd must total 1, 3, 5 or 7.
         count: Int<0, 5000> = required on Ec2;
         /// Zones of this group, spread evenly. Default: all of the cluster.
         zones: List<Zone> = optional on Ec2;
@@ -222,69 +227,71 @@ table! {
         taints: List<Taint> = default([]);
         /// Of a control-plane group: its nodes also run your pods, as workers do.
         run_workloads: bool = default(false);
-        /// Extra tags of the machines and their volumes; they win over those of the cluster.
+        /// Extra tags for the instances and their volumes; they override the cluster's.
         tags: Map<TagKey, TagValue> = default({}) on Ec2;
-        /// Up to four security groups of your own, by ids or tags, beside the cluster's.
+        /// Up to four extra security groups, by id or tag.
         security_groups: List<SecurityGroupName> = default([]) on Ec2;
-        /// Name of an existing IAM instance profile, in place of the cluster's own.
+        /// Name of an existing IAM instance profile, instead of the cluster's own.
         instance_profile: Profile = optional on Ec2;
-        /// Hops that answers of the instance metadata service may travel; 1 keeps pods away from it.
+        /// Hop limit of the instance metadata service (IMDSv2); 1 blocks pods from it.
         metadata_hop_limit: Int<1, 64> = default(1) on Ec2;
         /// How machines of the group are replaced.
         rolling_update: RollingUpdateKeys = default({});
-        /// Fields of KubeletConfiguration of this group's machines, laid over those of the cluster.
+        /// Fields of KubeletConfiguration for this group; they override the cluster's.
         kubelet: FreeFields = default({});
         /// Flags of the kubelet, without their dashes.
         kubelet_args: Map<FlagName, FlagValue> = default({});
-        /// Fields of containerd's config.toml of this group's machines, laid over those of the cluster.
+        /// Fields of containerd's config.toml for this group; they override the cluster's.
         containerd: FreeFields = default({});
         /// kubeadm's patches for this group's machines.
         patches: List<PatchKeys> = default([]);
-        /// kubeadm's preflight checks whose errors do not count on this group's machines, by name; never `all`.
+        /// kubeadm preflight checks whose errors are ignored on this group's machines, by name; `all` is refused.
         ignore_preflight_errors: List<PreflightCheck> = default([]);
     }
 }
 
 table! {
-    /// A component of the control plane, beyond kubewright's own settings.
+    /// Extra settings for a control-plane component.
     ComponentKeys {
-        /// Flags, without their dashes; they win over kubewright's own.
+        /// Flags, without their dashes; they override kubewright's.
         extra_args: Map<FlagName, FlagValue> = default({});
         /// Environment variables; from Kubernetes 1.31 on.
         extra_envs: Map<EnvName, FlagValue> = default({});
-        /// Files and folders of the machine that the component's pod sees.
+        /// Files and directories of the machine to mount into the component's pod.
         extra_volumes: List<HostPathKeys> = default([]);
-        /// Files for flags to name: the name in the pod's `/etc/kubernetes/files`, and the path here. Their text is kept in the state.
+        /// Files that flags refer to: the name below the pod's `/etc/kubernetes/files`, and the local path. Their content is
+        /// stored in the state.
         files: Map<FileName, PathText> = default({});
     }
 }
 
 table! {
-    /// etcd, beyond kubewright's own settings.
+    /// Extra settings for etcd.
     EtcdKeys {
-        /// Flags, without their dashes; they win over kubewright's own.
+        /// Flags, without their dashes; they override kubewright's.
         extra_args: Map<FlagName, FlagValue> = default({});
         /// Environment variables; from Kubernetes 1.31 on.
         extra_envs: Map<EnvName, FlagValue> = default({});
-        /// How many snapshots stay in the state store, of each kind: asked for, taken before a roll or upgrade, scheduled.
+        /// How many snapshots of each kind the state store keeps: manual, before a rolling update or upgrade, and scheduled.
         snapshots_kept: Int<1, 1000> = default(10);
-        /// Control planes put a snapshot into the state bucket this often, from "5m" to "24h". Default: never.
+        /// Control-plane nodes back up etcd to the state bucket this often, from "5m" to "24h". Default: never.
         snapshot_every: Period = optional on Ec2;
     }
 }
 
 table! {
-    /// How soon a node that falls silent is noticed, and loses its pods.
+    /// How soon an unresponsive node becomes NotReady, and its pods are evicted.
     LostNodeKeys {
-        /// Silence after which a node counts as lost, from "20s" to "30m". Default: that of Kubernetes, 40 to 50 s.
+        /// Time without a heartbeat until a node is NotReady, from "20s" to "30m". Default: that of Kubernetes, 40 to 50 s.
         noticed_after: Period = optional;
-        /// Time from then until its pods are evicted; it holds for pods made afterwards. Default: that of Kubernetes, 5 min.
+        /// Time from then until its pods are evicted; it applies to pods that are created afterwards. Default: that of
+        /// Kubernetes, 5 min.
         evicted_after: Period = optional;
     }
 }
 
 table! {
-    /// A file or folder of the machine that a component's pod sees.
+    /// A file or directory of the machine to mount into a component's pod.
     HostPathKeys {
         /// Name of the volume.
         name: VolumeName = required;
@@ -292,9 +299,9 @@ table! {
         host_path: MachinePath = required;
         /// Path in the pod. Default: the same.
         mount_path: MachinePath = optional;
-        /// The pod cannot change it.
+        /// Mount it read-only.
         read_only: bool = default(true);
-        /// What has to be there, as Kubernetes' hostPath says it; empty: anything.
+        /// The hostPath type; empty: no check.
         path_type: PathType = default("");
     }
 }
@@ -304,7 +311,7 @@ table! {
     PatchKeys {
         /// What is patched.
         target: PatchTarget = required;
-        /// How the patch is to be read.
+        /// The patch type.
         kind: PatchKind = default("strategic");
         /// The patch, YAML or JSON; relative to this file.
         file: PathText = required;
@@ -314,13 +321,13 @@ table! {
 table! {
     /// Root volume.
     VolumeKeys {
-        /// Size in GiB. Default: 40 for control planes and etcd, 60 for nodes, 10 for bastions.
+        /// Size in GiB. Default: 40 for control-plane nodes and etcd, 60 for workers, 10 for bastions.
         size_gib: Int<8, 16384> = optional;
         /// EBS volume type.
         kind: VolumeKind = default("gp3");
-        /// Operations a second, not for `gp2`. Default: 3,000, or 50 for each GiB of a small `io1` or `io2`.
+        /// Provisioned IOPS, not for `gp2`. Default: 3,000, or 50 for each GiB of a small `io1` or `io2`.
         iops: Int<100, 256_000> = optional;
-        /// MiB a second, for `gp3`. Default: 125.
+        /// Throughput in MiB/s, for `gp3`. Default: 125.
         throughput: Int<125, 2000> = optional;
         /// KMS key that encrypts it: ARN, id or `alias/NAME`. Default: the account's key for EBS.
         kms_key: KmsKey = optional;
@@ -330,31 +337,32 @@ table! {
 table! {
     /// How machines of the group are replaced.
     RollingUpdateKeys {
-        /// How many new ones may be there before old ones go: a number or a share such as "25%".
+        /// How many extra machines may exist during a rolling update: a number or a percentage such as "25%".
         max_surge: Amount = default(1) on Ec2;
-        /// How many may be missing meanwhile: a number or a share such as "25%".
+        /// How many machines may be unavailable during a rolling update: a number or a percentage such as "25%".
         max_unavailable: Amount = default(0);
-        /// How long the pods of a machine may take to leave it, such as "90s" or "10m"; at most a day.
+        /// How long a drain may take, such as "90s" or "10m"; at most a day.
         drain_timeout: Period = default("10m");
-        /// What then: `stop`, or `force`, which deletes the pods that a disruption budget still keeps.
+        /// What happens after that: `stop`, or `force`, which deletes the pods that a PodDisruptionBudget still blocks.
         on_drain_timeout: DrainEnd = default("stop");
-        /// How `upgrade` brings a machine to another version: `in-place`, or `replace`, which makes a new one; control planes only in place.
+        /// How `upgrade` treats a machine: `in-place`, or `replace`, which launches a new one. Control-plane nodes are always
+        /// upgraded in place.
         upgrade: UpgradeBy = default("in-place") on Ec2;
     }
 }
 
 table! {
-    /// Add-ons that kubewright brings along.
+    /// Built-in add-ons.
     FeatureKeys {
-        /// AWS's cloud controller: Services of type LoadBalancer get a load balancer.
+        /// The AWS cloud controller manager: Services of type LoadBalancer get a load balancer.
         cloud_controller: bool = default(false) on Ec2;
-        /// The EBS CSI driver and the default class `gp3`: claims get encrypted volumes.
+        /// The EBS CSI driver and the default StorageClass `gp3`: PVCs get encrypted EBS volumes.
         volumes: bool = default(false) on Ec2;
         /// With `volumes`: the snapshot controller and the default class `ebs` for VolumeSnapshots.
         volume_snapshots: bool = default(false) on Ec2;
         /// metrics-server, for `kubectl top` and autoscalers.
         metrics_server: bool = default(false);
-        /// Images in place of the pinned ones, by the last part of their names, such as `metrics-server`.
+        /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
     }
 }
@@ -366,7 +374,7 @@ table! {
         name: AddonName = required;
         /// The manifest, relative to this file. Its text is kept in the state: at most 256 KiB, and no Secret with data.
         file: PathText = optional;
-        /// In place of `file`: the https address from which a control plane downloads it.
+        /// Instead of `file`: the https URL from which a control-plane node downloads it.
         url: MirrorUrl = optional;
         /// With `url`: its checksum.
         sha256: Sha256 = optional;
@@ -376,9 +384,9 @@ table! {
 table! {
     /// IAM roles of the machines.
     IamKeys {
-        /// ARN of the policy that limits every role of the cluster.
+        /// ARN of the permissions boundary for every role of the cluster.
         permissions_boundary: PolicyArn = optional;
-        /// ARNs of managed policies for control planes, beside what features need.
+        /// ARNs of extra managed policies for control-plane nodes.
         control_plane_policies: List<PolicyArn> = default([]);
         /// ARNs of managed policies for workers.
         node_policies: List<PolicyArn> = default([]);
@@ -386,7 +394,7 @@ table! {
 }
 
 table! {
-    /// A machine that exists.
+    /// An existing machine.
     MachineKeys {
         /// Name of its Node. The machine keeps its hostname.
         name: HostName = required;
@@ -400,13 +408,13 @@ table! {
         port: Int<1, 65535> = optional;
         /// Its public host key, as `ssh-keyscan` prints it. Default: the one in ~/.ssh/known_hosts.
         host_key: HostKey = optional;
-        /// Machine through which SSH goes, as `[USER@]ADDRESS[:PORT]`.
+        /// The SSH jump host, as `[USER@]ADDRESS[:PORT]`.
         bastion: Jump = optional;
         /// Public host key of the bastion. Default: the one in ~/.ssh/known_hosts.
         bastion_host_key: HostKey = optional;
         /// Its label topology.kubernetes.io/zone.
         zone: LabelValue = optional;
-        /// Labels beside those of the group.
+        /// Labels in addition to the group's.
         labels: Map<LabelKey, LabelValue> = default({});
     }
 }
@@ -416,7 +424,7 @@ table! {
     RegistryKeys {
         /// The registry, as images name it: "docker.io".
         name: Socket = required;
-        /// URLs that are asked before it, in this order.
+        /// Mirror URLs, which are tried first, in this order.
         mirrors: List<RegistryUrl> = default([]);
         /// Environment variable that holds `USER:PASSWORD` of the mirrors, or of the registry where it has none.
         credentials_env: EnvName = optional;

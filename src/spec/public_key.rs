@@ -65,7 +65,7 @@ pub(crate) fn one_line(contents: &str, named: &str, ground: Ground) -> Result<St
     let mut lines = contents.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let Some(Line { kind, blob, text }) = lines.next().and_then(parts) else {
         return Err(fault(format!("{} is not an OpenSSH public key", quoted(named)))
-            .help("one line such as `ssh-ed25519 AAAA... you@host`; `ssh-keygen -t ed25519` makes a pair"));
+            .help("one line such as `ssh-ed25519 AAAA... you@host`; `ssh-keygen -t ed25519` generates a key pair"));
     };
     if lines.next().is_some() {
         return Err(fault(format!("{} holds more than one key", quoted(named)))
@@ -75,8 +75,9 @@ pub(crate) fn one_line(contents: &str, named: &str, ground: Ground) -> Result<St
         let message = format!("{} is a certificate; give the key that it certifies", quoted(named));
         return Err(fault(message).help("on hosts, the certificate is found beside the private key, or in the agent"));
     }
-    check_kind(kind, &fields(&blob), ground)
-        .map_err(|message| fault(format!("{}: {message}", quoted(named))).help("`ssh-keygen -t ed25519` makes one that works"))?;
+    check_kind(kind, &fields(&blob), ground).map_err(|message| {
+        fault(format!("{}: {message}", quoted(named))).help("`ssh-keygen -t ed25519` generates one that works")
+    })?;
     Ok(text)
 }
 
@@ -92,10 +93,10 @@ fn check_kind(kind: &str, fields: &[&[u8]], ground: Ground) -> Result<(), String
             if bits >= RSA_BITS {
                 Ok(())
             } else {
-                Err(format!("an RSA key of {bits} bits is too weak; {RSA_BITS} are the least"))
+                Err(format!("an RSA key of {bits} bits is too weak; the minimum is {RSA_BITS}"))
             }
         }
-        ("ssh-ed25519" | "ssh-rsa", _) => Err("the key is cut off".into()),
+        ("ssh-ed25519" | "ssh-rsa", _) => Err("the key is truncated".into()),
         ("ssh-dss", _) => Err("DSA keys are too weak; sshd no longer takes them".into()),
         _ if ground == Ground::Hosts => {
             Err(format!("libssh2, with which kubewright logs in, cannot use a key of the type {}", quoted(kind)))

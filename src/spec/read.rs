@@ -175,7 +175,7 @@ fn no_entry(key: &str, keys: &[Key], ground: Ground) -> Fault {
 pub(crate) struct Map<K, V>(pub Vec<(At<K>, At<V>)>);
 
 impl<K: Text, V: Read> Read for Map<K, V> {
-    const WANTED: &'static str = "a table of keys and texts";
+    const WANTED: &'static str = "a table of keys and strings";
 
     fn schema() -> Json {
         json!({ "type": "object", "additionalProperties": V::schema() })
@@ -283,7 +283,7 @@ fn misplaced(name: &str, ground: Ground) -> Fault {
     let is = match (ground, name) {
         (Ground::Ec2, "hosts") | (Ground::Hosts, "aws") => {
             let message = "`hosts` and [aws] exclude each other: hosts are outside of the VPC, its firewall and its names";
-            return Fault::new(Code::Host, message).help("a cluster is on EC2 or on hosts; leave one of them out");
+            return Fault::new(Code::Host, message).help("a cluster is on EC2 or on hosts; remove one of them");
         }
         (Ground::Ec2, _) => "is for clusters on hosts, and this one is on EC2",
         (Ground::Hosts, _) => "is for clusters on EC2, and this one is on hosts",
@@ -297,7 +297,7 @@ fn unknown_key(name: &str, keys: &'static [Key], table: &DeTable<'_>) -> Fault {
     if let Some(meant) = nearest(name, here()).or_else(|| translated(name).filter(|meant| here().any(|known| known == *meant))) {
         let fault = fault(format!("; did you mean `{meant}`?"));
         // Two of them would be one too many.
-        return if table.contains_key(meant) { fault.help("that is there already: leave this one out") } else { fault };
+        return if table.contains_key(meant) { fault.help("that is there already: remove this one") } else { fault };
     }
     if let Some((home, meant)) = file::elsewhere(name) {
         let verb = if meant == name { "it belongs".to_owned() } else { format!("did you mean `{meant}`, which belongs") };
@@ -337,7 +337,7 @@ fn not_text(key: &str, what: &str, found: &DeValue) -> Fault {
             fault.help(format!("write \"{number}.0\", all three numbers, in quotes"))
         }
         DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_) | DeValue::Datetime(_) => {
-            fault.help("text stands in quotes")
+            fault.help("a string needs quotes")
         }
         DeValue::Array(_) => fault.help("one value, without brackets"),
         _ => fault,

@@ -26,7 +26,7 @@ fn what_cannot_be_read_says_why() {
     std::fs::File::create(&big).unwrap().set_len(10_000_000).unwrap();
     for (path, code, says) in [
         (folder.path().join("none.toml"), Code::Unreadable, "there is no such file"),
-        (folder.path().to_owned(), Code::Unreadable, "it is a folder"),
+        (folder.path().to_owned(), Code::Unreadable, "it is a directory"),
         (big, Code::TooLarge, "is 10.0 MB; a spec is at most 1 MiB"),
     ] {
         let problems = load_file(&path).unwrap_err();

@@ -55,7 +55,7 @@ fn the_examples_mean_what_their_comments_say() {
     assert_eq!(private.ssh.address, SshAddress::Private);
     assert!(private.has_bastion() && private.prevent_destroy);
     let sizes: Vec<u32> = private.groups.iter().map(|group| group.launch().unwrap().volume.size_gib).collect();
-    assert_eq!(sizes, [10, 40, 100], "defaults of bastion and control plane, and what the nodes ask for");
+    assert_eq!(sizes, [10, 40, 100], "defaults of bastion and control-plane node, and what the nodes ask for");
     for address in ["public", "private"] {
         let loaded = load(&PRIVATE.replacen("[ssh]\n", &format!("[ssh]\naddress = \"{address}\"\n"), 1)).unwrap();
         assert!(loaded.warnings.is_empty() && loaded.cluster == private, "{address}: only the bastion has a public one");

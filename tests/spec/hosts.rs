@@ -40,7 +40,7 @@ fn each_is_one_error_at_its_line() {
         (
             "[[registries]]",
             &worker("name = 'b', address = 'b'").replace("'node'", "'etcd'\nlabels.a = 'b'"),
-            "no Kubernetes node",
+            "not a Kubernetes node",
             "labels",
         ),
     ];

@@ -19,12 +19,12 @@ enum Proposal {
 }
 
 /// Texts in quotes that stand for what only the reader knows.
-const FREE: [&str; 2] = ["path/of/folder", "~/..."];
+const FREE: [&str; 2] = ["path/of/directory", "~/..."];
 
 /// All that a problem proposes; each has to do by itself.
 fn proposals(problem: &Problem) -> Vec<Proposal> {
     let (message, help) = (problem.message.as_str(), problem.help.clone().unwrap_or_default());
-    if help.contains("there already: leave this one out") {
+    if help.contains("there already: remove this one") {
         return vec![Proposal::Without(None)];
     }
     let after = |text: &str, words: &str| text.split_once(words).map(|(_, rest)| rest.to_owned());
@@ -38,9 +38,9 @@ fn proposals(problem: &Problem) -> Vec<Proposal> {
         found.extend(numbers.map(Proposal::Instead));
     }
     found.extend(after(message, "choices: ").iter().flat_map(|choices| quoted(choices)));
-    let leaves = ["leave it out", "leave this out", "delete it"].iter().any(|words| help.contains(words));
+    let leaves = ["remove it", "remove this", "delete it"].iter().any(|words| help.contains(words));
     found.extend((leaves || message.contains("; it belongs in [")).then_some(Proposal::Without(None)));
-    found.extend(after(&help, "leave `").map(|key| Proposal::Without(Some(word(key)))));
+    found.extend(after(&help, "remove `").map(|key| Proposal::Without(Some(word(key)))));
     found.extend(after(&help, "without quotes: ").map(Proposal::Instead));
     found.extend(quoted(&help));
     // `region` is a region, such as ...

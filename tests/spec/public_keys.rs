@@ -48,7 +48,7 @@ fn other_contents_are_refused_and_say_what_to_give() {
         (rsa(1024), "1024 bits is too weak", "ed25519"),
         (line("ssh-dss", &[vec![1; 128]]), "DSA", "ed25519"),
         (line("ecdsa-sha2-nistp256", &[b"nistp256".to_vec(), vec![4; 65]]), "EC2 imports ed25519 and RSA", "ed25519"),
-        (line("ssh-ed25519", &[vec![7; 16]]), "cut off", ""),
+        (line("ssh-ed25519", &[vec![7; 16]]), "truncated", ""),
         (format!("ssh-rsa {cut}"), "is not an OpenSSH public key", ""),
         ("ssh-ed25519 !!!".to_owned(), "is not an OpenSSH public key", ""),
     ];

@@ -18,7 +18,7 @@ error: pods 10.20.0.0/16 overlap the VPC 10.20.0.0/16
   |                    ^^^^^^^^^^^^^^
   |
   = help: for example in [network]: pods = \"10.244.0.0/16\"
-error: 2 control planes cannot keep quorum when one is lost; use 1, 3 or 5
+error: 2 control-plane nodes lose quorum when one fails; use 1, 3 or 5
   --> clusters/ha.toml:11:9
    |
 11 | count = 2
@@ -29,7 +29,7 @@ error: unknown key `machine-type`; did you mean `machine_type`?
 12 | machine-type = \"t3.medium\"
    | ^^^^^^^^^^^^
    |
-   = help: that is there already: leave this one out
+   = help: that is there already: remove this one
 clusters/ha.toml: 3 errors; nothing was changed
 ";
     assert_eq!(load(text).unwrap_err().render(100, false), expected);

@@ -65,7 +65,7 @@ fn route(spec: &SpecFile, findings: &mut Findings) {
             let span = address.map(|address| address.span.clone()).unwrap_or_default();
             let fault =
                 Fault::new(Code::Login, "machines of the private topology have no public address, and there is no bastion");
-            findings.error(&span, fault.help("add an instance group with role = \"bastion\", or leave `address` out"));
+            findings.error(&span, fault.help("add an instance group with role = \"bastion\", or remove `address`"));
         }
         // That of the bastion is meant, which is used anyway.
         (Reach::Private, false) => {}

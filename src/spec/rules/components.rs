@@ -13,8 +13,8 @@ use crate::spec::values::components::{EnvName, FlagName, FlagValue, FreeFields};
 /// Flags that say the same as another key of the spec, or that kubeadm computes: `(component, flag, what to do instead)`.
 const KEPT_FLAGS: &[(&str, &str, &str)] = &[
     ("kube-apiserver", "advertise-address", "it is each machine's own address"),
-    ("kube-apiserver", "bind-address", "the firewall and the records count on all addresses"),
-    ("kube-apiserver", "secure-port", "the firewall and the records count on 6443"),
+    ("kube-apiserver", "bind-address", "the firewall and the records depend on all addresses"),
+    ("kube-apiserver", "secure-port", "the firewall and the records depend on 6443"),
     ("kube-apiserver", "service-cluster-ip-range", "set network.services"),
     ("kube-apiserver", "etcd-servers", "it is each machine's own etcd"),
     ("kube-apiserver", "client-ca-file", "the cluster's CA is the one in the state store"),
@@ -24,8 +24,8 @@ const KEPT_FLAGS: &[(&str, &str, &str)] = &[
     ("kube-controller-manager", "service-cluster-ip-range", "set network.services"),
     ("kube-controller-manager", "allocate-node-cidrs", "set network.pods"),
     ("kube-controller-manager", "cluster-name", "set name"),
-    ("etcd", "data-dir", "snapshots and replacements count on /var/lib/etcd"),
-    ("etcd", "name", "a member is called like its machine"),
+    ("etcd", "data-dir", "snapshots and replacements depend on /var/lib/etcd"),
+    ("etcd", "name", "a member is named after its machine"),
     ("etcd", "initial-cluster", "kubeadm computes it"),
     ("etcd", "initial-cluster-state", "kubeadm computes it"),
     ("etcd", "initial-advertise-peer-urls", "kubeadm computes it"),
@@ -34,7 +34,7 @@ const KEPT_FLAGS: &[(&str, &str, &str)] = &[
     ("etcd", "listen-peer-urls", "kubeadm computes it"),
     ("kubelet", "node-ip", "it is each machine's own address"),
     ("kubelet", "provider-id", "it is each machine's instance id"),
-    ("kubelet", "hostname-override", "a Node is called like its instance"),
+    ("kubelet", "hostname-override", "a Node is named after its instance"),
     ("kubelet", "node-labels", "set `labels` of the instance group"),
     ("kubelet", "register-with-taints", "set `taints` of the instance group"),
     ("kubelet", "config", "set fields in [kubelet]"),
@@ -48,7 +48,7 @@ const KEPT_FIELDS: &[(&str, &str, &str)] = &[
     ("kubelet", "apiVersion", "kubewright writes it"),
     ("kubelet", "kind", "kubewright writes it"),
     ("kubelet", "cgroupDriver", "it has to be that of the container runtime, systemd"),
-    ("kubelet", "staticPodPath", "kubeadm writes the control plane's pods to its own folder"),
+    ("kubelet", "staticPodPath", "kubeadm writes the static pods to its own directory"),
     ("kubelet", "clusterDNS", "it follows from network.services"),
     ("kubelet", "clusterDomain", "it is cluster.local in the certificates too"),
     ("kubelet", "providerID", "it is each machine's instance id"),
@@ -98,7 +98,7 @@ fn flags(
     for (name, _) in args.iter().flat_map(|args| &args.value.0) {
         let kept = KEPT_FLAGS.iter().find(|(of, flag, _)| *of == component && *flag == name.value.0);
         if let Some((.., instead)) = kept {
-            findings.error(&name.span, refused(format!("`{}` of {component} is not to be set", name.value.0), instead));
+            findings.error(&name.span, refused(format!("`{}` of {component} cannot be set", name.value.0), instead));
         }
         if let Some(version) = version
             && is_gone(component, version, &name.value.0)
@@ -130,7 +130,7 @@ fn volumes(volumes: &Option<At<List<HostPathKeys>>>, findings: &mut Findings) {
 fn fields(table: &str, fields: &Option<At<FreeFields>>, findings: &mut Findings) {
     for (name, _) in fields.iter().flat_map(|fields| &fields.value.0) {
         if let Some((.., why)) = KEPT_FIELDS.iter().find(|(of, field, _)| *of == table && *field == name.value) {
-            findings.error(&name.span, refused(format!("`{}` of {table} is not to be set", name.value), why));
+            findings.error(&name.span, refused(format!("`{}` of {table} cannot be set", name.value), why));
         }
     }
 }
@@ -147,8 +147,8 @@ fn of_a_node(group: &GroupKeys, has_etcd_apart: bool, findings: &mut Findings) {
             group.ignore_preflight_errors.as_ref().filter(|at| at.value.written > 0).map(|at| &at.span),
         ];
         for span in places.into_iter().flatten() {
-            let fault = Fault::new(Code::Bastion, "a bastion is no Kubernetes node and has no kubelet");
-            findings.error(span, fault.help("leave this out"));
+            let fault = Fault::new(Code::Bastion, "a bastion is not a Kubernetes node and has no kubelet");
+            findings.error(span, fault.help("remove this"));
         }
     }
     for PatchKeys { target, .. } in group.patches.iter().flat_map(|patches| patches.value.values()) {
@@ -156,9 +156,12 @@ fn of_a_node(group: &GroupKeys, has_etcd_apart: bool, findings: &mut Findings) {
         let (name, of_etcd) = (target.value.as_str(), target.value == PatchTarget::Etcd);
         if role == Role::Node && target.value != PatchTarget::Kubelet {
             let message = format!("machines of this group run no {name}");
-            findings.error(&target.span, refused(message, "only control planes do; `kubeletconfiguration` is for every machine"));
+            findings.error(
+                &target.span,
+                refused(message, "only control-plane nodes do; `kubeletconfiguration` is for every machine"),
+            );
         } else if role == Role::Etcd && !of_etcd || role.serves_api() && has_etcd_apart && of_etcd {
-            let help = "etcd's own machines take patches of etcd and no others; move this one, or leave it out";
+            let help = "external etcd machines take only patches of etcd; move this one, or remove it";
             findings.warning(&target.span, refused(format!("a patch of {name} has no effect in this group"), help));
         }
     }

@@ -48,7 +48,7 @@ fn features(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Findings) {
             "root-dir" if is(&keys.volumes, true) => "the driver of `volumes` looks for the kubelet in /var/lib/kubelet",
             _ => continue,
         };
-        findings.error(&flag.span, fault(message, "leave the flag out; or leave the feature out, and install your own"));
+        findings.error(&flag.span, fault(message, "remove the flag; or remove the feature, and install your own"));
     }
 }
 

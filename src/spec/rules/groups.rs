@@ -59,13 +59,13 @@ fn quorum(groups: &At<List<GroupKeys>>, role: Role, findings: &mut Findings) {
         if role == Role::ControlPlane {
             let size = if findings.ground == Ground::Ec2 { "count = 1, 3 or 5" } else { "1, 3 or 5 hosts" };
             let help = format!("add an [[instance_group]] with role = \"control-plane\" and {size}");
-            findings.error(&groups.span, fault("there is no control plane".into()).help(help));
+            findings.error(&groups.span, fault("there is no control-plane node".into()).help(help));
         }
         return;
     };
-    let what = if role == Role::Etcd { "etcd machine" } else { "control plane" };
+    let what = if role == Role::Etcd { "etcd machine" } else { "control-plane node" };
     let count: u64 = sizes.iter().map(|size| u64::from(size.value)).sum();
-    let why = if count == 2 { "cannot keep quorum when one is lost" } else { "survive no more losses than one fewer would" };
+    let why = if count == 2 { "lose quorum when one fails" } else { "survive no more losses than one fewer would" };
     let fault = match count {
         0 => fault(format!("there is no {what}; use 1, 3 or 5")),
         _ if role != Role::Etcd && groups.value.values().any(|keys| is(keys, Role::Etcd)) => return,
@@ -101,7 +101,7 @@ fn etcd(keys: &GroupKeys, findings: &mut Findings) {
         ("kubelet_args", keys.kubelet_args.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span)),
     ];
     for (key, span) in said.into_iter().filter_map(|(key, span)| Some((key, span?))).filter(|_| is(keys, Role::Etcd)) {
-        let fault = Fault::new(Code::Component, "a machine of etcd is no Kubernetes node");
+        let fault = Fault::new(Code::Component, "an etcd machine is not a Kubernetes node");
         findings.error(span, fault.help(format!("leave `{key}` out")));
     }
 }
@@ -135,10 +135,10 @@ fn bastion(keys: &GroupKeys, findings: &mut Findings) {
         );
     }
     if let Some(labels) = keys.labels.as_ref().filter(|labels| !labels.value.0.is_empty()) {
-        findings.error(&labels.span, fault("a bastion is no Kubernetes node and has no labels", "leave `labels` out"));
+        findings.error(&labels.span, fault("a bastion is not a Kubernetes node and has no labels", "leave `labels` out"));
     }
     if let Some(taints) = keys.taints.as_ref().filter(|taints| taints.value.written > 0) {
-        findings.error(&taints.span, fault("a bastion is no Kubernetes node and has no taints", "leave `taints` out"));
+        findings.error(&taints.span, fault("a bastion is not a Kubernetes node and has no taints", "leave `taints` out"));
     }
 }
 
@@ -157,8 +157,8 @@ fn rolling_update(keys: &GroupKeys, findings: &mut Findings) {
     let Some(rolling) = keys.rolling_update.as_ref() else { return };
     let replaced = rolling.value.upgrade.as_ref().filter(|upgrade| upgrade.value == UpgradeBy::Replace);
     if let Some(upgrade) = replaced.filter(|_| is(keys, Role::ControlPlane)) {
-        let message = "control planes are upgraded in place: one that joins takes the version of the cluster's kubeadm configuration, \
-                       which only `kubeadm upgrade apply` on a control plane moves";
+        let message = "control-plane nodes are upgraded in place: one that joins takes the version of the cluster's kubeadm \
+            configuration, which only `kubeadm upgrade apply` on a control-plane node moves";
         let fault = Fault::new(Code::RollingUpdate, message);
         findings.error(&upgrade.span, fault.help("leave `upgrade` out, or write \"in-place\""));
     }
@@ -174,7 +174,8 @@ fn rolling_update(keys: &GroupKeys, findings: &mut Findings) {
     }
     let one_at_most = |amount: Amount| matches!(amount, Amount::Count(0 | 1));
     for amount in [surge, unavailable].into_iter().filter(|amount| is(keys, Role::ControlPlane) && !one_at_most(amount.value)) {
-        let fault = Fault::new(Code::RollingUpdate, "control planes are replaced one at a time, or etcd could lose its quorum");
+        let fault =
+            Fault::new(Code::RollingUpdate, "control-plane nodes are replaced one at a time, or etcd could lose its quorum");
         findings.error(&amount.span, fault.help("write 0 or 1"));
     }
 }
@@ -187,7 +188,7 @@ fn tags(spec: &SpecFile, group: &GroupKeys, findings: &mut Findings) {
         maps.into_iter().flatten().flat_map(|map| &map.value.0).map(|(key, _)| key.value.0.as_str()).collect();
     let place = own.filter(|own| !own.value.0.is_empty()).or(spec.tags.as_ref());
     if let Some(place) = place.filter(|_| keys.len() > MOST_TAGS) {
-        let message = format!("{} tags are too many; {MOST_TAGS} are the most, those of cluster and group together", keys.len());
+        let message = format!("{} tags are too many; the limit is {MOST_TAGS} for cluster and group together", keys.len());
         findings.error(&place.span, Fault::new(Code::Tag, message));
     }
 }

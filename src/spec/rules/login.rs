@@ -20,13 +20,13 @@ fn login(spec: &SpecFile, findings: &mut Findings) {
         && agent.value
     {
         let fault = Fault::new(Code::Login, "`agent` and `private_key` exclude each other");
-        findings.error(&agent.span, fault.help("leave one of them out"));
+        findings.error(&agent.span, fault.help("remove one of them"));
     }
     if let (Some(agent), None) = (&ssh.agent, &ssh.private_key)
         && !agent.value
     {
         let fault = Fault::new(Code::Login, "without the agent and without `private_key` there is no way to log in");
-        findings.error(&agent.span, fault.help("give private_key = \"~/.ssh/id_ed25519\", or leave `agent` out"));
+        findings.error(&agent.span, fault.help("give private_key = \"~/.ssh/id_ed25519\", or remove `agent`"));
     }
     if let Some(private) = &ssh.private_key {
         // Where both name one file without `.pub`, `public_key` is the wrong one, and reading it tells so.
@@ -55,9 +55,9 @@ fn user(spec: &SpecFile, findings: &mut Findings) {
         })
         .collect();
     if let Some(alias) = others.iter().flatten().next() {
-        let message = format!("nobody logs in as `{}`: machines of {} let `{}` in", user.value.0, alias.as_str(), alias.user());
+        let message = format!("nobody logs in as `{}`: the login user of {} is `{}`", user.value.0, alias.as_str(), alias.user());
         let fault = Fault::new(Code::User, message);
-        findings.warning(&user.span, fault.help("leave `user` out: it is for images that are given by their ids"));
+        findings.warning(&user.span, fault.help("remove `user`: it is for images that are given by their ids"));
     }
 }
 
@@ -73,7 +73,7 @@ fn packages(spec: &SpecFile, findings: &mut Findings) {
             &key.span,
             fault(
                 "the community's repository is signed by its own key",
-                "leave `signing_key` out, or add the `mirror` that it signs",
+                "remove `signing_key`, or add the `mirror` that it signs",
             ),
         );
     }
@@ -85,18 +85,19 @@ fn packages(spec: &SpecFile, findings: &mut Findings) {
             if let Some(bundle) = &packages.bundle {
                 findings.error(
                     &bundle.span,
-                    fault("a bundle is given, but packages come from apt", "set source = \"bundle\", or leave `bundle` out"),
+                    fault("a bundle is given, but packages come from apt", "set source = \"bundle\", or remove `bundle`"),
                 );
             }
         }
         Source::Bundle => {
             if packages.bundle.is_none() {
-                findings.error(&source.span, fault("the folder of the bundle is missing", "add bundle = \"path/of/folder\""));
+                findings
+                    .error(&source.span, fault("the directory of the bundle is missing", "add bundle = \"path/of/directory\""));
             }
             if let Some(mirror) = &packages.mirror {
                 let next = match packages.bundle {
-                    Some(_) => "leave `mirror` out; or, for packages from there, `bundle`",
-                    None => "set source = \"apt\", or leave `mirror` out",
+                    Some(_) => "remove `mirror`; or, for packages from there, remove `bundle`",
+                    None => "set source = \"apt\", or remove `mirror`",
                 };
                 findings.error(&mirror.span, fault("a mirror is given, but packages come from a bundle", next));
             }

@@ -83,7 +83,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         && topology.value == Reach::Public
     {
         let fault = Fault::new(Code::Nat, "`nat` has no meaning in the public topology: its machines need no NAT gateway");
-        findings.error(&nat.span, fault.help("leave it out, or set topology = \"private\""));
+        findings.error(&nat.span, fault.help("remove it, or set topology = \"private\""));
     }
     pod_room(spec, network, findings);
 }

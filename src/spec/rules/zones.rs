@@ -16,12 +16,12 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     if let Some(region) = &aws.value.region
         && !REGIONS.contains(&region.value.0.as_str())
     {
-        let fault = Fault::new(Code::UnknownRegion, format!("`{}` is no region that this kubewright knows", region.value.0));
+        let fault = Fault::new(Code::UnknownRegion, format!("`{}` is not a region that this kubewright knows", region.value.0));
         let first = aws.value.zones.as_ref().and_then(|zones| zones.value.items.first());
         match (first.filter(|zone| REGIONS.contains(&zone.value.region())), nearest(&region.value.0, REGIONS.iter().copied())) {
             (Some(zone), _) => {
                 let known = zone.value.region();
-                findings.error(&region.span, fault.help(format!("zone {} lies in {known}: write \"{known}\"", zone.value.0)));
+                findings.error(&region.span, fault.help(format!("zone {} is in {known}: write \"{known}\"", zone.value.0)));
                 meant = Some(known);
             }
             (None, Some(near)) => {
@@ -83,7 +83,7 @@ fn dns_zone(spec: &SpecFile, findings: &mut Findings) {
     let inside = name_text.strip_suffix(zone_text.as_str()).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
     if !inside {
         let first = name_text.split('.').next().unwrap_or_default();
-        let fault = Fault::new(Code::DnsZone, format!("the name {name_text} does not lie in the zone {zone_text}"));
+        let fault = Fault::new(Code::DnsZone, format!("the name {name_text} is not in the zone {zone_text}"));
         findings.error(
             &zone.span,
             fault.help(format!(

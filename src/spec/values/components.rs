@@ -97,7 +97,7 @@ impl Text for FlagValue {
     fn parse(text: &str) -> Result<Self, Fault> {
         match text.len() {
             0..=4096 => Ok(Self(text.to_owned())),
-            length => Err(fault(format!("the value has {length} bytes; 4096 are the most"))),
+            length => Err(fault(format!("the value has {length} bytes; the limit is 4096"))),
         }
     }
 }
@@ -147,7 +147,7 @@ impl Text for FileName {
         match text.starts_with(|c: char| c.is_ascii_alphanumeric()) && text.len() <= 100 && text.bytes().all(fits) {
             true => Ok(Self(text.to_owned())),
             false => Err(fault(format!("{} is not the name of a file", quoted(text)))
-                .help("letters, digits, `-`, `_` and `.`, without a folder")),
+                .help("letters, digits, `-`, `_` and `.`, without a directory")),
         }
     }
 }

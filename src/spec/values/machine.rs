@@ -152,7 +152,7 @@ impl Text for PathText {
         if text.starts_with('~') && text != "~" && !text.starts_with("~/") {
             return Err(Fault::new(
                 Code::Path,
-                format!("{} is the home folder of another user, which is not looked up", quoted(text)),
+                format!("{} is the home directory of another user, which is not looked up", quoted(text)),
             )
             .help("write the whole path, or \"~/...\" for your own"));
         }

@@ -56,7 +56,7 @@ impl Text for ClusterName {
                 .help(format!("write the full name, such as \"{text}.k8s.example.com\"")));
         }
         if text.len() > LONGEST_CLUSTER {
-            let message = format!("the name has {} characters; {LONGEST_CLUSTER} are the most", text.len());
+            let message = format!("the name has {} characters; the limit is {LONGEST_CLUSTER}", text.len());
             return Err(Fault::new(Code::Name, message).help("`api.internal.` goes before it, and certificates hold it"));
         }
         Ok(Self(text.to_owned()))
@@ -101,7 +101,7 @@ impl Text for GroupName {
 
     fn parse(text: &str) -> Result<Self, Fault> {
         if text.len() > LONGEST_GROUP {
-            let message = format!("the name has {} characters; {LONGEST_GROUP} are the most", text.len());
+            let message = format!("the name has {} characters; the limit is {LONGEST_GROUP}", text.len());
             return Err(Fault::new(Code::GroupName, message));
         }
         if !is_label(text) {

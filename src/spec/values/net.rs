@@ -150,7 +150,7 @@ impl Text for Zone {
         let start: Vec<&str> = text.split('-').take(3).collect();
         if is_region(&start.join("-")) && text.split('-').count() > 3 {
             return Err(fault(format!(
-                "{} is a local or wavelength zone; control planes and NAT gateways need availability zones",
+                "{} is a local or wavelength zone; control-plane nodes and NAT gateways need availability zones",
                 quoted(text)
             ))
             .help(format!("such as \"{}a\"", start.join("-"))));
