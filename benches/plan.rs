@@ -19,7 +19,7 @@ async fn main() {
     {
         return peak(path);
     }
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let mut files = vec![];
     println!("plan, {}, median (goal at 5,000 nodes: under 100 ms)", profile());
     println!("{:>6} {:>6}  {:<22} {:>10} {:>10} {:>8}", "nodes", "groups", "plan", "wall", "cpu", "actions");

@@ -164,15 +164,15 @@ fn in_words(seconds: Time) -> String {
 fn main() {
     let steps = Steps::usual();
     println!(
-        "rolls in virtual time; {PLANES} of the nodes are control planes; create and join {} s, drain {} s, terminate {} s",
+        "rolls in virtual time; {PLANES} of the nodes are control-plane nodes; create and join {} s, drain {} s, terminate {} s",
         steps.joined,
         steps.drain,
         Work::Terminate.usual()
     );
     println!(
-        "kops: one group after the other, control planes without surge, two validations after each machine, its own waits\n"
+        "kops: one group after the other, control-plane nodes without surge, two validations after each machine, its own waits\n"
     );
-    let heads = ["nodes", "groups", "surge", "control planes", "kops", "whole roll", "kops", "ratio", "computed in"];
+    let heads = ["nodes", "groups", "surge", "control-plane nodes", "kops", "whole roll", "kops", "ratio", "computed in"];
     let row = |cells: [String; 9]| {
         let [nodes, groups, surge, planes, their_planes, ours, theirs, ratio, wall] = cells;
         println!(

@@ -31,7 +31,7 @@ pub fn restore(cluster: &str, has_quorum: &Fact<bool>) -> Option<String> {
 
 /// The warning of a plan that starts a new etcd, because no machine of the old one is left.
 pub fn restore_afterwards(cluster: &str, what: &str) -> String {
-    format!("{what}; put the data back right afterwards with `kubewright etcd restore latest {cluster} --yes`")
+    format!("{what}; restore the data right afterwards with `kubewright etcd restore latest {cluster} --yes`")
 }
 
 /// Wipes a host. `ssh` leads to it, and may be empty. The script refuses a host that is not this Node.

@@ -33,7 +33,7 @@ impl From<&OperationError> for Diagnostic {
         let mut diagnostic = match error {
             OperationError::Cloud(error) => of_cloud(&error.message.clone(), error),
             OperationError::Unsettled(Failure::Cloud(cloud)) => {
-                let mut diagnostic = of_cloud("an earlier run could not be settled", cloud);
+                let mut diagnostic = of_cloud("an earlier run could not be reconciled", cloud);
                 diagnostic.rows.push(("left".into(), "nothing new was started".into()));
                 diagnostic
             }
@@ -76,7 +76,7 @@ fn of_cloud(what: &str, error: &CloudError) -> Diagnostic {
         }
         ErrorClass::Capacity => "try again later, or choose another machine type or zone for the group".into(),
         ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous => {
-            "run the same command again; it goes on where this one stopped".into()
+            "run the same command again; it continues where this one stopped".into()
         }
         ErrorClass::NotFound | ErrorClass::Exists | ErrorClass::InUse | ErrorClass::TokenSpent | ErrorClass::Fatal => {
             return diagnostic;
@@ -90,7 +90,7 @@ pub fn of_failure(what: &str, failure: &Failure) -> Diagnostic {
     match failure {
         Failure::Cloud(error) => of_cloud(what, error),
         Failure::Blocked { resource, blocker, owner } => Diagnostic::new(format!("{resource} cannot be deleted: {blocker}"))
-            .row("owner", format!("{owner}, not made by kubewright"))
+            .row("owner", format!("{owner}, not created by kubewright"))
             .next("delete that first, then run the same command again"),
         Failure::Node(error) => {
             let mut diagnostic = Diagnostic::new(format!(
@@ -117,7 +117,7 @@ pub fn of_failure(what: &str, failure: &Failure) -> Diagnostic {
         Failure::Ended { .. } => Diagnostic::new(what).row("why", failure.to_string()),
         Failure::Stopped => Diagnostic::new(what).row("why", failure.to_string()),
         Failure::Defect(text) => {
-            Diagnostic::new(what).row("why", format!("{text}; this is a defect of kubewright, please report it"))
+            Diagnostic::new(what).row("why", format!("{text}; this is a bug in kubewright, please report it"))
         }
     }
 }

@@ -86,8 +86,8 @@ pub type Upkeep = (&'static str, fn(Role) -> bool);
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
 pub const UPKEEP: [Upkeep; 5] = [
     ("security updates are no longer held back", |_| true),
-    ("control planes renew their certificates by themselves", Role::serves_api),
-    ("machines note on their Nodes when they want a reboot", Role::joins),
+    ("control-plane nodes renew their certificates by themselves", Role::serves_api),
+    ("machines note on their Nodes when they need a reboot", Role::joins),
     ("new pods may open 1048576 files, and swap stays off at boot", Role::has_kubelet),
     ("scheduled snapshots are signed without curl's help", Role::serves_api),
 ];

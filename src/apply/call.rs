@@ -354,7 +354,7 @@ async fn blocker(world: &World, change: &Change) -> Result<Option<(String, Strin
     Ok(around.interfaces.iter().find(holds).map(|interface| {
         let owner = match (&interface.instance, &interface.requester) {
             (Some(instance), _) => format!("instance {instance}"),
-            (None, Some(requester)) => format!("{} (made by {requester})", interface.description),
+            (None, Some(requester)) => format!("{} (created by {requester})", interface.description),
             (None, None) => interface.description.clone(),
         };
         (format!("network interface {} is in use", interface.id), owner)

@@ -59,10 +59,10 @@ pub enum Failure {
     #[error("{0}")]
     Timeout(String),
     /// AWS ended an instance before it ran.
-    #[error("{id} was ended before it ran: {reason}")]
+    #[error("{id} was terminated before it ran: {reason}")]
     Ended { id: String, reason: String },
     /// By the first interrupt, while nothing was in flight: no failure, the next run goes on.
-    #[error("stopped while it was waited for")]
+    #[error("interrupted while waiting for it")]
     Stopped,
     /// A defect: the plan or the state does not say what it must.
     #[error("defect: {0}")]

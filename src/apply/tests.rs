@@ -525,7 +525,7 @@ async fn foreign_records_and_a_missing_zone_stop_the_plan_before_anything() {
         ..Default::default()
     };
     lab.cloud.plant_record(&zone, foreign);
-    assert!(lab.plan().await.errors.iter().any(|problem| problem.what.contains("did not make: api.demo")));
+    assert!(lab.plan().await.errors.iter().any(|problem| problem.what.contains("did not create: api.demo")));
     lab.cloud.plant_zone("k8s.example.com", false);
     assert!(lab.plan().await.errors.iter().any(|problem| problem.what.contains("more than one hosted zone")));
 }

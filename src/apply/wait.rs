@@ -98,7 +98,7 @@ pub async fn interfaces(world: &World, action: &str, vpc: &str, description: &st
         // Where they may not be listed, the deletes that follow wait for them instead.
         let (interfaces, _) = crate::cloud::optional::or_poorer(world.cloud.network_interfaces(vpc).await)?;
         let is_left = interfaces.iter().any(|interface| interface.description == description);
-        Ok(if is_left { Err(format!("the network interfaces of {description} to go")) } else { Ok(()) })
+        Ok(if is_left { Err(format!("the network interfaces of {description} to be deleted")) } else { Ok(()) })
     })
     .await
 }
@@ -161,7 +161,7 @@ pub async fn lost(world: &World, watch: &Watch, instance: &str) -> String {
         let Ok(listing) = watch.instances(world, since + pause / 2).await else { continue };
         let state = listing.iter().find(|seen| seen.id == instance && (!seen.is_live() || seen.is_stopped()));
         if let Some(state) = state.map(|seen| seen.state) {
-            return format!("{instance} is {state}: AWS or somebody else has ended it meanwhile");
+            return format!("{instance} is {state}: AWS or somebody else has terminated it");
         }
     }
 }
@@ -171,7 +171,7 @@ pub async fn turn<'a>(world: &World, places: &'a Semaphore, slot: &str) -> Resul
     if let Ok(place) = places.try_acquire() {
         return Ok(place);
     }
-    let event = NodeEvent::Waiting(format!("its turn: no more than {} nodes at once", world.node_limit));
+    let event = NodeEvent::Waiting(format!("its turn: at most {} nodes at once", world.node_limit));
     (world.events)(Event::Node { slot: slot.to_owned(), event });
     places.acquire().await.map_err(|_| Failure::Defect("the run is over".into()))
 }

@@ -152,7 +152,10 @@ async fn default_group(world: &World, action: &str, vpc: String) -> Result<Secur
         if call::elapsed(begun, world.clock.now()) > Duration::from_secs(60) {
             return Err(Failure::Timeout("the default security group of the VPC is not listed after 60 s".into()));
         }
-        (world.events)(Event::Waiting { action: action.to_owned(), what: "the VPC's default group to be listed".into() });
+        (world.events)(Event::Waiting {
+            action: action.to_owned(),
+            what: "the VPC's default security group to be listed".into(),
+        });
         world.pause(Duration::from_secs(2)).await?;
     }
 }

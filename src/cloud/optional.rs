@@ -17,7 +17,7 @@ pub fn or_poorer<T: Default>(answer: Result<T, CloudError>) -> Result<(T, Option
 /// What nobody knows without this action (`ec2:DescribeInstanceStatus`); `None`: it is not optional.
 pub fn unknown_without(action: &str) -> Option<String> {
     let (_, unknown) = OPTIONAL.iter().find(|(call, _)| call.name() == action)?;
-    Some(format!("{unknown}: these credentials may not do {action}"))
+    Some(format!("{unknown}: these credentials may not call {action}"))
 }
 
 /// One sentence for several actions that are refused, without which the same is not known.

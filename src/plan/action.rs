@@ -220,7 +220,7 @@ impl Plan {
                         continue;
                     };
                     if !made.contains(resource) && *resource != action.resource {
-                        defects.push(format!("`{}` refers to {resource}, which nothing before it makes", action.id));
+                        defects.push(format!("`{}` refers to {resource}, which nothing before it creates", action.id));
                     }
                 }
             }
@@ -240,7 +240,7 @@ pub const PHASES: [&str; 9] = [
     "instances",
     "prepare machines",
     "settings",
-    "control plane",
+    "control-plane node",
     "join nodes",
     "labels",
     "add-ons",
@@ -253,15 +253,15 @@ impl Action {
         match (&self.work, &self.resource) {
             (Work::Node { task: NodeTask::Prepare | NodeTask::Maintain | NodeTask::Fetch, .. }, _) => "prepare machines",
             (Work::Node { task: NodeTask::Configure | NodeTask::Snapshot | NodeTask::Network, .. }, _) => "settings",
-            (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control plane",
-            (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control plane",
+            (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control-plane node",
+            (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control-plane node",
             (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize, .. }, _) => "settings",
             (Work::Node { task: NodeTask::JoinWorker, .. }, _) => "join nodes",
             (Work::Node { task: NodeTask::Label, .. }, _) => "labels",
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",
             (Work::Node { .. }, _) => "drain nodes",
             (Work::Calls(_), ResourceId::Instance(_)) => "instances",
-            (Work::Calls(_), ResourceId::Records | ResourceId::TargetGroup) if self.verb == Verb::Update => "control plane",
+            (Work::Calls(_), ResourceId::Records | ResourceId::TargetGroup) if self.verb == Verb::Update => "control-plane node",
             (Work::Calls(_), _) => "network and firewall",
         }
     }

@@ -50,14 +50,14 @@ fn differences(cluster: &Cluster, uid: &str, have: &BTreeMap<String, String>) ->
     let changed = wanted.iter().filter(|addon| have.get(&addon.name) != Some(&addon.digest));
     let changed = changed.map(|addon| format!("{} {}", if have.contains_key(&addon.name) { '~' } else { '+' }, addon.name));
     let gone = have.keys().filter(|name| wanted.iter().all(|addon| addon.name != **name));
-    changed.chain(gone.map(|name| format!("- {name} (namespaces, definitions, claims stay)"))).collect()
+    changed.chain(gone.map(|name| format!("- {name} (Namespaces, CRDs, PVCs stay)"))).collect()
 }
 
 fn refuse(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
     if cluster.schedule.as_ref().is_some_and(|schedule| schedule.bucket.is_none()) {
-        let what = "etcd.snapshot_every needs the state in a bucket: control planes do not reach this folder";
-        builder.error_at("etcd.snapshot_every", what, "leave it out, or keep the state in S3: --state s3://BUCKET");
+        let what = "etcd.snapshot_every needs the state in a bucket: control-plane nodes do not reach this directory";
+        builder.error_at("etcd.snapshot_every", what, "remove it, or keep the state in S3: --state s3://BUCKET");
     }
     if cluster.features.metrics_server && !cluster.components.asks_for_serving_certificates() {
         let what = "metrics-server would refuse the kubelets, whose certificates are not the cluster's";
@@ -105,7 +105,7 @@ pub(super) fn apply_all(builder: &mut Builder<'_>) {
     }
     let (cluster, state, plan) = (builder.input.cluster, builder.input.recorded, &mut builder.plan);
     let Some(plane) = serving(cluster, state).filter(|_| plan.is_empty()) else {
-        let what = "all add-ons are applied again only when nothing else is to do";
+        let what = "all add-ons are applied again only when there are no other changes";
         return plan.errors.push(Diagnostic::new(what).next("run the same command without --all-addons first"));
     };
     let details: Vec<String> = wanted(cluster, &state.uid).into_iter().map(|addon| format!("~ {}", addon.name)).collect();

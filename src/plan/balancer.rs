@@ -132,7 +132,7 @@ fn balancer_settings(builder: &mut Builder<'_>, scheme: Scheme, have: &LoadBalan
     }
     if !group.known().is_some_and(|group| have.leads_to(group)) {
         let is = if have.listener.is_some() { "another one" } else { "nothing" };
-        drift.push(Drift::new(&BALANCER, &have.name, "listener", is, "TCP to the control planes"));
+        drift.push(Drift::new(&BALANCER, &have.name, "listener", is, "TCP to the control-plane nodes"));
         calls.extend(have.listener.iter().map(|listener| call(Elb::DeleteListener(listener.id.clone()))));
         calls.push(call(Elb::CreateListener { balancer: this(), group }));
     }
@@ -189,7 +189,7 @@ pub fn targets(builder: &mut Builder<'_>) {
     let made =
         planes.iter().flat_map(|machine| joins(machine).into_iter().chain([create_id(&machine.id), await_id(&machine.id)]));
     let after = made.chain(ready()).chain([firewall::rules_id(Role::ControlPlane)]).collect();
-    builder.add(Action { details, after, ..update("targets", GROUP, calls, "control planes that serve the API".into()) });
+    builder.add(Action { details, after, ..update("targets", GROUP, calls, "control-plane nodes that serve the API".into()) });
 }
 
 /// Makes `api.<name>` an alias of the load balancer, once that has a healthy target. Until then clients keep the addresses that they have.

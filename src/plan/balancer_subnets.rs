@@ -69,7 +69,8 @@ pub(super) fn narrow(builder: &mut Builder<'_>) {
     let Some(have) = builder.found.load_balancers.values().flatten().next() else { return };
     let details: Vec<String> = leaving(builder, have).iter().map(|subnet| format!("- subnet {subnet}")).collect();
     if !details.is_empty() && builder.input.cluster.api.load_balancer.is_some() {
-        let action = update(NARROW, ResourceId::LoadBalancer, vec![set(have, wanted(builder))], "a zone left the spec".into());
+        let action =
+            update(NARROW, ResourceId::LoadBalancer, vec![set(have, wanted(builder))], "a zone was removed from the spec".into());
         builder.add(Action { details, after: ready(), ..action });
     }
 }

@@ -40,7 +40,7 @@ struct Place<'a> {
     vpc: &'a str,
 }
 
-const BY_KUBERNETES: &str = "made by Kubernetes";
+const BY_KUBERNETES: &str = "created by Kubernetes";
 /// The controllers of the cluster take away what they made, as long as they run.
 const SERVICES: &str = "kubectl delete services -A --field-selector spec.type=LoadBalancer";
 const INGRESSES: &str = "kubectl delete ingresses -A --all";
@@ -169,7 +169,7 @@ fn is_of_kubernetes(name: &str) -> bool {
 fn of_group(group: &SecurityGroup, holder: Option<Blocker>, named: bool) -> Blocker {
     let whose = match group.name.as_str() {
         name if is_of_kubernetes(name) => format!("{name}, {BY_KUBERNETES} for a load balancer"),
-        name if name.starts_with("GuardDutyManagedSecurityGroup") => "made by GuardDuty".to_owned(),
+        name if name.starts_with("GuardDutyManagedSecurityGroup") => "created by GuardDuty".to_owned(),
         name => name.to_owned(),
     };
     let delete = format!("aws ec2 delete-security-group --group-id {}", group.id);

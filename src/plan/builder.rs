@@ -159,8 +159,8 @@ impl<'a> Builder<'a> {
     pub fn strangers(&mut self) {
         for id in &self.found.strangers {
             self.plan.warnings.push(format!(
-                "{id} has tags of this cluster, but kubewright did not make it (tags that were copied?); it is left alone: take \
-                 its tags {}* away, or delete it",
+                "{id} has tags of this cluster, but kubewright did not create it (tags that were copied?); it is left \
+                    alone: remove its tags {}*, or delete it",
                 tags::RESERVED_PREFIX
             ));
         }
@@ -291,7 +291,7 @@ impl<'a> Builder<'a> {
     /// Notes drift that is left alone, with what a person can do.
     pub fn left_alone(&mut self, mut drift: Drift, next: String) {
         let what = format!("{} ({}): {}", drift.resource, drift.id, drift.words());
-        self.plan.warnings.push(format!("{what}; left alone; to set it back: {next}"));
+        self.plan.warnings.push(format!("{what}; left alone; to revert it: {next}"));
         drift.next = Some(next);
         self.plan.drift.push(drift);
     }

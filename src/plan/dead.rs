@@ -96,8 +96,11 @@ impl<'a> Lost<'a> {
         let ids: Vec<&str> = there.map(|one| one.id.as_str()).collect();
         for dead in std::mem::take(&mut self.planes).iter().filter(|dead| !ids.contains(&dead.instance.as_str())) {
             self.errors.push(
-                Diagnostic::new(format!("control plane {} ({}) is gone, and none of the others runs", dead.slot, dead.instance))
-                    .next(format!("start or reboot {}, then run the same command again", ids.join(", "))),
+                Diagnostic::new(format!(
+                    "control-plane node {} ({}) is gone, and none of the others runs",
+                    dead.slot, dead.instance
+                ))
+                .next(format!("start or reboot {}, then run the same command again", ids.join(", "))),
             );
         }
     }
@@ -129,16 +132,16 @@ impl<'a> Lost<'a> {
                 continue;
             }
             let (is, rather, look) = match stopped * 2 > away {
-                true => ("are stopped", "somebody's decision than a loss", "start them"),
+                true => ("are stopped", "a deliberate stop than a failure", "start them"),
                 false => (
                     "answer nothing",
-                    "the network than the machines",
-                    "look at the network ACLs and routes there and at the AWS Health Dashboard",
+                    "a network fault than a fault of the machines",
+                    "check the network ACLs, the routes and the AWS Health Dashboard",
                 ),
             };
             self.warnings.push(format!(
-                "{away} of {all} workers in {} {is}: that is rather {rather}, so none of them is replaced; {look}, or terminate a machine \
-                 that is to be replaced all the same",
+                "{away} of {all} workers in {} {is}: that is more likely {rather}, so none of them is replaced; {look}, \
+                    or terminate a machine to have it replaced anyway",
                 place.join(", ")
             ));
             self.cut_off.extend(place);
@@ -160,17 +163,17 @@ impl<'a> Lost<'a> {
             let (why, is_dead) = match (why(instance), &instance.unreachable) {
                 (Some(why), _) => (why, true),
                 (None, Some(away)) if instance.is_stopped() => (format!("is {} since {}", instance.state, away.since), false),
-                (None, Some(away)) => (format!("has answered nothing since {}", away.since), false),
+                (None, Some(away)) => (format!("has been unreachable since {}", away.since), false),
                 (None, None) => continue,
             };
             let mend = if instance.is_stopped() { "start it" } else { "reboot it" };
             let otherwise = match is_dead {
-                _ if asleep => "; no control plane runs, so that no machine is replaced",
+                _ if asleep => "; no control-plane node runs, so that no machine is replaced",
                 false if is_worker || self.of_etcd.contains(instance.id.as_str()) => {
                     "; it is replaced if that lasts for five minutes"
                 }
                 // Never of one that holds a part of etcd: it may be the last one, or that of the quorum.
-                _ => ", or terminate it to have it made anew",
+                _ => ", or terminate it to have it replaced",
             };
             let name = resource.to_string().replace('/', " ");
             self.warnings.push(format!("{name} ({}) {why}; {mend}{otherwise}", instance.id));
@@ -184,7 +187,7 @@ pub(super) fn why(instance: &Instance) -> Option<String> {
     match &instance.unreachable {
         Some(away) if !away.lost => None,
         Some(_) if instance.is_stopped() => Some(format!("is {}", instance.state)),
-        Some(away) => Some(format!("has answered nothing since {}", away.since)),
+        Some(away) => Some(format!("has been unreachable since {}", away.since)),
         // AWS does not say since when.
         None => (instance.state == InstanceState::Stopped).then(|| "is stopped".to_owned()),
     }
@@ -254,7 +257,7 @@ pub fn workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
         let ending = |instance: &Instance| instance.id == node.instance && instance.state == InstanceState::ShuttingDown;
         if builder.input.observed.instances.iter().any(ending) {
             let mut end = end(&resource, &node.instance, vec![]);
-            end.reasons = vec!["is ending already".into()];
+            end.reasons = vec!["is already terminating".into()];
             builder.add(end);
         }
         let mut forget = nodes::task(NodeTask::Forget, slot, vec![end_id(&resource, &node.instance)]);

@@ -186,7 +186,7 @@ fn actions(
             _ => {}
         }
         if doomed.leaving {
-            reasons.push("is ending already".to_owned());
+            reasons.push("is already terminating".to_owned());
         } else if doomed.twin {
             reasons.push("left by an interrupted run".to_owned());
         } else if let Some((drain, reason)) = drains.get(&doomed.resource) {

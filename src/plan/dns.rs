@@ -62,7 +62,7 @@ pub fn ownership(builder: &mut Builder<'_>) {
         Some(values) if values.contains(&value) => {}
         Some(values) => builder.error(
             format!("the records of {} belong to another cluster: {}", builder.input.cluster.name, values.join(", ")),
-            format!("choose another name, or delete that cluster; the mark is the TXT record {}", names.owner),
+            format!("choose another name, or delete that cluster; the owner is recorded in the TXT record {}", names.owner),
         ),
         None => {
             let ours = [Some(&names.api), Some(&names.api_internal), names.bastion.as_ref()];
@@ -75,7 +75,7 @@ pub fn ownership(builder: &mut Builder<'_>) {
             let lost = lost_its_mark(builder, zone);
             if !foreign.is_empty() && !lost {
                 builder.error(
-                    format!("records exist that kubewright did not make: {}", foreign.join(", ")),
+                    format!("records exist that kubewright did not create: {}", foreign.join(", ")),
                     "delete them, or choose another name",
                 );
                 return;
@@ -143,7 +143,7 @@ pub fn publish(builder: &mut Builder<'_>, ready: &[&Machine], after: Vec<String>
 pub(super) fn refuse_foreign(builder: &mut Builder<'_>, name: &str) {
     builder.error(
         format!("record {name} has a routing policy that kubewright did not set"),
-        "delete it by hand, then run the same command again: it is made anew",
+        "delete it by hand, then run the same command again: it is recreated",
     );
 }
 

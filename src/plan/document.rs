@@ -83,13 +83,13 @@ pub struct SpecBasis {
 /// Why bytes are no plan that this build can apply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoPlan {
-    #[error("it is cut short or not JSON ({0})")]
+    #[error("it is truncated or not JSON ({0})")]
     NotJson(String),
     #[error("it was written by a newer kubewright: format {0}, this one reads {FORMAT}")]
     Newer(u64),
-    #[error("it is no plan of kubewright ({0})")]
+    #[error("it is not a kubewright plan ({0})")]
     Shape(String),
-    #[error("its checksum is not that of its content: it was edited or damaged")]
+    #[error("its checksum does not match its content: it was edited or damaged")]
     Checksum,
 }
 
@@ -165,12 +165,12 @@ impl Document {
 impl Basis {
     fn spec_moved(&self, now: &Self) -> Option<String> {
         let moved = match (&self.spec, &now.spec) {
-            (Some(was), Some(is)) if was.sha256 != is.sha256 => format!("{} is not as it was", is.file),
+            (Some(was), Some(is)) if was.sha256 != is.sha256 => format!("{} has changed", is.file),
             (Some(_), Some(_)) | (None, None) if self.cluster != now.cluster => {
-                "what it points to (keys, patches, packages) or means is not as it was".to_owned()
+                "what it points to (keys, patches, packages) or means has changed".to_owned()
             }
-            (Some(was), None) => format!("the plan is of {}, not of the registered spec", was.file),
-            (None, Some(is)) => format!("the plan is of the registered spec, not of {}", is.file),
+            (Some(was), None) => format!("the plan is for {}, not for the stored spec", was.file),
+            (None, Some(is)) => format!("the plan is for the stored spec, not for {}", is.file),
             (Some(_), Some(_)) | (None, None) => return None,
         };
         Some(format!("spec: {moved}"))
@@ -221,12 +221,12 @@ fn actions_moved(was: &Plan, is: &Plan) -> Vec<String> {
     let (before, now) = (of(was), of(is));
     for (id, action) in &before {
         match now.get(id) {
-            None => moved.push(format!("plan: `{id}` is not called for any more")),
-            Some(other) if other != action => moved.push(format!("plan: `{id}` is another one now")),
+            None => moved.push(format!("plan: `{id}` is no longer needed")),
+            Some(other) if other != action => moved.push(format!("plan: `{id}` has changed")),
             Some(_) => {}
         }
     }
-    moved.extend(now.keys().filter(|id| !before.contains_key(*id)).map(|id| format!("plan: `{id}` is called for as well")));
+    moved.extend(now.keys().filter(|id| !before.contains_key(*id)).map(|id| format!("plan: `{id}` is now needed too")));
     if moved.is_empty() {
         moved.push("plan: it comes out differently now".to_owned());
     }

@@ -53,4 +53,4 @@ impl Drift {
 pub const BY_HAND: &str = "changed by hand";
 pub const BY_SPEC: &str = "the spec changed";
 /// Reason of an action that brings what exists to what this version makes.
-pub const BY_VERSION: &str = "made by an earlier version of kubewright";
+pub const BY_VERSION: &str = "created by an earlier version of kubewright";

@@ -118,11 +118,12 @@ fn way_out(builder: &mut Builder<'_>, key: &str, subnet: &Subnet, is_public: boo
     // Traffic may pass the endpoint of a firewall on its way to the internet gateway.
     let (why, next) = match (is_public, leads("igw-")) {
         (true, false) if !leads("vpce-") => {
-            ("nobody reaches public addresses in it", "name a subnet with a route to an internet gateway")
+            ("its public addresses are unreachable", "name a subnet with a route to an internet gateway")
         }
-        (false, true) => {
-            ("machines without a public address get nowhere", "name a subnet with a route to a NAT or transit gateway")
-        }
+        (false, true) => (
+            "machines without a public address have no outbound access",
+            "name a subnet with a route to a NAT or transit gateway",
+        ),
         (false, false) if target.is_none() && matches!(builder.input.cluster.packages, Packages::Apt { mirror: None, .. }) => {
             ("machines cannot fetch packages", "give it a route to a NAT or transit gateway, or use a bundle")
         }
@@ -201,7 +202,7 @@ pub fn security_groups(builder: &mut Builder<'_>) {
         for name in &launch.security_groups {
             let meant: Vec<_> = all.iter().filter(|one| name.selects(&one.id, &one.tags)).collect();
             if meant.is_empty() {
-                let next = "name a group of that VPC; a VPC that kubewright makes has none of yours until it is there";
+                let next = "name a group of that VPC; a VPC that kubewright creates has none of yours until it exists";
                 builder.error(format!("{key}: {name} names no group of the cluster's VPC"), next);
             }
             for one in meant.iter().filter(|one| one.tags.contains_key(&marked)) {
@@ -209,7 +210,7 @@ pub fn security_groups(builder: &mut Builder<'_>) {
                     "{key}: {} has the tag {marked}, and cloud controllers refuse a machine with two such groups",
                     one.id
                 );
-                builder.error(what, "leave it out, or take that tag away");
+                builder.error(what, "remove it, or remove that tag");
             }
             ids.extend(meant.into_iter().map(|one| one.id.clone()));
         }

@@ -48,10 +48,10 @@ fn problems(plan: &Plan, observed: &Observed) -> Vec<Diagnostic> {
         let name = |instance: &&Instance| format!("{} ({})", instance.tags.get("Name").unwrap_or(&instance.id), instance.id);
         let names = instances.iter().map(name).collect::<Vec<_>>().join(" and ");
         let is_of_key = ["Client.InvalidKMSKey", "Client.InternalError"].iter().any(|code| reason.contains(code));
-        let fix = if is_of_key { KMS } else { "mend that" };
+        let fix = if is_of_key { KMS } else { "fix that" };
         let (they, them) = if instances.len() == 1 { ("it", "it") } else { ("they", "them") };
-        Diagnostic::new(format!("AWS ended {names} before {they} ran: {reason}"))
-            .next(format!("{fix}, then have {them} made again:  kubewright update {} --retry --yes", plan.cluster))
+        Diagnostic::new(format!("AWS terminated {names} before {they} ran: {reason}"))
+            .next(format!("{fix}, then launch {them} again:  kubewright update {} --retry --yes", plan.cluster))
     };
     by_reason.into_iter().map(one).collect()
 }

@@ -78,7 +78,7 @@ pub fn rules(builder: &mut Builder<'_>) {
         if !gained.is_empty() {
             let mut action = update("revoke", resource.clone(), calls(builder, &resource, &gained, true), BY_HAND.into());
             action.details = gained.iter().map(|rule| format!("- {}", words(rule))).collect();
-            action.disruptive = Some("connections that the removed rules allowed end".to_owned());
+            action.disruptive = Some("connections that the removed rules allowed are cut".to_owned());
             builder.drifted(
                 &mut action,
                 drift.iter().filter(|(rule, _)| gained.contains(rule)).map(|(_, drift)| drift.clone()).collect(),
@@ -91,8 +91,8 @@ pub fn rules(builder: &mut Builder<'_>) {
         let inward = group.rules.iter().filter(|rule| !rule.egress).count();
         if inward > ROOM {
             builder.plan.warnings.push(format!(
-                "security group {} gets {inward} rules for what comes in, and AWS allows {ROOM} unless it has given the account more \
-                 (quota L-0EA8095F): shorten the lists of `access`, or ask for more first",
+                "security group {} gets {inward} inbound rules, and the default quota is {ROOM} (L-0EA8095F): \
+                    shorten the lists of `access`, or request a quota increase first",
                 group.role.as_str()
             ));
         }
@@ -118,7 +118,8 @@ pub fn rules(builder: &mut Builder<'_>) {
         if !is_new {
             action.details = add.iter().map(|rule| format!("+ {}", words(rule))).collect();
             action.details.extend(remove.iter().map(|rule| format!("- {}", words(rule))));
-            action.disruptive = remove.iter().any(widens).then(|| "connections that the removed rules allowed end".to_owned());
+            action.disruptive =
+                remove.iter().any(widens).then(|| "connections that the removed rules allowed are cut".to_owned());
         }
         builder
             .drifted(&mut action, drift.into_iter().filter(|(rule, _)| !gained.contains(rule)).map(|(_, drift)| drift).collect());

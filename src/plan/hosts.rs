@@ -15,7 +15,7 @@ use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::{self, Fact};
 use crate::task::NodeTask;
 
-const LEFT: &str = "left the spec";
+const LEFT: &str = "was removed from the spec";
 const REINSTALLED: &str = "was reset or reinstalled, and joins again";
 
 impl<'a> Builder<'a> {
@@ -73,7 +73,7 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
         builder.hosts().filter(|(_, role, phase)| role.serves_api() && phase.serves()).map(|(slot, ..)| slot).collect();
     if !serves && planes.iter().any(|slot| builder.is_wanted(slot)) {
         return builder
-            .error("no control plane answers", "bring one back; or take all of them out of the spec, and name new ones");
+            .error("no control-plane node answers", "bring one back; or remove all of them from the spec, and name new ones");
     }
     if !serves && !planes.is_empty() && !cluster.has_etcd_apart() {
         refuse_empty_etcd(builder);
@@ -145,7 +145,7 @@ fn keep_quorum(builder: &mut Builder<'_>) {
         let dead = dead.join(", ");
         builder.error(
             format!("etcd would lose its quorum without host {first}: there is no answer from {dead}"),
-            format!("bring {dead} back, or take that out of the spec as well"),
+            format!("bring {dead} back, or remove it from the spec as well"),
         );
     }
 }
@@ -173,9 +173,9 @@ fn is_same_way(a: &Host, b: &Host) -> bool {
 /// What is still on a host that is forgotten without a reset; nothing where a member of the cluster has taken its address.
 fn unreset(slot: &str, known: &KnownHost, is_taken: bool) -> Option<Blocker> {
     let whose = match known.role {
-        Role::ControlPlane => "the cluster's keys, programs, pods, and any data of etcd",
-        Role::Etcd => "etcd's key and data, and programs",
-        Role::Node | Role::Bastion => "its kubelet's key, programs, pods and their data",
+        Role::ControlPlane => "the cluster's keys, binaries, pods, and any data of etcd",
+        Role::Etcd => "etcd's key and data, and binaries",
+        Role::Node | Role::Bastion => "its kubelet's key, binaries, pods and their data",
     };
     let next = remedy::reset(&known.host.way(), &known.host.name, &Fact::Known(is_taken))?;
     Some(Blocker { kind: "host".into(), id: slot.into(), whose: whose.into(), next })

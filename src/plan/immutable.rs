@@ -66,7 +66,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
             builder.error_at(
                 field,
                 format!("{field} cannot be changed in a live cluster: {was} -> {is}"),
-                "set it back, or create another cluster",
+                "revert it, or create another cluster",
             );
         }
     }
@@ -77,12 +77,12 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     let under_way = builder.input.previous.map(|_| recorded.model.kubernetes).filter(|registered| registered != kubernetes);
     match under_way {
         Some(to) if has_nodes => builder.error(
-            format!("an upgrade of Kubernetes {kubernetes} -> {to} is under way, which has to be finished first"),
+            format!("an upgrade of Kubernetes {kubernetes} -> {to} is in progress and must be finished first"),
             format!("kubewright upgrade {} --to {to} --yes", cluster.name),
         ),
         _ if has_nodes && *kubernetes != cluster.kubernetes => builder.error(
             format!("kubernetes {kubernetes} -> {} is an upgrade, which `update` does not do", cluster.kubernetes),
-            format!("set it back to {kubernetes}; afterwards:  kubewright upgrade {} --to {}", cluster.name, cluster.kubernetes),
+            format!("revert it to {kubernetes}; afterwards:  kubewright upgrade {} --to {}", cluster.name, cluster.kubernetes),
         ),
         _ => {}
     }
@@ -123,16 +123,15 @@ fn refuse_settings(builder: &mut Builder<'_>, was: &Components) {
         let (was, is) = (value(was), value(is));
         if was != is {
             let what = format!("{table}.extra_args.{flag} cannot be changed in a live cluster: {was} -> {is}: {why}");
-            builder.error_at(&format!("{table}.extra_args.{flag}"), what, "set it back, or create another cluster");
+            builder.error_at(&format!("{table}.extra_args.{flag}"), what, "revert it, or create another cluster");
         }
     }
     for field in LASTING {
         let value = |of: &Components| of.kubelet.get(field).map_or_else(|| "nothing".into(), ToString::to_string);
         let (was, is) = (value(was), value(is));
         if was != is {
-            let what = format!("kubelet.{field} cannot be changed on machines that live: {was} -> {is}");
-            let next =
-                "set it back here, and set it in `kubelet` of instance groups: rolling-update then makes their machines anew";
+            let what = format!("kubelet.{field} cannot be changed on running machines: {was} -> {is}");
+            let next = "revert it here, and set it in `kubelet` of instance groups: rolling-update then replaces their machines";
             builder.error_at(&format!("kubelet.{field}"), what, next);
         }
     }

@@ -61,7 +61,7 @@ pub fn balancers(plan: &mut Plan, site: &Premises<'_>, around: &mut Around) -> B
         let Some(name) = description.strip_prefix("ELB ") else { continue };
         let is_deleted = site.balancers.iter().all(|one| one.interfaces() != *description);
         if is_deleted && (may_be_ours || proven.contains(description)) && awaited.insert(description.clone()) {
-            actions.push(action(Leftover::Balancer, name, vec![wait(description)], "is ending already".into(), &machines));
+            actions.push(action(Leftover::Balancer, name, vec![wait(description)], "is already terminating".into(), &machines));
         }
     }
     around.interfaces.retain(|interface| !awaited.contains(&interface.description));
@@ -143,7 +143,7 @@ fn whose(tags: &Tags) -> String {
     let service =
         ["kubernetes.io/service-name", "service.k8s.aws/stack", "ingress.k8s.aws/stack"].iter().find_map(|key| tags.get(*key));
     match (of_claim("namespace").zip(of_claim("name")), service) {
-        (Some((namespace, name)), _) => format!("of claim {namespace}/{name}"),
+        (Some((namespace, name)), _) => format!("of PVC {namespace}/{name}"),
         (None, service) => service.map(|service| format!("of {service}")).unwrap_or_default(),
     }
 }

@@ -27,7 +27,7 @@ pub fn authorize(builder: &mut Builder<'_>) {
         builder
             .plan
             .warnings
-            .push(format!("the hosts still let the old key {old} in; remove it from their ~/.ssh/authorized_keys"));
+            .push(format!("the hosts still accept the old key {old}; remove it from their ~/.ssh/authorized_keys"));
     }
 }
 

@@ -113,7 +113,7 @@ fn keep_port(builder: &mut Builder<'_>) {
     if was == is || !recorded.resources.keys().any(is_machine) {
         return;
     }
-    let mut next = format!("set it back to {was}");
+    let mut next = format!("revert it to {was}");
     if recorded.nodes.values().all(|node| node.phase < NodePhase::Serving) {
         let name = &builder.input.cluster.name;
         next += &format!("; or, as no machine has joined yet:  kubewright delete cluster {name} --yes");
@@ -122,7 +122,7 @@ fn keep_port(builder: &mut Builder<'_>) {
 }
 
 pub(super) const ALL_GONE: &str =
-    "all control planes are gone: the new ones begin with an empty etcd, and pods end on the nodes that are left";
+    "all control-plane nodes are gone: the new ones begin with an empty etcd, and pods are stopped on the nodes that are left";
 
 /// `all_lost`: of the control planes.
 pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
@@ -145,7 +145,7 @@ pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
         }
         if machine.role.serves_api() && builder.waits_for_roll(&machine.slot) {
             if !builder.is_dead(slot) {
-                builder.plan.warnings.push(format!("{slot} is made after the dead control planes are replaced"));
+                builder.plan.warnings.push(format!("{slot} is launched after the dead control-plane nodes are replaced"));
             }
             continue;
         }
@@ -163,7 +163,7 @@ pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
                 match (before.count == count, closed.is_empty()) {
                     (false, _) => format!("count {} -> {count}", before.count),
                     (true, true) => "missing".into(),
-                    (true, false) => format!("in the place of {}", closed.join(", ")),
+                    (true, false) => format!("replaces {}", closed.join(", ")),
                 }
             }
             (None, None) if builder.input.previous.is_some() => "new instance group".into(),

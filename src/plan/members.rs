@@ -109,7 +109,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
             Platform::Ec2(_) => {}
             Platform::Hosts => hosts::refuse_empty_etcd(builder),
         }
-        let what = "all machines of etcd are gone: the new ones begin empty, and pods end";
+        let what = "all etcd machines are gone: the new ones begin empty, and pods are stopped";
         return builder.plan.warnings.push(remedy::restore_afterwards(name, what));
     }
     let text = format!("etcd may have no quorum without {}", dead.join(", "));
@@ -123,7 +123,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
             };
             let or = match remedy::restore(name, &has_quorum) {
                 Some(restore) => format!(", or first run `{restore} --yes`"),
-                None => format!("; `kubewright etcd status {name}` tells what is left"),
+                None => format!("; `kubewright etcd status {name}` shows what is left"),
             };
             builder.plan.warnings.push(format!("{text}: bring them back{or}"));
         }

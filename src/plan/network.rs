@@ -68,7 +68,7 @@ fn vpc(builder: &mut Builder<'_>) {
         if let Some(group) = default.filter(|group| !group.rules.is_empty()) {
             let resource = ResourceId::DefaultSecurityGroup;
             let calls = vec![Call::EmptyDefaultGroup(vpc)];
-            let mut action = update("empty", resource.clone(), calls, "the VPC's default group has rules".into());
+            let mut action = update("empty", resource.clone(), calls, "the VPC's default security group has rules".into());
             if builder.was_finished(&ResourceId::Vpc) {
                 let rules = group.rules.iter().map(|rule| {
                     let words = firewall::words(rule).split_whitespace().collect::<Vec<_>>().join(" ");

@@ -259,5 +259,7 @@ pub(super) fn forced_drain(builder: &Builder<'_>, slot: &str) -> Option<String> 
     let mut groups = clusters.flat_map(|cluster| &cluster.groups).chain(&builder.input.recorded.former_groups);
     let rolling = groups.find(|known| known.name == group)?.rolling_update;
     let forces = rolling.on_drain_timeout == DrainEnd::Force;
-    forces.then(|| format!("pods that budgets keep for {} s are deleted (on_drain_timeout = \"force\")", rolling.drain_timeout))
+    forces.then(|| {
+        format!("pods that PodDisruptionBudgets block for {} s are deleted (on_drain_timeout = \"force\")", rolling.drain_timeout)
+    })
 }

@@ -33,8 +33,8 @@ pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<String>, role: Rol
             continue;
         }
         let detail = match role {
-            Role::Node => "/etc/hosts names the control planes; kube-proxy restarts",
-            _ if cluster.has_etcd_apart() => "API servers restart, one after the other, where etcd has other members",
+            Role::Node => "/etc/hosts names the control-plane nodes; kube-proxy restarts",
+            _ if cluster.has_etcd_apart() => "API servers restart, one at a time, if etcd's members have changed",
             _ => "the address of the API on the loopback interface",
         };
         let action = Action { details: vec![detail.into()], ..task(NodeTask::Point, slot, before.clone()) };

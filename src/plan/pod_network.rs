@@ -10,9 +10,12 @@ use crate::task::NodeTask;
 /// How a cluster's pod network gets to a newer release: only what has run in tests is done by kubewright.
 pub fn way(cluster: &Cluster) -> String {
     match cluster.network.cni {
-        Cni::Flannel => format!("`kubewright update {} --new-network` takes it", cluster.name),
-        Cni::Calico => "on a control plane, put its manifest into /etc/kubernetes/kubewright/cni/release.yaml and apply that folder with kubectl apply \
-                        --server-side --force-conflicts -k; skip at most one minor".into(),
+        Cni::Flannel => format!("`kubewright update {} --new-network` installs it", cluster.name),
+        Cni::Calico => {
+            "on a control-plane node, put its manifest into /etc/kubernetes/kubewright/cni/release.yaml and apply that \
+            directory with kubectl apply --server-side --force-conflicts -k; skip at most one minor"
+                .into()
+        }
         Cni::Cilium => format!(
             "`kubewright update {} --new-network` installs a newer patch; for another minor, follow Cilium's upgrade guide first",
             cluster.name
@@ -34,11 +37,11 @@ pub(super) fn move_to_new_release(builder: &mut Builder<'_>) {
             let mut action = task(NodeTask::Network, plane, plan.actions.iter().map(|action| action.id.clone()).collect());
             let name = if cluster.network.cni == Cni::Cilium { "Cilium" } else { "Flannel" };
             action.details = vec![format!("{name} {version}")];
-            action.disruptive = Some("its agents restart one after the other, where they differ; pods run on".into());
+            action.disruptive = Some("its agents restart one at a time, if they differ; pods keep running".into());
             return plan.actions.push(action);
         }
         _ => (
-            "the pod network is changed only when nothing else is to do",
+            "the pod network is changed only when there are no other changes",
             "run the same command without --new-network first".into(),
         ),
     };

@@ -50,7 +50,7 @@ pub(super) fn add_findings(builder: &mut Builder<'_>) {
 
     plan.errors.splice(0..0, findings.host_errors.iter().cloned());
     if let Some(why) = findings.unreadable_bundle.as_ref().filter(|_| joins) {
-        plan.errors.push(Diagnostic::new(format!("no machine can be set up: {why}")).next("say where it is: --bundle DIR"));
+        plan.errors.push(Diagnostic::new(format!("no machine can be set up: {why}")).next("give its path: --bundle DIR"));
     }
     for what in findings.unset_credentials.iter().filter(|_| sends_credentials) {
         plan.errors.push(Diagnostic::new(what).next("export it, then run the same command again"));

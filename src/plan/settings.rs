@@ -61,7 +61,7 @@ pub fn tell(builder: &mut Builder<'_>) {
     let mut before = builder.members.clone();
     if let Some(first) = planes.iter().find(|machine| of(machine).iter().any(|change| change.component() == "etcd")) {
         let mut save = task(NodeTask::Snapshot, &first.name, before.clone());
-        save.reasons = vec!["etcd gets other settings".into()];
+        save.reasons = vec!["etcd's settings change".into()];
         before.push(save.id.clone());
         builder.add(save);
     }
@@ -116,9 +116,9 @@ fn restarts(changes: &[Difference], alone: bool) -> Option<String> {
     let serves = ["kube-apiserver", "etcd"].iter().any(|program| programs.contains(program));
     let names = programs.iter().copied().collect::<Vec<_>>().join(", ");
     let then = match (alone && serves, programs.contains("the kubelet") || programs.contains("containerd")) {
-        (true, _) => "the API does not answer meanwhile, as there is one control plane",
-        (false, true) => "one machine first, then the others; pods run on",
-        (false, false) => "one machine after the other",
+        (true, _) => "the API does not answer meanwhile, as there is one control-plane node",
+        (false, true) => "one machine first, then the others; pods keep running",
+        (false, false) => "one machine at a time",
     };
     (!programs.is_empty()).then(|| format!("restarts {names}: {then}"))
 }
@@ -148,7 +148,7 @@ const CAVEATS: [(&[&str], &str); 3] = [
             "api_server.extra_args.default-not-ready-toleration-seconds",
             "api_server.extra_args.default-unreachable-toleration-seconds",
         ],
-        "only for pods made afterwards",
+        "only for pods that are created afterwards",
     ),
     (
         &[
@@ -181,15 +181,15 @@ fn refuse_left_out(builder: &mut Builder<'_>) {
         Platform::Hosts => builder.desired.machines.iter().find(is_dead),
     };
     if let Some(host) = dead_host {
-        let what = format!("settings of the whole cluster cannot be changed while control plane {} is dead", host.name);
-        return builder.error(what, "bring it back, or take it out of the spec");
+        let what = format!("settings of the whole cluster cannot be changed while control-plane node {} is dead", host.name);
+        return builder.error(what, "bring it back, or remove it from the spec");
     }
     let dead = builder.plan.dead.first().map(|dead| (dead.slot.clone(), "update"));
     let behind = builder.control_planes().into_iter().find(|machine| follows(builder, machine) == Follows::Anew);
     if let Some((slot, command)) = dead.or(behind.map(|machine| (machine.name.clone(), "rolling-update"))) {
         builder.error(
-            format!("settings of the whole cluster cannot be changed while control plane {slot} has to be replaced"),
-            format!("set them back, let {command} replace it, and change them then"),
+            format!("settings of the whole cluster cannot be changed while control-plane node {slot} has to be replaced"),
+            format!("revert them, let {command} replace it, and then change them"),
         );
     }
 }

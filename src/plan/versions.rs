@@ -21,11 +21,11 @@ pub fn check(builder: &mut Builder<'_>) {
     // A name that the cluster runs with already is only warned of.
     let before = builder.input.previous.map(|before| unknown(before, before.kubernetes)).unwrap_or_default();
     for name in unknown(cluster, cluster.kubernetes) {
-        let what = format!("Kubernetes {minor} knows no {}, which {} sets", name.what, name.place);
+        let what = format!("Kubernetes {minor} has no {}, which {} sets", name.what, name.place);
         match before.contains(&name) {
             true => builder.plan.warnings.push(what),
             false => {
-                builder.error(what, "a component does not start with a name that it does not know: correct it, or leave it out")
+                builder.error(what, "a component does not start with a name that it does not know: correct it, or remove it")
             }
         }
     }
@@ -49,8 +49,12 @@ pub fn check(builder: &mut Builder<'_>) {
             let old = names(&|group| group.image_alias() == Some(alias));
             if !old.is_empty() {
                 builder.plan.warnings.push(format!(
-                    "{} has containerd {major}.{least}.{patch}, for machines of {old}; for Kubernetes {minor} its makers recommend {}.{}.{} or newer",
-                    alias.as_str(), wanted.0, wanted.1, wanted.2
+                    "{} has containerd {major}.{least}.{patch}, for machines of {old}; for Kubernetes {minor} its \
+                        maintainers recommend {}.{}.{} or newer",
+                    alias.as_str(),
+                    wanted.0,
+                    wanted.1,
+                    wanted.2
                 ));
             }
         }
@@ -66,8 +70,8 @@ pub fn check(builder: &mut Builder<'_>) {
         builder.plan.warnings.push(text.into());
     }
     if builder.input.previous.is_none() && !groups.is_empty() && cluster.network.cni == Cni::Calico {
-        let text =
-            "Calico, the default pod network, has not run in kubewright's tests; Flannel has (in [network]: cni = \"flannel\")";
+        let text = "Calico, the default pod network, has not run in kubewright's tests; Flannel and Cilium have (in [network]: \
+                cni = \"cilium\")";
         builder.plan.warnings.push(text.into());
         if !CALICO_TESTED.contains(&cluster.kubernetes.minor) {
             builder.plan.warnings.push(format!("no release of Calico that kubewright knows was tested with Kubernetes {minor}"));

@@ -17,7 +17,7 @@ pub fn check(builder: &mut Builder<'_>) {
         // A cluster that exists must stay manageable.
         match builder.input.previous {
             None => builder.error_at("network.vpc", what, fix),
-            Some(_) => builder.plan.warnings.push(format!("{what}; to switch them on: {fix}")),
+            Some(_) => builder.plan.warnings.push(format!("{what}; to enable them: {fix}")),
         }
     }
     let resolver = Ipv4Addr::from(u32::from(vpc.cidr.network()).saturating_add(2)).to_string();

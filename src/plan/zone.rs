@@ -29,7 +29,7 @@ pub fn check(builder: &mut Builder<'_>) {
         ),
         // The spec's checks have looked at a zone that is given by its name.
         (_, Some(zone)) if !cluster.ends_with(&format!(".{}", zone.name)) && *cluster != zone.name => (
-            format!("the name {cluster} does not lie in hosted zone {wanted}, which is {}", zone.name),
+            format!("the name {cluster} is not in hosted zone {wanted}, which is {}", zone.name),
             format!("name the hosted zone that holds the cluster's name, or rename the cluster to one below {}", zone.name),
         ),
         (_, Some(_)) => return,
@@ -85,7 +85,8 @@ pub fn association(builder: &mut Builder<'_>) {
     }
     if builder.input.previous.is_none() {
         builder.plan.warnings.push(format!(
-            "{} will be found only in the VPCs of private hosted zone {}; elsewhere a kubeconfig leads to the address of a control plane",
+            "{} will be found only in the VPCs of private hosted zone {}; elsewhere a kubeconfig points to the address \
+                of a control-plane node",
             builder.desired.names.api, zone.id
         ));
     }
@@ -146,8 +147,9 @@ fn hidden(builder: &mut Builder<'_>, vpc: &Ref) {
     }
     let region = builder.input.cluster.region();
     builder.plan.warnings.push(format!(
-        "private hosted zone {id} of the same name is associated with {vpc}: the cluster's machines see its records, and not those of the \
-         public zone; to end that: aws route53 disassociate-vpc-from-hosted-zone --hosted-zone-id {id} --vpc VPCRegion={region},VPCId={vpc}",
+        "private hosted zone {id} of the same name is associated with {vpc}: the cluster's machines see its records, and \
+            not those of the public zone; to remove it: aws route53 disassociate-vpc-from-hosted-zone --hosted-zone-id {id} \
+            --vpc VPCRegion={region},VPCId={vpc}",
         id = zone.id
     ));
 }
@@ -174,13 +176,14 @@ pub fn tie(recorded: &State, observed: &Observed, region: &str, vpc: Option<&str
     match (zone.serves(vpc), ours.is_some() || recorded.resources.is_empty()) {
         (Some(false), _) | (None, false) => Tie::None,
         (Some(true), _) if is_last => Tie::Stays(format!(
-            "private hosted zone {name} ({id}) stays associated with {vpc}, which ends: a private zone keeps its last VPC; delete the zone if \
-             nobody needs it any more"
+            "private hosted zone {name} ({id}) stays associated with {vpc}, which is deleted: a private zone keeps its \
+                last VPC; delete the zone if nobody needs it any more"
         )),
         (_, true) => Tie::Goes(id.clone()),
         (Some(true), false) => Tie::Stays(format!(
-            "private hosted zone {name} ({id}) stays associated with {vpc}, which ends: kubewright did not associate them; to end that before: \
-             aws route53 disassociate-vpc-from-hosted-zone --hosted-zone-id {id} --vpc VPCRegion={region},VPCId={vpc}"
+            "private hosted zone {name} ({id}) stays associated with {vpc}, which is deleted: kubewright did not \
+                associate them; to remove it first: aws route53 disassociate-vpc-from-hosted-zone --hosted-zone-id {id} \
+                --vpc VPCRegion={region},VPCId={vpc}"
         )),
     }
 }

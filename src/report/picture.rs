@@ -196,7 +196,7 @@ impl Sheet {
         let kinds = [
             ("calls to AWS", "calls"),
             ("prepare", "prepare"),
-            ("control plane", "control"),
+            ("control-plane node", "control"),
             ("join", "join"),
             ("failed", "failed"),
         ];
@@ -207,7 +207,7 @@ impl Sheet {
         }
         self.rect(x, 42.0, 24.0, 12.0, "prepare", "");
         self.rect(x, 50.0, 24.0, 4.0, "wait", "");
-        self.text(x + 29.0, 52.0, "small faint", "waits inside of a step");
+        self.text(x + 29.0, 52.0, "small faint", "waits within a step");
         x += 29.0 + 22.0 * LETTER + 14.0;
         self.add(Line::new().set("x1", x).set("x2", x + 24.0).set("y1", 48).set("y2", 48).set("class", "gap"));
         self.text(x + 29.0, 52.0, "small faint", "waits for its turn");
@@ -271,7 +271,7 @@ fn colour(bar: &Bar) -> &'static str {
 fn colour_of(phase: &str) -> &'static str {
     match phase {
         "prepare machines" => "prepare",
-        "control plane" => "control",
+        "control-plane node" => "control",
         "join nodes" => "join",
         "labels" | "drain nodes" => "other",
         _ => "calls",

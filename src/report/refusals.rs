@@ -8,8 +8,8 @@ const REMEDIES: &[(&str, &str, &str)] = &[
     (
         "VcpuLimitExceeded",
         "",
-        "ask for more vCPUs in Service Quotas (L-1216C47A for the standard families), or take smaller or fewer machines; then run the same \
-         command again",
+        "ask for more vCPUs in Service Quotas (L-1216C47A for the standard families), or use smaller or fewer machines; \
+            then run the same command again",
     ),
     (
         "InvalidParameterCombination",

@@ -100,14 +100,14 @@ pub fn classify(call: &Call, failure: Failure) -> CloudError {
     let said = neutral(&failure.message);
     let name = call.name();
     let message = match (class, codes::quota(&code)) {
-        (ErrorClass::Denied, _) => format!("the credentials may not do {name}; AWS says: {said}"),
+        (ErrorClass::Denied, _) => format!("the credentials may not call {name}; AWS says: {said}"),
         _ if let Some((_, next)) = codes::ACCOUNT.iter().find(|(known, _)| *known == code) => {
-            format!("AWS does not let this account do {name}, whoever asks; {next}; AWS says: {said}")
+            format!("AWS does not let this account call {name} with any credentials; {next}; AWS says: {said}")
         }
         _ if codes::CLOCK.contains(&code.as_str()) => {
             format!("the clock of this machine is off, or the credentials have expired; AWS says: {said}")
         }
-        (_, Some(quota)) => format!("the quota \"{quota}\" is used up; AWS says: {said}"),
+        (_, Some(quota)) => format!("the quota \"{quota}\" is exhausted; AWS says: {said}"),
         _ => said,
     };
     CloudError { class, action: name, code: neutral(&code), message, request_id: failure.request_id.as_deref().map(neutral) }

@@ -90,7 +90,7 @@ pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
                 action: "credentials".to_owned(),
                 code: WANTS_MFA.to_owned(),
                 message: neutral(&format!(
-                    "the role of profile `{profile}` wants a code of MFA (`mfa_serial`), which only the aws command asks for"
+                    "the role of profile `{profile}` requires an MFA code (`mfa_serial`), which only the aws command asks for"
                 )),
                 request_id: None,
             }),

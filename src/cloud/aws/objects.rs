@@ -155,7 +155,7 @@ impl S3Objects {
             Trouble::Error(error) => error,
             Trouble::Elsewhere(next) => ObjectError::Failed {
                 key: key.to_owned(),
-                message: marked(&format!("bucket {} is said to be in {region}, and there in {next}", self.bucket)),
+                message: marked(&format!("bucket {} is reported to be in {region}, and from there in {next}", self.bucket)),
             },
         })
     }
@@ -192,7 +192,7 @@ impl S3Objects {
             // A condition on an object that is gone is answered with 404.
             (409 | 412, _) | (404, "NoSuchKey") => ObjectError::Conflict { key },
             (501, _) => {
-                ObjectError::Failed { key, message: format!("the store cannot do {action} as it is needed: {code}: {text}") }
+                ObjectError::Failed { key, message: format!("the store does not support {action} as required: {code}: {text}") }
             }
             (500.., _) | (_, "RequestTimeout") => ObjectError::Ambiguous { key, message: format!("{status} {code}: {text}") },
             (403, "InvalidAccessKeyId" | "SignatureDoesNotMatch" | "RequestTimeTooSkewed" | "ExpiredToken" | "InvalidToken") => {
@@ -335,7 +335,10 @@ fn timestamp(time: &aws_smithy_types::DateTime) -> Option<Timestamp> {
 }
 
 fn lacks(key: &str, header: &str) -> ObjectError {
-    ObjectError::Failed { key: key.to_owned(), message: format!("the answer has no {header}: this is no S3 that can be used") }
+    ObjectError::Failed {
+        key: key.to_owned(),
+        message: format!("the answer has no {header}: this S3 implementation is not supported"),
+    }
 }
 
 fn sources<'a>(error: &'a (dyn std::error::Error + 'static)) -> impl Iterator<Item = &'a (dyn std::error::Error + 'static)> {

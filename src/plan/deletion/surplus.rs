@@ -70,7 +70,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
             ResourceId::Instance(_) if bastions.contains(&action.resource) => action.after.extend(node_work.clone()),
             ResourceId::LoadBalancer => {
                 action.after.extend(names.clone());
-                action.disruptive = Some("connections through it end, and clients may remember it for a minute".into());
+                action.disruptive = Some("connections through it are closed, and clients may cache it for a minute".into());
             }
             _ => {}
         }
@@ -84,8 +84,8 @@ fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
     let slot = Slot::read(name, builder.input.cluster.region())?;
     let before = builder.input.previous.and_then(|cluster| cluster.group(&slot.group)).map(|group| group.count);
     let reason = match (before, builder.input.cluster.group(&slot.group)) {
-        (_, None) => format!("instance group {} left the spec", slot.group),
-        _ if departures::has_left(builder, &slot) => format!("zone {} left the instance group", slot.zone),
+        (_, None) => format!("instance group {} was removed from the spec", slot.group),
+        _ if departures::has_left(builder, &slot) => format!("zone {} was removed from the instance group", slot.zone),
         (Some(before), Some(now)) if before != now.count => format!("count {before} -> {}", now.count),
         (_, Some(now)) => format!("beyond the count of {}", now.count),
     };

@@ -52,7 +52,8 @@ pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &L
     let port = builder.input.cluster.ssh.port;
     if port != 22 && group.image_alias().is_none() {
         builder.plan.warnings.push(format!(
-            "{of_group}: its SSH server has to listen at port {port} by itself; only that of an image named by its alias is told ssh.port"
+            "{of_group}: its SSH server must already listen on port {port}; kubewright sets ssh.port only on images that \
+                are named by an alias"
         ));
     }
     // Nothing is installed on a bastion.
@@ -62,15 +63,15 @@ pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &L
     let next = "use an image of Debian or Ubuntu, for example image = \"debian-12\"";
     let platform = image.platform.to_lowercase();
     if BILLED.iter().any(|other| platform.starts_with(other)) {
-        return builder.error(format!("{of_group} is of {}; kubewright sets up Debian and Ubuntu", image.platform), next);
+        return builder.error(format!("{of_group} is {}; kubewright sets up Debian and Ubuntu", image.platform), next);
     }
     match named(&image.name) {
         Some(system) if image.owner == AMAZON => {
-            builder.error(format!("{of_group} is of {system}; kubewright sets up Debian and Ubuntu"), next);
+            builder.error(format!("{of_group} is {system}; kubewright sets up Debian and Ubuntu"), next);
         }
         // Whoever built the image may call it what he likes.
         Some(system) => builder.plan.warnings.push(format!(
-            "{of_group} seems to be of {system}; kubewright sets up Debian and Ubuntu, and its machines may never become nodes"
+            "{of_group} seems to be {system}; kubewright sets up Debian and Ubuntu, and its machines may never become nodes"
         )),
         None => {}
     }

@@ -51,8 +51,8 @@ pub fn told(cluster: &Cluster, recorded: &State, images: &[observed::Image]) -> 
     }
     let sentence = |(name, (groups, old)): (&str, (Vec<&str>, BTreeSet<&str>))| {
         format!(
-            "{name} is newer than the image of {} ({}); `kubewright update {} --new-images` takes it, and `rolling-update` then replaces \
-             their machines",
+            "{name} is newer than the image of {} ({}); `kubewright update {} --new-images` selects it, and \
+                `rolling-update` then replaces their machines",
             groups.join(", "),
             old.into_iter().collect::<Vec<_>>().join(", "),
             cluster.name
