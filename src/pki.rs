@@ -202,7 +202,7 @@ fn authority(name: &str, now: jiff::Timestamp) -> Result<(String, Secret), Strin
     params.distinguished_name = subject;
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment, KeyUsagePurpose::KeyCertSign];
-    params.subject_alt_names = vec![SanType::DnsName(name.try_into().map_err(|_| format!("`{name}` is no DNS name"))?)];
+    params.subject_alt_names = vec![SanType::DnsName(name.try_into().map_err(|_| format!("`{name}` is not a DNS name"))?)];
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| error.to_string())?;
     let cert = params.self_signed(&key).map_err(|error| error.to_string())?;
     Ok((cert.pem(), Secret::new(key.serialize_pem())))

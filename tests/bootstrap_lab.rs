@@ -120,13 +120,13 @@ async fn machines_become_a_cluster_and_a_second_run_does_nothing() {
         lap("init");
         publish(&format!("api.internal.{}", spec.name), &machines[0].private_address).await;
         told.push(run(&nodes, NodeTask::JoinControlPlane, "cp-2", &after).await);
-        lap("control plane joined");
+        lap("control-plane node joined");
         let workers = ["node-1", "node-2"].map(|slot| run(&nodes, NodeTask::JoinWorker, slot, &after));
         told.extend(futures::future::join_all(workers).await);
         lap("workers joined");
         let planes = ["cp-1", "cp-2"].map(|slot| run(&nodes, NodeTask::Ready, slot, &after));
         told.extend(futures::future::join_all(planes).await);
-        lap("control planes Ready");
+        lap("control-plane nodes Ready");
         let steps: Vec<(String, bool)> = told.iter().flat_map(Told::steps).collect();
         // `Prepare` has done `defaults`, which each machine's last task has as well.
         let skipped: Vec<&str> = steps.iter().filter(|(_, skipped)| *skipped).map(|(name, _)| name.as_str()).collect();

@@ -23,7 +23,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_secs(2);
 const JUST_NOW: Duration = Duration::from_secs(5);
 /// The pause is this part of the time for which nothing has happened.
 const PART: u32 = 4;
-const WHAT: &str = "host keys in the console";
+const WHAT: &str = "host keys in the console output";
 /// Lines longer than this are no host key.
 const LONGEST_LINE: usize = 4096;
 
@@ -163,8 +163,9 @@ fn given_up(instance: &str, trouble: Option<String>, seen: bool, limit: Duration
     match (trouble, seen) {
         (Some(error), _) => format!("the console of {instance} cannot be read: {error}"),
         (None, true) => format!(
-            "the console of {instance} shows no host keys after {minutes} minutes: the image does not print them (cloud-init, \
-             `ssh: emit_keys_to_console`); `ssh.host_keys = \"trust-on-first-use\"` in the spec does without"
+            "the console of {instance} shows no host keys after {minutes} minutes: the image does not print them \
+                (cloud-init, `ssh: emit_keys_to_console`); `ssh.host_keys = \"trust-on-first-use\"` in the spec skips this \
+                check"
         ),
         (None, false) => format!("the console of {instance} is still empty after {minutes} minutes: does the machine boot?"),
     }

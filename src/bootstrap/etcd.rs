@@ -97,11 +97,11 @@ impl EtcdWork {
 
     fn left(&self) -> &'static str {
         match self {
-            Self::Save { .. } | Self::Read { .. } | Self::Drop { .. } => "etcd is as it was",
-            Self::Write { .. } | Self::Stage(_) => "etcd is as it was; the new data is not in its place yet",
-            Self::Stop | Self::Swap { .. } | Self::Start => "control planes are stopped; the same command goes on",
+            Self::Save { .. } | Self::Read { .. } | Self::Drop { .. } => "etcd is unchanged",
+            Self::Write { .. } | Self::Stage(_) => "etcd is unchanged; the restored data is not in place yet",
+            Self::Stop | Self::Swap { .. } | Self::Start => "control-plane nodes are stopped; the same command continues",
             Self::Tidy { .. } | Self::Register | Self::Node { .. } | Self::Labels { .. } => {
-                "etcd is restored; the same command goes on"
+                "etcd is restored; the same command continues"
             }
         }
     }
@@ -239,7 +239,7 @@ fn answer(work: &EtcdWork, output: Output) -> Result<Vec<u8>, Failure> {
     }
     let stderr = clean::last_lines(&output.stderr, 12, &[]);
     let cause = stderr.last().cloned().unwrap_or_else(|| match output.status {
-        Some(status) => format!("it ended with {status} and said nothing"),
+        Some(status) => format!("it exited with {status} and printed nothing"),
         None => "it was killed".into(),
     });
     Err(Failure { exit: output.status, stderr, ..Failure::at(work.as_str(), cause) })
@@ -321,7 +321,7 @@ mod tests {
         assert_eq!(tool("3.6.4-0", &[left, ("3.6.4-0", old), ("3.6.8-0", both), next], &[]), fine("etcdutl of 3.6.8-0"));
         assert_eq!(tool("3.6.4-0", &[left, ("3.6.4-0", old), next], &[("3.6.5-0", both)]), fine("etcdutl of 3.6.5-0"));
         let (fine, said) = tool("3.6.4-0", &[left, ("3.6.4-0", old), next], &[]);
-        let why = "the image r/etcd:3.6.4-0 has no etcdutl, and r/etcd:3.6.5-0, which has it, is neither on this machine nor can it be pulled";
+        let why = "the image r/etcd:3.6.4-0 has no etcdutl, and r/etcd:3.6.5-0, which has it, is not on this machine and cannot be pulled";
         assert!(!fine && said.contains(why) && !said.contains("damaged"), "{said}");
         let (fine, said) = tool("3.7.0-0", &[("3.7.0-0", old), ("3.6.5-0", both)], &[]);
         assert!(!fine && said == "the image r/etcd:3.7.0-0 has no etcdutl", "{said}");

@@ -32,31 +32,31 @@ impl Failure {
             NodeTask::Init => "the machine is up; the cluster has no API server yet",
             NodeTask::JoinControlPlane | NodeTask::JoinWorker => "the machine is up, not fully joined",
             NodeTask::InitEtcd | NodeTask::JoinEtcd => "the machine is up; its member may be a learner, which has no vote",
-            NodeTask::Point | NodeTask::Divert => "it has the addresses of before, or the new ones; nobody has left yet",
-            NodeTask::Registries => "the node works on; it may pull as before",
-            NodeTask::Refresh => "the host stays out of service; the same command goes on with it",
-            NodeTask::Reset => "the host is out of the cluster and partly reset; the same command goes on with it",
-            NodeTask::Ready => "it serves the API and is a member of etcd; its Node is not Ready",
-            NodeTask::Label => "the node works on, with the labels and taints that it had",
-            NodeTask::Authorize => "the machine still lets in the old key, unless the new one has logged in",
-            NodeTask::Maintain => "the machine works on as it did",
-            NodeTask::Configure => "it has the settings that worked last; machines after it were not touched",
+            NodeTask::Point | NodeTask::Divert => "it has the old addresses or the new ones; no member has been removed yet",
+            NodeTask::Registries => "the node keeps running; it may still use the old registry settings",
+            NodeTask::Refresh => "the host stays out of service; the same command continues with it",
+            NodeTask::Reset => "the host is out of the cluster and partly reset; the same command continues with it",
+            NodeTask::Ready => "it serves the API and is an etcd member; its Node is not Ready",
+            NodeTask::Label => "the node keeps running with its old labels and taints",
+            NodeTask::Authorize => "the machine still accepts the old key, unless a login with the new one has succeeded",
+            NodeTask::Maintain => "the machine keeps running unchanged",
+            NodeTask::Configure => "it has the last settings that worked; later machines were not touched",
             NodeTask::Renew => "what was renewed works, and the old certificates are in /var/lib/kubewright/certificates",
-            NodeTask::Identify => "its kubelet may still have the certificate that has ended",
-            NodeTask::Rekey | NodeTask::Encrypt => "every Secret can be read; the same command goes on with the rotation",
+            NodeTask::Identify => "its kubelet may still have the expired certificate",
+            NodeTask::Rekey | NodeTask::Encrypt => "every Secret can be read; the same command continues with the rotation",
             NodeTask::Addons | NodeTask::AllAddons => {
-                "the cluster runs; add-ons before this one are applied, later ones are as they were"
+                "the cluster runs; add-ons before this one are applied, later ones are unchanged"
             }
             NodeTask::Network => "pods keep their addresses and routes",
             NodeTask::Forget => "the Node object of a machine that is gone is still there",
-            NodeTask::Cordon | NodeTask::Uncordon => "the Node is as it was",
+            NodeTask::Cordon | NodeTask::Uncordon => "the Node is unchanged",
             NodeTask::Evict | NodeTask::DeletePods => {
                 "the node is cordoned, some of its pods are still there; --abort uncordons it"
             }
-            NodeTask::Snapshot | NodeTask::MoveLeader | NodeTask::RemoveMember => "etcd and its members are as they were",
-            NodeTask::Fetch => "the node works on, with the kubelet that it had",
-            NodeTask::PatchEtcd => "its etcd has the image of before or the newer one; the same command goes on with it",
-            NodeTask::Upgrade | NodeTask::UpgradeFirst => "the node is cordoned; the same command goes on with it",
+            NodeTask::Snapshot | NodeTask::MoveLeader | NodeTask::RemoveMember => "etcd and its members are unchanged",
+            NodeTask::Fetch => "the node keeps running with its old kubelet",
+            NodeTask::PatchEtcd => "its etcd has the old image or the new one; the same command continues with it",
+            NodeTask::Upgrade | NodeTask::UpgradeFirst => "the node is cordoned; the same command continues with it",
             NodeTask::Drain => "the node is still in the cluster, cordoned if the drain had begun",
         };
         NodeError {

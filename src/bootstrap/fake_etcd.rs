@@ -40,7 +40,7 @@ impl FakeEtcd {
         match work {
             EtcdWork::Save { name } => {
                 if self.stopped.contains(slot) {
-                    return Err("etcd does not run on this control plane".into());
+                    return Err("etcd does not run on this control-plane node".into());
                 }
                 let data = self.data(slot).to_vec();
                 let sum = sha256(&data);

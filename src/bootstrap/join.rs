@@ -37,7 +37,7 @@ impl Run<'_> {
         let printed = self.on_control_plane(step, &mint).await?;
         let token = String::from_utf8_lossy(&printed).split_whitespace().last().unwrap_or_default().to_string();
         let Some((id, _)) = token.split_once('.').filter(|_| clean::is_token(&token)) else {
-            return Err(Failure::plain("`kubeadm token create` on the control plane printed no token".into()));
+            return Err(Failure::plain("`kubeadm token create` on the control-plane node printed no token".into()));
         };
         let ca_cert_hash = pki::ca_cert_hash(&self.pki.ca_cert).map_err(Failure::plain)?;
         let discovery = Discovery { token: Secret::new(token.clone()), ca_cert_hash };

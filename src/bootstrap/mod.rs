@@ -104,7 +104,7 @@ impl NodeError {
             stderr: vec![],
             log: vec![],
             cause,
-            left: "nothing of it; the next update shows what takes its place".into(),
+            left: "nothing; the next update shows what replaces it".into(),
             retryable: true,
             here: false,
             seconds,

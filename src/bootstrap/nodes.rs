@@ -233,7 +233,7 @@ impl SshNodes {
         let others = others.iter().filter_map(|slot| fleet.machines.get(slot));
         let others: Vec<&Machine> = others.filter(|other| other.instance != machine.instance).collect();
         let [first, rest @ ..] = others.as_slice() else {
-            return Err(Failure::plain("no control plane is ready, so nobody can be asked".into()));
+            return Err(Failure::plain("no control-plane node is ready, so the cluster cannot be queried".into()));
         };
         let nth = match fleet.cluster.has_bastion() {
             true => 0,

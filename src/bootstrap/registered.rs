@@ -37,7 +37,7 @@ impl Run<'_> {
                 return Ok(());
             }
             let (what, awaited) = match state.registered {
-                true if old => ("the Node still tells the old kubelet", "the new kubelet to report"),
+                true if old => ("the Node still reports the old kubelet version", "the new kubelet to report"),
                 true => ("the Node is registered but not Ready", "the Node to be Ready"),
                 false => ("the Node does not register", "the Node to register"),
             };
@@ -104,7 +104,7 @@ fn missing(said: &str) -> Option<String> {
         let mut words = line.split_whitespace();
         let pod = words.next()?;
         let (_, image) = words.filter_map(|word| word.split_once('=')).find(|(reason, _)| REASONS.contains(reason))?;
-        Some(clean::line(&format!("pod {pod}: the image {image} is neither on this machine nor can it be pulled")))
+        Some(clean::line(&format!("pod {pod}: the image {image} is not on this machine and cannot be pulled")))
     })
 }
 
@@ -143,10 +143,7 @@ mod tests {
         let said = "kube-system/kube-proxy-x =registry.k8s.io/kube-proxy:v1.34.2\n\
             kube-flannel/flannel-y =docker.io/a:1 ImagePullBackOff=docker.io/flannel:1\u{7} PodInitializing=docker.io/flannel:1\n";
         let told = missing(said).unwrap();
-        assert_eq!(
-            told,
-            "pod kube-flannel/flannel-y: the image docker.io/flannel:1 is neither on this machine nor can it be pulled"
-        );
+        assert_eq!(told, "pod kube-flannel/flannel-y: the image docker.io/flannel:1 is not on this machine and cannot be pulled");
         assert_eq!(missing("kube-system/a =b:1 ContainerCreating=c:1\nkube-system/d\n"), None);
     }
 }

@@ -341,7 +341,7 @@ impl<'a> Run<'a> {
         }
 
         let killed = output.status.filter(|status| (129..=192).contains(status));
-        let killed = killed.map(|status| format!("it was ended by signal {}", status - 128));
+        let killed = killed.map(|status| format!("it was killed by signal {}", status - 128));
         // A script that knows the cause has said it last; the logs would only bury it.
         let known = stderr.last().and_then(|line| line.strip_prefix("cause: ")).map(str::to_owned);
         if known.is_some() {
@@ -350,7 +350,7 @@ impl<'a> Run<'a> {
         }
         // Before any guess: what an earlier part of it said is no reason.
         let cause = killed.or(known).or_else(|| cause::of(&stderr, &log)).unwrap_or_else(|| match output.status {
-            Some(status) => format!("it ended with {status} and said nothing"),
+            Some(status) => format!("it exited with {status} and printed nothing"),
             None => "it was killed".into(),
         });
         Failure { step, command, exit: output.status, stderr, log, cause, retryable: false, here: false }
@@ -367,7 +367,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn own_line(&self) -> Result<&'a Line, Failure> {
-        self.line.ok_or_else(|| Failure::plain("this task does not speak to the machine".into()))
+        self.line.ok_or_else(|| Failure::plain("this task does not connect to the machine".into()))
     }
 
     /// Who answers for the API: a ready control plane, or the machine itself while it is the first.

@@ -124,7 +124,7 @@ impl Selector {
 /// Reads two lines: `kubectl get poddisruptionbudgets -A -o json` and `kubectl get pods -A -o json`. Pods of DaemonSets and static
 /// pods are not evicted, so no budget keeps them (kubectl drain).
 pub fn kept(text: &str) -> Result<Vec<Kept>, String> {
-    let (budgets, pods) = text.split_once('\n').ok_or("budgets and pods were not told")?;
+    let (budgets, pods) = text.split_once('\n').ok_or("PodDisruptionBudgets and pods were not listed")?;
     let budgets: List<Budget> =
         serde_json::from_str(budgets).map_err(|error| format!("kubectl get poddisruptionbudgets: {error}"))?;
     let pods: List<Pod> = serde_json::from_str(pods).map_err(|error| format!("kubectl get pods: {error}"))?;

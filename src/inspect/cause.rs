@@ -1,16 +1,16 @@
 //! From what a failing command said to what is probably wrong.
 
 /// Told with the day, where the text has it.
-const ENDED: &str = "a certificate has ended";
+const ENDED: &str = "a certificate has expired";
 
 const KEY_EXPIRED: &str =
-    "the key that signs the package repository has expired: name a prolonged one in packages.signing_key_file";
-const NO_IMAGE: &str = "an image that the node needs is neither there nor can it be pulled";
+    "the key that signs the package repository has expired: name an extended one in packages.signing_key_file";
+const NO_IMAGE: &str = "an image that the node needs is missing and cannot be pulled";
 
 /// Known symptoms, the most telling first: all words of one entry must appear (case ignored) in one line that is no warning.
 /// An entry belongs here only if its words prove the cause.
 const SYMPTOMS: &[(&[&str], &str)] = &[
-    (&["another run of kubewright has taken this node over"], "two runs worked on this node; the later one goes on"),
+    (&["another run of kubewright has taken this node over"], "two runs worked on this node; the later one continues"),
     (&["no space left on device"], "the node's disk is full"),
     (&["has only", "kib left"], "the node's disk is full"),
     (&["cgroup driver", "is different from"], "containerd on this node does not use the systemd cgroup driver"),
@@ -34,13 +34,13 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["the name of this machine is taken"], "another machine has joined under this machine's name"),
     (
         &["a node with name", "already exists in the cluster"],
-        "a Node of this name is Ready already: of an earlier try, or of another machine",
+        "a Node of this name is Ready already: from an earlier attempt, or from another machine",
     ),
     (&["too many learner members"], "etcd has a member that another join left unfinished"),
     (&["cgroups v1", "failcgroupv1"], "the node boots with cgroup v1, which this Kubernetes refuses"),
     (&["not run on a host using cgroup v1"], "the node boots with cgroup v1, which this Kubernetes refuses"),
-    (&["could not get lock"], "another program holds apt's lock"),
-    (&["dpkg was interrupted"], "an earlier package installation was cut off; `dpkg --configure -a` on the node finishes it"),
+    (&["could not get lock"], "another process holds apt's lock"),
+    (&["dpkg was interrupted"], "an earlier package installation was interrupted; `dpkg --configure -a` on the node finishes it"),
     (
         &["signature packet v3 is not considered secure"],
         "the apt of this machine refuses the old signatures of the package repository: use Debian 12, or Kubernetes 1.31 or newer",
@@ -50,13 +50,13 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["gives no release.key", "error: 404"], "there is no package repository of this Kubernetes minor at that address"),
     (&["has no kube", "; it has"], "the package repository does not have this version of Kubernetes"),
     (&["fingerprint", "pinned is"], "the package repository is signed by another key than the pinned one"),
-    (&["differs from the bundle's checksums"], "the upload was damaged or cut off"),
+    (&["differs from the bundle's checksums"], "the upload was damaged or truncated"),
     (&["[error imagepull]"], NO_IMAGE),
     (&["errimagepull"], NO_IMAGE),
     (&["imagepullbackoff"], NO_IMAGE),
     (&["failed to pull", "image"], NO_IMAGE),
-    (&["[error port-", "is in use"], "another program, or an earlier cluster, uses a port that Kubernetes needs"),
-    (&["address already in use"], "another program, or an earlier cluster, uses a port that Kubernetes needs"),
+    (&["[error port-", "is in use"], "another process, or an earlier cluster, uses a port that Kubernetes needs"),
+    (&["address already in use"], "another process, or an earlier cluster, uses a port that Kubernetes needs"),
     (&["certificate has expired or is not yet valid", " is after "], ENDED),
     (&["certificate has expired or is not yet valid", " is before "], "the clocks of the nodes differ"),
     (&["token id", "is invalid for this cluster or it has expired"], "the bootstrap token has expired or was revoked"),
@@ -139,7 +139,7 @@ pub fn guess(lines: &[String]) -> Option<String> {
             return Some(
                 ended(line)
                     .filter(|_| *cause == ENDED)
-                    .map_or_else(|| (*cause).to_owned(), |day| format!("a certificate ended on {day}")),
+                    .map_or_else(|| (*cause).to_owned(), |day| format!("a certificate expired on {day}")),
             );
         }
     }
@@ -209,9 +209,9 @@ mod tests {
             ),
             (
                 "x509: certificate has expired or is not yet valid: current time 2026-12-22T01:06:13Z is after 2026-12-21T00:00:00Z",
-                "a certificate ended on 2026-12-21",
+                "a certificate expired on 2026-12-21",
             ),
-            ("x509: certificate has expired or is not yet valid: current time x is after y", "a certificate has ended"),
+            ("x509: certificate has expired or is not yet valid: current time x is after y", "a certificate has expired"),
             ("could not find a JWS signature in the cluster-info ConfigMap for token ID", "token"),
             ("E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 812 (unattended-upgr)", "apt's lock"),
             ("write /var/lib/etcd: no space left on device", "disk is full"),

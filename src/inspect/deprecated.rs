@@ -55,7 +55,7 @@ impl Deprecated {
     /// What `queries/deprecated.sh.j2` says; lines that are not understood are left out.
     pub fn parse(text: &str) -> Result<Self, String> {
         let seconds = |line: &str| line.strip_prefix("process_start_time_seconds ")?.trim().parse::<f64>().ok();
-        let started = text.lines().find_map(seconds).ok_or("its metrics do not tell when it was started")?;
+        let started = text.lines().find_map(seconds).ok_or("its metrics do not show when it started")?;
         let mut clients = BTreeMap::<_, Vec<String>>::new();
         for (api, client) in text.lines().filter_map(client) {
             let of = clients.entry(api).or_default();

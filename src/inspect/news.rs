@@ -51,7 +51,7 @@ impl News {
 
     /// Why a new machine would be better than that of a Node.
     pub fn outdated(&self, node: &str) -> Vec<String> {
-        let reboot = self.reboot.contains(node).then(|| "a reboot is wanted".to_owned());
-        reboot.into_iter().chain(self.containerd.get(node).map(|version| format!("containerd {version} is out"))).collect()
+        let reboot = self.reboot.contains(node).then(|| "a reboot is required".to_owned());
+        reboot.into_iter().chain(self.containerd.get(node).map(|version| format!("containerd {version} is available"))).collect()
     }
 }

@@ -15,7 +15,7 @@ use crate::cluster::{Cni, KubernetesVersion, Role, policy};
 
 /// Images that only control planes run, by the start of their archive's name.
 const CONTROL_PLANE_IMAGES: [&str; 5] = ["control-plane-", "etcd", "kube-apiserver", "kube-controller", "kube-scheduler"];
-const FOLDERS: [&str; 5] = ["bin", "cni", "images", "manifests", "systemd"];
+pub const DIRECTORIES: [&str; 5] = ["bin", "cni", "images", "manifests", "systemd"];
 
 /// A bundle that names all that it has to.
 #[derive(Clone, Debug)]
@@ -89,13 +89,13 @@ impl Bundle {
         let found = found.trim().trim_start_matches('v');
         if found != version.to_string() {
             let found = crate::clean::line(found);
-            return Err(format!("bundle {} holds Kubernetes {found}, the cluster calls for {version}", root.display()));
+            return Err(format!("bundle {} holds Kubernetes {found}, the cluster needs {version}", root.display()));
         }
         let mut files = Vec::new();
         for (number, line) in read("SHA256SUMS")?.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
             let file = parse(line)
                 .ok_or_else(|| format!("bundle {}: SHA256SUMS:{}: not a checksum and a path", root.display(), number + 1))?;
-            if FOLDERS.iter().any(|folder| file.path.starts_with(&format!("{folder}/"))) {
+            if DIRECTORIES.iter().any(|folder| file.path.starts_with(&format!("{folder}/"))) {
                 files.push(file);
             }
         }
@@ -126,7 +126,7 @@ impl Bundle {
         let look = |file: &BundleFile| match File::open(root.join(&file.path)).and_then(|file| copy_summed(file, &mut io::sink()))
         {
             Ok(sum) if sum == file.sum => Ok(()),
-            Ok(_) => Err(format!("bundle {}: {} has another checksum than SHA256SUMS says", root.display(), file.path)),
+            Ok(_) => Err(format!("bundle {}: {} does not match its checksum in SHA256SUMS", root.display(), file.path)),
             Err(error) => Err(format!("bundle {}: {}: {error}", root.display(), file.path)),
         };
         self.missing(wanted, have).try_for_each(|file| file.checked.get_or_init(|| look(file)).clone())
@@ -278,7 +278,7 @@ fn machine_of(path: &Path) -> io::Result<Option<&'static str>> {
     Ok(match head.as_slice() {
         [0x7f, b'E', b'L', b'F', 2, 1, .., 0x3e, 0] => Some("x86_64"),
         [0x7f, b'E', b'L', b'F', 2, 1, .., 0xb7, 0] => Some("aarch64"),
-        [0x7f, b'E', b'L', b'F', ..] => Some("another kind of machine"),
+        [0x7f, b'E', b'L', b'F', ..] => Some("another architecture"),
         _ => None,
     })
 }

@@ -20,7 +20,7 @@ pub(super) fn join(list: &mut List, fleet: &Fleet, place: Place<'_>, is_first: b
         fleet.etcd_machines.iter().filter(|slot| **slot != place.machine.slot).filter_map(|slot| fleet.machines.get(slot));
     let others: Vec<String> = others.map(|machine| machine.private_address.clone()).collect();
     if is_first != others.is_empty() {
-        return Err("etcd has other members than when the plan was made; run the same command again".into());
+        return Err("etcd's members have changed since the plan was made; run the same command again".into());
     }
     kubelet(list, place)?;
     let values =

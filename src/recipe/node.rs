@@ -67,7 +67,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Registries => registries::write(&mut list, "registries", cluster)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
         NodeTask::Reset => hosts::reset(&mut list, place, pki)?,
-        NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("a member of etcd has to know the others".into()),
+        NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("an etcd member needs the addresses of the others".into()),
         NodeTask::Renew => renew(&mut list, cluster, place.group.role)?,
         NodeTask::Identify => identify(&mut list),
         NodeTask::Rekey => rekey(&mut list, &pki.encryption)?,

@@ -18,7 +18,7 @@ pub(super) fn point(list: &mut List, place: Place<'_>) -> Result<(), String> {
     if place.cluster.has_etcd_apart() {
         let servers = etcd_urls(&place.machine.peers.etcd).join(",");
         if servers.is_empty() {
-            return Err("the API server would have no member of etcd left".into());
+            return Err("the API server would have no etcd member left".into());
         }
         list.add("etcd-servers", 20 * MINUTE, Work::Unit(with_manifests("etcd-servers", json!({"servers": servers}))?));
     }

@@ -306,7 +306,7 @@ fn a_flag_that_a_component_does_not_know_stops_nothing() {
     let plane = Plane::new();
     plane.edit("render/kube-apiserver.yaml", "--v=1", "--nonsense=1");
     let (code, said, did) = plane.settle();
-    let why = "cause: kube-apiserver does not take its new settings, and nothing was restarted: Error: unknown flag: --nonsense";
+    let why = "cause: kube-apiserver rejects its new settings, and nothing was restarted: Error: unknown flag: --nonsense";
     assert_eq!((code, said.as_str(), did.as_str()), (1, why, ""));
     plane.edit("render/kube-apiserver.yaml", "--nonsense=1", "--v=1");
     plane.is_at_rest();
@@ -325,7 +325,7 @@ fn what_does_not_work_has_its_old_settings_again() {
         // It works by itself, and goes back with the other one.
         plane.edit("render/kube-scheduler.yaml", "--v=1", "--v=4");
         let (code, said, did) = plane.settle();
-        let said_why = format!("cause: {name} did not work with its new settings, and has the old ones again: {why}");
+        let said_why = format!("cause: {name} did not work with its new settings, and was rolled back: {why}");
         assert_eq!((code, said), (1, said_why), "{did}");
         assert!(!did.contains("upload"), "{did}");
         assert_eq!(PODS.map(|name| plane.read(&format!("etc/manifests/{name}.yaml"))), before);
@@ -337,7 +337,7 @@ fn what_does_not_work_has_its_old_settings_again() {
     let before = plane.read("kubelet/config.yaml");
     plane.edit("render/config.yaml", "maxPods", "bad");
     let (code, said, _) = plane.settle();
-    let why = "cause: the kubelet did not work with its new settings, and has the old ones again: E0101 unknown field \"bad\"";
+    let why = "cause: the kubelet did not work with its new settings, and was rolled back: E0101 unknown field \"bad\"";
     assert_eq!((code, said.as_str(), plane.read("kubelet/config.yaml")), (1, why, before));
 }
 
@@ -362,7 +362,7 @@ fn nothing_is_restarted_while_another_control_plane_does_not_work() {
         let plane = Plane::new();
         plane.write("others", "i-2 Unknown 10.0.0.2\n");
         plane.edit(&format!("render/{name}.yaml"), "--v=1", "--v=4");
-        let why = "cause: control plane i-2 does not work, so nothing is restarted on this one";
+        let why = "cause: control-plane node i-2 does not work, so nothing is restarted on this one";
         assert_eq!(plane.settle(), (1, why.into(), String::new()));
     }
 }
@@ -374,7 +374,7 @@ fn a_member_that_ends_soon_after_its_first_answer_is_set_back_on_every_kind_of_m
         let before = plane.read("etc/manifests/etcd.yaml");
         plane.edit("render/etcd.yaml", "--v=1", "--v=2");
         let (code, said, _) = plane.settle_as(role, r#"sleep() { [ "$1" != 30 ] || rm "$ROOT"/pods/etcd-running-*; }"#);
-        assert!(code == 1 && said.contains("has the old ones again"), "{role:?}: {said}");
+        assert!(code == 1 && said.contains("was rolled back"), "{role:?}: {said}");
         assert_eq!(plane.read("etc/manifests/etcd.yaml"), before, "{role:?}");
     }
 }

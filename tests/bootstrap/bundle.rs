@@ -44,7 +44,7 @@ fn a_bundle_of_another_version_or_with_damage_is_refused_before_anything_is_sent
         write("SHA256SUMS", &sums(&all));
         let bundle = Bundle::load(dir.path(), version, cni).unwrap();
         assert_eq!(bundle.wanted(Role::ControlPlane).len(), all.len());
-        assert_eq!(bundle.wanted(Role::Node).len(), files.len() - 1, "a control plane installs the pod network");
+        assert_eq!(bundle.wanted(Role::Node).len(), files.len() - 1, "a control-plane node installs the pod network");
         assert_eq!(bundle.sum(wanted[0]), Some(sum(wanted[0]).as_str()));
         for missing in wanted {
             let rest: Vec<&str> = all.iter().copied().filter(|file| file != missing).collect();
@@ -80,7 +80,7 @@ fn a_bundle_of_another_version_or_with_damage_is_refused_before_anything_is_sent
             };
             let wanted = bundle.wanted(Role::ControlPlane);
             let error = bundle.check(&wanted, &BTreeSet::new()).unwrap_err();
-            assert!(error.contains(file) && (harm == "gone" || error.contains("has another checksum")), "{error}");
+            assert!(error.contains(file) && (harm == "gone" || error.contains("does not match its checksum")), "{error}");
             let have = wanted.iter().filter(|line| line.ends_with(file)).cloned().collect();
             assert_eq!(bundle.check(&wanted, &have), Ok(()), "{file}");
         }

@@ -168,7 +168,7 @@ async fn what_keeps_us_from_a_machine_is_named() {
     let mut denied = site.spec.clone();
     denied.ssh.auth = kubewright::cluster::SshAuth::KeyFile(stranger.clone());
     let (error, _) = site.prepare(Some(own.clone()), &denied, site.machine(), Hurried::new()).await;
-    assert!(error.cause.contains("does not let user") && !error.retryable, "{error:?}");
+    assert!(error.cause.contains("rejects user") && !error.retryable, "{error:?}");
 
     let other = public(&stranger);
     let (error, _) = site.prepare(Some(console_of(&other)), &site.spec, site.machine(), Hurried::new()).await;

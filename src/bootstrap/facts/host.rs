@@ -64,7 +64,7 @@ impl HostFacts {
             (None, None) => at(&host.ssh.address)
                 .filter(is_own)
                 .or(at(self.said("toward")))
-                .ok_or("no route tells its private address".into()),
+                .ok_or("its private address cannot be found from its routes".into()),
         }
         .map_err(|what| format!("{what}; it has {}", if has.is_empty() { "none" } else { &has }))
     }
@@ -118,12 +118,12 @@ impl HostFacts {
         if self.facts.kubernetes.is_empty() {
             add(
                 !remains.is_empty(),
-                format!("it was a node of something else, and still has {remains}"),
+                format!("it was a node of another cluster, and still has {remains}"),
                 "uninstall that, remove these, and reboot".into(),
             );
             add(
                 !ports.is_empty(),
-                format!("something listens on ports of Kubernetes: {ports}"),
+                format!("another process listens on Kubernetes' ports: {ports}"),
                 "stop it; `sudo ss -ltnp` there names it".into(),
             );
         }
@@ -152,11 +152,11 @@ impl HostFacts {
         let (Packages::Bundle(root), arch) = (&cluster.packages, &self.facts.arch) else { return vec![] };
         let bundle = match Bundle::load(&Bundle::folder(root, arch), cluster.kubernetes, cluster.network.cni) {
             Ok(bundle) => bundle,
-            Err(what) => return vec![Diagnostic::new(what).next("mend the bundle, or say where it is: --bundle DIR")],
+            Err(what) => return vec![Diagnostic::new(what).next("fix the bundle, or give its path: --bundle DIR")],
         };
         let foreign = bundle.foreign(arch).ok().flatten().map(|(program, other)| {
             Diagnostic::new(format!("the bundle's {program} is for {other}, the host is {arch}"))
-                .next("put a bundle for it into the folder arm64 or amd64 of that bundle")
+                .next("put a bundle for it into the directory arm64 or amd64 of that bundle")
         });
         foreign
             .into_iter()
@@ -194,8 +194,8 @@ impl HostFacts {
             Cni::None => "",
         };
         Some(format!(
-            "the firewall {names} is on; it has to let in 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel} from the other hosts, and to accept \
-             and forward all from {}",
+            "the firewall {names} is on; it must allow 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel} from the other hosts, \
+                and to accept and forward all from {}",
             cluster.network.pods
         ))
     }
@@ -207,7 +207,7 @@ impl HostFacts {
             .then(|| format!("swap is turned off, also in /etc/fstab: {}", self.said("swap_areas")));
         let is_own = cluster.is_empty() && !containerd_config.is_empty() && self.said("containerd_packaged") != "yes";
         let runtime =
-            is_own.then(|| "containerd's config.toml is replaced; settings that are to stay belong in [containerd]".into());
+            is_own.then(|| "containerd's config.toml is replaced; settings that you want to keep belong in [containerd]".into());
         [swap, runtime].into_iter().flatten().collect()
     }
 
@@ -225,7 +225,7 @@ impl HostFacts {
         let steps = system(cluster, group)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name));
         Ok(steps
             .map(|step| format!("step {}", step.name))
-            .chain((self.said("reboot") == "yes").then(|| "a reboot is wanted".into()))
+            .chain((self.said("reboot") == "yes").then(|| "a reboot is required".into()))
             .collect())
     }
 }

@@ -62,7 +62,7 @@ pub fn clock(facts: &Facts) -> Option<Diagnostic> {
     let is = if facts.clock_ahead > 0.0 { "ahead" } else { "behind" };
     (facts.clock_ahead.abs() > CLOCK_LIMIT).then(|| {
         Diagnostic::new(format!("the clock is {:.0} s {is}", facts.clock_ahead.abs()))
-            .next("set the clocks of this machine and of the node right (chrony)")
+            .next("synchronize the clocks of this machine and of the node (chrony)")
     })
 }
 
@@ -70,7 +70,7 @@ pub fn clock(facts: &Facts) -> Option<Diagnostic> {
 pub(super) fn unknown(facts: &Facts) -> Option<Diagnostic> {
     let commands = Vec::from_iter(facts.unknown.iter().map(String::as_str)).join(", ");
     (!commands.is_empty()).then(|| {
-        Diagnostic::new(format!("it cannot be judged, because these commands fail there: {commands}"))
+        Diagnostic::new(format!("it cannot be checked, because these commands fail there: {commands}"))
             .next("install or fix them, then run the same command again")
     })
 }
@@ -82,7 +82,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     }
     let (more_disk, way) = match cluster.platform {
         Platform::Ec2(_) => ("use a larger volume", "NAT gateway, security group"),
-        Platform::Hosts => ("make room there", "route, DNS, firewall"),
+        Platform::Hosts => ("free some disk space there", "route, DNS, firewall"),
     };
     let mut problems = Vec::new();
     let mut add = |is: bool, what: String, fix: &str| {
@@ -111,15 +111,11 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
         add(true, small.what.clone(), small.advice());
     }
     let (disk, wanted) = (facts.disk_free_kib / 1024, if control_plane { 4096 } else { 2048 });
-    add(disk < wanted, format!("{disk} MiB free on /var/lib are too few ({wanted})"), more_disk);
+    add(disk < wanted, format!("{disk} MiB free on /var/lib is too little ({wanted})"), more_disk);
     if let Some(wrong) = clock(facts) {
         add(true, wrong.what.clone(), wrong.advice());
     }
-    add(
-        facts.cloud_init == "error",
-        "cloud-init ended with an error".into(),
-        "see /var/log/cloud-init-output.log on the machine",
-    );
+    add(facts.cloud_init == "error", "cloud-init failed".into(), "see /var/log/cloud-init-output.log on the machine");
     let Network { pods, services, .. } = cluster.network;
     for (key, range, other) in [("pods", pods, services), ("services", services, pods)] {
         let taken: Vec<Ipv4Net> = facts.routes.iter().filter_map(range_of).chain([other]).collect();
@@ -141,7 +137,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
         Some(name) => format!("this machine belongs to another cluster ({name})"),
     };
     // Nobody here knows whether that cluster still needs it.
-    add(foreign, owner, "take it out of that cluster first, or use another machine");
+    add(foreign, owner, "remove it from that cluster first, or use another machine");
     problems.extend(suits(facts, cluster, group));
     let mut add = |is: bool, what: String, fix: &str| {
         if is {
@@ -151,7 +147,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     match &cluster.packages {
         Packages::Apt { .. } => {
             add(!facts.apt, "apt-get is missing".into(), &system_with(cluster, "Debian or Ubuntu"));
-            let fix = format!("open the way out ({way}), or use a mirror or a bundle (packages)");
+            let fix = format!("allow outbound traffic ({way}), or use a mirror or a bundle (packages)");
             add(facts.source == "no", "the package source cannot be reached".into(), &fix);
             add(
                 facts.source == "environment",

@@ -21,10 +21,12 @@ pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: 
         version.minor <= *last && !accepted && facts.lacks.iter().any(|lacks| lacks == program) && !brings(program)
     };
     let problem = |(program, _, package): &(&str, u32, &str)| {
-        Diagnostic::new(format!("{program} is missing, which kubeadm {} wants", version.minor_line())).next(super::system_with(
-            cluster,
-            &format!("the package {package}, or add the program to the bundle's folder bin and to its SHA256SUMS"),
-        ))
+        Diagnostic::new(format!("{program} is missing, which kubeadm {} requires", version.minor_line())).next(
+            super::system_with(
+                cluster,
+                &format!("the package {package}, or add the program to the bundle's directory bin and to its SHA256SUMS"),
+            ),
+        )
     };
     WANTED.iter().filter(is_wanted).map(problem).collect()
 }
@@ -38,7 +40,7 @@ pub fn advice(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, is_new: b
     let is_old = has.len() == 3 && has < vec![major, minor, patch];
     (is_old && !(is_new && known)).then(|| {
         format!(
-            "containerd {} is older than its makers recommend for Kubernetes {}: {major}.{minor}.{patch} or newer",
+            "containerd {} is older than its maintainers recommend for Kubernetes {}: {major}.{minor}.{patch} or newer",
             facts.containerd,
             cluster.kubernetes.minor_line()
         )

@@ -25,7 +25,7 @@ impl SshNodes {
             line = self.line(fleet, machine, events) => line?,
             () = self.clock.wait(STRANGER_LIMIT) => {
                 let seconds = STRANGER_LIMIT.as_secs();
-                return Err(Failure::at("ask", format!("its host keys are not known, and could not be learnt within {seconds} s")));
+                return Err(Failure::at("ask", format!("its host keys are not known, and could not be read within {seconds} s")));
             }
         };
         line.try_open().await?;

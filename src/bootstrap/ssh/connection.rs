@@ -45,7 +45,7 @@ impl Connection {
             Err(error) => drop(opened.send(Err(error))),
         };
         std::thread::Builder::new().name("ssh".into()).spawn(work).map_err(|error| broken(error.to_string()))?;
-        let (host_key, at) = open.await.map_err(|_| broken("the connection's thread ended".into()))??;
+        let (host_key, at) = open.await.map_err(|_| broken("the connection's thread exited".into()))??;
         Ok(Self { requests, host_key, at, over, unwanted })
     }
 

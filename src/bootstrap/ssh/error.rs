@@ -13,9 +13,9 @@ pub enum SshError {
     #[error("{at} cannot be reached: {detail}")]
     Unreachable { at: String, detail: String },
     /// A machine with several addresses: what became of the best one, and the others.
-    #[error("{best}; {others} does not lead there either")]
+    #[error("{best}; {others} does not reach it either")]
     Nowhere { best: Box<SshError>, others: String },
-    #[error("{at} ended the SSH handshake: {detail}")]
+    #[error("{at} closed the connection during the SSH handshake: {detail}")]
     Handshake { at: String, detail: String },
     #[error(
         "the host key of {at} is not the one that is pinned; nothing was sent to it. offered {offered}, pinned {}. \
@@ -23,13 +23,14 @@ pub enum SshError {
         .pinned.join(" or ")
     )]
     HostKey { at: String, offered: String, pinned: Vec<String>, key: String },
-    #[error("no host key is known for {at}, so it cannot be told from another machine; nothing was sent to it")]
+    #[error("no host key is known for {at}, so it cannot be distinguished from another machine; nothing was sent to it")]
     NoHostKey { at: String },
     /// `line` pins the key in a spec.
     #[error("no host key is known for {at}, so nothing was sent to it; it offers {fingerprint}")]
     Unpinned { at: String, fingerprint: String, line: String },
     #[error(
-        "{at} does not let user `{user}` in with {key}: the key is not authorized there, or the user is another one (ssh_user of its group, or ssh.user)"
+        "{at} rejects user `{user}` with {key}: the key is not authorized there, or the user is wrong (ssh_user of its \
+            group, or ssh.user)"
     )]
     Denied { at: String, user: String, key: String },
     #[error("no SSH agent: {detail}; start one and `ssh-add` the key, or name a key file in the spec (ssh.private_key)")]
@@ -38,15 +39,15 @@ pub enum SshError {
     AgentLacksKey { fingerprint: String },
     #[error("private key {}: {detail}", .path.display())]
     KeyFile { path: PathBuf, detail: String },
-    #[error("private key {} is not that of ssh.public_key ({fingerprint})", .path.display())]
+    #[error("private key {} does not match ssh.public_key ({fingerprint})", .path.display())]
     OtherPair { path: PathBuf, fingerprint: String },
     #[error("the connection to {at} was lost: {detail}")]
     Lost { at: String, detail: String },
     #[error("the login at {at} does not run commands: {said}")]
     NoShell { at: String, said: String },
-    #[error("the command did not end within {limit:?}; if the machine is just slow, raise timeout_factor in the spec")]
+    #[error("the command did not finish within {limit:?}; if the machine is just slow, raise timeout_factor in the spec")]
     TooSlow { limit: Duration },
-    #[error("cannot read what is to be uploaded: {detail}")]
+    #[error("cannot read the files to upload: {detail}")]
     Source { detail: String },
     #[error("not sent: {cause}")]
     NotAllowed { cause: String, retryable: bool },

@@ -20,7 +20,7 @@ pub(super) fn command(command: &str) -> String {
 pub(super) fn unframe(output: Output, at: &str) -> Result<Output, SshError> {
     let Some(stdout) = inside(&output.stdout) else {
         let said = clean::last_lines(&[output.stdout, output.stderr].concat(), 2, &[]).join(" ");
-        return Err(SshError::NoShell { at: at.into(), said: if said.is_empty() { "it said nothing".into() } else { said } });
+        return Err(SshError::NoShell { at: at.into(), said: if said.is_empty() { "it printed nothing".into() } else { said } });
     };
     Ok(Output { status: output.status, stdout, stderr: inside(&output.stderr).unwrap_or_default() })
 }

@@ -28,7 +28,7 @@ pub(super) fn through(link: Link, address: &str, port: u16, limits: &Limits, at:
         // sshd does not tell libssh2 why: refused, no route, forwarding forbidden.
         code::CHANNEL_FAILURE => SshError::Unreachable { at: at.into(), detail: "the bastion cannot connect to it".into() },
         code::TIMEOUT => SshError::TimedOut { at: at.into(), during: "TCP connect from the bastion", limit: limits.connect },
-        _ => SshError::Unreachable { at: at.into(), detail: format!("the bastion said: {}", error.message()) },
+        _ => SshError::Unreachable { at: at.into(), detail: format!("the bastion reported: {}", error.message()) },
     })?;
     link.session.set_timeout(0);
     link.session.set_blocking(false);

@@ -73,7 +73,7 @@ pub(super) fn private(path: &Path, has_passphrase: bool) -> Result<String, SshEr
         broken(match error.kind() {
             ErrorKind::NotFound => "there is no such file".into(),
             ErrorKind::PermissionDenied => "it cannot be read: permission denied".into(),
-            ErrorKind::IsADirectory => "it is a folder".into(),
+            ErrorKind::IsADirectory => "it is a directory".into(),
             ErrorKind::InvalidData => "is not a private key in PEM or OpenSSH format".into(),
             _ => format!("cannot be read: {error}"),
         })

@@ -17,7 +17,7 @@ pub(crate) fn document(name: &str, model: &impl Serialize) -> Result<String, Str
     };
     let text = template::render(name, &values)?;
     let read: Value =
-        serde_saphyr::from_str(&text).map_err(|error| format!("templates/{name}: what it renders is no YAML: {error}"))?;
+        serde_saphyr::from_str(&text).map_err(|error| format!("templates/{name}: what it renders is not YAML: {error}"))?;
     match difference("", &wanted, &read) {
         None => Ok(text),
         Some(place) => Err(format!("templates/{name}: what it renders is not the model at `{}`", place.trim_start_matches('.'))),
