@@ -27,12 +27,13 @@ pub async fn warning(resolver: &dyn Resolver, zone: &HostedZone) -> Option<Strin
             }
             let who = if seen.is_empty() { "nobody".to_owned() } else { words(&seen) };
             Some(format!(
-                "hosted zone {} is not delegated: a resolver is sent to {who}, not to {}; names of the cluster will not be found until the parent zone has these NS records",
+                "hosted zone {} is not delegated: resolvers are referred to {who}, not to {}; names of the cluster will \
+                    not be found until the parent zone has these NS records",
                 zone.name,
                 words(&ours)
             ))
         }
-        Err(error) => Some(format!("the delegation of hosted zone {} could not be seen: {}", zone.name, clean(&error))),
+        Err(error) => Some(format!("the delegation of hosted zone {} could not be checked: {}", zone.name, clean(&error))),
     }
 }
 
@@ -56,10 +57,10 @@ mod tests {
         assert_eq!(warning(&ask(Ok(&["NS-2.awsdns-02.net."])), &zone(false)).await, None);
         assert_eq!(warning(&ask(Ok(&[])), &zone(true)).await, None);
         let elsewhere = warning(&ask(Ok(&["ns.other.example."])), &zone(false)).await.unwrap();
-        assert!(elsewhere.contains("sent to ns.other.example, not to ns-1.awsdns-01.com"), "{elsewhere}");
+        assert!(elsewhere.contains("referred to ns.other.example, not to ns-1.awsdns-01.com"), "{elsewhere}");
         assert!(warning(&ask(Ok(&[])), &zone(false)).await.unwrap().contains("sent to nobody"));
         let unseen = HostedZone { name_servers: vec![], ..zone(false) };
         assert!(warning(&ask(Ok(&[])), &unseen).await.unwrap().contains("route53:GetHostedZone"));
-        assert!(warning(&ask(Err("refused\u{1b}[31m")), &zone(false)).await.unwrap().ends_with("could not be seen: refused"));
+        assert!(warning(&ask(Err("refused\u{1b}[31m")), &zone(false)).await.unwrap().ends_with("could not be checked: refused"));
     }
 }

@@ -27,13 +27,13 @@ pub(crate) async fn describe(env: &Env, cluster: &Cluster, state: &State, observ
     }
     let answers = ask(env, state, observed, PATIENCE).await.unwrap_or_default();
     if answers.is_empty() {
-        return vec!["No control plane told of certificates and newer releases.".into()];
+        return vec!["No control-plane node reported certificates and newer releases.".into()];
     }
     let first = answers.iter().flat_map(|text| certificates(text)).map(|(_, until)| until).min();
     let first = first.map(|until| match until > env.clock.now() {
-        true => format!("Certificates of the control planes are valid until {}.", until.strftime("%F")),
+        true => format!("Certificates of the control-plane nodes are valid until {}.", until.strftime("%F")),
         false => {
-            format!("Certificates ended on {}; `kubewright certs renew {}` renews them.", until.strftime("%F"), cluster.name)
+            format!("Certificates expired on {}; `kubewright certs renew {}` renews them.", until.strftime("%F"), cluster.name)
         }
     });
     let news = read(&answers).unwrap_or_default();
@@ -56,7 +56,7 @@ pub(crate) async fn outdated(
     let news = read(&ask(env, state, observed, 12 * PATIENCE).await?).ok_or_else(|| {
         let name = &state.cluster;
         OperationError::Failed(format!(
-            "no control plane tells which machines are outdated; `kubewright validate {name}` says why"
+            "no control-plane node reports which machines are outdated; `kubewright validate {name}` says why"
         ))
     })?;
     let each = state.nodes.values().map(|node| (node.instance.clone(), news.outdated(node_name(&node.instance))));

@@ -81,7 +81,7 @@ impl<'a> ControlPlane<'a> {
     fn tidy(&self, members: &[Member]) -> Option<Decision> {
         if let Some(member) = members.iter().find(|member| machine_of(self.view, member).is_none()) {
             let what = format!("etcd has a member {} that belongs to no machine of this cluster", member.id);
-            return Some(Decision::blocked(what, format!("on a control plane:  etcdctl member remove {}", member.id)));
+            return Some(Decision::blocked(what, format!("on a control-plane node:  etcdctl member remove {}", member.id)));
         }
         for machine in self.selected().flat_map(|group| self.of(group)) {
             let member = member_of(members, machine);
@@ -95,7 +95,7 @@ impl<'a> ControlPlane<'a> {
                 }
                 (Stage::Joined, None) => {
                     return Some(Decision::blocked(
-                        format!("control plane {} has no member in etcd", machine.slot),
+                        format!("control-plane node {} has no member in etcd", machine.slot),
                         format!("terminate {}, then run the same command again", machine.instance),
                     ));
                 }
@@ -117,7 +117,7 @@ impl<'a> ControlPlane<'a> {
             Machine { cordon: Cordon::No, .. } if machine.is_ready() => self.step(machine, Work::Cordon),
             _ if machine.is_ready() => nodes::drain(self.view, machine),
             _ => Decision::blocked(
-                format!("control plane {} has no member in etcd, and cannot be asked", machine.slot),
+                format!("control-plane node {} has no member in etcd, and is unreachable", machine.slot),
                 format!("terminate {}, then run the same command again", machine.instance),
             ),
         }
@@ -229,7 +229,7 @@ impl<'a> ControlPlane<'a> {
     fn create(&self, number: usize, group: &Group, instead_of: Option<&Machine>) -> Decision {
         if let Some(why) = &group.refused {
             return Decision::blocked(
-                format!("no control plane can be made in {}: {why}", group.name),
+                format!("no control-plane node can be launched in {}: {why}", group.name),
                 "make room for one, then run the same command again",
             );
         }
@@ -253,7 +253,7 @@ impl<'a> ControlPlane<'a> {
             return match why {
                 Some(why) => Decision::blocked(
                     format!(
-                        "{} cannot be replaced: no new machine can be made ({why}), and without it etcd has {quorum}",
+                        "{} cannot be replaced: no new machine can be launched ({why}), and without it etcd has {quorum}",
                         target.slot
                     ),
                     "make room for one more machine, then run the same command again",

@@ -103,17 +103,17 @@ impl Work {
         match self {
             Self::Create => "its instance to run",
             Self::Join => "its node to be Ready",
-            Self::Clear => "it to be cleared away",
+            Self::Clear => "it to be cleaned up",
             Self::Publish | Self::Withdraw => "the records of the API",
-            Self::Snapshot => "the etcd snapshot before it goes",
+            Self::Snapshot => "the etcd snapshot before its removal",
             Self::MoveLeader { .. } => "another etcd leader",
             Self::Cordon | Self::Uncordon => "its Node to be marked",
-            Self::Drain { .. } => "its pods to go",
-            Self::RemoveMember(_) => "its etcd member to go",
-            Self::Terminate => "its instance to end",
+            Self::Drain { .. } => "its pods to be evicted",
+            Self::RemoveMember(_) => "its etcd member to be removed",
+            Self::Terminate => "its instance to terminate",
             Self::PatchEtcd => "its etcd to run with a newer patch",
             Self::Upgrade { .. } | Self::UpgradeEtcd { .. } => "its upgrade",
-            Self::Refresh => "its steps, and its reboot where it wants one",
+            Self::Refresh => "its steps, and its reboot if it needs one",
             Self::Replace => "another member in its place",
         }
     }
@@ -164,7 +164,7 @@ impl std::fmt::Display for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.work {
             Work::MoveLeader { to } => write!(f, "{}: move the etcd leader to {to}", self.slot),
-            Work::Drain { force: true, .. } => write!(f, "{}: delete the pods that budgets keep", self.slot),
+            Work::Drain { force: true, .. } => write!(f, "{}: delete the pods that PodDisruptionBudgets block", self.slot),
             Work::Upgrade { to, first } => {
                 let command = if *first { "apply" } else { "node" };
                 write!(f, "{}: kubeadm upgrade {command}, kubelet and kubectl {to}", self.slot)

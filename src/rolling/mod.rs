@@ -137,5 +137,5 @@ fn in_work(view: &View, machine: &Machine, work: &Work) -> Decision {
 /// A roll stops at a machine whose step has failed.
 fn failed(view: &View, machine: &Machine) -> Decision {
     let abort = view.or_abort();
-    stuck(view, machine, &format!("mend that, then run the same command again{abort}"))
+    stuck(view, machine, &format!("fix that, then run the same command again{abort}"))
 }

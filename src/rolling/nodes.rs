@@ -244,7 +244,7 @@ impl<'a> Crew<'a> {
                 ""
             };
             return Decision::blocked(
-                format!("no machine can be made in {}: {why}", self.group.name),
+                format!("no machine can be launched in {}: {why}", self.group.name),
                 format!("make room for one, then run the same command again{hint}"),
             );
         }
@@ -263,7 +263,7 @@ impl<'a> Crew<'a> {
                     self.group.count,
                     self.group.max_unavailable
                 ),
-                "uncordon or mend the others; kubewright validate names them",
+                "uncordon or fix the others; kubewright validate names them",
             ),
         }
     }
@@ -277,7 +277,7 @@ impl<'a> Crew<'a> {
                 let patience = if self.view.is_due(machine) { PATIENCE } else { READY };
                 let why = match &machine.health {
                     Health::NotReady(why) => why.as_str(),
-                    Health::Unknown | Health::Ready => "it cannot be asked",
+                    Health::Unknown | Health::Ready => "its state is unknown",
                 };
                 (machine, machine.since + patience, why)
             })

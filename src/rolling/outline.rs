@@ -65,7 +65,7 @@ pub fn outlined(view: &View, at_once: usize) -> Outline {
             end @ (Decision::Done | Decision::Blocked(_)) => return Outline { lines, seconds: view.now - begun, end, view },
         }
     }
-    let end = Decision::blocked("the order of steps does not come to an end", "please report this");
+    let end = Decision::blocked("the sequence of steps does not finish", "please report this");
     Outline { lines, seconds: view.now - begun, end, view }
 }
 
@@ -162,7 +162,9 @@ fn finish(view: &mut View) {
             }
             Work::Cordon => machine.cordon = Cordon::Ours,
             Work::Uncordon => (machine.cordon, machine.drained) = (Cordon::No, false),
-            Work::Drain { force: false, .. } if never(machine) => machine.overdue = Some("a budget keeps them".into()),
+            Work::Drain { force: false, .. } if never(machine) => {
+                machine.overdue = Some("a PodDisruptionBudget blocks them".into())
+            }
             Work::Drain { .. } => (machine.drained, machine.overdue) = (true, None),
             Work::RemoveMember(id) => view.members.iter_mut().for_each(|members| members.retain(|member| member.id != id)),
             Work::PatchEtcd => has(&mut view.members, &machine.instance, view.etcd),

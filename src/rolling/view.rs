@@ -199,7 +199,7 @@ impl View {
 
     /// What to do about a machine or a member that is not well.
     pub(super) fn how_to_fix(&self) -> String {
-        let force = "; --force goes on with what was unhealthy before, as far as the quorum allows";
+        let force = "; --force skips what was unhealthy before, as far as the quorum allows";
         format!("kubewright validate says what to do{}", if self.in_update.is_none() { force } else { "" })
     }
 
@@ -319,7 +319,7 @@ impl Machine {
 
 impl std::fmt::Display for Blocker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "disruption budget {} keeps {} ({})", self.budget, self.pods.join(", "), self.owner)?;
+        write!(f, "PodDisruptionBudget {} blocks {} ({})", self.budget, self.pods.join(", "), self.owner)?;
         if let Some(since) = self.since {
             write!(f, ", and has allowed no disruption for {} min", since.div_ceil(60))?;
         }

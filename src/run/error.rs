@@ -23,40 +23,40 @@ pub enum OperationError {
     UnknownCluster { name: String, location: String, known: Vec<String> },
     #[error("cluster {name} exists already in {location}")]
     Exists { name: String, location: String },
-    #[error("the spec is of {found}, not of {expected}")]
+    #[error("the spec is for {found}, not for {expected}")]
     OtherName { expected: String, found: String },
-    #[error("the credentials are of account {found} ({arn}); cluster {cluster} lives in account {expected}")]
+    #[error("the credentials are for account {found} ({arn}); cluster {cluster} is in account {expected}")]
     OtherAccount { cluster: String, expected: String, found: String, arn: String },
     #[error("account {account} holds resources of another cluster {name} (uid {uid}), for example {example}")]
     OtherCluster { name: String, account: String, uid: String, example: String },
-    #[error("cluster {cluster} has no keys yet: its creation did not come that far")]
+    #[error("cluster {cluster} has no keys yet: its creation did not get that far")]
     NoKeys { cluster: String },
     #[error("cluster {name} has a state in {location} that can be read; there is nothing to recover")]
     NothingToRecover { name: String, location: String },
-    #[error("cluster {name} has control planes, but its keys ({location}/secrets) are gone: nothing could join it any more")]
+    #[error("cluster {name} has control-plane nodes, but its keys ({location}/secrets) are gone: nothing could join it any more")]
     LostKeys { name: String, location: String },
     #[error("cluster {0} is protected: prevent_destroy = true")]
     Protected(String),
     /// The plan names what is wrong.
     #[error("the plan cannot be applied")]
     Refused(Vec<Diagnostic>),
-    #[error("{file} is no plan that can be applied; nothing was changed")]
+    #[error("{file} is not a plan that can be applied; nothing was changed")]
     NoPlan { file: String, why: NoPlan },
     #[error("the plan {file} is out of date; nothing was changed")]
     PlanMoved { file: String, moved: Vec<String>, again: String },
-    #[error("{calls} of an earlier run had no answer, so what there is to do is not known for certain")]
+    #[error("{calls} of an earlier run had no answer, so the plan is not certain")]
     NotSettled { cluster: String, calls: String },
     #[error("cluster {cluster} has no {kind} {name}; it has {}", known.join(", "))]
     UnknownGroup { cluster: String, kind: &'static str, name: String, known: Vec<String> },
-    #[error("instance group {group} has the role {role}, and only others are asked for")]
+    #[error("instance group {group} has the role {role}, and only others are selected")]
     OtherRole { group: String, role: &'static str },
     #[error("{why}")]
     NoWay { cluster: String, to: KubernetesVersion, why: NoWay },
-    #[error("revision {revision} of the spec of {cluster} is not applied to its end yet")]
+    #[error("revision {revision} of the spec of {cluster} is not fully applied yet")]
     NotApplied { cluster: String, revision: u32 },
-    #[error("an earlier run could not be settled: {0}")]
+    #[error("an earlier run could not be reconciled: {0}")]
     Unsettled(Failure),
-    #[error("the machines of {cluster} cannot be asked from here, which says nothing of the cluster: {why}")]
+    #[error("the machines of {cluster} are unreachable from here, so the cluster's health is unknown: {why}")]
     Blind { cluster: String, why: String },
     #[error("cluster {cluster} has no etcd that a snapshot could be taken of: none of its members answers")]
     NoEtcd { cluster: String },
@@ -140,7 +140,7 @@ impl OperationError {
             Self::NoKeys { cluster } => format!("kubewright update {cluster} --yes"),
             Self::NothingToRecover { name, .. } => format!("kubewright update {name}"),
             Self::LostKeys { location, .. } => {
-                format!("put {location}/secrets back from a backup or from an older version of the bucket's objects")
+                format!("restore {location}/secrets from a backup or from an older version of the bucket's objects")
             }
             Self::Protected(_) => "set prevent_destroy = false in the spec, then kubewright update -f FILE --yes".into(),
             Self::NoPlan { .. } => "make it again, with --plan-out".into(),
@@ -156,14 +156,14 @@ impl OperationError {
                         "get a bundle of {version}, then:  kubewright upgrade {cluster} --to {to} --bundle DIR    (one for each hop)"
                     )
                 }
-                NoWay::Aside { .. } => "leave it out, or name a version of a minor in between".into(),
+                NoWay::Aside { .. } => "remove it, or name a version of a minor in between".into(),
             },
             Self::UnknownGroup { name, known, .. } => match crate::spec::nearest(name, known.iter().map(String::as_str)) {
                 Some(near) => format!("did you mean {near}?"),
                 None => "kubewright get instance-groups".into(),
             },
-            Self::OtherRole { role, .. } => format!("leave --instance-group-roles out, or add {role} to it"),
-            Self::Blind { .. } => "mend that on this machine, then run the same command again".into(),
+            Self::OtherRole { role, .. } => format!("remove --instance-group-roles, or add {role} to it"),
+            Self::Blind { .. } => "fix that on this machine, then run the same command again".into(),
             Self::NoEtcd { cluster } => format!("kubewright etcd status {cluster}"),
             Self::UnknownSnapshot { cluster, .. } => format!("kubewright etcd list {cluster}"),
             Self::SnapshotRefused { next, .. } => next.clone(),

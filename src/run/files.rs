@@ -65,8 +65,8 @@ impl Given {
             let key = |line: &str| line.split_whitespace().take(2).map(str::to_owned).collect::<Vec<_>>();
             if key(here) != key(there) {
                 self.warnings.push(format!(
-                    "{path} is not the key that the cluster's machines let in, which stays; to change it, write the new key itself into \
-                     ssh.public_key"
+                    "{path} is not the key that the cluster's machines accept, which stays; to change it, write the new \
+                        key itself into ssh.public_key"
                 ));
             }
             here.clone_from(there);

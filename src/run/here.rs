@@ -57,7 +57,7 @@ impl Here {
     pub(crate) fn check(&self, model: &Cluster) -> Result<(), OperationError> {
         match (&self.bundle, &model.packages) {
             (Some(bundle), Packages::Apt { .. }) if self.insists => {
-                let why = format!("the cluster's packages come from apt, so the bundle {} is for nothing", bundle.display());
+                let why = format!("the cluster's packages come from apt, so the bundle {} would not be used", bundle.display());
                 Err(OperationError::Failed(why))
             }
             _ => Ok(()),

@@ -72,7 +72,7 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
     };
     if held.as_ref().is_some_and(|held| discriminant(&held.state.model.platform) != discriminant(&cluster.platform)) {
         let what = "a cluster cannot move between EC2 and hosts";
-        return Err(OperationError::Refused(vec![Diagnostic::new(what).next("set it back, or create another cluster")]));
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next("revert it, or create another cluster")]));
     }
     let revisions = if held.is_none() { Some(store.refuse_foreign().await?) } else { None };
     let region = held.as_ref().map_or(cluster.region(), |held| &held.state.region);

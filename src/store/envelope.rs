@@ -41,13 +41,13 @@ pub struct Document<S = State> {
 /// Why the bytes are no state of ours.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    #[error("it is cut short or not JSON ({0})")]
+    #[error("it is truncated or not JSON ({0})")]
     NotJson(String),
     #[error("it was written by a newer kubewright; format {0}, this one reads up to {FORMAT}")]
     Newer(u64),
-    #[error("its checksum is not that of its content: it was edited by hand or damaged")]
+    #[error("its checksum does not match its content: it was edited by hand or damaged")]
     Checksum,
-    #[error("its content is no state ({0})")]
+    #[error("its content is not a state ({0})")]
     Shape(String),
     #[error("it is the state of another cluster, {0}")]
     OtherCluster(String),
@@ -118,7 +118,7 @@ impl Document {
     pub fn read(bytes: &[u8], cluster: &str) -> Result<Self, Unreadable> {
         let Some(rest) = bytes.strip_prefix(HEAD) else { return Err(Self::why_not_ours(bytes)) };
         if !bytes.ends_with(b"\n}\n") {
-            return Err(Unreadable::NotJson("it ends in the middle".into()));
+            return Err(Unreadable::NotJson("it is truncated".into()));
         }
         let (checksum, tail) = rest.split_at_checked(NO_CHECKSUM.len()).ok_or(Unreadable::Checksum)?;
         if checksum != checksum_of(tail).as_bytes() {

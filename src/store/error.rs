@@ -156,7 +156,7 @@ impl StoreError {
                 });
                 [("why", why.to_string())].into_iter().chain(whole).collect()
             }
-            Self::Foreign { .. } => vec![("why", "another program keeps something there; nothing was touched".into())],
+            Self::Foreign { .. } => vec![("why", "other software keeps files there; nothing was touched".into())],
             Self::Name { .. } => {
                 vec![("why", "it needs letters, digits, `.`, `_` and `-`, the first not a dot, at most 200".into())]
             }
@@ -179,19 +179,20 @@ impl StoreError {
                 format!("kubewright lock status {cluster}; when nobody works on it, run the same command again")
             }
             Self::Gone { .. } => "kubewright get clusters".into(),
-            Self::NoAnswer { .. } => "run the same command again; it goes on from what was recorded".into(),
-            Self::Denied { .. } | Self::Failed { .. } => "set that right, then run the same command again".into(),
+            Self::NoAnswer { .. } => "run the same command again; it continues from what was recorded".into(),
+            Self::Denied { .. } | Self::Failed { .. } => "fix that, then run the same command again".into(),
             Self::State { why: Unreadable::Newer(_), .. } => "use that newer kubewright; nothing was changed".into(),
             Self::State { why: Unreadable::OtherCluster(name), .. } => {
                 format!("put it back under {name}, and this cluster's own state here; nothing was changed")
             }
             Self::State { cluster, earlier: Some(_), .. } => format!(
-                "kubewright recover {cluster} --previous --yes      (puts the whole one back; what was recorded after it is found by tags)"
+                "kubewright recover {cluster} --previous --yes      (restores the intact one; what was recorded after it \
+                    is found by tags)"
             ),
-            Self::Foreign { .. } => "another --state, with a folder or a prefix of its own".into(),
+            Self::Foreign { .. } => "another --state, with a directory or a prefix of its own".into(),
             Self::State { .. } => {
-                "put back an earlier copy of that file (bucket versions, backup); nothing was changed, and nothing is lost in \
-                 the account"
+                "restore an earlier copy of that file (bucket versions, backup); nothing was changed, and nothing is \
+                    lost in the account"
                     .into()
             }
             Self::Name { .. } => return None,

@@ -78,7 +78,7 @@ impl FileObjects {
                 let path = self.root.join(LOCK_FILE);
                 let held = format!("has held {} for {} s", path.display(), TURN.as_secs());
                 let message = match signed(&path) {
-                    Some(pid) => format!("process {pid} {held}; if it is stopped, end it or let it go on"),
+                    Some(pid) => format!("process {pid} {held}; if it is stopped, kill it or resume it"),
                     None => format!("another process {held}"),
                 };
                 return Err(ObjectError::Failed { key: key.to_owned(), message });

@@ -20,8 +20,9 @@ pub fn check_key(key: &str) -> Result<(), ObjectError> {
     }
     Err(ObjectError::Failed {
         key: key.escape_debug().to_string(),
-        message: "is no key of a store: parts of letters, digits, `.`, `_` and `-`, joined by `/`, none beginning with a dot"
-            .into(),
+        message:
+            "is not a valid key of a store: parts of letters, digits, `.`, `_` and `-`, joined by `/`, none beginning with a dot"
+                .into(),
     })
 }
 

@@ -17,7 +17,7 @@ pub enum Location {
 
 /// A `--state` that is no location; says the right form.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{}` is no state store: {why}; write {right}", text.escape_debug())]
+#[error("`{}` is not a state store: {why}; write {right}", text.escape_debug())]
 pub struct LocationError {
     text: String,
     why: String,
@@ -36,11 +36,11 @@ impl FromStr for Location {
                 "" => wrong("it is empty", FORMS),
                 _ if text.starts_with("file:") || text.starts_with("s3:") => wrong("`://` is missing", FORMS),
                 _ if text.chars().any(char::is_control) => wrong("it has control characters", FORMS),
-                _ => wrong("it does not say which kind", &format!("file://{text} for a folder or s3://{text} for a bucket")),
+                _ => wrong("it does not say which kind", &format!("file://{text} for a directory or s3://{text} for a bucket")),
             });
         };
         match scheme {
-            "file" if rest.is_empty() => Err(wrong("the folder is missing", "file://DIR")),
+            "file" if rest.is_empty() => Err(wrong("the directory is missing", "file://DIR")),
             "file" if rest.chars().any(char::is_control) => Err(wrong("it has control characters", "file://DIR")),
             "file" if rest == "~" || rest.starts_with("~/") => {
                 Err(wrong("`~` is not expanded here", "the whole path: file:///home/..."))
@@ -54,7 +54,7 @@ impl FromStr for Location {
                 }
                 if !is_bucket(bucket) {
                     let right = "s3://BUCKET/PREFIX with 3 to 63 lower-case letters, digits, `.` or `-` as BUCKET";
-                    return Err(wrong(&format!("`{}` is no name of a bucket", bucket.escape_debug()), right));
+                    return Err(wrong(&format!("`{}` is not a bucket name", bucket.escape_debug()), right));
                 }
                 if !prefix.is_empty() && !prefix.split('/').all(is_part) {
                     let right = "s3://BUCKET/PREFIX with letters, digits, `.`, `_`, `-` and single slashes in PREFIX";
@@ -107,8 +107,8 @@ mod tests {
     fn what_is_no_location_is_refused_with_the_right_form() {
         for (text, right) in [
             ("", "file://DIR or s3://BUCKET/PREFIX"),
-            ("state", "file://state for a folder"),
-            ("./state", "file://./state for a folder"),
+            ("state", "file://state for a directory"),
+            ("./state", "file://./state for a directory"),
             ("file:state", "file://DIR"),
             ("file://", "file://DIR"),
             ("file://~/state", "file:///home/"),

@@ -134,7 +134,10 @@ impl LockStatus {
         };
         facts.push(("heartbeat", format!("{} ago{silent}", span(self.heartbeat_age.as_secs()))));
         if !self.readable {
-            facts.push(("why", "it is no lock of this kubewright: of a newer one, of another program, or damaged".into()));
+            facts.push((
+                "why",
+                "it is not a lock of this kubewright: it is from a newer one or from other software, or it is damaged".into(),
+            ));
         }
         facts
     }

@@ -24,7 +24,7 @@ impl ClusterStore {
         if let Some(object) = &there {
             match self.read(object) {
                 Ok(Document { state: Some(_), serial, .. }) => {
-                    let message = format!("it is whole (serial {serial}): there is nothing to restore");
+                    let message = format!("it is intact (serial {serial}): there is nothing to restore");
                     return Err(StoreError::Failed { location: self.place(STATE), message });
                 }
                 Err(error @ StoreError::State { why: Unreadable::Newer(_) | Unreadable::OtherCluster(_), .. }) => {
@@ -34,7 +34,7 @@ impl ClusterStore {
             }
         }
         let Some((newer, document)) = self.whole().await?.into_iter().next() else {
-            let message = "no earlier state is kept here; put one back from a backup".into();
+            let message = "no earlier state is kept here; restore one from a backup".into();
             return Err(StoreError::Failed { location: self.place(STATE), message });
         };
         let earlier = Earlier::of(&document);

@@ -119,7 +119,7 @@ impl Described {
         struct Outline {
             snapshot: Format,
         }
-        let damaged = |why: &str| format!("its description is damaged: {why}");
+        let damaged = |why: &str| format!("its metadata is damaged: {why}");
         let outline: Outline = serde_json::from_slice(bytes).map_err(|error| damaged(&error.to_string()))?;
         let described: Result<Self, _> = serde_json::from_slice(bytes);
         let snapshot = match described {
@@ -130,11 +130,11 @@ impl Described {
             Err(error) => return Err(damaged(&error.to_string())),
         };
         if Self::sealed(&snapshot).ok().as_deref() != Some(bytes) {
-            return Err(damaged("its checksum is not that of its content"));
+            return Err(damaged("its checksum does not match its content"));
         }
         match (snapshot.cluster == cluster, snapshot.id == id) {
             (true, true) => Ok(snapshot),
-            (false, _) => Err(format!("it is of another cluster, {}", snapshot.cluster)),
+            (false, _) => Err(format!("it belongs to another cluster, {}", snapshot.cluster)),
             (_, false) => Err(format!("it is that of another snapshot, {}", snapshot.id)),
         }
     }

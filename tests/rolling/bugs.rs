@@ -153,7 +153,7 @@ fn pods_that_are_deleted_without_having_had_their_time_are_found() {
         Work::Drain { within, .. } => Decision::Do(Step { work: Work::Drain { within, force: true }, ..step }),
         _ => Decision::Do(step),
     });
-    found("force at once", "before their time is over|that a budget keeps", &decide);
+    found("force at once", "before their time is over|that a PodDisruptionBudget blocks", &decide);
     let decide = instead(|_, step| match step.work {
         Work::Drain { force, .. } => Decision::Do(Step { work: Work::Drain { within: 1, force }, ..step }),
         _ => Decision::Do(step),
@@ -164,7 +164,7 @@ fn pods_that_are_deleted_without_having_had_their_time_are_found() {
 #[test]
 fn a_budget_that_is_overruled_where_nobody_said_so_is_found() {
     let decide = seen(|view| view.groups.iter_mut().for_each(|group| group.force_drain = true));
-    found("force without being told", "that a budget keeps", &decide);
+    found("force without being told", "that a PodDisruptionBudget blocks", &decide);
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn a_cordon_that_is_not_taken_back_is_found() {
             }
         })
     };
-    found("no uncordon", "is cordoned by us|a second control plane is begun", &decide);
+    found("no uncordon", "is cordoned by us|a second control-plane node is begun", &decide);
 }
 
 #[test]
@@ -229,7 +229,7 @@ fn a_machine_that_is_waited_for_without_end_is_found() {
         Decision::Blocked(_) => Decision::Wait { what: "better times".into(), until: view.now + 10 as Time },
         other => other,
     };
-    found("no deadline", "does not come to an end", &decide);
+    found("no deadline", "does not finish", &decide);
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn nodes_that_overtake_the_control_planes_are_found() {
             _ => next_step(view),
         }
     };
-    found("nodes first", "before the control planes", &decide);
+    found("nodes first", "before the control-plane nodes", &decide);
 }
 
 #[test]

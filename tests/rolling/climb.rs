@@ -86,7 +86,7 @@ fn check(view: &View, step: &Step) {
     let (to, control) = (view.to.unwrap(), group.control_plane);
     let planes = || view.machines.iter().filter(|machine| view.groups[machine.group].control_plane);
     if control {
-        assert!(planes().all(|plane| plane.work.is_none()), "two control planes at once: {step}");
+        assert!(planes().all(|plane| plane.work.is_none()), "two control-plane nodes at once: {step}");
         let is_away = |plane: &Machine| plane.cordon == Cordon::Ours || plane.address != Address::Published;
         let open = planes().filter(|plane| is_away(plane) && plane.slot != step.slot).count();
         assert_eq!(open, 0, "{step} while another one is away");
@@ -163,7 +163,7 @@ fn check_planes(view: &View, step: &Step) {
     let mut planes = view.machines.iter().filter(|machine| view.groups[machine.group].control_plane);
     let back = |plane: &Machine| plane.cordon == Cordon::No && plane.address == Address::Published;
     let done = |plane: &Machine| plane.api == view.to && plane.kubelet == view.to && back(plane);
-    assert!(planes.all(done), "nodes before control planes: {step}");
+    assert!(planes.all(done), "nodes before control-plane nodes: {step}");
 }
 
 /// Kubelets of the next hop's API servers may be this old, by the words of the policy.

@@ -181,7 +181,7 @@ fn a_machine_that_aws_refuses_costs_no_old_one() {
     behind(&mut view, 1);
     view.groups[1].refused = Some("VcpuLimitExceeded".into());
     let what = blocked(&view);
-    assert!(what.contains("no machine can be made") && what.contains("VcpuLimitExceeded"), "{what}");
+    assert!(what.contains("no machine can be launched") && what.contains("VcpuLimitExceeded"), "{what}");
 }
 
 #[test]

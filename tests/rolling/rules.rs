@@ -61,7 +61,7 @@ fn begun_too_early(model: &Model, step: &Step) -> Option<String> {
     };
     let early =
         !groups[step.group].control_plane && !model.view.abort && model.view.machines.iter().any(|machine| open(&machine));
-    early.then(|| "nodes are begun before the control planes are done".into())
+    early.then(|| "nodes are begun before the control-plane nodes are done".into())
 }
 
 fn of_machine(model: &Model, step: &Step, machine: &Machine) -> Option<String> {
@@ -75,7 +75,9 @@ fn of_machine(model: &Model, step: &Step, machine: &Machine) -> Option<String> {
     let headless = group.control_plane && !model.members().iter().any(|member| member.instance == machine.instance);
     let stays = !behind(&model.view, machine) && !surplus && !headless;
     match &step.work {
-        Work::Drain { force: true, .. } if !group.force_drain => return Some("pods are deleted that a budget keeps".into()),
+        Work::Drain { force: true, .. } if !group.force_drain => {
+            return Some("pods are deleted that a PodDisruptionBudget blocks".into());
+        }
         Work::Drain { force: true, .. } if machine.overdue.is_none() => {
             return Some("pods are deleted before their time is over".into());
         }
@@ -86,7 +88,7 @@ fn of_machine(model: &Model, step: &Step, machine: &Machine) -> Option<String> {
         }
         Work::Terminate if machine.stage != Stage::Joined => return Some("terminated before it joined".into()),
         Work::Terminate if well && !headless && !machine.drained => return Some("terminated with its pods".into()),
-        Work::Clear if machine.stage == Stage::Joined => return Some("cleared away with its pods".into()),
+        Work::Clear if machine.stage == Stage::Joined => return Some("cleaned up with its pods".into()),
         Work::Uncordon if machine.cordon != Cordon::Ours => return Some("a cordon of somebody else's is taken back".into()),
         Work::Join if machine.stage != Stage::Created => return Some("joined twice".into()),
         _ => {}
@@ -130,10 +132,10 @@ fn control(model: &Model, step: &Step) -> Option<String> {
     let well = well.is_some_and(|place| !model.truth[place].down && !model.truth[place].cut);
     match &step.work {
         Work::Withdraw | Work::Cordon if planes.iter().filter(leaving).count() > 0 => {
-            Some("a second control plane is begun before the first is done".into())
+            Some("a second control-plane node is begun before the first is done".into())
         }
         Work::Create if planes.iter().any(|machine| matches!(machine.stage, Stage::Created | Stage::Requested)) => {
-            Some("a second control plane is made before the first has joined".into())
+            Some("a second control-plane node is made before the first has joined".into())
         }
         Work::Terminate | Work::Clear if member.is_some() => Some("an instance goes before its etcd member".into()),
         Work::Join => {
@@ -155,7 +157,7 @@ fn control(model: &Model, step: &Step) -> Option<String> {
             }
             let this = this.filter(|machine| machine.stage == Stage::Joined)?;
             if view.snapshot.as_deref() != Some(&this.instance) {
-                return Some("no snapshot before a control plane goes".into());
+                return Some("no snapshot before a control-plane node goes".into());
             }
             if !well {
                 return None;

@@ -87,7 +87,7 @@ fn a_member_that_does_not_tell_its_version_is_waited_for_and_then_named() {
         assert!(matches!(next_step(&view), Decision::Wait { .. }), "{:?}", next_step(&view));
         (view.now, view.members_listed) = (PATIENCE, PATIENCE);
         let stop = next_step(&view);
-        assert!(stop.stop().is_some_and(|stop| stop.what.contains("does not tell its version")), "{stop:?}");
+        assert!(stop.stop().is_some_and(|stop| stop.what.contains("does not report its version")), "{stop:?}");
     }
 }
 

@@ -336,7 +336,7 @@ async fn damaged_state(objects: Arc<dyn Objects>) {
         mark(&mut held.state, name);
         store.save(&mut held).await.expect("save");
     }
-    assert!(store.restore_previous().await.expect_err("it is whole").to_string().contains("nothing to restore"));
+    assert!(store.restore_previous().await.expect_err("it is intact").to_string().contains("nothing to restore"));
     let key = "demo/state.json";
     let whole = objects.get(key).await.expect("get").expect("a state").bytes;
     objects.put(key, whole[..whole.len() / 2].to_vec(), Condition::Always).await.expect("put");
@@ -345,7 +345,7 @@ async fn damaged_state(objects: Arc<dyn Objects>) {
     store.lock_break().await.expect("break").expect("a lock");
     drop(lock);
     if objects.keeps_history().await != Some(true) {
-        assert!(text.contains("put back an earlier copy"), "{text}");
+        assert!(text.contains("restore an earlier copy"), "{text}");
         assert!(store.restore_previous().await.expect_err("none is kept").to_string().contains("no earlier state is kept"));
         return;
     }

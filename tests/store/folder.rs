@@ -83,7 +83,7 @@ async fn first_state(folder: &Path) {
 }
 
 fn concurrent_processes() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     real(first_state(folder.path()));
     let workers: Vec<_> = (0..6).map(|n| process(&format!("w{n}"), folder.path()).spawn().expect("a process")).collect();
     for mut worker in workers {
@@ -99,7 +99,7 @@ fn concurrent_processes() {
 }
 
 fn killed_writer() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     real(first_state(folder.path()));
     let serial = || {
         let mut serial = 0;
@@ -128,7 +128,7 @@ fn killed_writer() {
 
 fn hidden(folder: &Path) -> usize {
     fs::read_dir(folder)
-        .expect("a folder")
+        .expect("a directory")
         .filter(|entry| entry.as_ref().expect("an entry").file_name().to_string_lossy().starts_with('.'))
         .count()
 }
@@ -146,7 +146,7 @@ async fn write_everything(folder: &Path) {
 
 fn modes() {
     for umask in ["000", "022", "077", "777"] {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a directory");
         let root = folder.path().join("new/state");
         let binary = std::env::current_exe().expect("this binary");
         let done = Command::new("sh")
@@ -172,14 +172,14 @@ fn walk(path: &Path, seen: &mut Vec<(PathBuf, bool, u32)>) {
     let about = fs::symlink_metadata(path).expect("metadata");
     seen.push((path.to_owned(), about.is_dir(), about.permissions().mode()));
     if about.is_dir() {
-        for entry in fs::read_dir(path).expect("a folder") {
+        for entry in fs::read_dir(path).expect("a directory") {
             walk(&entry.expect("an entry").path(), seen);
         }
     }
 }
 
 async fn leftovers() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     first_state(folder.path()).await;
     let leftover = folder.path().join("demo/.tmp-Ab3dEf");
     fs::write(&leftover, "half a secr").expect("write");
@@ -195,7 +195,7 @@ async fn leftovers() {
 }
 
 async fn waiting_has_an_end() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let clock: Arc<dyn Clock> = VirtualClock::new();
     let objects = FileObjects::new(folder.path(), clock.clone()).expect("a store");
     objects.put("k", b"1".to_vec(), Condition::Always).await.expect("put");
@@ -215,7 +215,7 @@ async fn waiting_has_an_end() {
 }
 
 async fn old_time_stamp() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let store = store_at(folder.path());
     drop(store.acquire(&owner("ops@build-7")).await.expect("acquire"));
     assert!(!store.lock_status().await.expect("status").expect("held").stale);
@@ -227,7 +227,7 @@ async fn old_time_stamp() {
 }
 
 async fn store_is_a_file() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let path = folder.path().join("state");
     fs::write(&path, "not a folder").expect("write");
     let error = store_at(&path).acquire(&owner("ops@build-7")).await.err().expect("refused");
@@ -248,7 +248,7 @@ fn unshare() -> Option<&'static str> {
 
 /// Runs a task on a file system of 256 KiB that nobody else sees and that ends with the process.
 fn on_small_disk(unshare: &str, name: &str) {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let mount = "mount -t tmpfs -o size=256k,mode=0700 none \"$1\" && exec \"$0\"";
     let done = Command::new("unshare")
         .args([unshare, "sh", "-c", mount])

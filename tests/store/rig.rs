@@ -47,7 +47,7 @@ pub fn memory() -> Place {
 }
 
 pub fn file() -> Place {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let objects = FileObjects::new(&folder.path().join("state"), Arc::new(SystemClock)).expect("a store");
     Place { objects: Arc::new(objects), folder: Some(folder) }
 }

@@ -9,7 +9,7 @@ use crate::recorded::{NodePhase, State};
 
 /// What no two hosts may share, and how one gets its own. Many boards have no product_uuid of their own, so that is only told.
 const OWN: [(&str, Option<&str>); 7] = [
-    ("name", Some("a host gets another role in two updates: take it out, then put it in")),
+    ("name", Some("changing a host's role takes two updates: remove it, then add it again")),
     (
         "private address",
         Some("name another `private_address`, or network.interface: behind a NAT all machines may have the same"),

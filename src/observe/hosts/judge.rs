@@ -65,9 +65,13 @@ impl HostReport {
             self.refuse(asked, &error.cause, "fix that, then run the same command again");
         } else if stays && has_joined && error.retryable {
             let (slot, cause) = (asked.slot, &error.cause);
-            self.warnings.push(format!("host {slot} is left as it is: {cause}; bring it back, or take it out of the spec"));
+            self.warnings.push(format!("host {slot} is left alone: {cause}; bring it back, or remove it from the spec"));
         } else if stays && error.retryable {
-            self.refuse(asked, &error.cause, format!("see whether it is on and its `address` is right:  {} true", host.way()));
+            self.refuse(
+                asked,
+                &error.cause,
+                format!("check that it is on and that its `address` is right:  {} true", host.way()),
+            );
         } else if stays {
             self.refuse(asked, &error.cause, "fix that, then run the same command again");
         }
@@ -94,7 +98,7 @@ impl HostReport {
         let Some(group) = asked.group else { return Ok(seen) };
         if let Some(member) = &asked.member {
             let what = format!("it is the machine that has joined as {member}, and a Node keeps its name and its role");
-            self.refuse(asked, what, "set that back; or use two updates: take it out of the spec, then put it in again");
+            self.refuse(asked, what, "revert that; or use two updates: remove it from the spec, then add it again");
             return Ok(seen);
         }
         match said.link(cluster, host) {

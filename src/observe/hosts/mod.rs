@@ -172,6 +172,6 @@ async fn endpoint(env: &Env, cluster: &Cluster, state: &State) -> Option<String>
         state.hosts.values().filter(|known| known.role.serves_api()).filter_map(|known| known.host.private_address.clone());
     let planes = planes.collect::<Vec<_>>().join(", ");
     is_unknown.then(|| {
-        format!("api.endpoint {name} does not resolve here; let it lead to {planes}, or to a load balancer in front of them")
+        format!("api.endpoint {name} does not resolve here; point it to {planes}, or to a load balancer in front of them")
     })
 }

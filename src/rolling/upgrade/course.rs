@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, KubernetesVersion, Packages, policy};
 /// Why there is no way to a version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoWay {
-    #[error("Kubernetes {to} is older than {from}: control planes and etcd cannot go back")]
+    #[error("Kubernetes {to} is older than {from}: control-plane nodes and etcd cannot be downgraded")]
     Downgrade { from: KubernetesVersion, to: KubernetesVersion },
     #[error(
         "Kubernetes {to} is not known to this version of kubewright; 1.{} to 1.{} are",
@@ -17,7 +17,7 @@ pub enum NoWay {
         KubernetesVersion::SUPPORTED_MINORS.end()
     )]
     Unknown { to: KubernetesVersion },
-    #[error("an upgrade to {0} is under way, and has to be finished first")]
+    #[error("an upgrade to {0} is in progress, and must be finished first")]
     UnderWay(KubernetesVersion),
     #[error("the packages are a bundle, and none is given for Kubernetes {0}")]
     NoBundle(String),
@@ -94,7 +94,7 @@ pub fn changes(from: KubernetesVersion, to: KubernetesVersion) -> Vec<String> {
         lines.push("the kubelet does not start on cgroup v1 any more".into());
     }
     if old.etcd.starts_with("3.5.") && new.etcd.starts_with("3.6.") {
-        lines.push("etcd 3.6 cannot be taken back to 3.5: the snapshots before each control plane are the way back".into());
+        lines.push("etcd 3.6 cannot be downgraded to 3.5, and kubewright cannot roll this upgrade back".into());
     }
     lines
 }
@@ -104,7 +104,7 @@ pub fn blocks(cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
     // What the version that runs does not know either is no reason.
     let before = unknown(cluster, cluster.kubernetes);
     let new = unknown(cluster, to).into_iter().filter(|name| !before.contains(name));
-    new.map(|name| format!("Kubernetes {to} knows no {}, and {} sets it", name.what, name.place)).collect()
+    new.map(|name| format!("Kubernetes {to} has no {}, and {} sets it", name.what, name.place)).collect()
 }
 
 /// Images that kubeadm of a version runs.

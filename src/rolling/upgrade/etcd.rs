@@ -34,8 +34,8 @@ impl Hop<'_> {
         let until = member_of(members, machine).map_or(machine.since, |member| member.since) + PATIENCE;
         let what = format!("the etcd member of {}", machine.slot);
         Some(match self.view.now < until {
-            true => Decision::Wait { what: format!("{what} to tell its version"), until },
-            false => Decision::blocked(format!("{what} does not tell its version"), AGAIN),
+            true => Decision::Wait { what: format!("{what} to report its version"), until },
+            false => Decision::blocked(format!("{what} does not report its version"), AGAIN),
         })
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn next(view: &View) -> Decision {
 /// Seconds within which a kubelet of another version starts the static pods anew. Its Node is Ready meanwhile, and at first their old
 /// containers answer.
 pub const SETTLED: Time = 20;
-const AGAIN: &str = "mend that, then run the same command again";
+const AGAIN: &str = "fix that, then run the same command again";
 
 struct Hop<'a> {
     view: &'a View,
@@ -117,11 +117,11 @@ impl<'a> Hop<'a> {
             let Some(to) = self.to else { continue };
             if let Some(newer) = machine.kubelet.max(machine.api).filter(|version| *version > to) {
                 let what = format!("{slot} runs {newer} already, newer than {to}: somebody has upgraded it by hand");
-                return Some(Decision::blocked(what, format!("kubewright upgrade --to {newer} brings all machines there")));
+                return Some(Decision::blocked(what, format!("kubewright upgrade --to {newer} upgrades all machines to it")));
             }
             if let Some(older) = machine.api.filter(|api| api.minor + 1 < to.minor) {
                 let what = format!("{slot} runs {older}, and no minor may be skipped on the way to {to}");
-                return Some(Decision::blocked(what, "terminate it, and kubewright rolling-update makes it anew"));
+                return Some(Decision::blocked(what, "terminate it, and kubewright rolling-update replaces it"));
             }
         }
         None
@@ -270,7 +270,11 @@ impl<'a> Hop<'a> {
             (None, None) if !left.is_empty() => {
                 let out = machines.iter().find_map(|machine| gate::node_is_ready(self.view, machine, PATIENCE));
                 out.unwrap_or_else(|| {
-                    let what = format!("no machine of {} may go: {} of them are not available", group.name, out_of(&machines));
+                    let what = format!(
+                        "no machine of {} may be taken down: {} of them are not available",
+                        group.name,
+                        out_of(&machines)
+                    );
                     Decision::blocked(what, "uncordon those that are cordoned, or raise max_unavailable")
                 })
             }
