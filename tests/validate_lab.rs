@@ -162,12 +162,12 @@ fn unreachable(site: &Site<'_>) {
     lab.ask(&["cut", &site.worker.instance]);
     site.says("nodes-us-east-1a-1");
     let first = site.validation()["problems"][0]["what"].as_str().unwrap_or_default().to_owned();
-    assert!(first.contains("its machine cannot be asked"), "{first}");
+    assert!(first.contains("its machine is unreachable"), "{first}");
     lab.ask(&["uncut", &site.worker.instance]);
     site.works();
 
     lab.ask(&["kill", &site.worker.instance]);
-    let next = site.says("its machine cannot be asked");
+    let next = site.says("its machine is unreachable");
     assert_eq!(next, format!("aws ec2 reboot-instances --instance-ids {}", site.worker.instance));
     // The same call by what the emulator brings along: the aws command need not be here.
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();

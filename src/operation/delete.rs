@@ -211,7 +211,7 @@ async fn plan_on_ec2(
     let mut plan = delete(&state.cluster, &state.uid, &state.region, state, &observed);
     let leftovers = Box::pin(besides(cloud, &mut plan, state, &observed, also)).await?;
     if opened.only_history {
-        plan.warnings.push("nothing of it is left in the account; only what the state store still has of it goes".into());
+        plan.warnings.push("nothing of it is left in the account; only its entries in the state store are deleted".into());
     }
     if let Some(defect) = plan.check().first() {
         return Err(OperationError::Failed(format!("the planner made a wrong plan, nothing was changed: {defect}")));

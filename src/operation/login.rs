@@ -34,8 +34,8 @@ pub(super) async fn check(env: &Env, opened: &Opened, plan: &Plan, applies: bool
     let refuses = refuses(&barred, &opened.cluster, plan.actions.iter().flat_map(|action| action.changes()));
     Some(match (refuses, applies) {
         (true, true) => Obstacle::Error(problem(&barred)),
-        (true, false) => Obstacle::Warning(format!("{}; until that is mended --yes is refused", problem(&barred).what)),
-        (false, _) => Obstacle::Warning(format!("{}: machines that do not know it let nobody in", barred.cause)),
+        (true, false) => Obstacle::Warning(format!("{}; until that is fixed --yes is refused", problem(&barred).what)),
+        (false, _) => Obstacle::Warning(format!("{}: machines that do not have it refuse the login", barred.cause)),
     })
 }
 
@@ -75,8 +75,8 @@ async fn barred(env: &Env, opened: &Opened) -> Option<Barred> {
 }
 
 fn problem(barred: &Barred) -> Diagnostic {
-    Diagnostic::new(format!("nobody gets into the machines from here: {}", barred.cause))
-        .next("mend that on this machine, then run the same command again")
+    Diagnostic::new(format!("the machines cannot be logged in to from here: {}", barred.cause))
+        .next("fix that on this machine, then run the same command again")
 }
 
 /// Another key than the cluster's opens no machine of an official image. An image of one's own may know it.

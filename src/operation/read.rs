@@ -196,10 +196,7 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let failed = |error: String| OperationError::Failed(format!("the client certificate: {error}"));
     let (until, last) = (now.checked_add(holder.validity).unwrap_or(Timestamp::MAX), pki::expiry(&keys.ca_cert).map_err(failed)?);
     if until > last {
-        return Err(failed(format!(
-            "the authority that signs it is valid until {}, and it cannot outlive that",
-            last.strftime("%F")
-        )));
+        return Err(failed(format!("the CA that signs it is valid until {}, and it cannot outlive that", last.strftime("%F"))));
     }
     let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(failed)?;
     Ok(Access { cluster: name, kubeconfig, until, instead })

@@ -89,7 +89,7 @@ async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     } else if let Some(restore) = site.store.restore().await? {
         ("a restore of etcd is not finished".into(), format!("kubewright etcd restore {} {name} --yes", restore.snapshot))
     } else if !site.unready.is_empty() || site.planes().len() != wanted as usize {
-        let what = format!("a control plane joins, leaves or is gone: {} serve, the spec has {wanted}", site.planes().len());
+        let what = format!("a control-plane node joins, leaves or is gone: {} serve, the spec has {wanted}", site.planes().len());
         (what, format!("kubewright status {name}"))
     } else {
         return Ok(site);

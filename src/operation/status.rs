@@ -158,7 +158,7 @@ type Keys = Result<Option<Pki>, String>;
 
 /// Asked of the control planes that run.
 async fn certificates(env: &Env, state: &State, seen: Option<&Observed>, keys: &Keys) -> Result<Vec<CertificateEnd>, String> {
-    let Some(observed) = seen else { return Err("where the machines are is not known".into()) };
+    let Some(observed) = seen else { return Err("the machines' addresses are not known".into()) };
     let Some(pki) = keys.clone()? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
     let mut fleet = fleet_of(state, &inputs, &addresses(&observed.instances));

@@ -191,14 +191,14 @@ fn before_anything_is_sent(site: &Site<'_>, spec: &Spec) {
     each_says(
         &done,
         &[
-            (little, &["512 MiB of memory are too few for a node (700): use a larger machine type"]),
-            (late, &["s ahead: set the clocks of this machine and of the node right (chrony)"]),
+            (little, &["512 MiB of memory is too little for a node (700): use a larger machine type"]),
+            (late, &["s ahead: synchronize the clocks of this machine and of the node (chrony)"]),
             (routed, &["its route 192.168.128.0/20 by vpn0 overlaps network.pods 192.168.0.0/16: take the route away"]),
             (mute, &["step `container-runtime` failed", "the CRI plugin of containerd does not run"]),
             (grouped, &["step `cri` failed", "containerd on this node does not use the systemd cgroup driver", own]),
             (bare, &[&format!("the image {proxy} is neither in the bundle nor on the machine")]),
             (full, &["step `packages` failed", "the node's disk is full"]),
-            (&site.control_plane, &["step `init` failed", "kubeadm init --config", "it was ended by signal 9"]),
+            (&site.control_plane, &["step `init` failed", "kubeadm init --config", "it was killed by signal 9"]),
         ],
     );
     done.says(&[&format!("Next: kubewright update {} --yes", site.cluster.name)]);
@@ -241,7 +241,7 @@ fn newer_kubelet(site: &Site<'_>, spec: &Spec) {
 fn cut_off_after_the_api_server(site: &Site<'_>, file: &str) {
     kill_kubeadm_when(&site.control_plane, &format!("[ \"$({KUBE} get --raw=/readyz 2>/dev/null)\" = ok ]"));
     let done = site.update(file).expect(7);
-    each_says(&done, &[(&site.control_plane, &["step `init` failed", "it was ended by signal 9"])]);
+    each_says(&done, &[(&site.control_plane, &["step `init` failed", "it was killed by signal 9"])]);
     assert_eq!(site.kube("-n kube-system get daemonset kube-proxy --ignore-not-found"), "", "too late for this test");
 }
 
@@ -290,7 +290,7 @@ done"#,
         format!("node {} ({})", imageless.slot, imageless.private),
         "step `ready` failed".to_owned(),
         "the image ghcr.io/flannel-io/flannel".to_owned(),
-        "is neither on this machine nor can it be pulled".to_owned(),
+        "is not on this machine and cannot be pulled".to_owned(),
         format!("node {} ({})", tokenless.slot, tokenless.private),
         "step `join` failed".to_owned(),
         "the bootstrap token has expired or was revoked; joining again".to_owned(),
@@ -351,7 +351,7 @@ fn while_control_planes_join(site: &Site<'_>, file: &str) {
         format!("removed the etcd member at {url}, which another join left unfinished"),
         format!("node {} ({})", second.slot, second.private),
         "step `join` failed".to_owned(),
-        "it was ended by signal 9".to_owned(),
+        "it was killed by signal 9".to_owned(),
         format!("Next: kubewright update {} --yes", site.cluster.name),
     ] {
         assert!(said.contains(&text), "`{text}` is not said: {}", site.cluster.said());

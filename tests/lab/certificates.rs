@@ -84,7 +84,7 @@ fn ended(live: &Live<'_>) {
              crictl ps -q --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' | xargs -r crictl stop --timeout 1"
         ));
     }
-    cluster.run(&["validate"]).expect(1).says(&["have ended", "kubewright certs renew"]);
+    cluster.run(&["validate"]).expect(1).says(&["have expired", "kubewright certs renew"]);
     // Two timers come first, as after a boot with a time server. They renew the files, and no kubelet starts a component.
     for plane in &live.planes()[..2] {
         plane.sh("mkdir /tmp/synced && printf '#!/bin/sh\\necho yes' >/tmp/synced/timedatectl && chmod +x /tmp/synced/timedatectl && \

@@ -52,7 +52,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn with(lab: &'a Lab, short: &str, on_s3: bool, bundle: &'static str) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a directory");
         let state = match on_s3 {
             true => format!("s3://kubewright-lab/{short}"),
             false => format!("file://{}", folder.path().join("state").display()),

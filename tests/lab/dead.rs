@@ -25,7 +25,7 @@ pub fn replaced(lab: &Lab) {
 
     // For a moment they are waited for.
     lab.ask(&["cut", &lost[1]]);
-    cluster.run(&["update", name, "--detailed-exitcode"]).expect(0).says(&[&lost[1], "has answered nothing since", "No changes"]);
+    cluster.run(&["update", name, "--detailed-exitcode"]).expect(0).says(&[&lost[1], "has been unreachable since", "No changes"]);
     for instance in &lost {
         lab.ask(&["cut", instance, "--since", "10m"]);
     }

@@ -45,7 +45,7 @@ pub fn restores(lab: &Lab) {
     for nth in [3, 4, 5] {
         ended_at(&cluster, &["etcd", "restore", id, name, "--yes"], ("KILL", nth, "after"));
     }
-    cluster.ok(&["etcd", "restore", id, name, "--yes"]).says(&["Restored", "3 control planes"]);
+    cluster.ok(&["etcd", "restore", id, name, "--yes"]).says(&["Restored", "3 control-plane nodes"]);
     is_back(&cluster, 4);
     cluster.assert_no_op();
 
@@ -57,8 +57,8 @@ pub fn restores(lab: &Lab) {
         assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stdout));
     }
     until("the machines to be gone", LIMIT, || planes(lab).is_empty());
-    cluster.run(&["etcd", "restore", "latest", name, "--yes"]).expect(5).says(&["no control plane is left"]);
-    cluster.ok(&["update", name]).says(&["all control planes are gone", "etcd restore latest"]);
+    cluster.run(&["etcd", "restore", "latest", name, "--yes"]).expect(5).says(&["no control-plane node is left"]);
+    cluster.ok(&["update", name]).says(&["all control-plane nodes are gone", "etcd restore latest"]);
     cluster.ok(&["update", name, "--yes"]).says(&["3 created"]);
     assert!(planes(lab).is_disjoint(&lost));
     assert!(cluster.kubectl_nodes().iter().all(|(node, _)| !lost.contains(node)));

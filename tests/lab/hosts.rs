@@ -155,7 +155,7 @@ pub fn from_apt(lab: &Lab) {
     assert!(hosts.iter().all(|host| downloads(host).contains(": 1,")));
     cluster.ok(&["update", "--detailed-exitcode"]);
     let wrong = cluster.write("spec.toml", &with("containerd.default_runtime_name = \"none\""));
-    cluster.run(&["update", "-f", &wrong, "--yes"]).expect(7).says(&["has the old ones again"]);
+    cluster.run(&["update", "-f", &wrong, "--yes"]).expect(7).says(&["was rolled back"]);
     assert!(downloads(&hosts[0]).contains(": 1,"));
     applied(&cluster, "update", &spec, &[]);
     assert!(hosts.iter().all(|host| downloads(host).contains(": 3,")));
@@ -193,7 +193,7 @@ pub fn live(lab: &Lab) {
     applied(&cluster, "create", &spec, &["step init", "step join"]).says(&["4 of 4 nodes joined"]);
     cluster.assert_ready(4);
     assert!(worker.sh("ip -d link show flannel.1").contains("local 10.8.0.14 dev wg0"));
-    cluster.ok(&["validate", "--network"]).says(&["48 ways tried"]);
+    cluster.ok(&["validate", "--network"]).says(&["48 paths tested"]);
     let faults = ["-s 10.8.0.11 -p udp -j DROP", "-s 10.8.0.12 -p udp -m length --length 1000: -j DROP"];
     faults.iter().for_each(|rule| drop(worker.sh(&format!("iptables -I INPUT {rule}"))));
     let told =
@@ -219,7 +219,7 @@ pub fn live(lab: &Lab) {
     cluster.ok(&["update", "--detailed-exitcode"]).says(&["No changes."]);
 
     lab.ask(&["cut", &worker.instance]);
-    cluster.ok(&["update"]).says(&["host nodes.nuc is left as it is"]);
+    cluster.ok(&["update"]).says(&["host nodes.nuc is left alone"]);
     done(&cluster, &["delete", "cluster", &cluster.name, "--abandon"], &[]).says(&["sudo sh /var/lib/kubewright/reset"]);
     lab.ask(&["uncut", &worker.instance]);
     worker.sh("sh /var/lib/kubewright/reset");

@@ -120,7 +120,7 @@ pub fn survives(cluster: &Cluster<'_>) {
         cluster.lab.ask(&["kill", &machine.instance]);
     }
     let from = pods(cluster, "web").into_iter().find(|pod| lost.iter().all(|lost| lost.instance != pod.node)).expect("a pod");
-    until("the API after the loss of a control plane", LIMIT, || {
+    until("the API after the loss of a control-plane node", LIMIT, || {
         cluster.try_kubectl(&["create", "configmap", "written", "--request-timeout=10s"]).code == Some(0)
     });
     let not_ready = |instance: &str| {

@@ -95,7 +95,7 @@ pub fn real(trials: Vec<Trial>) -> Vec<Trial> {
 }
 
 /// One test of a binary, between two empty labs.
-pub fn run(test: fn(&Lab)) -> Result<(), Failed> {
+pub fn run(test: impl Fn(&Lab) + std::panic::RefUnwindSafe) -> Result<(), Failed> {
     let lab = Lab::of_environment()?;
     lab.reset();
     let result = std::panic::catch_unwind(|| test(&lab));

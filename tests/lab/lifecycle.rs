@@ -60,7 +60,7 @@ pub fn minimal(lab: &Lab) {
     crate::workloads::own_addons(&cluster, &spec);
 
     let deleted = cluster.ok(&["delete", "cluster", name, "--yes", "--purge"]);
-    deleted.says(&["Looked again by tag and by state: 0 remain"]);
+    deleted.says(&["Checked again by tag and by state: 0 remain"]);
     account(lab).assert_same_as(&before);
     cluster.run(&["delete", "cluster", name, "--yes"]).expect(1).says(&["there is no cluster minimal.k8s.example.com"]);
 }
@@ -105,7 +105,7 @@ pub fn ha(lab: &Lab) {
     cluster.assert_no_op();
 
     let deleted = cluster.ok(&["delete", "cluster", name, "--yes"]);
-    deleted.says(&["Looked again by tag and by state: 0 remain", "Kept: the history of the spec"]);
+    deleted.says(&["Checked again by tag and by state: 0 remain", "Kept: the history of the spec"]);
     account(lab).assert_same_as(&before);
     cluster.run(&["delete", "cluster", name, "--yes"]).expect(1).says(&["there is no cluster demo.k8s.example.com"]);
 }

@@ -16,7 +16,7 @@ pub fn live(lab: &Lab) {
     let spec = Spec(spec.0 + "[etcd]\nsnapshot_every = \"1h\"\n").count("control-plane", 1);
     applied(&cluster, "create", &spec.count("etcd", 1), &["step member", "step init"]).says(&["2 of 2 nodes joined"]);
     cluster.assert_ready(2);
-    cluster.ok(&["validate", "--network"]).says(&["12 ways tried", "etcd has 1 member"]);
+    cluster.ok(&["validate", "--network"]).says(&["12 paths tested", "etcd has 1 member"]);
     let [member, plane, worker] = ["etcd", "control-plane", "nodes"].map(|group| machine(lab, &format!("{group}-us-east-1a-1")));
     assert!(plane.reaches(&member, 2379) && !plane.reaches(&member, 2380) && !worker.reaches(&member, 2379));
     member.sh("! test -e /etc/kubernetes/pki/ca.key");
@@ -33,16 +33,16 @@ pub fn live(lab: &Lab) {
         "machine_type",
         "\"t3.medium\"",
     );
-    applied(&cluster, "update", &spec, &["step member", "step etcd-servers"]).says(&["1 behind"]);
+    applied(&cluster, "update", &spec, &["step member", "step etcd-servers"]).says(&["1 needs an update"]);
     has(3);
     member.sh("grep -q snapshot-count=7000 /etc/kubernetes/manifests/etcd.yaml");
     done(&cluster, &["rolling-update"], &["step member (1 of 1)"]);
     assert!(machines(lab).iter().all(|machine| machine.instance != member.instance));
     lab.ask(&["cut", &machine(lab, "etcd-us-east-1b-1").instance, "--since", "10m"]);
     // A control plane that joins finds the members of today.
-    applied(&cluster, "update", &spec.count("control-plane", 2), &[]).says(&["has answered nothing", "3 of 3 nodes joined"]);
+    applied(&cluster, "update", &spec.count("control-plane", 2), &[]).says(&["has been unreachable", "3 of 3 nodes joined"]);
     has(3);
-    restores(&cluster, &["stopping the control planes", "starting etcd"]);
+    restores(&cluster, &["stopping the control-plane nodes", "starting etcd"]);
     applied(&cluster, "update", &spec, &[]).says(&["1 deleted"]);
     done(&cluster, &["certs", "rotate", "encryption-key"], &[]);
     done(&cluster, &["upgrade", "--to", TO, "--bundle", &bundle], &["step settings"]);

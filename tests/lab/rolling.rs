@@ -49,7 +49,7 @@ pub fn rolls(lab: &Lab) {
         let old = nodes(&cluster);
         cluster.ok(&["update", name, "-f", &cluster.write("roll.toml", spec), "--yes"]);
         let dry = cluster.run(&["rolling-update", name, "--detailed-exitcode"]).expect(2);
-        dry.says(&["7 of 8 machines behind", change, "etcd members healthy"]);
+        dry.says(&["7 of 8 machines need an update", change, "etcd members healthy"]);
 
         let begun = now();
         let words = ["rolling-update", name, "--yes"];

@@ -77,13 +77,13 @@ impl Uses<'_> {
             return Some(format!("an operator logs in to {}", machine.slot));
         }
         let between: [Between<'_>; 8] = [
-            ("a kubelet or kube-proxy of a control plane asks the API of", planes, planes, &[6443]),
+            ("a kubelet or kube-proxy of a control-plane node asks the API of", planes, planes, &[6443]),
             ("a kubelet or kube-proxy of a node asks the API of", workers, planes, &[6443]),
             ("an etcd client or peer speaks to", planes, planes, &[2379, 2380]),
             ("an API server asks the kubelet of", planes, workers, &[10250]),
             ("a metrics collector on a node asks the kubelet of", workers, workers, &[10250]),
             ("a metrics collector on a node asks the kubelet of", workers, planes, &[10250]),
-            ("a control plane asks a pod on the host network of", planes, planes, &HOST_NETWORK),
+            ("a control-plane node asks a pod on the host network of", planes, planes, &HOST_NETWORK),
             ("a node asks a pod on the host network of", workers, planes, &HOST_NETWORK),
         ];
         for (what, from, to, ports) in between {

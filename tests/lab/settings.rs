@@ -51,7 +51,7 @@ pub fn signs(lab: &Lab) {
 }
 
 /// One more line in a table.
-fn with(spec: &Spec, table: &str, line: &str) -> Spec {
+pub fn with(spec: &Spec, table: &str, line: &str) -> Spec {
     match spec.0.split_once(&format!("\n{table}\n")) {
         Some((before, after)) => Spec(format!("{before}\n{table}\n{line}\n{after}")),
         None => Spec(format!("{}\n{table}\n{line}\n", spec.0)),
@@ -80,20 +80,15 @@ fn wrong(live: &Live<'_>, spec: &Spec) {
     for (table, line, says, restarts) in [
         ("[api_server]", "extra_args = { event-ttl = \"soon\" }", ["nothing was restarted", "event-ttl"], ""),
         ("[kubelet]", "maxPod = 60", ["nothing was restarted", "maxPod"], ""),
-        (
-            "[api_server]",
-            "extra_args = { max-requests-inflight = \"-1\" }",
-            ["has the old ones again", "negative"],
-            "kube-apiserver 0",
-        ),
+        ("[api_server]", "extra_args = { max-requests-inflight = \"-1\" }", ["was rolled back", "negative"], "kube-apiserver 0"),
         // Only the leader reads this file.
         (
             "[controller_manager]",
             "extra_args = { cluster-signing-key-file = \"/none\" }",
-            ["has the old ones again", "/none"],
+            ["was rolled back", "/none"],
             "kube-controller 0",
         ),
-        ("[kubelet]", "maxPods = -1", ["has the old ones again", "maxPods"], "kubelet 0"),
+        ("[kubelet]", "maxPods = -1", ["was rolled back", "maxPods"], "kubelet 0"),
     ] {
         let restarted = live.watched(line, || live.update(&with(spec, table, line)).expect(7).says(&says));
         // A leader ends when it loses its API server or its Lease.
@@ -130,7 +125,7 @@ fn right(live: &Live<'_>, spec: &Spec) {
     worker.sh("grep -a -e --v=1 /proc/$(pgrep -xo kubelet)/cmdline && curl -s http://127.0.0.1:10249/configz | grep 45s");
     let config = cluster.kubectl(&["get", "--raw", &format!("/api/v1/nodes/{}/proxy/configz", worker.instance)]);
     assert!(config.contains("\"maxPods\":60") && config.contains("\"nodeLeaseDurationSeconds\":30"), "{config}");
-    cluster.ok(&["etcd", "list", "-o", "json"]).says(&["before etcd got other settings"]);
+    cluster.ok(&["etcd", "list", "-o", "json"]).says(&["before etcd's settings were changed"]);
 }
 
 /// The lab has one release of Flannel, which plays the older one under another name.
@@ -145,11 +140,11 @@ fn releases(live: &Live<'_>) {
     live.machines[3].sh("touch /run/reboot-required && systemctl start kubewright-report.service");
     cluster.ok(&["update"]).says(&[
         "valid until",
-        "For nodes-us-east-1a-1 a reboot is wanted",
+        "For nodes-us-east-1a-1 a reboot is required",
         "flannel v0.27.0",
         "--new-network",
     ]);
-    cluster.ok(&["rolling-update", "--outdated"]).says(&["1 of 4 machines behind", "a reboot is wanted"]);
+    cluster.ok(&["rolling-update", "--outdated"]).says(&["1 of 4 machines needs an update", "a reboot is required"]);
     assert_eq!(live.watched("--new-network", || drop(cluster.ok(&["update", "--new-network", "--yes"]))), "");
     assert_eq!(image(), new);
 }

@@ -16,7 +16,7 @@ pub fn leaves_no_trace(lab: &Lab) {
     let apply = |verb: &str, keys: &str| {
         let text = keys.replace("AWS/", "arn:aws:iam::aws:policy/") + "\n" + &spec.0;
         cluster.ok(&[verb, "-f", &cluster.write("tenant.toml", &Spec(text)), "--yes"]);
-        cluster.ok(&["update", "--detailed-exitcode"]).says(&["No changes: the account is as the spec says"]);
+        cluster.ok(&["update", "--detailed-exitcode"]).says(&["No changes: the account matches the spec"]);
     };
     apply("create", "tags.team = 'blue'\niam.control_plane_policies = ['AWS/ReadOnlyAccess']");
     apply(

@@ -100,9 +100,9 @@ fn late_console_and_two_failed_joins(cluster: &Cluster<'_>, file: &str) {
         "stderr the certificates of this lab are out of date",
         "left the machine is up, not fully joined",
         &format!("Next: kubewright update {} --yes", cluster.name),
-        "goes on at step `join` of nodes-us-east-1a-",
+        "continues at step `join` of nodes-us-east-1a-",
     ]);
-    assert_eq!(cluster.kubectl_nodes().len(), 1, "the control plane works");
+    assert_eq!(cluster.kubectl_nodes().len(), 1, "the control-plane node works");
 }
 
 /// A machine that cannot prove who it is gets nothing from us, not even the name of a user.
@@ -140,7 +140,7 @@ fn wrong_key(cluster: &Cluster<'_>, spec: &crate::cluster::Spec, workers: &[Mach
     for worker in workers {
         done.says(&[&format!("node {} ({})", worker.slot, worker.private)]);
     }
-    done.says(&["does not let user `admin` in with", "the key is not authorized there"]);
+    done.says(&["rejects user `admin` with", "the key is not authorized there"]);
 }
 
 fn no_sshd_and_a_cut_cable(cluster: &Cluster<'_>, file: &str, [silent, slow]: &[Machine; 2]) {

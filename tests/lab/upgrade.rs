@@ -49,7 +49,7 @@ pub fn upgrades(lab: &Lab) {
     let begun = now();
     let mut said = String::new();
     let words = [&words[..], &["--yes"]].concat();
-    said += &killed(&cluster, &words, "while kubeadm is at work on the first control plane", |said| {
+    said += &killed(&cluster, &words, "while kubeadm is at work on the first control-plane node", |said| {
         let first = slot_of(said, "control-plane", "step upgrade (");
         first.is_some_and(|slot| runs_new_api_server(&machines, &slot))
     });

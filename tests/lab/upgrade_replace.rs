@@ -50,7 +50,7 @@ pub fn replaces(lab: &Lab) {
         &format!("{from}, in place"),
         "nodes replaced: max_surge 1, max_unavailable 0",
     ]);
-    dry.says(&["Deprecated:", STAYS, "not served from 1.37 on"]);
+    dry.says(&["Deprecated:", STAYS, "removed in 1.37"]);
 
     // A control plane stays where it is, and so does who asks on it.
     let (api, service) = probes(&cluster, &machine(lab, "control-plane-us-east-1a-1"));
@@ -63,7 +63,7 @@ pub fn replaces(lab: &Lab) {
     is_of_the_new_version(&cluster, 5);
     nothing_was_pulled_in_vain(&cluster);
     let new = machines(lab);
-    assert_eq!(of(&old, "control-plane"), of(&new, "control-plane"), "control planes are upgraded where they stand");
+    assert_eq!(of(&old, "control-plane"), of(&new, "control-plane"), "control-plane nodes are upgraded where they stand");
     assert!(of(&new, "nodes").len() == 2 && of(&old, "nodes").is_disjoint(&of(&new, "nodes")), "{old:?} {new:?}");
     assert_eq!(client.get(GOES).code, Some(1), "{GOES} is served still");
     client.get(STAYS).expect(0);
@@ -79,7 +79,7 @@ pub fn replaces(lab: &Lab) {
     let begun = now();
     let done = cluster.run_within(&["rolling-update", name, "--yes"], UPGRADE).expect(0);
     done.says(&["3 created, 3 deleted"]);
-    asked("control planes replaced", &[&api, &service], begun, &done);
+    asked("control-plane nodes replaced", &[&api, &service], begun, &done);
     drop((api, service));
     is_of_the_new_version(&cluster, 5);
     let last = machines(lab);

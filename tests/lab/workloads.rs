@@ -85,7 +85,7 @@ fn survives(lab: &Lab, change: impl Fn(&Cluster<'_>, &Spec)) {
         .collect();
     assert_eq!(refused, [""; 0]);
     cluster.ok(&["delete", "cluster", &cluster.name]).says(&[
-        "2 GiB of claim default/data",
+        "2 GiB of PVC default/data",
         "of default/web",
         "of default/network",
     ]);

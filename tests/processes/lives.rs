@@ -30,7 +30,7 @@ pub struct Cluster<'a> {
 
 impl<'a> Cluster<'a> {
     pub fn new(account: &'a Account, on_s3: bool) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a directory");
         let state = match on_s3 {
             true => format!("s3://{}/state", account.bucket),
             false => format!("file://{}", folder.path().join("state").display()),

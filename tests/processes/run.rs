@@ -34,7 +34,7 @@ pub struct Run<'a> {
 impl<'a> Run<'a> {
     /// Starts it; its output goes into files of `folder`.
     pub fn start(account: &'a Account, folder: &std::path::Path, state: &str, words: &[&str]) -> Self {
-        let files = tempfile::Builder::new().prefix("run-").tempdir_in(folder).expect("a folder").keep();
+        let files = tempfile::Builder::new().prefix("run-").tempdir_in(folder).expect("a directory").keep();
         let file = |name: &str| fs::File::create(files.join(name)).expect("a file");
         let mut command = account.command(env!("CARGO_BIN_EXE_kubewright"));
         command.args(["--state", state]).args(words).current_dir(folder);

@@ -55,7 +55,7 @@ pub fn print() {
             println!("{race} on {store}: as with one run");
         }
         for line in &table.gave_up {
-            println!("ended with an error, and was gone on with: {line}");
+            println!("failed, and was gone on with: {line}");
         }
     });
 }

@@ -81,7 +81,7 @@ impl SavingNodes {
             Next::Configured if site.state.nodes.get(slot).is_some_and(|node| node.phase == NodePhase::Leaving) => {
                 format!("before {slot} left etcd")
             }
-            Next::Configured => "before etcd got other settings".to_owned(),
+            Next::Configured => "before etcd's settings were changed".to_owned(),
         };
         let tell = |text| events(NodeEvent::Waiting(text));
         let order = Order {
@@ -105,7 +105,7 @@ impl SavingNodes {
 
 /// The control plane is as it was; the roll stops at it.
 fn not_saved(slot: &str, error: OperationError) -> NodeError {
-    let left = "etcd and its members are as they were; no snapshot, so nothing is done with it".to_owned();
+    let left = "etcd and its members are unchanged; without a snapshot nothing is done to it".to_owned();
     match error {
         OperationError::Node(error) => NodeError { left, ..*error },
         error => NodeError {

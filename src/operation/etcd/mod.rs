@@ -210,8 +210,8 @@ impl<'a> Reader<'a> {
             let sum = hex(self.digest.clone().finalize());
             return match (self.size == self.snapshot.size, sum == self.snapshot.sha256) {
                 (true, true) => Ok(None),
-                (false, _) => Err(Ok(format!("it has {} bytes, its description says {}", self.size, self.snapshot.size))),
-                (_, false) => Err(Ok(format!("its checksum is {sum}, its description says {}", self.snapshot.sha256))),
+                (false, _) => Err(Ok(format!("it has {} bytes, its metadata says {}", self.size, self.snapshot.size))),
+                (_, false) => Err(Ok(format!("its checksum is {sum}, its metadata says {}", self.snapshot.sha256))),
             };
         }
         self.part += 1;

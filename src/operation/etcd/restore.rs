@@ -123,18 +123,19 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
     };
     let list = format!("kubewright etcd list {cluster}");
     if snapshot.uid != site.state.uid {
-        let why = format!("it is of another cluster of that name (uid {}, this one is {})", snapshot.uid, site.state.uid);
+        let why = format!("it belongs to another cluster of that name (uid {}, this one is {})", snapshot.uid, site.state.uid);
         return Err(refused(&snapshot.id, why, list));
     }
     if let Some(slot) = site.unready.first() {
-        let why =
-            format!("control plane {slot} has not joined, or is about to leave: it would be left out, with the data that it has");
+        let why = format!(
+            "control-plane node {slot} has not joined, or is about to leave: it would be left out, with the data that it has"
+        );
         let next = format!("kubewright update {cluster} --yes, or kubewright rolling-update {cluster} --abort --yes");
         return Err(refused(&snapshot.id, why, next));
     }
     if site.planes().is_empty() || site.fleet.members().is_empty() {
-        let why = "no control plane is left that it could be restored on".to_owned();
-        return Err(refused(&snapshot.id, why, format!("kubewright update {cluster} --yes      (makes new ones)")));
+        let why = "no control-plane node is left that it could be restored on".to_owned();
+        return Err(refused(&snapshot.id, why, format!("kubewright update {cluster} --yes      (launches new ones)")));
     }
     let (status, ..) = site.status().await?;
     let installed = policy(site.state.model.kubernetes).etcd.to_owned();
@@ -192,10 +193,10 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     }
     if record.phase == RestorePhase::Swapping {
         run.reach(&record).await?;
-        run.note("stopping the control planes");
+        run.note("stopping the control-plane nodes");
         run.on_each(servers, |_| EtcdWork::Stop).await?;
         run.on_all(|_| EtcdWork::Stop).await?;
-        run.note("putting the new data in its place");
+        run.note("swapping in the restored data");
         run.on_all(|_| EtcdWork::Swap { restore: record.id.clone() }).await?;
         record.phase = RestorePhase::Starting;
     }
@@ -248,7 +249,7 @@ impl Restoring<'_> {
     fn go_on(&self) -> Result<(), OperationError> {
         match self.locked.stop.is_cancelled() {
             true => {
-                Err(OperationError::Interrupted("the restore was stopped between two steps; the same command goes on".into()))
+                Err(OperationError::Interrupted("the restore was stopped between two steps; the same command continues".into()))
             }
             false => Ok(()),
         }
@@ -285,7 +286,7 @@ impl Restoring<'_> {
         let mut reader = Reader::new(&self.site.store, self.snapshot);
         while let Some((part, bytes)) = reader.next().await.map_err(|trouble| damaged(self.snapshot, trouble))? {
             self.go_on()?;
-            self.note(&format!("sending part {part} of {} to the control planes", self.snapshot.parts));
+            self.note(&format!("sending part {part} of {} to the control-plane nodes", self.snapshot.parts));
             let bytes = Arc::new(bytes);
             self.on_all(|_| EtcdWork::Write { name: name.clone(), part, bytes: Arc::clone(&bytes) }).await?;
         }
@@ -297,7 +298,7 @@ impl Restoring<'_> {
             size: self.snapshot.size,
             members: machines.map(|machine| (machine.node.clone(), machine.private_address.clone())).collect(),
         };
-        self.note("making the new data beside the old");
+        self.note("restoring the data next to the old");
         self.on_all(|_| EtcdWork::Stage(Box::new(stage.clone()))).await
     }
 

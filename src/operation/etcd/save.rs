@@ -92,7 +92,7 @@ pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Store
     let (status, ..) = site.status().await?;
     let mut warnings = vec![];
     if !status.has_quorum() {
-        warnings.push("etcd has no quorum: what other members know and this one does not is not in the snapshot".to_owned());
+        warnings.push("etcd has no quorum: the snapshot lacks any writes that only other members have".to_owned());
     }
     let slot = source(&status).ok_or_else(|| OperationError::NoEtcd { cluster: site.state.cluster.clone() })?;
     let id = Snapshot::name(order.clock.now(), &order.fresh);
@@ -133,13 +133,13 @@ async fn take(site: &LiveCluster, slot: &str, id: &str, order: &Order<'_>) -> Re
     let name = id.to_owned();
     let text = work(site, EtcdWork::Save { name: name.clone() }, slot).await?;
     let saved = Saved::parse(&String::from_utf8_lossy(&text))
-        .ok_or_else(|| OperationError::Failed(format!("{slot} took a snapshot and did not say what is in it")))?;
+        .ok_or_else(|| OperationError::Failed(format!("{slot} took a snapshot and did not report its contents")))?;
     let parts = u32::try_from(saved.size.div_ceil(PART as u64))
         .map_err(|_| OperationError::Failed(format!("the snapshot has {} bytes: too many", saved.size)))?;
     let (mut size, mut digest) = (0_u64, Sha256::new());
     for part in 1..=parts {
         if order.stop.is_cancelled() {
-            return Err(OperationError::Interrupted("the snapshot was given up; none was stored".into()));
+            return Err(OperationError::Interrupted("the snapshot was cancelled; none was stored".into()));
         }
         let bytes = work(site, EtcdWork::Read { name: name.clone(), part, size: PART }, slot).await?;
         size += bytes.len() as u64;
@@ -150,7 +150,7 @@ async fn take(site: &LiveCluster, slot: &str, id: &str, order: &Order<'_>) -> Re
     let sha256 = hex(digest.finalize());
     if size != saved.size || sha256 != saved.sha256 {
         let why = format!("{slot} took {} bytes with checksum {}, {size} with {sha256} arrived", saved.size, saved.sha256);
-        return Err(OperationError::Failed(format!("the snapshot did not arrive as it was taken; none was stored: {why}")));
+        return Err(OperationError::Failed(format!("the snapshot was corrupted in transfer; none was stored: {why}")));
     }
     let Saved { revision, keys, etcd, .. } = saved;
     let snapshot = Snapshot {

@@ -61,14 +61,14 @@ async fn warnings_of_the_store(env: &Env) -> Result<Vec<String>, OperationError>
     let mut warnings = vec![];
     if let Some(example) = foreign(env.objects.as_ref()).await? {
         warnings.push(format!(
-            "{location} also holds what is not kubewright's, for example {example}; it is left alone, but a place of its own is safer: \
-             --state {location}/kubewright"
+            "{location} also holds objects that are not kubewright's, for example {example}; they are left alone, but a \
+                separate prefix is safer: --state {location}/kubewright"
         ));
     }
     if env.objects.keeps_history().await == Some(false) {
         warnings.push(format!(
-            "{location} keeps no versions: a damaged state could not be restored from it; switch versioning on \
-             (aws s3api put-bucket-versioning)"
+            "{location} keeps no versions: a damaged state could not be restored from it; enable versioning (aws s3api \
+                put-bucket-versioning)"
         ));
     }
     Ok(warnings)

@@ -48,7 +48,7 @@ impl ApiUses {
 impl std::fmt::Display for ApiUse {
     /// `batch/v1beta1 cronjobs, asked of control-plane-us-east-1a-1 (by kubectl/v1.24 as jane)`
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}, asked of {}", self.api, self.planes.join(", "))?;
+        write!(f, "{}, called on {}", self.api, self.planes.join(", "))?;
         if self.clients.is_empty() {
             return Ok(());
         }
@@ -63,8 +63,8 @@ impl std::fmt::Display for ApiUse {
 /// Why a hop is not begun that would take these away.
 pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Diagnostic> {
     let list = gone.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-    let next = "bring those clients to a newer version of the API, then --force: what an API server was asked for it tells until it starts \
-                anew. The audit log on each control plane, /var/log/kubernetes/audit, has k8s.io/removed-release where such an API is asked for";
+    let next = "move those clients to a newer API version, then use --force: an API server reports past calls until it restarts. \
+        The audit log on each control-plane node, /var/log/kubernetes/audit, marks such calls with k8s.io/removed-release";
     (!gone.is_empty())
         .then(|| Diagnostic::new(format!("clients use what Kubernetes {} does not serve: {list}", to.minor_line())).next(next))
 }

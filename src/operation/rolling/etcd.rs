@@ -63,13 +63,14 @@ fn patch(to: KubernetesVersion, bridge: &Bridge, has: EtcdVersion, bundle: Optio
                 bundle.display()
             );
             let next = format!(
-                "add an archive of registry.k8s.io/etcd:{} to its folder images, and to SHA256SUMS; --force goes on without",
+                "add an archive of registry.k8s.io/etcd:{} to its directory images, and to SHA256SUMS; --force continues \
+                    without",
                 bridge.tag
             );
             Patch { stop: Some(Diagnostic::new(what).next(next)), ..Patch::default() }
         }
         (None, _) => {
-            let tells = format!("etcd: no image of {least} or newer, so its members go on from {has}: {}", bridge.or);
+            let tells = format!("etcd: no image of {least} or newer, so its members upgrade from {has}: {}", bridge.or);
             Patch { tells: Some(tells), ..Patch::default() }
         }
         (Some(tag), _) => Patch {

@@ -24,7 +24,7 @@ pub(super) async fn fetch(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed
         outcome.failed.retain(|failed| {
             let lost = run::is_lost(&failed.failure);
             if lost {
-                (world.events)(Event::Note(format!("{} is passed by: {}", failed.action.resource, failed.failure)));
+                (world.events)(Event::Note(format!("{} is skipped: {}", failed.action.resource, failed.failure)));
             }
             !lost
         });
@@ -44,7 +44,7 @@ pub(super) fn end_of(outcome: &Outcome, subject: fn(&Action) -> String) -> End {
                 other => other.to_string(),
             };
             let what = format!("{} cannot be upgraded: {why}", subject(&failed.action));
-            End::Blocked(Diagnostic::new(what).next("mend that, then run the same command again"))
+            End::Blocked(Diagnostic::new(what).next("fix that, then run the same command again"))
         }
     }
 }
@@ -53,7 +53,9 @@ pub(super) fn end_of(outcome: &Outcome, subject: fn(&Action) -> String) -> End {
 pub(super) fn bundles(cluster: &Cluster, given: &[PathBuf]) -> Result<BTreeMap<KubernetesVersion, PathBuf>, String> {
     let Packages::Bundle(registered) = &cluster.packages else {
         return match given.first() {
-            Some(path) => Err(format!("the cluster's packages come from apt, so the bundle {} is for nothing", path.display())),
+            Some(path) => {
+                Err(format!("the cluster's packages come from apt, so the bundle {} would not be used", path.display()))
+            }
             None => Ok(BTreeMap::new()),
         };
     };

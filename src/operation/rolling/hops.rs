@@ -47,7 +47,7 @@ impl UpgradeRun<'_> {
             return Ok((reached, all, End::Blocked(stop)));
         }
         for (slot, why) in &way.apis.unread {
-            (self.run.events)(Event::Note(format!("{slot} does not tell which deprecated APIs it was asked for: {why}")));
+            (self.run.events)(Event::Note(format!("{slot} does not report which deprecated APIs were called: {why}")));
         }
         let registered = self.recorder.state().model.kubernetes;
         if let Some(stop) = (0..way.hops.len()).find_map(|number| way.lacks(number, registered, self.request.force)) {

@@ -117,7 +117,7 @@ fn begin(
         // Waiting for AWS takes nobody's turn.
         let busy = memory.works.values().filter(|(_, work, _)| work.is_over_ssh()).count();
         if world.stop.is_cancelled() || (step.work.is_over_ssh() && busy >= world.node_limit.max(1)) {
-            let what = "its turn: no more machines are worked on at once".to_owned();
+            let what = "its turn: the limit of concurrent machines is reached".to_owned();
             return (begun, Decision::Wait { what, until: view.now + LOOK });
         }
         if step.work == Work::Create {
@@ -261,8 +261,8 @@ fn keep(
         }
         // Only where there is no room does the old machine go first: after any other refusal nothing may be taken away.
         (Work::Create, failure) if !is_want_of_room(failure) => {
-            let what = format!("no machine can be made in {}: {why}", step.slot.group);
-            return Some(Diagnostic::new(what).next("mend that, then run the same command again"));
+            let what = format!("no machine can be launched in {}: {why}", step.slot.group);
+            return Some(Diagnostic::new(what).next("fix that, then run the same command again"));
         }
         (Work::Create, _) => drop(memory.refused.insert(step.slot.group.clone(), why)),
         (work, _) => drop(memory.failed.insert(slot, (work.clone(), why))),

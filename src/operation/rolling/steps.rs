@@ -106,7 +106,7 @@ fn replaced(rollout: &Rollout, state: &State, slot: &str) -> Result<Vec<Action>,
         matches!(action.work, Does::Node { task: NodeTask::Point, .. })
             || matches!(&action.resource, ResourceId::Instance(slot) if of_etcd(slot))
     };
-    let mut actions = vec![retire(slot, "is behind")];
+    let mut actions = vec![retire(slot, "needs an update")];
     for action in plan.actions.into_iter().filter(is_part) {
         actions.push(Action { after: Vec::from_iter(actions.last().map(|last| last.id.clone())), ..action });
     }

@@ -164,7 +164,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
 }
 
 fn stop(what: &str, cluster: &str) -> Diagnostic {
-    Diagnostic::new(what).next(format!("take it out of the spec, then kubewright update {cluster} -f FILE --yes"))
+    Diagnostic::new(what).next(format!("remove it from the spec, then kubewright update {cluster} -f FILE --yes"))
 }
 
 /// As it is after a hop that went well, also where something blocks it.

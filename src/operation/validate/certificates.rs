@@ -64,9 +64,11 @@ impl Examination<'_> {
         let told = told.map(|CertificateEnd { slot, certificate, until }| {
             let day = until.strftime("%F");
             let what = match *until <= now {
-                true => format!("certificates of {slot} have ended, the first ({certificate}) on {day}"),
+                true => format!("certificates of {slot} have expired, the first ({certificate}) on {day}"),
                 false => {
-                    format!("certificates of {slot} end soon, the first ({certificate}) on {day}, and nothing has renewed them")
+                    format!(
+                        "certificates of {slot} expire soon, the first ({certificate}) on {day}, and nothing has renewed them"
+                    )
                 }
             };
             Diagnostic::new(what).next(format!("kubewright certs renew {} --yes", self.state.cluster))

@@ -108,7 +108,7 @@ impl Seen<'_> {
         }
         let is_in = |row: &NodeRow| members.iter().any(|member| member.name == row.node() || member.address == row.address);
         let lacking = control_planes.iter().filter(|row| row.ready && !is_in(row));
-        problems.extend(lacking.map(|row| Diagnostic::new(format!("{} has no member of etcd", row.slot))));
+        problems.extend(lacking.map(|row| Diagnostic::new(format!("{} has no etcd member", row.slot))));
         problems
     }
 
@@ -228,7 +228,7 @@ impl Seen<'_> {
     fn requests(&self) -> Option<Diagnostic> {
         let [first, rest @ ..] = self.vitals.pending.as_slice() else { return None };
         let more = if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };
-        let what = format!("a request for a certificate waits to be approved: {} of {}{more}", first.name, first.user);
+        let what = format!("a CertificateSigningRequest is waiting for approval: {} of {}{more}", first.name, first.user);
         Some(Diagnostic::new(what).next(format!("kubectl certificate approve {}", first.name)))
     }
 }

@@ -50,7 +50,7 @@ impl Examination<'_> {
             Some(instance) if instance.is_stopped() => {
                 let mut start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
                 if !row.role.serves_api() {
-                    start += &format!("; or have another made:  kubewright update {} --yes", self.state.cluster);
+                    start += &format!("; or replace it:  kubewright update {} --yes", self.state.cluster);
                 }
                 return cause(format!("its instance is {}", instance.state), Some(start));
             }
@@ -65,7 +65,7 @@ impl Examination<'_> {
         }
         let text = match self.ask(Query::Look, &row.slot).await {
             Ok(text) => text,
-            Err(error) => return cause(format!("its machine cannot be asked: {error}"), Some(self.way_in(row).await)),
+            Err(error) => return cause(format!("its machine is unreachable: {error}"), Some(self.way_in(row).await)),
         };
         let look = Look::parse(&text, self.env.clock.now().as_duration().as_secs_f64());
         let network = findings::network(self.state.model.network.cni);
@@ -116,15 +116,13 @@ impl Examination<'_> {
         let (slot, why) = unasked.first_key_value()?;
         let next = match model.platform {
             Platform::Hosts => format!(
-                "see whether it is on, and in reach from here:  {} true",
+                "check that it is on and reachable from here:  {} true",
                 self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
             ),
             Platform::Ec2(_) => {
                 let access: Vec<String> = model.ssh.access.iter().map(ToString::to_string).collect();
                 let access = if access.is_empty() { "nobody".into() } else { access.join(", ") };
-                format!(
-                    "ssh.access lets in {access}; if your address is not in it, add it there and apply the spec with `update`"
-                )
+                format!("ssh.access allows {access}; if your address is not in it, add it there and apply the spec with `update`")
             }
         };
         Some(Validation {

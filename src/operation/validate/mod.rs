@@ -99,8 +99,8 @@ impl Validation {
     }
 }
 
-const NO_WORKLOADS: &str = "no pod of yours can be scheduled, since every node has the taint of the control plane; add workers, or write \
-    run_workloads = true in the control-plane group";
+const NO_WORKLOADS: &str = "no pod of yours can be scheduled, since every node has the control-plane taint; add workers, or write run_workloads = \
+    true in the control-plane group";
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(10);
 
@@ -203,7 +203,7 @@ impl Examination<'_> {
             let row = rows.iter().find(|row| row.slot == *slot);
             let why = row.and_then(|row| row.cause.clone()).unwrap_or_else(|| error.clone());
             let next = mends.get(slot).cloned().flatten();
-            let is = if unasked.contains_key(slot) { "could not be asked" } else { "does not answer" };
+            let is = if unasked.contains_key(slot) { "could not be queried" } else { "does not answer" };
             problems.push(Diagnostic::new(format!("the API server of {slot} {is}: {why}")).maybe_next(next));
         }
         if answering.is_empty() {

@@ -17,13 +17,13 @@ impl Examination<'_> {
     pub(super) async fn network(&self, validation: &mut Validation) {
         let rows: Vec<&NodeRow> = validation.nodes.iter().filter(|row| row.ready && row.cause.is_none()).collect();
         let Some(plane) = rows.iter().find(|row| self.fleet.ready_control_planes.contains(&row.slot)) else {
-            return validation.problems.push(Diagnostic::new("the network was not tried: no control plane is Ready"));
+            return validation.problems.push(Diagnostic::new("the network was not tested: no control-plane node is Ready"));
         };
         let names: Vec<String> = (1..=rows.len()).map(|n| format!("probe-{n}")).collect();
         let probes = names.iter().cloned().zip(rows.iter().map(|row| row.node().to_owned())).collect();
         let mut problems = vec![];
         match self.ask(Query::Probes(probes), &plane.slot).await {
-            Err(why) => problems.push(format!("the pods that try the network cannot be made: {why}")),
+            Err(why) => problems.push(format!("the network test pods cannot be created: {why}")),
             Ok(listed) => {
                 let mut started = vec![];
                 for (row, name) in rows.iter().zip(&names) {
@@ -39,7 +39,7 @@ impl Examination<'_> {
         }
         validation.problems.extend(problems.into_iter().map(Diagnostic::new));
         if let Err(why) = self.ask(Query::Probes(vec![]), &plane.slot).await {
-            let what = format!("the pods that tried the network are left: {why}");
+            let what = format!("the network test pods are left: {why}");
             validation.problems.push(Diagnostic::new(what).next("kubectl delete namespace kubewright-network"));
         }
     }
@@ -50,7 +50,7 @@ impl Examination<'_> {
         let Some((slot, _)) = probes.get(from) else { return vec![] };
         let said = match self.ask(Query::Reach(others().flat_map(|(_, targets)| targets.clone()).collect()), slot).await {
             Ok(said) => said,
-            Err(why) => return vec![format!("the network cannot be tried from {slot}: {why}")],
+            Err(why) => return vec![format!("the network cannot be tested from {slot}: {why}")],
         };
         let said: BTreeMap<&str, &str> = said.lines().filter_map(|line| line.split_once(' ')).collect();
         let mut failed = BTreeMap::<_, Vec<&str>>::new();

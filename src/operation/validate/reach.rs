@@ -35,9 +35,10 @@ impl Examination<'_> {
         for slot in self.state.served(&self.state.model, Role::Node).map(|(slot, ..)| slot).take(3).chain(answering) {
             let error = self.nodes.ask(Query::Endpoint(url.clone()), slot, self.fleet.clone()).await.err()?;
             if error.exit.is_some() {
-                let what = format!("api.endpoint {url} does not lead to the API from {slot}: {}", error.cause);
+                let what = format!("api.endpoint {url} does not reach the API from {slot}: {}", error.cause);
                 return Some(
-                    Diagnostic::new(what).next("let it pass TCP to port 6443 of the control planes, without ending TLS"),
+                    Diagnostic::new(what)
+                        .next("let it pass TCP to port 6443 of the control-plane nodes, without terminating TLS"),
                 );
             }
         }
@@ -60,7 +61,7 @@ impl Examination<'_> {
             .collect();
         let ill = machines.iter().filter_map(|machine| {
             let is = match members.as_ref().map(|members| members.iter().find(|member| member.name == machine.node)) {
-                None => "could not be asked",
+                None => "could not be queried",
                 Some(None) => "is no member",
                 Some(Some(member)) if member.learner => "is a learner: it has no vote yet",
                 Some(Some(member)) if !member.healthy => "is not healthy",
@@ -96,12 +97,15 @@ impl Examination<'_> {
             self.observed.records.iter().filter(|record| record.name == model.api_name()).flat_map(|one| &one.values);
         let is_named = values.any(|value| self.observed.load_balancers.iter().any(|one| one.dns_name == *value));
         let Some(group) = self.observed.behind_balancer().filter(|_| is_named) else {
-            return vec![mend(format!("{} does not lead through a load balancer to the control planes", model.api_name()))];
+            return vec![mend(format!(
+                "{} does not point to a load balancer in front of the control-plane nodes",
+                model.api_name()
+            ))];
         };
         let each = answering.iter().filter_map(|slot| {
             let instance = &self.state.nodes.get(slot)?.instance;
             match group.targets.iter().find(|target| target.instance == *instance) {
-                None => Some(mend(format!("{slot} is no target of the load balancer"))),
+                None => Some(mend(format!("{slot} is not a target of the load balancer"))),
                 Some(target) => {
                     Some(Diagnostic::new(format!("the load balancer sends nothing to {slot}: {}", target.unwell.as_ref()?)))
                 }
@@ -121,7 +125,7 @@ impl Examination<'_> {
             .collect();
         serving.sort();
         let words = |list: &[String]| if list.is_empty() { "nothing".to_owned() } else { list.join(", ") };
-        let what = format!("{name} leads to {}, the API answers at {}", words(&published), words(&serving));
+        let what = format!("{name} resolves to {}, the API answers at {}", words(&published), words(&serving));
         // An update publishes those that run, whether they answer or not.
         let next = (answering.len() == self.fleet.ready_control_planes.len())
             .then(|| format!("kubewright update {} --yes", self.state.cluster));

@@ -128,7 +128,7 @@ fn each_fault_is_told_once_with_its_next_command() {
             "etcd of cp-3 is not healthy: context deadline exceeded",
             "",
         ),
-        (|case| drop(case.members().remove(1)), "cp-2 has no member of etcd", ""),
+        (|case| drop(case.members().remove(1)), "cp-2 has no etcd member", ""),
         (
             |case| case.pods.retain(|pod| pod.name != "kube-scheduler-i-2"),
             "kube-scheduler of cp-2 is missing",
