@@ -501,7 +501,7 @@ async fn one_interrupt_finishes_what_is_in_flight_and_two_stop_at_once() {
         if interrupts == 1 {
             let _ = ran.says(&["Plan: ", "Stopped in "]);
         } else {
-            let _ = ran.tells(&["Stopped at once."]);
+            let _ = ran.tells(&["Stopped immediately."]);
         }
         inside.interrupts.forget_permits(interrupts);
         inside.cloud.set_options(|options| options.latency = std::time::Duration::ZERO);

@@ -8,12 +8,14 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use crate::store::Location;
 pub use etcd::{EtcdCommand, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
 
+pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
 pub use words::cluster_in;
 
+mod bundle;
 mod certs;
 mod change;
 mod etcd;
@@ -21,9 +23,9 @@ mod own;
 mod rolling;
 mod words;
 
-/// Clusters of Kubernetes on AWS from one TOML file
+/// Kubernetes clusters on AWS or on your own machines, from one TOML file
 ///
-/// Every command that changes something is a dry run until --yes, and nothing ever waits for an answer.
+/// Every command that changes something is a dry run without --yes. No command prompts for input.
 #[derive(Debug, Parser)]
 #[command(
     name = "kubewright",
@@ -43,25 +45,25 @@ pub struct Cli {
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Global {
-    /// Where the state is: file://DIR or s3://BUCKET/PREFIX
+    /// The state store: file://DIR or s3://BUCKET/PREFIX
     #[arg(long, global = true, env = "KUBEWRIGHT_STATE", default_value = "file://state", value_name = "URL")]
     pub state: Location,
-    /// The cluster that is meant; not needed where the state holds one
+    /// The cluster's name; optional if the state store holds only one
     #[arg(long, global = true, env = "KUBEWRIGHT_CLUSTER", value_name = "CLUSTER")]
     pub name: Option<String>,
-    /// Wait for the lock of a cluster that another run holds
+    /// Wait this long for a lock that another run holds
     #[arg(long, global = true, value_name = "DURATION", value_parser = duration)]
     pub lock_wait: Option<Duration>,
-    /// Form of the result on stdout; wide is a table with more columns
+    /// Output format; wide is a table with more columns
     #[arg(short, long, global = true, value_enum, default_value_t, value_name = "FORM")]
     pub output: Output,
-    /// When to use colour
+    /// When to use color
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN")]
     pub color: Color,
-    /// Show more: every entry of a plan, and the log; twice for more log
+    /// Show every entry of a plan, and the log; use it twice for a more detailed log
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
-    /// Form of everything on stderr; json is one object a line
+    /// Format of stderr; json prints one object per line
     #[arg(long, global = true, value_enum, default_value_t, value_name = "FORM")]
     pub log_format: LogFormat,
     #[command(flatten)]
@@ -103,7 +105,7 @@ pub enum Command {
     Edit(EditArgs),
     Status(StatusArgs),
     Validate(ValidateArgs),
-    /// Write what other tools need
+    /// Export a kubeconfig
     #[command(
         subcommand,
         arg_required_else_help = true,
@@ -112,10 +114,10 @@ pub enum Command {
     Export(ExportCommand),
     Render(RenderArgs),
     Recover(RecoverArgs),
-    /// Show and renew certificates, and rotate the key of Secrets
+    /// Show and renew certificates, and rotate the encryption key of Secrets
     #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright certs status demo.k8s.example.com")]
     Certs(CertsCommand),
-    /// Look at etcd, save it, and put it back
+    /// Check etcd, back it up, and restore it
     #[command(
         subcommand,
         arg_required_else_help = true,
@@ -125,6 +127,13 @@ pub enum Command {
     /// Show or break the lock of a cluster
     #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright lock status demo.k8s.example.com")]
     Lock(LockCommand),
+    /// Create an air-gapped bundle
+    #[command(
+        subcommand,
+        arg_required_else_help = true,
+        after_help = "Example:\n  kubewright bundle create -f cluster.toml --out bundle"
+    )]
+    Bundle(BundleCommand),
     /// Print the JSON Schema of specs, or of plans
     #[command(after_help = "Example:\n  kubewright schema > kubewright.schema.json")]
     Schema {
@@ -132,7 +141,7 @@ pub enum Command {
         #[arg(value_enum, default_value_t)]
         of: SchemaOf,
     },
-    /// Print the completion script of a shell
+    /// Print a shell completion script
     #[command(after_help = "Example:\n  kubewright completion bash > /etc/bash_completion.d/kubewright")]
     Completion {
         /// The shell to print it for
@@ -148,34 +157,34 @@ pub enum SchemaOf {
     /// The spec file
     #[default]
     Spec,
-    /// What --plan-out writes and a dry run prints with -o json
+    /// The format of --plan-out, and of a dry run with -o json
     Plan,
 }
 
-/// Delete a cluster, in dependency order, and prove that nothing is left
+/// Delete a cluster in dependency order, and verify that nothing is left
 ///
-/// Works from the state, or from tags alone where there is none.
+/// Without a state, the cluster's resources are found by their tags.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright delete cluster demo.k8s.example.com --yes")]
 pub struct DeleteArgs {
     /// The word `cluster`, and the name of the cluster
     #[arg(value_names = ["cluster", "NAME"], num_args = 1..=2, required = true)]
     pub words: Vec<String>,
-    /// Delete it
+    /// Delete it; without this, only show the plan
     #[arg(short, long)]
     pub yes: bool,
-    /// Delete the history of its spec as well
+    /// Also delete the spec's history and the etcd snapshots
     #[arg(long)]
     pub purge: bool,
-    /// Delete the volumes of its claims, and their snapshots, as well
+    /// Also delete the EBS volumes of its PVCs, and their snapshots
     #[arg(long)]
     pub volumes: bool,
-    /// Forget hosts that do not answer, without a reset
+    /// Forget unreachable hosts without resetting them
     #[arg(long)]
     pub abandon: bool,
 }
 
-/// List clusters, instance groups or instances, or print the registered spec
+/// List clusters, instance groups or instances, or print the stored spec
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright get clusters\n  kubewright get instances demo.k8s.example.com -o wide\n  \
                   kubewright get spec demo.k8s.example.com > demo.toml")]
@@ -190,13 +199,13 @@ pub struct GetArgs {
     pub revision: Option<u32>,
 }
 
-/// Change the registered spec in an editor, and show the plan
+/// Edit the stored spec, and show the plan
 ///
-/// Opens KUBE_EDITOR, VISUAL, EDITOR or vi. For those who do not have the file that the cluster was made from.
+/// Opens KUBE_EDITOR, VISUAL, EDITOR or vi. Use it if you do not have the cluster's spec file.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright edit cluster demo.k8s.example.com")]
 pub struct EditArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
     /// Apply the plan
@@ -216,28 +225,28 @@ pub enum Kind {
     Spec,
 }
 
-/// Show what is known of a cluster: revision, last run, lock, machines, drift
+/// Show a cluster's revision, last run, lock, machines and drift
 ///
-/// Reads the store and the account, asks control planes when their certificates end, and changes nothing.
+/// Reads the state store and the account, and asks the control-plane nodes when their certificates expire. Changes nothing.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright status demo.k8s.example.com")]
 pub struct StatusArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
 }
 
-/// Check that a cluster works, and name the one thing that blocks
+/// Check that a cluster works, and name the first problem to fix
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright validate demo.k8s.example.com --wait 10m")]
 pub struct ValidateArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// Look again until it works, at most this long
+    /// Retry until the cluster works, for at most this long
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub wait: Option<Duration>,
-    /// Start a pod on each machine, and let it reach the others
+    /// Start a pod on each node, and test that the pods reach each other
     #[arg(long)]
     pub network: bool,
 }
@@ -247,10 +256,10 @@ pub enum ExportCommand {
     Kubeconfig(KubeconfigArgs),
 }
 
-/// Write access to a cluster into a kubeconfig
+/// Write credentials for a cluster to a kubeconfig
 ///
-/// What leads to the cluster is replaced, everything else in the file stays; mode 0600. Without --kubeconfig: the file of
-/// KUBECONFIG, or ~/.kube/config.
+/// Replaces the cluster's own entries and keeps all others. The file gets mode 0600. The default is the file in KUBECONFIG, or
+/// ~/.kube/config.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright export kubeconfig demo.k8s.example.com && kubectl get nodes\n  \
                   kubewright export kubeconfig --user alice --group developers --valid 12h --kubeconfig alice.yaml")]
@@ -261,49 +270,49 @@ pub struct KubeconfigArgs {
     /// The file to merge into
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// For this user instead of an administrator; RoleBindings give rights to the user and the group
+    /// Issue credentials for this user instead of an administrator; grant rights with RoleBindings
     #[arg(long, value_name = "USER")]
     pub user: Option<String>,
     /// The group of that user
     #[arg(long, value_name = "GROUP", requires = "user")]
     pub group: Option<String>,
-    /// How long the certificate is valid; it cannot be taken back before. Otherwise 7 days
+    /// How long the certificate is valid; it cannot be revoked. The default is 7 days
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub valid: Option<Duration>,
 }
 
-/// Write the files of each node to a folder, touching nothing else
+/// Write each node's configuration files to a directory, and change nothing else
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright render -f clusters/ha.toml --out /tmp/rendered")]
 pub struct RenderArgs {
     /// Name of the cluster
     #[arg(value_name = "NAME")]
     pub cluster: Option<String>,
-    /// A spec, registered or not
+    /// A spec file to use instead of the stored spec
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// The folder to write to
+    /// The directory to write to
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
 }
 
-/// Make the state of a cluster anew, from the tags of what the account holds
+/// Rebuild a lost state from the tags of the cluster's AWS resources
 ///
-/// For a state that was lost or is damaged; one that can be read is never replaced. Changes nothing in the account.
+/// Use it when the state is lost or damaged. A readable state is never replaced, and nothing changes in the account.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright recover demo.k8s.example.com\n  \
                   kubewright recover demo.k8s.example.com -f clusters/ha.toml --yes")]
 pub struct RecoverArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// Its spec, where the store has none either
+    /// The spec file, if the stored spec is lost too
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// Put back the last whole state that the store keeps, instead of making one from tags
+    /// Restore the last intact state that the store keeps, instead of rebuilding it from tags
     #[arg(long, conflicts_with = "file")]
     pub previous: bool,
-    /// Record what was found
+    /// Write the recovered state
     #[arg(short, long)]
     pub yes: bool,
 }
@@ -317,7 +326,7 @@ pub enum LockCommand {
         #[arg(value_name = "NAME")]
         cluster: Option<String>,
     },
-    /// Take the lock from whoever holds it; what they write afterwards is refused
+    /// Remove the lock; its holder's later writes are refused
     #[command(after_help = "Example:\n  kubewright lock break demo.k8s.example.com --yes")]
     Break {
         /// Name of the cluster

@@ -28,7 +28,7 @@ pub enum KubeconfigError {
     Unreadable { path: String, why: String },
     #[error("{path} cannot be written: {why}")]
     Unwritable { path: String, why: String },
-    #[error("no home folder is known; name a file with --kubeconfig FILE")]
+    #[error("no home directory is known; name a file with --kubeconfig FILE")]
     NoHome,
 }
 

@@ -101,7 +101,7 @@ impl Parsed {
         typed.name = named.or_else(|| typed.option.clone());
         let session = Session { global: cli.global, ui, outside, command, typed };
         if let Some((option, word)) = twice {
-            let refusal = Refusal::Usage(format!("two clusters are named, {word} and --name {option}: leave one of them out"));
+            let refusal = Refusal::Usage(format!("two clusters are named, {word} and --name {option}: remove one of them"));
             session.complain(&refusal);
             return refusal.exit_code();
         }
@@ -137,6 +137,7 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Certs(command) => Box::pin(command::certs::run(session, command)).await,
         Command::Etcd(command) => Box::pin(command::etcd::run(session, command)).await,
         Command::Lock(command) => Box::pin(command::lock::run(session, command)).await,
+        Command::Bundle(command) => command::bundle::run(session, command),
         Command::Schema { of } => command::version::schema(session, of),
         Command::Completion { shell } => command::version::completion(session, shell),
         Command::Version => command::version::version(session),

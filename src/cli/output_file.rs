@@ -40,7 +40,7 @@ impl OutputFile {
             return Err(io::Error::other("this output needs a file; write ./- for one of that name"));
         }
         if path.symlink_metadata().is_ok_and(|there| !there.is_file()) {
-            return Err(io::Error::other("it is there, and no file"));
+            return Err(io::Error::other("it exists and is not a regular file"));
         }
         let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let permissions = std::fs::Permissions::from_mode(mode);

@@ -34,7 +34,7 @@ pub trait Outside: Send + Sync {
         let status = shell.arg("-c").arg(format!("{editor} \"$@\"")).arg(&editor).arg(file).status().await;
         match status {
             Ok(status) if status.success() => Ok(()),
-            Ok(status) => Err(format!("`{editor}` ended with {status}")),
+            Ok(status) => Err(format!("`{editor}` exited with {status}")),
             Err(error) => Err(format!("`{editor}` cannot be started: {error}")),
         }
     }

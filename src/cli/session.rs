@@ -200,7 +200,7 @@ impl Session<'_> {
         match refusal {
             Refusal::Usage(what) => {
                 page.flow(0, 7, vec![ink(Ink::Bad, "error: "), what.into()]);
-                page.flow(0, 2, vec!["For more, type the command with --help.".into()]);
+                page.flow(0, 2, vec!["For more, run the command with --help.".into()]);
             }
             Refusal::Spec(problems) => {
                 return self.ui.status_as_is(&problems.render(self.ui.width(), self.ui.colour_of_status()));

@@ -16,7 +16,7 @@ impl SpecFiles for DiskFiles {
     fn read(&self, path: &Path) -> Result<Vec<u8>, String> {
         let file = File::open(path).map_err(|error| reason(&error))?;
         if file.metadata().is_ok_and(|metadata| metadata.is_dir()) {
-            return Err("it is a folder".into());
+            return Err("it is a directory".into());
         }
         let mut bytes = Vec::new();
         file.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(|error| reason(&error))?;

@@ -223,6 +223,11 @@ pub fn count(n: usize, one: &str) -> String {
     if n == 1 { format!("1 {one}") } else { format!("{n} {one}s") }
 }
 
+/// The verb phrase for so many machines.
+pub fn need_update(machines: usize) -> &'static str {
+    if machines == 1 { "needs an update" } else { "need an update" }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,6 +2,7 @@
 //!
 //! `planning`, `request`, `saved`, `changed` and `login` are the parts of `update` that `rolling-update` and `upgrade` share.
 
+mod bundle;
 mod certs;
 mod changed;
 mod delete;
@@ -19,6 +20,7 @@ mod status;
 mod update;
 mod validate;
 
+pub use bundle::{BundleRequest, create_bundle};
 pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, certs_status, renew_certs};
 pub use delete::{Also, DeletePrepared, DeleteReport, apply_delete, prepare_delete};
 pub use etcd::{

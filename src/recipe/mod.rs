@@ -7,6 +7,7 @@ pub(crate) mod certificates;
 pub mod cni;
 #[cfg(test)]
 mod dns_tests;
+pub mod downloads;
 #[cfg(test)]
 mod drain_tests;
 pub(crate) mod hosts;
@@ -32,6 +33,7 @@ mod timers;
 pub mod upgrade;
 mod user_data;
 
+pub(crate) use archive::copy_summed;
 pub use bundle::Bundle;
 pub use registries::credentials;
 pub use render::{render, render_fleet};

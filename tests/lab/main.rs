@@ -6,7 +6,9 @@
 mod account;
 mod balancer;
 mod broken;
+mod bundle;
 mod certificates;
+mod cilium;
 mod cluster;
 mod crash;
 mod dead;
@@ -20,6 +22,7 @@ mod lifecycle;
 mod live;
 mod machine;
 mod members;
+mod minors;
 mod networks;
 mod permissions;
 mod private;
@@ -83,6 +86,8 @@ const REAL: &[(&str, Test)] = &[
     ("an_upgrade_by_a_minor_goes_on_where_it_was_killed_while_the_api_answers", upgrade::upgrades),
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
     ("what_is_wrong_is_named_and_mended_by_the_next_run", broken::faults),
+    ("cilium_carries_packets_enforces_policies_and_goes_with_the_reset", cilium::on_hosts),
+    ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];
@@ -113,6 +118,9 @@ fn main() -> ExitCode {
     all.extend(lab::real(real));
     if std::env::var_os("KUBEWRIGHT_VM").is_some() {
         all.extend(trials(VM));
+    }
+    if std::env::var_os("KUBEWRIGHT_MINORS").is_some() {
+        all.extend(minors::trials());
     }
     libtest_mimic::run(&arguments, all).exit_code()
 }

@@ -9,7 +9,7 @@ pub enum CertsCommand {
     Rotate(CertsRotateArgs),
 }
 
-/// Show when the certificates of each machine end
+/// Show when each machine's certificates expire
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright certs status demo.k8s.example.com -o wide")]
 pub struct CertsStatusArgs {
@@ -18,10 +18,10 @@ pub struct CertsStatusArgs {
     pub cluster: Option<String>,
 }
 
-/// Renew the certificates of control planes, one machine after the other
+/// Renew the certificates of the control-plane nodes, one node at a time
 ///
-/// Control planes do this by themselves when a third of the time is left. This is for a cluster whose certificates have ended while it was off,
-/// and for whoever wants new ones now.
+/// The nodes renew them automatically when a third of the lifetime is left. Use this command if they expired while the cluster
+/// was powered off, or to get new ones now.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright certs renew demo.k8s.example.com --yes")]
 pub struct CertsRenewArgs {
@@ -35,8 +35,8 @@ pub struct CertsRenewArgs {
 
 /// Replace the key that encrypts Secrets in etcd
 ///
-/// Each API server restarts three times, one at a time. It can be stopped anywhere: the same command goes on. Older keys stay in the state store, for
-/// snapshots of their time.
+/// Each API server restarts three times, one at a time. If the command is interrupted, run it again to continue. Older keys stay
+/// in the state store, so that older etcd snapshots can be restored.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright certs rotate encryption-key demo.k8s.example.com --yes")]
 pub struct CertsRotateArgs {

@@ -4,48 +4,48 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-/// Make a cluster from a spec
+/// Create a cluster from a spec
 ///
-/// Shows the plan; --yes registers the spec in the store and applies it.
+/// Shows the plan. With --yes, stores the spec and applies it.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright create cluster -f clusters/ha.toml --yes")]
 pub struct CreateArgs {
-    /// The word `cluster`; may be left out
+    /// The word `cluster`, which is optional
     #[arg(value_names = ["cluster"], num_args = 0..=1)]
     pub words: Vec<String>,
-    /// The spec
+    /// The spec file
     #[arg(short, long, value_name = "FILE", required_unless_present = "plan")]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub apply: ApplyArgs,
 }
 
-/// Change a cluster to what its spec says
+/// Update a cluster to match its spec
 ///
-/// Compares the registered spec, or FILE as its next revision, with the account. Never replaces a live machine: the plan says
-/// which are behind.
+/// Compares the stored spec, or FILE, with what exists and prints a plan. --yes applies it. It never replaces a running machine:
+/// the plan lists those that need a rolling update.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright update demo.k8s.example.com\n  kubewright update -f clusters/ha.toml --yes")]
 pub struct UpdateArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// A changed spec
+    /// A changed spec file, which becomes the next revision
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// Take the newest images that aliases such as debian-12 stand for; rolling-update then replaces the machines that have older ones
+    /// Resolve image aliases such as debian-12 to their newest AMIs; rolling-update then replaces the machines with older ones
     #[arg(long, conflicts_with = "plan")]
     pub new_images: bool,
-    /// Bring the pod network to the release that a new cluster gets; Flannel only
+    /// Upgrade the pod network to the release that a new cluster gets; Flannel, and patches of Cilium
     #[arg(long, conflicts_with_all = ["plan", "plan_out"])]
     pub new_network: bool,
-    /// Apply all add-ons again: undoes changes by hand, and takes the releases that a new cluster gets
+    /// Apply all add-ons again, in the releases that a new cluster gets; this reverts manual changes
     #[arg(long, conflicts_with_all = ["plan", "plan_out", "new_network"])]
     pub all_addons: bool,
-    /// Make machines again that AWS ended before they ran; without it, such machines are not made anew
+    /// Launch instances again that AWS terminated before they ran
     #[arg(long, conflicts_with = "plan")]
     pub retry: bool,
-    /// Begin an empty etcd on new hosts where none of the old ones answers; `etcd restore` then puts a snapshot back
+    /// Start an empty etcd on new hosts if none of the old ones answers; then run `etcd restore`
     #[arg(long, conflicts_with = "plan")]
     pub abandon: bool,
     #[command(flatten)]
@@ -57,16 +57,16 @@ pub struct ApplyArgs {
     /// Apply the plan
     #[arg(short, long)]
     pub yes: bool,
-    /// Exit with 2 where a dry run finds changes
+    /// Exit with 2 if a dry run finds changes
     #[arg(long)]
     pub detailed_exitcode: bool,
-    /// Draw where the time went, also of a run that fails
+    /// Write an SVG timeline of the run, even if it fails
     #[arg(long, value_name = "FILE.svg", requires = "yes")]
     pub timeline: Option<PathBuf>,
     /// Write the plan of a dry run to a file
     #[arg(long, value_name = "FILE", conflicts_with = "yes")]
     pub plan_out: Option<PathBuf>,
-    /// Apply exactly this plan, or refuse; without --yes, show it
+    /// Apply exactly this saved plan, or refuse; without --yes, show it
     #[arg(long, value_name = "FILE", conflicts_with = "plan_out")]
     pub plan: Option<PathBuf>,
 }

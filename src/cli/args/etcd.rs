@@ -10,7 +10,7 @@ pub enum EtcdCommand {
     Restore(RestoreArgs),
 }
 
-/// Show members, leader, sizes, alarms, and how many members may be lost
+/// Show etcd's members, leader, database sizes, alarms and failure tolerance
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright etcd status demo.k8s.example.com")]
 pub struct EtcdStatusArgs {
@@ -19,23 +19,23 @@ pub struct EtcdStatusArgs {
     pub cluster: Option<String>,
 }
 
-/// Take a snapshot of etcd, check it, and keep it in the state store
+/// Back up etcd: take a snapshot, verify it, and keep it in the state store
 ///
-/// It is taken and checked on a healthy control plane, and read back before it counts. It holds every object of the cluster: whoever can
-/// read it, and the folder secrets/ beside it, has all of its Secrets.
+/// The snapshot is taken on a healthy control-plane node, and read back from the store to verify it. It holds every object of
+/// the cluster. Whoever can read it and the directory secrets/ can read all Secrets.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright etcd snapshot demo.k8s.example.com --keep 30")]
 pub struct SnapshotArgs {
     /// Name of the cluster
     #[arg(value_name = "NAME")]
     pub cluster: Option<String>,
-    /// How many snapshots are kept; older ones go once the new one is proven. Otherwise etcd.snapshots_kept of the spec. Those of rolls and
-    /// upgrades are counted by themselves
+    /// How many snapshots to keep; older ones are deleted after the new one is verified. The default is etcd.snapshots_kept.
+    /// Snapshots of rolling updates and upgrades are counted separately
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub keep: Option<u32>,
 }
 
-/// List the snapshots of a cluster in the state store
+/// List a cluster's snapshots in the state store
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright etcd list demo.k8s.example.com -o json")]
 pub struct EtcdListArgs {
@@ -44,15 +44,15 @@ pub struct EtcdListArgs {
     pub cluster: Option<String>,
 }
 
-/// Put a snapshot back: the cluster becomes what it was then
+/// Restore etcd from a snapshot
 ///
-/// All control planes are stopped, get their data from the snapshot, and are started together. Without --yes: what would happen and
-/// what would be lost. Onto new control planes as well, when all were lost: update makes them, then this puts the data back.
+/// All control-plane nodes are stopped, restored and started together. Without --yes, shows what would happen and what would be
+/// lost. If all control-plane nodes were lost, run update first to launch new ones.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright etcd restore latest\n  \
                   kubewright etcd restore 20261121T215646Z-1f2e3d4c demo.k8s.example.com --yes")]
 pub struct RestoreArgs {
-    /// Which, as `etcd list` shows it, or `latest`
+    /// The snapshot's id from `etcd list`, or `latest`
     #[arg(value_name = "SNAPSHOT")]
     pub snapshot: String,
     /// Name of the cluster

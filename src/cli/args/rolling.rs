@@ -4,66 +4,68 @@ use clap::Args;
 
 use crate::cluster::KubernetesVersion;
 
-/// Replace machines that are behind their spec, keeping quorum and workloads
+/// Replace the machines that need an update, keeping etcd's quorum and workloads available
 ///
-/// Control planes go one at a time, then node groups as far as max_surge and max_unavailable allow. It can be stopped anywhere: the same
-/// command goes on where it stopped, --abort brings the cluster to rest.
+/// Control-plane nodes are replaced one at a time, then workers as fast as max_surge and max_unavailable allow. Drains respect
+/// PodDisruptionBudgets. If the command is interrupted, run it again to continue.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  kubewright rolling-update demo.k8s.example.com\n  kubewright rolling-update demo.k8s.example.com --instance-group nodes --yes"
 )]
 pub struct RollingArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// Only this instance group; may be given again
+    /// Only this instance group; may be repeated
     #[arg(long = "instance-group", visible_alias = "ig", value_name = "GROUP", value_delimiter = ',')]
     pub groups: Vec<String>,
     /// Only instance groups of these roles: control-plane, node, etcd
     #[arg(long = "instance-group-roles", value_name = "ROLE", value_delimiter = ',')]
     pub roles: Vec<String>,
-    /// Begin although the cluster is not healthy; quorum is kept all the same
+    /// Proceed although the cluster is unhealthy; etcd's quorum is still kept. Unlike in kops, unchanged machines are not
+    /// replaced
     #[arg(long)]
     pub force: bool,
-    /// Also replace machines that want a reboot, or for which there is a newer containerd
+    /// Also replace machines that need a reboot or have an outdated containerd
     #[arg(long)]
     pub outdated: bool,
-    /// Begin nothing new: finish or take back what an interrupted roll has begun
+    /// Finish or revert what an interrupted rolling update has begun, and begin nothing new
     #[arg(long)]
     pub abort: bool,
     /// Replace them
     #[arg(short, long)]
     pub yes: bool,
-    /// Exit with 2 where a dry run finds something to replace
+    /// Exit with 2 if a dry run finds something to replace
     #[arg(long)]
     pub detailed_exitcode: bool,
 }
 
-/// Bring all machines to another version of Kubernetes
+/// Upgrade Kubernetes on all machines
 ///
-/// One minor at a time, none skipped; control planes first, one at a time, each after an etcd snapshot; then node groups, where they
-/// stand and within their max_unavailable, or by new machines where rolling_update.upgrade of the group says so. The spec is registered anew for each hop. It can be stopped anywhere: the same command goes on where it stopped.
+/// Upgrades one minor version at a time. Control-plane nodes go first, one at a time, each after an etcd snapshot. Workers
+/// follow in place within max_unavailable, or are replaced if the group's rolling_update.upgrade says so. Each minor becomes a
+/// new revision of the spec. If the command is interrupted, run it again to continue. An upgrade cannot be rolled back.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  kubewright upgrade demo.k8s.example.com --to 1.35.4\n  kubewright upgrade demo.k8s.example.com --to 1.36.3 --via 1.35.2 --yes"
 )]
 pub struct UpgradeArgs {
-    /// Name of the cluster; the word `cluster` may stand before it
+    /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// The version to go to
+    /// The target version
     #[arg(long, value_name = "VERSION", value_parser = version)]
     pub to: KubernetesVersion,
-    /// The version to take at a minor on the way; otherwise the newest that kubewright knows. May be given again
+    /// The version to use for an intermediate minor; the default is the newest that kubewright knows. May be repeated
     #[arg(long, value_name = "VERSION", value_parser = version)]
     pub via: Vec<KubernetesVersion>,
-    /// Begin although the cluster is not healthy, or clients use APIs that the version does not serve; quorum is kept all the same
+    /// Proceed although the cluster is unhealthy, or clients call APIs that the version removes; etcd's quorum is still kept
     #[arg(long)]
     pub force: bool,
     /// Upgrade
     #[arg(short, long)]
     pub yes: bool,
-    /// Exit with 2 where a dry run finds something to upgrade
+    /// Exit with 2 if a dry run finds something to upgrade
     #[arg(long)]
     pub detailed_exitcode: bool,
 }

@@ -25,7 +25,7 @@ impl Command {
             Self::Etcd(EtcdCommand::List(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Restore(args)) => return args.cluster.as_deref(),
             Self::Lock(LockCommand::Status { cluster } | LockCommand::Break { cluster, .. }) => return cluster.as_deref(),
-            Self::Create(_) | Self::Schema { .. } | Self::Completion { .. } | Self::Version => return None,
+            Self::Create(_) | Self::Bundle(_) | Self::Schema { .. } | Self::Completion { .. } | Self::Version => return None,
         };
         cluster_in(words).ok().flatten()
     }

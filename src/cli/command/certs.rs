@@ -30,11 +30,11 @@ async fn status(session: &Session<'_>, args: CertsStatusArgs) -> Result<u8, Refu
     let now = env.clock.now();
     session.show(&report, || page(&report, now, session.global.output == Output::Wide))?;
     for machine in &report.machines {
-        machine.silent.iter().for_each(|why| session.say(&format!("{} tells nothing: {why}", machine.slot)));
+        machine.silent.iter().for_each(|why| session.say(&format!("{} does not answer: {why}", machine.slot)));
     }
     let ended = report.machines.iter().filter_map(|machine| machine.certificates.first()).any(|first| first.until <= now);
     match ended {
-        true => session.next("Next:", &format!("kubewright certs renew {} --yes", report.cluster), Some("some have ended")),
+        true => session.next("Next:", &format!("kubewright certs renew {} --yes", report.cluster), Some("some have expired")),
         false if report.rotation.is_some() => {
             session.next("Next:", &rotating(&report.cluster), Some("a rotation is not finished"))
         }
@@ -45,7 +45,7 @@ async fn status(session: &Session<'_>, args: CertsStatusArgs) -> Result<u8, Refu
 
 /// The first to end of each machine, or all of them.
 fn page(report: &CertsReport, now: Timestamp, whole: bool) -> Page {
-    let mut table = Table::new(&["MACHINE", "CERTIFICATE", "ENDS", "LEFT"]);
+    let mut table = Table::new(&["MACHINE", "CERTIFICATE", "EXPIRES", "LEFT"]);
     for machine in &report.machines {
         let shown = if whole { usize::MAX } else { 1 };
         for Certificate { name, until } in machine.certificates.iter().take(shown) {
@@ -58,7 +58,7 @@ fn page(report: &CertsReport, now: Timestamp, whole: bool) -> Page {
 fn left(until: Timestamp, now: Timestamp) -> String {
     match u64::try_from(until.duration_since(now).as_secs()) {
         Ok(seconds) if seconds > 0 => age(seconds),
-        _ => "ended".into(),
+        _ => "expired".into(),
     }
 }
 
@@ -79,13 +79,14 @@ async fn renew(session: &Session<'_>, args: CertsRenewArgs) -> Result<u8, Refusa
 fn steps(report: &CertsReport, now: Timestamp, width: usize) -> Page {
     let mut page = Page::new(width);
     let slots = report.to_renew(now);
-    page.flow(0, 2, vec![ink(Ink::Strong, format!("{}, one after the other", count(slots.len(), "machine")))]);
+    page.flow(0, 2, vec![ink(Ink::Strong, format!("{}, one at a time", count(slots.len(), "machine")))]);
     for machine in slots.iter().filter_map(|slot| report.machines.iter().find(|machine| machine.slot == *slot)) {
         let first = machine.certificates.first();
-        let until = first.map_or_else(|| "not told".to_owned(), |first| format!("{} {}", first.name, left(first.until, now)));
+        let until = first.map_or_else(|| "not reported".to_owned(), |first| format!("{} {}", first.name, left(first.until, now)));
         page.flow(2, 4, vec![format!("{}  (first to end: {until})", machine.slot).into()]);
     }
-    let how = "Controller manager and scheduler of each are started again; API servers and etcd read the new ones by themselves.";
+    let how = "The controller manager and the scheduler restart on each node. API servers and etcd reload the new certificates by \
+        themselves.";
     page.flow(0, 2, vec![how.into()]);
     page
 }
@@ -141,19 +142,19 @@ async fn rotate(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refu
 
 fn phases(rotation: &Rotation, width: usize) -> Page {
     let mut page = Page::new(width);
-    let begins = if rotation.resumes { "Goes on with the rotation" } else { "Rotation" };
+    let begins = if rotation.resumes { "Continues the rotation" } else { "Rotation" };
     page.flow(0, 2, vec![ink(Ink::Strong, format!("{begins} to {}", rotation.key))]);
     for phase in &rotation.phases {
         let does = match phase {
-            Phase::Add => "API servers learn to read with the new key",
-            Phase::Promote => "they write with it, and every Secret is written anew",
-            Phase::Retire => "they forget older keys, which stay in the state store",
+            Phase::Add => "API servers get the new key for decryption",
+            Phase::Promote => "they encrypt with it, and every Secret is rewritten",
+            Phase::Retire => "they drop the older keys, which stay in the state store",
         };
         page.labelled(2, 10, phase.as_str(), vec![does.into()]);
     }
     let cost = match rotation.control_planes.len() {
         1 => "Each phase restarts the only API server: the API does not answer meanwhile.".to_owned(),
-        planes => format!("Each phase restarts the {planes} API servers, one after the other."),
+        planes => format!("Each phase restarts the {planes} API servers, one at a time."),
     };
     page.flow(0, 2, vec![cost.into()]);
     page

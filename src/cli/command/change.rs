@@ -171,13 +171,13 @@ fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
     let mut page = view.page(session.ui.width());
     if prepared.plan.is_empty() && prepared.new_revision && !prepared.is_new {
         let keys = if prepared.changed.is_empty() { "its text".to_owned() } else { prepared.changed.join(", ") };
-        let text = format!("The spec differs from the registered one in {keys}; it becomes revision {}.", prepared.plan.revision);
+        let text = format!("The spec differs from the stored one in {keys}; it becomes revision {}.", prepared.plan.revision);
         page.flow(0, 2, vec![text.into()]);
     }
     if !prepared.new_images.is_empty() && !prepared.is_new {
         let images = prepared.new_images.join(", ");
         let text = format!(
-            "New machines get {images}; `kubewright rolling-update {}` replaces those that are behind.",
+            "New machines get {images}; `kubewright rolling-update {}` replaces those that need an update.",
             prepared.plan.cluster
         );
         page.flow(0, 2, vec![text.into()]);
@@ -235,7 +235,7 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
 }
 
 fn next_roll(session: &Session<'_>, cluster: &str, on_hosts: bool) {
-    let remark = if on_hosts { "refreshes the hosts that are behind" } else { "replaces the machines that are behind" };
+    let remark = if on_hosts { "refreshes the hosts that need an update" } else { "replaces the machines that need an update" };
     session.next("Next:", &format!("kubewright rolling-update {cluster}"), Some(remark));
 }
 
@@ -260,13 +260,13 @@ fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
         .any(|failed| matches!(&failed.failure, Failure::Ended { reason, .. } if is_client_reason(reason)))
     {
         let again = format!("kubewright update {cluster} --retry --yes");
-        return session.next("Next:", &again, Some("once it is mended why AWS ended machines"));
+        return session.next("Next:", &again, Some("after you have fixed the cause for which AWS terminated the instances"));
     }
     if report.outcome.failed.iter().any(|failed| matches!(failed.action.work, Work::Node { task: NodeTask::Configure, .. })) {
         session.next("If a setting is wrong, correct it in your file, or here:", &format!("kubewright edit {cluster}"), None);
     }
     let place = outcome::goes_on_at(&report.outcome);
     let skipped = report.outcome.skipped.len();
-    let remark = place.or_else(|| (skipped > 0).then(|| format!("goes on with the {} left", count(skipped, "action"))));
+    let remark = place.or_else(|| (skipped > 0).then(|| format!("continues with the {} left", count(skipped, "action"))));
     session.next("Next:", again, remark.as_deref());
 }

@@ -81,7 +81,7 @@ async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, comma
         return Ok(exit::DELETE_BLOCKED);
     }
     let stays = prepared.plan.blockers.first().map(|blocker| if blocker.is_rule() { "that security group" } else { "the VPC" });
-    let remark = stays.map(|what| format!("all but {what}, while something is in the way"));
+    let remark = stays.map(|what| format!("everything except {what}, which other resources block"));
     session.next("Nothing was changed. To delete:", command, remark.as_deref());
     Ok(exit::DONE)
 }
@@ -117,7 +117,7 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
         return Ok(exit::DELETE_BLOCKED);
     }
     if !report.outcome.is_complete() {
-        session.next("Next:", command, Some("goes on with what is left"));
+        session.next("Next:", command, Some("continues with what is left"));
         return Ok(report::exit_code(&report.outcome));
     }
     match report.kept {

@@ -28,11 +28,11 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
         Ok(spec) => spec,
         Err(refusal) => {
             session.complain(&refusal);
-            session.next("What you wrote is kept. To go on with it:", &again, None);
+            session.next("Your edits are kept. To continue with them:", &again, None);
             return Ok(refusal.exit_code());
         }
     };
-    session.say(&format!("{}: what you wrote, until it is applied.", file.display()));
+    session.say(&format!("{}: your edits, until they are applied.", file.display()));
     let apply = ApplyArgs { yes: args.yes, ..ApplyArgs::default() };
     let request = UpdateRequest { name: Some(cluster), spec: Some(spec), images: Images::Compared, ..UpdateRequest::default() };
     let code = change::run(session, request, apply, &again).await?;
@@ -45,8 +45,8 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
 /// A file in the current folder: there the paths in the spec mean what they mean to every other command.
 fn draft(cluster: &str, text: &[u8]) -> Result<PathBuf, Refusal> {
     let failed = |error: std::io::Error| {
-        let diagnostic = Diagnostic::new("the spec cannot be written to the current folder").row("why", error.to_string());
-        Refusal::Diagnostic(diagnostic.next("cd to a folder that you may write to, then run the same command again"))
+        let diagnostic = Diagnostic::new("the spec cannot be written to the current directory").row("why", error.to_string());
+        Refusal::Diagnostic(diagnostic.next("cd to a directory that you may write to, then run the same command again"))
     };
     let name = format!("{cluster}.");
     let mut file = tempfile::Builder::new().prefix(&name).suffix(".toml").rand_bytes(4).tempfile_in(".").map_err(failed)?;
@@ -69,9 +69,9 @@ async fn edit(session: &Session<'_>, file: &Path, before: &[u8]) -> Result<(), R
         let mut diagnostic = Diagnostic::new("the spec was not edited").row("why", why);
         match std::fs::read(file).is_ok_and(|text| text == before) {
             true => discard(session, file),
-            false => diagnostic = diagnostic.row("left", format!("what was written: {}", file.display())),
+            false => diagnostic = diagnostic.row("left", format!("your edits: {}", file.display())),
         }
-        diagnostic.next("name an editor in EDITOR, then run the same command again").into()
+        diagnostic.next("set EDITOR to an editor, then run the same command again").into()
     })
 }
 

@@ -32,24 +32,24 @@ async fn status(session: &Session<'_>, args: EtcdStatusArgs) -> Result<u8, Refus
         session.next(
             "Next:",
             &format!("kubewright etcd restore {} {name} --yes", restore.snapshot),
-            Some("goes on with the restore"),
+            Some("continues with the restore"),
         );
         return Ok(exit::ERROR);
     }
     if let Fact::Unknown(why) = &report.has_quorum {
-        let diagnostic = Diagnostic::new(format!("the state of etcd of {name} is not known: its machines cannot be asked"));
+        let diagnostic = Diagnostic::new(format!("the state of etcd of {name} is not known: its machines are unreachable"));
         session.complain(&diagnostic.row("why", why).next(format!("kubewright validate {name}")).into());
         return Ok(exit::ERROR);
     }
     if let Some(restore) = remedy::restore(name, &report.has_quorum) {
-        let why = if etcd.answers { "too few of its members are healthy" } else { "none of its members can tell who is in it" };
+        let why = if etcd.answers { "too few of its members are healthy" } else { "none of its members can list the members" };
         let next = format!("kubewright validate {name}; if its members cannot be brought back: {restore}");
         session.complain(&Diagnostic::new(format!("etcd of {name} has no quorum")).row("why", why).next(next).into());
         return Ok(exit::ERROR);
     }
     if let Some(alarm) = etcd.alarms.first() {
         let next = match alarm.kind.as_str() {
-            "NOSPACE" => "make room (etcdctl compact, defrag), then etcdctl alarm disarm".to_owned(),
+            "NOSPACE" => "free space (etcdctl compact, defrag), then run etcdctl alarm disarm".to_owned(),
             _ => format!("kubewright rolling-update {name}      (replace the member's machine)"),
         };
         session.complain(

@@ -68,15 +68,16 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
         session.show(&value, || session.ui.page())?;
     }
     let context = args.user.as_ref().map_or_else(|| cluster.clone(), |user| format!("{user}@{cluster}"));
-    session.say(&format!("{}: context {context} is there and current; mode 0600.", written.display()));
+    session.say(&format!("{}: context {context} is written and current; mode 0600.", written.display()));
     let until = until.strftime("%F %H:%M UTC");
-    session.say(&format!("Its certificate is valid until {until}; the same command makes a new one."));
+    session.say(&format!("Its certificate is valid until {until}; the same command issues a new one."));
     if let Some((slot, address)) = instead.as_ref().filter(|(slot, _)| Slot::is_host(slot)) {
-        session.say(&format!("The file leads to {address}, which is {slot}; with api.endpoint it would outlive that host."));
+        session
+            .say(&format!("The kubeconfig points to {address}, which is {slot}; with api.endpoint it would outlive that host."));
     } else if let Some((slot, address)) = instead {
         session.say(&format!(
-            "api.{cluster} cannot be found from here (its hosted zone is private, or not delegated): the file leads to {address}, which is \
-             {slot}. Once that machine is replaced, the same command finds another one."
+            "api.{cluster} does not resolve from here (its hosted zone is private, or not delegated): the kubeconfig \
+                points to {address}, which is {slot}. Once that machine is replaced, the same command finds another one."
         ));
     }
     // Whoever is no administrator has the rights that somebody gives him.
@@ -92,7 +93,7 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
 /// Refuses what cannot name a user or a group.
 fn subject(name: &str) -> Result<(), String> {
     if name.starts_with("system:") {
-        return Err(format!("{name} cannot be given: Kubernetes keeps names that begin with system: for itself"));
+        return Err(format!("the name {name} is not allowed: Kubernetes reserves names that begin with system:"));
     }
     let fits = (1..=64).contains(&name.chars().count()) && !name.chars().any(char::is_control) && name.trim() == name;
     if fits {

@@ -12,13 +12,13 @@ const GOODBYE: Duration = Duration::from_secs(3);
 /// The second interrupt: what was under way may or may not have happened, and the state knows what to ask AWS about.
 pub async fn stopped_at_once(session: &Session<'_>, env: &Env, cluster: &str, again: &str) -> u8 {
     session.say(
-        "Stopped at once. Calls that were under way may have been carried out; the state lists them, and the next run settles \
-         them first.",
+        "Stopped immediately. Calls in flight may have taken effect; the state lists them, and the next run reconciles \
+            them first.",
     );
     match tokio::time::timeout(GOODBYE, give_back(env, cluster)).await {
-        Ok(Ok(())) => session.next("Next:", again, Some("goes on where this run stopped")),
+        Ok(Ok(())) => session.next("Next:", again, Some("continues where this run stopped")),
         Ok(Err(_)) | Err(_) => {
-            session.next("Next:", again, Some("takes over the lock that this run leaves behind, and goes on"));
+            session.next("Next:", again, Some("takes over the lock that this run leaves, and continues"));
         }
     }
     exit::INTERRUPTED

@@ -51,16 +51,16 @@ async fn previous(session: &Session<'_>, env: &Env, given: Option<&str>, yes: bo
     let value = json!({ "cluster": name, "serial": earlier.serial, "written": earlier.written.to_string(), "by": earlier.writer, "restored": yes });
     session.show(&value, || {
         let mut page = session.ui.page();
-        let verb = if yes { "was put back" } else { "can be put back" };
+        let verb = if yes { "was restored" } else { "can be restored" };
         page.flow(0, 2, vec![format!("The state of {name} {verb}: serial {}", earlier.serial).into()]);
         page.labelled(2, 10, "written", vec![earlier.written.strftime("%F %TZ").to_string().into()]);
         page.labelled(2, 10, "by", vec![earlier.writer.clone().into()]);
         page
     })?;
     match yes {
-        true => session.next("Next:", &format!("kubewright update {name}"), Some("finds by their tags what was made since")),
+        true => session.next("Next:", &format!("kubewright update {name}"), Some("finds newer resources by their tags")),
         false => {
-            session.next("Nothing was changed. To put it back:", &format!("kubewright recover {name} --previous --yes"), None)
+            session.next("Nothing was changed. To restore it:", &format!("kubewright recover {name} --previous --yes"), None)
         }
     }
     Ok(exit::DONE)
@@ -121,7 +121,7 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     let mut page = session.ui.page();
     let kinds = recovery.kinds();
     let found = kinds.iter().map(|(kind, number)| count(*number, kind)).collect::<Vec<_>>().join(", ");
-    let title = if done { "The state was made anew" } else { "The state can be made anew" };
+    let title = if done { "The state was rebuilt" } else { "The state can be rebuilt" };
     let place = match recovery.state.model.platform {
         Platform::Ec2(_) => format!("account {}", recovery.account.id),
         Platform::Hosts => "on hosts".into(),
@@ -132,13 +132,14 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     page.labelled(2, 10, "spec", vec![format!("revision {}", recovery.state.revision).into()]);
     page.labelled(2, 10, "found", vec![found.into()]);
     if let Some(why) = &recovery.damaged {
-        page.labelled(2, 10, "damaged", vec![format!("the state that is there: {why}").into()]);
+        page.labelled(2, 10, "damaged", vec![format!("the existing state: {why}").into()]);
     }
     if let Some(place) = &recovery.set_aside {
         page.labelled(2, 10, "kept", vec![place.clone().into()]);
     }
     if !recovery.unknown.is_empty() {
-        let text = format!("no control plane answers; update will look at {} itself", count(recovery.unknown.len(), "machine"));
+        let text =
+            format!("no control-plane node answers; update will check {} itself", count(recovery.unknown.len(), "machine"));
         page.labelled(2, 10, "unknown", vec![text.into()]);
     }
     page

@@ -41,7 +41,7 @@ pub async fn run(session: &Session<'_>, args: RenderArgs) -> Result<u8, Refusal>
 fn write(folder: &Path, path: &str, bytes: &[u8]) -> Result<(), Refusal> {
     let inside = Path::new(path.trim_start_matches('/'));
     if !inside.components().all(|part| matches!(part, Component::Normal(_))) {
-        return Err(Diagnostic::new(format!("{path} is no path inside the folder; this is a defect of kubewright")).into());
+        return Err(Diagnostic::new(format!("{path} is not a path inside the directory; this is a bug in kubewright")).into());
     }
     let whole = folder.join(inside);
     let made = whole.parent().map_or(Ok(()), std::fs::create_dir_all);

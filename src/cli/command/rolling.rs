@@ -66,7 +66,7 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
         session.ui.status(&failures);
     }
     session.show(&rolling::done_json(&report), || rolling::done(&report, width))?;
-    let rest = "; --abort brings the cluster to rest";
+    let rest = "; --abort finishes or reverts what was begun";
     Ok(ended(session, &report.cluster, &report.end, &report.outcome, &again, rest))
 }
 
@@ -94,12 +94,12 @@ pub(super) fn planned(
 
 /// What a run says last, and its exit code. `again` goes on with it; `besides`: what else can be done about one that is blocked.
 pub(super) fn ended(session: &Session<'_>, cluster: &str, end: &End, outcome: &Outcome, again: &str, besides: &str) -> u8 {
-    const GOES_ON: &str = "goes on where this run stopped";
+    const GOES_ON: &str = "continues where this run stopped";
     match end {
         End::Done => session.next("Next:", &format!("kubewright validate {cluster}"), None),
         End::Stopped => session.next("Next:", again, Some(GOES_ON)),
         End::Blocked(stop) => {
-            session.say(&format!("To mend it:  {}", stop.advice()));
+            session.say(&format!("To fix it:  {}", stop.advice()));
             session.next("Next:", again, Some(&format!("{GOES_ON}{besides}")));
         }
     }

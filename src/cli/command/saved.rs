@@ -71,7 +71,7 @@ async fn spec(session: &Session<'_>, saved: &SavedPlan, given: Option<&Path>) ->
     if let Some(basis) = basis {
         let moved = match DiskFiles.read(&path) {
             Ok(bytes) if sha256(&bytes) == basis.sha256 => None,
-            Ok(_) => Some(format!("spec: {} is not as it was", path.display())),
+            Ok(_) => Some(format!("spec: {} has changed", path.display())),
             Err(why) => Some(format!("spec: {} cannot be read: {why}; -f says where it is now", path.display())),
         };
         if let Some(moved) = moved {

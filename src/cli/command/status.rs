@@ -6,7 +6,7 @@ use crate::cli::args::{StatusArgs, cluster_in};
 use crate::cli::render::etcd::age;
 use crate::cli::render::plan::interrupted;
 use crate::cli::session::{Refusal, Session};
-use crate::cli::text::{Ink, Page, Span, count, ink};
+use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
 use crate::operation::{GroupPhases, Pending, Status, status};
 use crate::recorded::Run;
 use crate::report::exit;
@@ -68,7 +68,7 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
     let mut row = |label: &str, text: String| page.labelled(2, LABEL, label, vec![text.into()]);
     row("state", status.location.clone());
     let applied = match status.applied {
-        0 => "never applied to its end".to_owned(),
+        0 => "never applied completely".to_owned(),
         applied if applied == status.revision => "applied".into(),
         applied => format!("{applied} is applied"),
     };
@@ -93,7 +93,7 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
     let now = session.outside.clock().now();
     row("snapshot", snapshot(status, now));
     if status.snapshot_overdue {
-        let text = "the scheduled one is overdue; the control plane that leads etcd says why: journalctl -u kubewright-snapshot";
+        let text = "the scheduled one is overdue; the etcd leader's journal shows why: journalctl -u kubewright-snapshot";
         page.flow(2 + LABEL, 2 + LABEL, vec![ink(Ink::Warn, text)]);
     }
     let (text, soon) = authorities(status, now);
@@ -142,18 +142,18 @@ fn authorities(status: &Status, now: Timestamp) -> (String, bool) {
 /// When the first certificate of a control plane ends; true where that is soon.
 fn certificates(status: &Status, now: Timestamp) -> (String, bool) {
     let first = match &status.certificates {
-        Err(error) => return (format!("control planes do not tell when theirs end: {error}"), false),
+        Err(error) => return (format!("control-plane nodes do not report when theirs expire: {error}"), false),
         Ok(ends) => ends.first(),
     };
-    let Some(first) = first else { return ("not told by any control plane".into(), false) };
+    let Some(first) = first else { return ("not reported by any control-plane node".into(), false) };
     let (of, day) = (format!("{} of {}", first.certificate, first.slot), first.until.strftime("%F"));
     let left = first.until.duration_since(now).as_secs();
     let text = match left {
-        ..=0 => format!("{of} has ended ({day}); `kubewright certs renew` renews it"),
+        ..=0 => format!("{of} has expired ({day}); `kubewright certs renew` renews it"),
         left if left < RENEWED => {
-            format!("{of} ends in {} ({day}); `kubewright certs renew` renews it", age(left.unsigned_abs()))
+            format!("{of} expires in {} ({day}); `kubewright certs renew` renews it", age(left.unsigned_abs()))
         }
-        _ => format!("valid until {day} (those of the control planes)"),
+        _ => format!("valid until {day} (those of the control-plane nodes)"),
     };
     (text, left < RENEWED)
 }
@@ -164,7 +164,7 @@ fn last_run(run: &Run, interrupted: bool) -> String {
     let end = match (run.finished, interrupted) {
         (true, _) => format!("finished, {}", count(run.actions_total as usize, "action")),
         (false, true) => "did not finish".into(),
-        (false, false) => "is under way".into(),
+        (false, false) => "is in progress".into(),
     };
     format!("by {} ({}, {when}): {end}", run.by, run.command)
 }
@@ -200,7 +200,7 @@ fn pending(pending: &Pending) -> String {
         (n, by_hand) => format!("{} pending, {by_hand} of them because of changes by hand", count(*n, "change")),
     }];
     parts.extend((*left_alone > 0).then(|| format!("{} by hand left alone", count(*left_alone, "change"))));
-    parts.extend((*behind > 0).then(|| format!("{} behind", count(*behind, "machine"))));
+    parts.extend((*behind > 0).then(|| format!("{} {}", count(*behind, "machine"), need_update(*behind))));
     parts.extend(errors.first().map(|error| format!("a plan could not be applied: {error}")));
     parts.join("; ")
 }

@@ -20,10 +20,7 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
     let clashes =
         |via: &&KubernetesVersion| all.iter().any(|other| (other.major, other.minor) == (via.major, via.minor) && other != via);
     if let Some(via) = all.iter().copied().find(clashes) {
-        return Err(Refusal::Usage(format!(
-            "--via and --to name more than one version of 1.{}: leave all but one out",
-            via.minor
-        )));
+        return Err(Refusal::Usage(format!("--via and --to name more than one version of 1.{}: keep only one", via.minor)));
     }
     let mut env = session.env().await?;
     if env.here.insists {

@@ -53,10 +53,10 @@ fn page(validation: &Validation) -> Page {
     if validation.is_valid() {
         page.flow(0, 2, vec![ink(Ink::Add, works(validation))]);
         if let Some(ways) = validation.ways {
-            page.flow(0, 2, vec![format!("Pods reach each other by address, service and name: {ways} ways tried.").into()]);
+            page.flow(0, 2, vec![format!("Pods reach each other by address, service and name: {ways} paths tested.").into()]);
         }
         if let Some(first) = validation.certificates.first() {
-            let text = format!("Certificates of its control planes are valid until {}.", first.until.strftime("%F"));
+            let text = format!("Certificates of its control-plane nodes are valid until {}.", first.until.strftime("%F"));
             page.flow(0, 2, vec![text.into()]);
         }
     }

@@ -164,7 +164,7 @@ impl Board {
         if lines.len() > rows {
             let more = lines.len() - rows.saturating_sub(1);
             lines.truncate(rows.saturating_sub(1));
-            lines.push(vec![ink(Ink::Faint, format!(" and {more} more in work"))]);
+            lines.push(vec![ink(Ink::Faint, format!(" and {more} more in progress"))]);
         }
         lines
     }
@@ -213,8 +213,8 @@ pub fn stopping(in_flight: usize) -> Fact {
 
 fn phase_words(phase: &str) -> Option<&'static str> {
     match phase {
-        "resume" => Some("settling what an earlier run left open"),
-        "verify" => Some("looking again, by tag and by state"),
+        "resume" => Some("reconciling what an earlier run left unfinished"),
+        "verify" => Some("checking again, by tag and by state"),
         _ => None,
     }
 }

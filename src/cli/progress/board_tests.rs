@@ -79,7 +79,7 @@ fn more_than_the_screen_holds_is_counted() {
     let all = board.in_work();
     let lines = board.live(at(1), 80, 5);
     assert_eq!(lines.len(), 5);
-    assert_eq!(lines[4][0].text(), format!(" and {} more in work", all - 4));
+    assert_eq!(lines[4][0].text(), format!(" and {} more in progress", all - 4));
 }
 
 fn events(hostile: &str) -> Vec<Event> {

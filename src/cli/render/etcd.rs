@@ -92,7 +92,7 @@ fn row(member: &MemberStatus, wide: bool) -> Vec<String> {
 fn under_way(page: &mut Page, restore: Option<&Restore>) {
     if let Some(restore) = restore {
         let text = format!(
-            "A restore of {} by {} (begun {}) has not ended; the same command goes on with it.",
+            "A restore of {} by {} (begun {}) has not finished; the same command continues with it.",
             restore.snapshot,
             restore.by,
             restore.begun.strftime("%F %H:%M UTC")
@@ -206,26 +206,28 @@ pub fn restore(plan: &RestorePlan, width: usize) -> Page {
     row("taken", format!("{taken} by {} on {} ({}){why}", snapshot.by, snapshot.slot, snapshot.instance));
     row("holds", format!("revision {}, {} keys, {}", snapshot.revision, snapshot.keys, bytes(snapshot.size)));
     row("written by", format!("Kubernetes {}, etcd {}", snapshot.kubernetes, snapshot.etcd));
-    row("checked", format!("all of it was read; sha256 {}", snapshot.sha256));
+    row("checked", format!("read completely; sha256 {}", snapshot.sha256));
     let written = match plan.revision.map(|revision| revision.checked_sub(snapshot.revision)) {
         Some(Some(n)) => format!(": {n} revisions (etcd is at {})", plan.revision.unwrap_or_default()),
         Some(None) => ": etcd is at an earlier revision than the snapshot; it holds other data".into(),
-        None => "; etcd does not answer, so nobody knows how much that is".into(),
+        None => "; etcd does not answer, so the amount is unknown".into(),
     };
     row("is lost", format!("everything that was written in the {} since then{written}", age(plan.age)));
     let (parts, who) = if plan.has_etcd_apart {
-        ("all control planes, and etcd", "members")
+        ("all control-plane nodes, and etcd", "members")
     } else {
-        ("the API, etcd, controllers and scheduler", "control planes")
+        ("the API, etcd, controllers and scheduler", "control-plane nodes")
     };
-    row("stops", format!("{parts} of {}; pods run on meanwhile", planes.join(", ")));
-    page.flow(2, 4, vec![format!("  1. the snapshot is sent to the {who}, and new data is made beside the old").into()]);
+    row("stops", format!("{parts} of {}; pods keep running", planes.join(", ")));
+    page.flow(2, 4, vec![format!("  1. the snapshot is sent to the {who}, and restored next to the old data").into()]);
     page.flow(
         2,
         4,
-        vec!["  2. all of them are stopped, and the data is changed; the old stays beside it until the next restore".into()],
+        vec![
+            "  2. all of them are stopped, and the data directories are swapped; the old one stays until the next restore".into(),
+        ],
     );
-    page.flow(2, 4, vec!["  3. all are started, with each other as members".into()]);
+    page.flow(2, 4, vec!["  3. all are started as one etcd cluster".into()]);
     page.flow(
         2,
         4,
@@ -248,7 +250,7 @@ pub fn restore_json(plan: &RestorePlan) -> Value {
 
 pub fn restored(report: &RestoreReport, width: usize) -> Page {
     let mut page = Page::new(width);
-    let planes = count(report.planes.len(), if report.has_etcd_apart { "member" } else { "control plane" });
+    let planes = count(report.planes.len(), if report.has_etcd_apart { "member" } else { "control-plane node" });
     let text = format!("{} from {} in {}: {planes}.", report.cluster, report.snapshot.id, in_words(report.seconds));
     page.flow(0, 2, vec![ink(Ink::Add, "Restored "), text.into()]);
     if !report.removed.is_empty() {

@@ -36,7 +36,7 @@ pub fn applied(report: &Report, width: usize) -> Page {
     let labelled = report.outcome.done.iter().filter(|done| label(&done.action.work)).count();
     parts.extend((labelled > 0).then(|| format!("{labelled} labelled")));
     if parts.is_empty() {
-        parts.push(if report.on_hosts { "no host came or left" } else { "nothing changed in the account" }.into());
+        parts.push(if report.on_hosts { "no host was added or removed" } else { "nothing changed in the account" }.into());
     }
     let did = format!(" in {}: {}.", in_words(report.seconds), parts.join(", "));
     let (ready, total) = report.joined;
@@ -55,7 +55,7 @@ pub fn applied(report: &Report, width: usize) -> Page {
     }
     put_off(&mut page, &report.outcome);
     if let Some(End::Blocked(stop)) = &report.rolled {
-        page.flow(0, 2, vec![format!("Dead control planes are not all replaced: {}.", stop.what).into()]);
+        page.flow(0, 2, vec![format!("Dead control-plane nodes are not all replaced: {}.", stop.what).into()]);
     }
     if report.phases.len() > 1 {
         let phases: Vec<String> = report.phases.iter().map(|(name, seconds)| format!("{name} {}", in_words(*seconds))).collect();
@@ -68,7 +68,7 @@ pub(super) fn put_off(page: &mut Page, outcome: &Outcome) {
     if let [first, rest @ ..] = outcome.put_off.as_slice() {
         let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
         let what = format!("{} {}{more}", words::tense(&first.action).now, words::subject(&first.action));
-        page.flow(0, 2, vec![ink(Ink::Warn, format!("Put off until the next update: {what} ({}).", first.why))]);
+        page.flow(0, 2, vec![ink(Ink::Warn, format!("Postponed until the next update: {what} ({}).", first.why))]);
     }
 }
 
@@ -81,7 +81,7 @@ fn settled(page: &mut Page, report: &Report) {
         page.flow(0, 2, vec![text.into()]);
     }
     if not > 0 {
-        let text = format!("{} of an earlier run had not been carried out; the plan decided anew.", count(not, "call"));
+        let text = format!("The plan decided again on {} of an earlier run that had not taken effect.", count(not, "call"));
         page.flow(0, 2, vec![text.into()]);
     }
 }
@@ -103,8 +103,8 @@ fn unfinished(outcome: &Outcome) -> String {
 pub fn goes_on_at(outcome: &Outcome) -> Option<String> {
     let failed = outcome.failed.first()?;
     match &failed.failure {
-        crate::apply::Failure::Node(error) => Some(format!("goes on at step `{}` of {}", error.step, error.slot)),
-        _ => Some(format!("goes on at {}", words::subject(&failed.action))),
+        crate::apply::Failure::Node(error) => Some(format!("continues at step `{}` of {}", error.step, error.slot)),
+        _ => Some(format!("continues at {}", words::subject(&failed.action))),
     }
 }
 
@@ -118,7 +118,7 @@ pub fn deleted(report: &DeleteReport, width: usize) -> Page {
         ink(Ink::Bad, "Deleted")
     };
     let text = format!(
-        " {} in {}. Looked again by tag and by state: {} remain.{} {}.",
+        " {} in {}. Checked again by tag and by state: {} remain.{} {}.",
         count(gone, "resource"),
         in_words(report.seconds),
         report.remaining.len(),
@@ -142,7 +142,7 @@ pub fn deleted(report: &DeleteReport, width: usize) -> Page {
     }
     if let Some((n, location)) = &report.kept_snapshots {
         let text = format!(
-            "Kept: {} of etcd ({location}), with the Secrets that were in it; --purge takes them.",
+            "Kept: {} of etcd ({location}), with the Secrets that were in it; --purge deletes them.",
             count(*n, "snapshot")
         );
         page.flow(0, 2, vec![text.into()]);
@@ -197,7 +197,7 @@ mod tests {
         let long = format!("kubewright update -f {}/demo.toml --yes", "deep/".repeat(20));
         for width in 40..140 {
             let mut page = Page::new(width);
-            next(&mut page, "Nothing was changed. To apply:", &long, Some("goes on where this one stopped"));
+            next(&mut page, "Nothing was changed. To apply:", &long, Some("continues where this one stopped"));
             assert!(page.plain().lines().any(|line| line.trim_start().ends_with(&long)), "{}", page.plain());
         }
         let mut page = Page::new(80);

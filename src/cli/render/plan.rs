@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::cli::advice::Meant;
 use crate::cli::render::entry::{self, Entry};
-use crate::cli::text::{Ink, Page, Span, count, ink};
+use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
 use crate::clock::in_words;
 use crate::desired::{ResourceId, Slot};
 use crate::plan::{Behind, Blocker, Dead, GroupSummary, Plan, Work};
@@ -50,8 +50,8 @@ impl PlanView<'_> {
         self.sections(&mut page);
         self.node_work(&mut page);
         let stays = match self.plan.blockers.iter().all(crate::plan::Blocker::is_rule) {
-            true => "; the cluster's security group stays until this is gone",
-            false => "; the VPC stays until this is gone, which is not the cluster's",
+            true => "; the cluster's security group stays until this is deleted",
+            false => "; the VPC stays until this is deleted, which is not the cluster's",
         };
         staying(&mut page, "in the way", stays, &self.plan.blockers);
         match self.plan.on_hosts {
@@ -103,11 +103,7 @@ impl PlanView<'_> {
         }
         if self.plan.unanswered > 0 {
             let calls = count(self.plan.unanswered as usize, "call");
-            page.flow(
-                0,
-                2,
-                vec![format!("{calls} of an earlier run had no answer; what became of them is settled first.").into()],
-            );
+            page.flow(0, 2, vec![format!("{calls} of an earlier run had no answer; their results are reconciled first.").into()]);
         }
         if page.lines().len() > before {
             page.flow(0, 2, vec!["This plan resumes it.".into()]);
@@ -181,7 +177,7 @@ impl PlanView<'_> {
             (_, want) => format!("{want}"),
         };
         if group.behind > 0 {
-            summary.push_str(&format!(", {} behind", group.behind));
+            summary.push_str(&format!(", {} {}", group.behind, need_update(group.behind as usize)));
         }
         page.row(2, vec![(ink(Ink::Strong, title), HEADING), (summary.into(), 0)]);
         let mut images: Vec<String> = entries.iter().filter_map(|entry| entry.launch(self.plan)).collect();
@@ -196,7 +192,8 @@ impl PlanView<'_> {
             narrow_row(page, vec![(ink(Ink::Change, "~"), 0), (Span::from(slot), 0), (instance.into(), 0), (why.into(), 0)]);
         }
         if some_are {
-            let how = "replaced after the rest of this plan: its etcd member is removed, if the others keep the quorum, then another is made";
+            let how = "replaced after the rest of this plan: its etcd member is removed, if the others keep the quorum, then a new \
+                node is launched";
             page.flow(6, 8, vec![how.into()]);
         }
         let names = behind.iter().map(|machine| machine.slot.chars().count()).max().unwrap_or(0).min(HEADING - 4);
@@ -212,7 +209,7 @@ impl PlanView<'_> {
             let needs = match group.role.as_str() {
                 "bastion" => "a rolling update does not replace a bastion: terminate it, and the next update launches another",
                 _ if self.plan.on_hosts => "needs: a rolling update",
-                _ => "needs: new machines in their place",
+                _ => "needs: replacement by new machines",
             };
             page.flow(6, 8, vec![needs.into()]);
         }
@@ -276,11 +273,16 @@ impl PlanView<'_> {
                 // Only the plan of a delete is of no version.
                 _ if self.plan.kubernetes.is_empty() => "Nothing to delete in the account.".to_owned(),
                 (0, 0) if self.plan.on_hosts => "No changes.".to_owned(),
-                (0, 0) => "No changes: the account is as the spec says.".to_owned(),
+                (0, 0) => "No changes: the account matches the spec.".to_owned(),
                 (0, by_hand) => format!("No changes; {} by hand left alone.", count(by_hand, "change")),
-                (n, 0) => format!("No changes; {} behind.", count(n, "machine")),
+                (n, 0) => format!("No changes; {} {}.", count(n, "machine"), need_update(n)),
                 (n, by_hand) => {
-                    format!("No changes; {} behind, {} by hand left alone.", count(n, "machine"), count(by_hand, "change"))
+                    format!(
+                        "No changes; {} {}, {} by hand left alone.",
+                        count(n, "machine"),
+                        need_update(n),
+                        count(by_hand, "change")
+                    )
                 }
             }
         } else if self.plan.on_hosts {
@@ -332,7 +334,7 @@ pub fn interrupted(run: &Run, (resources, nodes): (usize, usize)) -> String {
         None => {
             let of = if *actions_total > 0 { format!("of {} ", count(*actions_total as usize, "action")) } else { String::new() };
             let (resources, nodes) = (count(resources, "resource"), count(nodes, "node"));
-            format!("{of}did not come to its end; recorded are {resources}, and {nodes} that joined")
+            format!("{of}did not finish; recorded are {resources}, and {nodes} that joined")
         }
     };
     format!("An earlier run by {by} ({command}, {when}) {what}.")
@@ -382,7 +384,7 @@ impl Section<'_> {
             Self::Firewall => "firewall and SSH key".into(),
             Self::Names => "names".into(),
             Self::Roles => "roles".into(),
-            Self::Leftovers => "made by Kubernetes".into(),
+            Self::Leftovers => "created by Kubernetes".into(),
             Self::Group(_, name) => format!("instance group {name}"),
             Self::OtherHosts => "hosts".into(),
             Self::OtherInstances => "instances".into(),

@@ -156,9 +156,9 @@ fn a_change_shows_its_reason_and_what_is_behind() {
         "\
 demo.k8s.example.com  us-east-1  Kubernetes 1.34.2          state s3://acme-clusters, revision 7
 
-  instance group control-plane                  unchanged, 1 behind
+  instance group control-plane                  unchanged, 1 needs an update
     ! control-plane-us-east-1b-1  image ami-0a -> ami-0b
-      needs: new machines in their place
+      needs: replacement by new machines
   instance group nodes                          3 -> 4
     t3.large, debian-12-amd64-20250101-1 (ami-0a1b2c3d), 40 GiB gp3
     + nodes-us-east-1a-2  count 3 -> 4
@@ -178,7 +178,7 @@ fn nothing_to_do_is_said_in_one_line_per_group() {
     plan.groups.iter_mut().for_each(|group| group.have = group.want);
     let text = text(view(&plan), 80);
     check_width(&text, 80);
-    insist(&text, &["  instance group control-plane", "  instance group nodes", "No changes: the account is as the spec says."]);
+    insist(&text, &["  instance group control-plane", "  instance group nodes", "No changes: the account matches the spec."]);
     assert_eq!(text.lines().count(), 7, "{text}");
 }
 
@@ -199,10 +199,10 @@ fn an_interrupted_run_and_a_refusal_are_told() {
     let killed = Run { actions_done: None, ..run.clone() };
     let of_killed = text(PlanView { interrupted: Some(&killed), ..view(&plan) }, 200);
     assert!(
-        of_killed.contains("of 31 actions did not come to its end; recorded are 9 resources, and 2 nodes that joined."),
+        of_killed.contains("of 31 actions did not finish; recorded are 9 resources, and 2 nodes that joined."),
         "{of_killed}"
     );
-    for (actions_done, says) in [(None, "UTC) did not come to its end;"), (Some(7), "UTC) stopped after 7 actions.")] {
+    for (actions_done, says) in [(None, "UTC) did not finish;"), (Some(7), "UTC) stopped after 7 actions.")] {
         let roll = Run { actions_done, actions_total: actions_done.unwrap_or(0), ..run.clone() };
         let text = text(PlanView { interrupted: Some(&roll), ..view(&plan) }, 200);
         assert!(text.contains(says), "{text}");

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::apply::Outcome;
-use crate::cli::text::{Ink, Page, Span, count, ink};
+use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
 use crate::clock::in_words;
 use crate::operation::{End, RollPrepared, RollReport};
 use crate::plan::Work;
@@ -22,7 +22,12 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     let mut page = Page::new(width);
     let machines = &prepared.view.machines;
     let behind = machines.iter().filter(|machine| machine.is_behind()).count();
-    let title = format!("Rolling update of {}: {behind} of {} behind.", prepared.cluster, count(machines.len(), "machine"));
+    let title = format!(
+        "Rolling update of {}: {behind} of {} {}.",
+        prepared.cluster,
+        count(machines.len(), "machine"),
+        need_update(behind)
+    );
     page.flow(0, 2, vec![ink(Ink::Strong, title)]);
     for (number, group) in prepared.view.groups.iter().enumerate() {
         let of: Vec<&Machine> = machines.iter().filter(|machine| machine.group == number && machine.is_behind()).collect();
@@ -40,11 +45,11 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     }
     steps(&mut page, &prepared.lines, if whole { prepared.lines.len() } else { STEPS });
     for unhealthy in &prepared.unhealthy {
-        page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left as it is.").into()]);
+        page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left alone.").into()]);
     }
     if !prepared.bastions.is_empty() {
         let list = prepared.bastions.join(", ");
-        let text = format!("Left alone: {list}. Terminate a bastion, and kubewright update makes it anew.");
+        let text = format!("Left alone: {list}. Terminate a bastion, and kubewright update launches a new one.");
         page.flow(0, 2, vec![ink(Ink::Warn, text)]);
     }
     page.blank();
@@ -58,9 +63,9 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
 
 fn rule(group: &Group, on_hosts: bool) -> String {
     let order = match (group.selected, group.control_plane) {
-        (false, _) => return "not asked for".into(),
+        (false, _) => return "not selected".into(),
         _ if group.etcd => return "one at a time, while all other members are healthy".into(),
-        _ if on_hosts => format!("{} at a time, where they stand", room(group)),
+        _ if on_hosts => format!("{} at a time, in place", room(group)),
         (true, true) if group.max_surge > 0 => "one at a time, the new one first".into(),
         (true, true) => "one at a time, the old one first".into(),
         (true, false) => format!("max_surge {}, max_unavailable {}", group.max_surge, group.max_unavailable),
@@ -72,7 +77,7 @@ fn rule(group: &Group, on_hosts: bool) -> String {
 pub(super) fn drain_rule(group: &Group) -> String {
     let time = in_words(group.drain_timeout as f64);
     match group.force_drain {
-        true => format!("pods that are left after {time} of a drain are deleted, whatever budgets say"),
+        true => format!("pods that are left after {time} of a drain are deleted, ignoring PodDisruptionBudgets"),
         false => format!("a drain that leaves pods after {time} stops it"),
     }
 }

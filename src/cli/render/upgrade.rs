@@ -57,7 +57,7 @@ fn apis(page: &mut Page, prepared: &UpgradePrepared) {
     let (mut doomed, mut staying) = (vec![], vec![]);
     for one in uses {
         match one.api.removed {
-            Some(minor) => doomed.push(format!("{one}; not served from 1.{minor} on.")),
+            Some(minor) => doomed.push(format!("{one}; removed in 1.{minor}.")),
             None => staying.push(one.api.to_string()),
         }
     }
@@ -66,18 +66,18 @@ fn apis(page: &mut Page, prepared: &UpgradePrepared) {
         page.flow(
             0,
             2,
-            vec![format!("No API that is to go was asked for since the youngest API server started, {since} ago.").into()],
+            vec![format!("No API that will be removed has been called since the newest API server started, {since} ago.").into()],
         );
     }
     for text in doomed {
         page.flow(0, 2, vec![ink(Ink::Warn, "Deprecated: "), text.into()]);
     }
     if !staying.is_empty() {
-        let text = format!("Deprecated, with no version named that does without: {}.", staying.join(", "));
+        let text = format!("Deprecated, with no removal version announced: {}.", staying.join(", "));
         page.flow(0, 2, vec![ink(Ink::Faint, text)]);
     }
     for (slot, why) in unread {
-        let text = format!("{slot} does not tell which deprecated APIs it was asked for: {why}.");
+        let text = format!("{slot} does not report which deprecated APIs were called: {why}.");
         page.flow(0, 2, vec![ink(Ink::Warn, "Not known: "), text.into()]);
     }
 }
@@ -89,7 +89,7 @@ fn rule(group: &Group) -> String {
     match (group.control_plane || group.etcd, room(group)) {
         (true, _) => "in place: one at a time".to_owned(),
         (false, room) if group.max_unavailable == 0 => {
-            format!("in place: {room} at a time (max_surge is of no use there, and max_unavailable 0 not possible)")
+            format!("in place: {room} at a time (max_surge does not apply, and max_unavailable cannot be 0)")
         }
         (false, room) => format!("in place: {room} at a time (max_unavailable)"),
     }
@@ -123,7 +123,7 @@ fn one(page: &mut Page, hop: &Hop, number: usize, whole: bool) {
         page.flow(2, 4, vec![ink(Ink::Change, "~ "), change.as_str().into()]);
     }
     for one in hop.gone.iter().filter(|_| hop.end.stop().is_none()) {
-        page.flow(2, 4, vec![ink(Ink::Warn, "! "), format!("{} is not served any more, and clients ask for it", one.api).into()]);
+        page.flow(2, 4, vec![ink(Ink::Warn, "! "), format!("{} is removed, and clients still call it", one.api).into()]);
     }
     page.flow(2, 4, vec![ink(Ink::Faint, format!("images {}", hop.images.join(" ")))]);
     if !hop.waiting.is_empty() {

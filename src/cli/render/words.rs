@@ -86,7 +86,7 @@ pub fn tense(action: &Action) -> Tense {
             of("saving etcd before", "saved etcd before", "preceded by a snapshot")
         }
         (Work::Node { task: NodeTask::MoveLeader, .. }, _) => {
-            of("leading away from", "led away from", "relieved of the leadership")
+            of("moving etcd leader from", "moved etcd leader from", "relieved of the leadership")
         }
         (Work::Node { task: NodeTask::RemoveMember, .. }, _) => {
             of("removing member of", "removed member of", "removed from etcd")
@@ -98,7 +98,7 @@ pub fn tense(action: &Action) -> Tense {
             of("pointing", "pointed", "given its peers' addresses")
         }
         (Work::Node { task: NodeTask::Registries, .. }, _) => {
-            of("giving registries to", "gave registries to", "given its registries")
+            of("configuring registries on", "configured registries on", "given its registries")
         }
         (Work::Node { task: NodeTask::Refresh, .. }, _) => of("refreshing", "refreshed", "refreshed"),
         (Work::Node { task: NodeTask::Reset, .. }, _) => of("resetting", "reset", "reset"),

@@ -1,0 +1,84 @@
+//! What an air-gapped bundle for a cluster consists of, and where each part is published.
+
+use super::cni::release::{HELM, HELM_BUNDLED, release};
+use crate::cluster::{Cluster, Cni, Manifest};
+use crate::desired::addons::wanted;
+
+/// The release of the CNI plugins that the community's `kubernetes-cni` package holds for Kubernetes 1.34.
+const CNI_PLUGINS: &str = "v1.7.1";
+
+/// The kubelet's unit, as in the community's package. kubewright writes the drop-in itself.
+pub const KUBELET_UNIT: &str = "[Unit]\nDescription=kubelet: The Kubernetes Node Agent\nWants=network-online.target\n\
+    After=network-online.target\n\n[Service]\nExecStart=/usr/bin/kubelet\nRestart=always\nStartLimitInterval=0\nRestartSec=10\n\n\
+    [Install]\nWantedBy=multi-user.target\n";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Download {
+    pub url: String,
+    /// `None`: the checksum is published at `<url>.sha256`.
+    pub sha256: Option<String>,
+    pub install: Install,
+}
+
+/// Where a download goes, relative to the bundle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Install {
+    File(String),
+    /// One member of a `.tar.gz`.
+    Member {
+        name: String,
+        path: String,
+    },
+    /// All files of a `.tar.gz`, into this directory.
+    Unpacked(&'static str),
+}
+
+/// A binary of Kubernetes. `arch` is `amd64` or `arm64`.
+pub fn kubernetes(cluster: &Cluster, arch: &str, binary: &str) -> Download {
+    let url = format!("https://dl.k8s.io/release/v{}/bin/linux/{arch}/{binary}", cluster.kubernetes);
+    Download { url, sha256: None, install: Install::File(format!("bin/{binary}")) }
+}
+
+/// Everything except images.
+pub fn files(cluster: &Cluster, arch: &str) -> Vec<Download> {
+    let mut all: Vec<Download> = ["kubeadm", "kubelet", "kubectl"].map(|binary| kubernetes(cluster, arch, binary)).into();
+    let mut add =
+        |url: String, sha256: Option<&str>, install| all.push(Download { url, sha256: sha256.map(str::to_owned), install });
+    let crictl = format!("v{}.0", cluster.kubernetes.minor_line());
+    add(
+        format!("https://github.com/kubernetes-sigs/cri-tools/releases/download/{crictl}/crictl-{crictl}-linux-{arch}.tar.gz"),
+        None,
+        Install::Member { name: "crictl".into(), path: "bin/crictl".into() },
+    );
+    let plugins = format!("{CNI_PLUGINS}/cni-plugins-linux-{arch}-{CNI_PLUGINS}.tgz");
+    add(format!("https://github.com/containernetworking/plugins/releases/download/{plugins}"), None, Install::Unpacked("cni"));
+    if let Some(network) = release(cluster.network.cni, cluster.kubernetes.minor) {
+        add(network.url.into(), Some(network.sha256), Install::File(network.bundled.into()));
+    }
+    for helm in HELM.iter().filter(|helm| cluster.network.cni == Cni::Cilium && helm.folder.ends_with(arch)) {
+        add(
+            helm.url.into(),
+            Some(helm.sha256),
+            Install::Member { name: format!("{}/helm", helm.folder), path: HELM_BUNDLED.into() },
+        );
+    }
+    for manifest in wanted(cluster, "").into_iter().flat_map(|addon| addon.manifests) {
+        if let Manifest::Url { url, sha256 } = manifest {
+            add(url, Some(&sha256), Install::File(format!("manifests/{sha256:.12}.yaml")));
+        }
+    }
+    all
+}
+
+/// The images of the pod network and of the features. Only kubeadm of the cluster's version can list its own.
+pub fn images(cluster: &Cluster) -> Vec<String> {
+    let network = release(cluster.network.cni, cluster.kubernetes.minor).into_iter().flat_map(|release| release.images);
+    let features = wanted(cluster, "").into_iter().flat_map(|addon| addon.images.into_values());
+    network.map(|image| (*image).to_owned()).chain(features).collect()
+}
+
+/// The path of an image's archive. It leaves out the registry, because the start of the name decides which machines get the archive.
+pub fn archive(image: &str) -> String {
+    let name = image.split_once('/').map_or(image, |(_, name)| name);
+    format!("images/{}.tar", name.replace(['/', ':'], "-"))
+}
