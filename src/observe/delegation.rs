@@ -58,7 +58,7 @@ mod tests {
         assert_eq!(warning(&ask(Ok(&[])), &zone(true)).await, None);
         let elsewhere = warning(&ask(Ok(&["ns.other.example."])), &zone(false)).await.unwrap();
         assert!(elsewhere.contains("referred to ns.other.example, not to ns-1.awsdns-01.com"), "{elsewhere}");
-        assert!(warning(&ask(Ok(&[])), &zone(false)).await.unwrap().contains("sent to nobody"));
+        assert!(warning(&ask(Ok(&[])), &zone(false)).await.unwrap().contains("referred to nobody"));
         let unseen = HostedZone { name_servers: vec![], ..zone(false) };
         assert!(warning(&ask(Ok(&[])), &unseen).await.unwrap().contains("route53:GetHostedZone"));
         assert!(warning(&ask(Err("refused\u{1b}[31m")), &zone(false)).await.unwrap().ends_with("could not be checked: refused"));

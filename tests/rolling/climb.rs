@@ -352,7 +352,7 @@ fn run(
             Decision::Blocked(stop) => panic!("{}", stop.what),
         }
     }
-    panic!("it does not come to an end");
+    panic!("it does not finish");
 }
 
 fn assert_there(view: &View, to: KubernetesVersion) {

@@ -53,7 +53,7 @@ pub fn play(schedule: &Schedule, seed: u64, decide: Decide<'_>, trace: bool) -> 
             let decision = decide(&model.view);
             decisions += 1;
             if decisions - begun > MOST {
-                return Err(broken("it does not come to an end".into(), &model));
+                return Err(broken("it does not finish".into(), &model));
             }
             if session.kill == Some(decisions - begun) {
                 killed = true;

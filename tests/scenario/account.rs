@@ -138,7 +138,7 @@ async fn what_the_account_lacks_stops_the_plan_before_anything_is_made() {
                     },
                 );
             },
-            vec!["records exist that kubewright did not make: api.demo"],
+            vec!["records exist that kubewright did not create: api.demo"],
         ),
     ];
     for (what, text, spoil, says) in cases {

@@ -212,9 +212,9 @@ async fn whatever_is_changed_by_hand_is_set_back_and_spoils_a_saved_plan() {
 async fn validate_names_what_keeps_clients_from_the_control_planes() {
     let world = World::of(&balanced(SMALL)).await;
     world.cloud.edit(|account| account.target_groups.values_mut().for_each(|group| group.registered.clear()));
-    assert_ne!(world.run(&["validate"]).await.says(&["control-plane-us-east-1a-1 is no target"]).code, 0);
+    assert_ne!(world.run(&["validate"]).await.says(&["control-plane-us-east-1a-1 is not a target"]).code, 0);
     world.cloud.edit(|account| balancer(account).listener = None);
-    assert_ne!(world.run(&["validate"]).await.says(&["does not lead through a load balancer"]).code, 0);
+    assert_ne!(world.run(&["validate"]).await.says(&["does not point to a load balancer"]).code, 0);
 }
 
 #[tokio::test(start_paused = true)]

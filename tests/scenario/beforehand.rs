@@ -50,9 +50,9 @@ async fn planned(world: &World, text: &str) -> Ran {
 #[tokio::test(start_paused = true)]
 async fn a_machine_type_that_is_too_small_for_its_role_is_refused_unless_the_check_is_ignored() {
     for (role, from, small, check, says) in [
-        ("control-plane", PLANE, "t3.micro", "Mem", "1024 MiB of memory are too few for a control plane (1700)"),
-        ("control-plane", PLANE, "t3.single", "NumCPU", "1 CPU is too few for a control plane (2)"),
-        ("node", NODE, "t3.nano", "Mem", "512 MiB of memory are too few for a node (700)"),
+        ("control-plane", PLANE, "t3.micro", "Mem", "1024 MiB of memory is too little for a control-plane node (1700)"),
+        ("control-plane", PLANE, "t3.single", "NumCPU", "1 CPU is too few for a control-plane node (2)"),
+        ("node", NODE, "t3.nano", "Mem", "512 MiB of memory is too little for a node (700)"),
     ] {
         let world = World::new();
         world.cloud.edit(|account| {
@@ -72,14 +72,14 @@ async fn an_image_of_another_system_is_refused_where_that_is_sure_and_warned_of_
     let text = with_own_image();
     let _ = planned(&own(|_| {}), &text).await.silent_about("kubewright sets up");
     let world = own(|image| image.platform = "Windows".into());
-    refused(&world, &text, &["is of Windows", "image = \"debian-12\""]).await;
+    refused(&world, &text, &["is Windows", "image = \"debian-12\""]).await;
     let amazon = |image: &mut Image| image.name = "al2023-ami-2023.9.20261201.0-kernel-6.1-x86_64".into();
     let world = own(|image| {
         amazon(image);
         image.owner = "137112412989".into();
     });
-    refused(&world, &text, &["is of Amazon Linux"]).await;
-    let _ = planned(&own(amazon), &text).await.says(&["warning: instance group nodes", "seems to be of Amazon Linux"]);
+    refused(&world, &text, &["is Amazon Linux"]).await;
+    let _ = planned(&own(amazon), &text).await.says(&["warning: instance group nodes", "seems to be Amazon Linux"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -132,5 +132,6 @@ async fn why_aws_ended_a_machine_before_it_ran_is_said() {
     let reason = "Client.InvalidKMSKey.InvalidState: The KMS key provided is in an incorrect state";
     let world = World::new();
     world.cloud.set_options(|options| options.never_runs = Some(reason));
-    let _ = world.run(&["create", "-f", &world.spec(SMALL), "--yes"]).await.expect(1).says(&["was ended before it ran", reason]);
+    let _ =
+        world.run(&["create", "-f", &world.spec(SMALL), "--yes"]).await.expect(1).says(&["was terminated before it ran", reason]);
 }

@@ -101,7 +101,7 @@ async fn load_balancers_of_kubernetes_are_left_to_it_while_it_runs() {
     }
     let ran = world.run(&["delete", "cluster", NAME]).await.expect(0);
     assert_eq!((ran.out.matches(SERVICES).count(), ran.out.matches(&format!("load balancer {name}")).count()), (1, 1), "{ran}");
-    let _ = ran.says(&[&group, "made by Kubernetes"]);
+    let _ = ran.says(&[&group, "created by Kubernetes"]);
 
     // Nobody is left who could do it.
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(6);

@@ -297,7 +297,10 @@ pub fn cases() -> Vec<Case> {
                         account.security_groups.values_mut().find(|group| group.vpc == vpc && group.name == "default").unwrap();
                     default.rules.push(rule(false, everywhere(), ""));
                 });
-                vec!["tcp 22 from 0.0.0.0/0 no description is there, was not there".into(), "default group has rules".into()]
+                vec![
+                    "tcp 22 from 0.0.0.0/0 no description is there, was not there".into(),
+                    "default security group has rules".into(),
+                ]
             },
             Mended,
         ),
@@ -340,7 +343,7 @@ pub fn cases() -> Vec<Case> {
             |world| {
                 let instance = world.instance("nodes-us-east-1a-1");
                 world.cloud.edit(|account| drop(account.silent.insert(instance.clone(), "2025-12-31T00:00:00Z".into())));
-                vec!["has answered nothing since 2025-12-31T00:00:00Z".into(), format!("instead of {instance}")]
+                vec!["has been unreachable since 2025-12-31T00:00:00Z".into(), format!("instead of {instance}")]
             },
             Said,
         ),

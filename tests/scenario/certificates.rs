@@ -33,14 +33,17 @@ async fn status_and_validate_show_which_certificate_ends_first() {
     let world = World::of(LARGE).await;
     let day = tell(&world, 364);
     let _ = world.run(&["status"]).await.expect(0).says(&[&format!("certs valid until {day}")]);
-    let _ =
-        world.run(&["validate"]).await.expect(0).says(&[&format!("Certificates of its control planes are valid until {day}.")]);
+    let _ = world
+        .run(&["validate"])
+        .await
+        .expect(0)
+        .says(&[&format!("Certificates of its control-plane nodes are valid until {day}.")]);
     // One control plane was upgraded a year later than the others.
     let (text, day) = files(&world, 12);
     world.nodes.inner.answer(Query::Look, PLANES[1], Ok(&text));
-    let soon = format!("apiserver of {} ends in 12 days ({day}); `kubewright certs renew` renews it", PLANES[1]);
+    let soon = format!("apiserver of {} expires in 12 days ({day}); `kubewright certs renew` renews it", PLANES[1]);
     let _ = world.run(&["status"]).await.expect(0).says(&[&soon]);
-    let soon = format!("certificates of {} end soon, the first (apiserver) on {day}, and nothing has renewed them", PLANES[1]);
+    let soon = format!("certificates of {} expire soon, the first (apiserver) on {day}, and nothing has renewed them", PLANES[1]);
     let _ = world.run(&["validate"]).await.expect(1).says(&[&soon, "kubewright certs renew"]);
     let json = world.run(&["status", "-o", "json"]).await.expect(0).out;
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
@@ -60,10 +63,10 @@ async fn ended_certificates_are_told_with_the_machine_the_day_and_what_renews_th
         format!("x509: certificate has expired or is not yet valid: current time 2026-01-01T00:00:00Z is after {day}T00:00:00Z");
     PLANES.iter().for_each(|slot| world.nodes.inner.answer(Query::Readyz, slot, Err(&said)));
     let ran = world.run(&["validate"]).await.expect(1).silent_about("clocks");
-    let ran = ran.says(&[&format!("does not work: certificates of {} have ended, the first (apiserver) on {day}", PLANES[0])]);
+    let ran = ran.says(&[&format!("does not work: certificates of {} have expired, the first (apiserver) on {day}", PLANES[0])]);
     let ran = ran.says(&[&format!("kubewright certs renew {NAME} --yes")]);
-    assert!(PLANES.iter().all(|slot| flat(&ran.err).contains(&format!("certificates of {slot} have ended"))), "{ran}");
-    let _ = world.run(&["status"]).await.expect(0).says(&[&format!("apiserver of {} has ended ({day})", PLANES[0])]);
+    assert!(PLANES.iter().all(|slot| flat(&ran.err).contains(&format!("certificates of {slot} have expired"))), "{ran}");
+    let _ = world.run(&["status"]).await.expect(0).says(&[&format!("apiserver of {} has expired ({day})", PLANES[0])]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,8 +83,11 @@ async fn control_planes_that_do_not_tell_keep_nothing_else_from_being_shown() {
     let world = World::of(LARGE).await;
     PLANES.iter().for_each(|slot| world.nodes.inner.answer(Query::Look, slot, Err("no route to host")));
     let ran = world.run(&["status"]).await.expect(0);
-    let _ =
-        ran.says(&["control planes do not tell when theirs end: no route to host", "nodes: 3 of 3 joined", "no changes pending"]);
+    let _ = ran.says(&[
+        "control-plane nodes do not report when theirs expire: no route to host",
+        "nodes: 3 of 3 joined",
+        "no changes pending",
+    ]);
     let _ = world.run(&["validate"]).await.expect(0).silent_about("ertificates");
 }
 
@@ -128,13 +134,12 @@ async fn certificates_are_shown_machine_by_machine_and_renewed_one_control_plane
     world.nodes.inner.answer(Query::Certificates, worker, Ok(&kubelet));
     world.nodes.inner.answer(Query::Certificates, "nodes-us-east-1a-1", Err("no route to host"));
     let ran = world.run(&["certs", "status"]).await.expect(0);
-    let ran = ran.says(&["apiserver", &day, "3 days", "tells nothing: no route to host", "ended"]);
+    let ran = ran.says(&["apiserver", &day, "3 days", "does not answer: no route to host", "expired"]);
     let _ = ran.says(&[&format!("kubewright certs renew {NAME} --yes")]).silent_about("scheduler.conf");
     let _ = world.run(&["certs", "status", "-o", "wide"]).await.expect(0).says(&["scheduler.conf"]);
 
     let before = world.everything().await;
-    let _ =
-        world.run(&["certs", "renew"]).await.expect(0).says(&["4 machines, one after the other", worker, "Nothing was changed"]);
+    let _ = world.run(&["certs", "renew"]).await.expect(0).says(&["4 machines, one at a time", worker, "Nothing was changed"]);
     assert_eq!(world.everything().await, before);
     let since = world.nodes.inner.tasks().len();
     let _ = world.run(&["certs", "renew", "--yes"]).await.expect(0).says(&["Renewed the certificates of 4 machines"]);
@@ -151,7 +156,7 @@ async fn certificates_are_shown_machine_by_machine_and_renewed_one_control_plane
         NodeTask::Renew,
         PLANES[1],
         "certificates",
-        "control plane i-9 does not work: nothing is renewed here meanwhile",
+        "control-plane node i-9 does not work: nothing is renewed here meanwhile",
     );
     let _ = world.run(&["certs", "renew", "--yes"]).await.expect(7).says(&["i-9 does not work"]);
     assert_eq!(world.nodes.inner.tasks().len(), since + 3);

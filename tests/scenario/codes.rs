@@ -169,7 +169,7 @@ async fn a_lock_that_is_not_understood_is_never_taken_over() {
         let before = world.everything().await;
         for args in [&["update", "--yes"][..], &["delete", "cluster", NAME, "--yes", "--lock-wait", "5m"]] {
             let ran = world.run(args).await.expect(4);
-            let _ = ran.says(&["it is no lock of this kubewright", "kubewright lock break"]);
+            let _ = ran.says(&["it is not a lock of this kubewright", "kubewright lock break"]);
         }
         assert_eq!(world.everything().await, before);
         let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
@@ -199,7 +199,7 @@ async fn a_load_balancer_in_the_way_is_6_and_only_what_it_holds_stays() {
     let ran = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(6);
     let ran = ran.says(&[
         "cannot be deleted: network interface eni-0d2 is in use",
-        "ELB app/shop-frontend/a1b2c3 (made by amazon-elb), not made by kubewright",
+        "ELB app/shop-frontend/a1b2c3 (created by amazon-elb), not created by kubewright",
         "kubewright delete cluster demo.k8s.example.com --yes",
     ]);
     let left = world.shape();
@@ -241,7 +241,7 @@ async fn failed_nodes_are_7_each_is_told_the_others_finish_and_the_next_run_goes
             world.nodes.inner.fail_at(*task, slot, "container-runtime", "containerd does not use the systemd cgroup driver");
         }
         let ran = world.run(&["create", "-f", &world.spec(spec), "--yes"]).await.expect(7);
-        let mut ran = ran.says(&["Failed in", "Next:  kubewright update demo.k8s.example.com --yes", "goes on at step"]);
+        let mut ran = ran.says(&["Failed in", "Next:  kubewright update demo.k8s.example.com --yes", "continues at step"]);
         for (_, slot) in *faults {
             ran = ran.says(&[&format!("error: node {slot}: "), "step `container-runtime` failed after", "cause", "left"]);
         }

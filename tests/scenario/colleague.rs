@@ -129,7 +129,7 @@ async fn what_only_concerns_the_person_at_the_keyboard_is_told_as_that() {
     let cause = "private key /home/you/key: there is no such file";
     world.nodes.inner.bar(Some(cause));
     for args in [&["validate"][..], &["etcd", "status"], &["etcd", "snapshot"], &["etcd", "restore", "latest"]] {
-        let mut ran = world.run(args).await.expect(1).says(&[cause, "says nothing of the cluster", "on this machine"]);
+        let mut ran = world.run(args).await.expect(1).says(&[cause, "so the cluster's health is unknown", "on this machine"]);
         for claim in ["reboot", "etcd restore", "quorum", "does not work", "does not answer", "not Ready", "none of its members"]
         {
             ran = ran.silent_about(claim);

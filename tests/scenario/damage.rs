@@ -31,13 +31,13 @@ async fn a_lost_state_is_made_anew_with_the_same_ids_and_changes_nothing_in_the_
         }
         let shown = world.run(&["recover", NAME]).await.expect(0);
         let _ = shown.says(&[
-            "The state can be made anew",
+            "The state can be rebuilt",
             "1 vpc",
             "Nothing was changed. To record this:",
             "recover demo.k8s.example.com --yes",
         ]);
         assert_eq!(world.everything().await, before, "a dry run wrote");
-        let _ = world.run(&["recover", NAME, "--yes"]).await.expect(0).says(&["The state was made anew", "kubewright update"]);
+        let _ = world.run(&["recover", NAME, "--yes"]).await.expect(0).says(&["The state was rebuilt", "kubewright update"]);
         assert_eq!(world.cloud.snapshot(), account);
         let found = ids(&world);
         for (resource, id) in known.iter().filter(|(resource, _)| resource != "security-group/default") {
@@ -78,9 +78,9 @@ async fn the_last_whole_state_of_a_folder_is_put_back() {
     let whole = std::fs::read(&path).unwrap();
     write(&path, &whole[..100]);
     let _ = world.run(&["update"]).await.expect(1).says(&["recover demo.k8s.example.com --previous --yes"]);
-    let _ = world.run(&["recover", NAME, "--previous"]).await.expect(0).says(&["can be put back", "Nothing was changed"]);
+    let _ = world.run(&["recover", NAME, "--previous"]).await.expect(0).says(&["can be restored", "Nothing was changed"]);
     assert_eq!(std::fs::read(&path).unwrap().len(), 100);
-    let _ = world.run(&["recover", NAME, "--previous", "--yes"]).await.expect(0).says(&["was put back"]);
+    let _ = world.run(&["recover", NAME, "--previous", "--yes"]).await.expect(0).says(&["was restored"]);
     let _ = world.run(&["update", NAME, "--yes"]).await.expect(0);
     let _ = world.settled().await;
 }

@@ -44,10 +44,10 @@ async fn a_machine_that_is_lost_in_any_way_is_shown_and_replaced() {
         let why = match how {
             Loss::Terminated => "is gone",
             Loss::Stopped => "is stopped",
-            Loss::Unreachable => "has answered nothing since 2025-12-31T23:00:00Z",
+            Loss::Unreachable => "has been unreachable since 2025-12-31T23:00:00Z",
         };
         let shown = world.run(&["update", "--detailed-exitcode"]).await.expect(2).says(&[slot, &lost, why, "update"]);
-        let of_etcd = "its etcd member is removed, if the others keep the quorum, then another is made";
+        let of_etcd = "its etcd member is removed, if the others keep the quorum, then a new node is launched";
         let _ = if slot == PLANE { shown.says(&[of_etcd, "1 to replace"]) } else { shown.says(&["1 to create"]) };
         assert_eq!(world.everything().await, all, "{what}: a dry run wrote");
 
@@ -134,7 +134,7 @@ async fn nothing_but_the_dead_is_replaced() {
     let _ = world.run(&["update", "--yes"]).await.expect(0);
     let after = machines(&world);
     assert_eq!(before.values().filter(|instance| !after.values().any(|other| other == *instance)).collect::<Vec<_>>(), [&lost]);
-    let _ = world.run(&["update"]).await.expect(0).says(&["5 machines behind"]);
+    let _ = world.run(&["update"]).await.expect(0).says(&["5 machines need an update"]);
 }
 
 /// Two of five: the quorum is there throughout, and neither is waited for because of the other.
@@ -175,13 +175,13 @@ async fn without_a_quorum_no_control_plane_is_touched_and_the_rest_is_done() {
             "Blocked",
             "etcd would lose its quorum if",
             "1 of 2 etcd members healthy, 2 needed",
-            "To mend it:",
+            "To fix it:",
             "kubewright update demo.k8s.example.com --yes",
         ]);
         assert_eq!(machines(&world), before, "{how:?}");
         let state = world.state();
         assert!(state.applied < state.revision && !state.last_run.unwrap().finished, "{how:?}: it counts as applied");
-        assert!(world.cloud.snapshot().contains("198.51.100.0/24"), "{how:?}: the new rule waits for a control plane");
+        assert!(world.cloud.snapshot().contains("198.51.100.0/24"), "{how:?}: the new rule waits for a control-plane node");
         // Whoever starts one again has a quorum.
         let back = world.instance(PLANE);
         world.nodes.inner.hear(&back);
@@ -207,9 +207,9 @@ async fn workers_of_a_zone_that_is_cut_off_are_left_alone() {
         }
         let ran = world.run(&["update", "--yes"]).await.expect(0);
         let ran = if replaced {
-            ran.silent_about("rather the network")
+            ran.silent_about("more likely a network fault")
         } else {
-            ran.says(&[&format!("{silent} of {all} workers in us-east-1a answer nothing"), "rather the network"])
+            ran.says(&[&format!("{silent} of {all} workers in us-east-1a answer nothing"), "more likely a network fault"])
         };
         let after = machines(&world);
         let gone = before.values().filter(|instance| !after.values().any(|other| other == *instance)).count();
@@ -224,7 +224,7 @@ async fn a_machine_that_is_silent_for_a_moment_is_waited_for() {
         let instance = world.instance(slot);
         let now = kubewright::clock::Clock::now(world.clock.as_ref()).to_string();
         world.cloud.edit(|account| drop(account.silent.insert(instance.clone(), now.clone())));
-        let _ = world.settled().await.says(&[slot, &instance, &format!("has answered nothing since {now}"), "if that lasts"]);
+        let _ = world.settled().await.says(&[slot, &instance, &format!("has been unreachable since {now}"), "if that lasts"]);
         tokio::time::sleep(std::time::Duration::from_secs(300)).await;
         let _ = world.run(&["update", "--detailed-exitcode"]).await.expect(2);
     }
@@ -256,7 +256,7 @@ async fn a_machine_that_was_stopped_just_now_is_waited_for() {
 /// With one worker in each zone no zone has enough of them to be suspected.
 #[tokio::test(start_paused = true)]
 async fn workers_that_are_away_in_all_zones_together_are_left_alone() {
-    for (how, why) in [(Loss::Unreachable, "rather the network"), (Loss::Stopped, "somebody's decision")] {
+    for (how, why) in [(Loss::Unreachable, "more likely a network fault"), (Loss::Stopped, "a deliberate stop")] {
         let world = World::of(&HA).await;
         let before = machines(&world);
         for slot in before.keys().filter(|slot| slot.starts_with("nodes-")) {
@@ -372,9 +372,13 @@ async fn a_roll_replaces_a_dead_control_plane_too() {
         let world = World::of(&HA).await;
         let before = machines(&world);
         let lost = world.lose(PLANE, how);
-        let why = if how == Loss::Stopped { "is stopped" } else { "has answered nothing since" };
-        let _ =
-            world.run(&["rolling-update"]).await.expect(0).says(&["1 of 6 machines behind", &lost, why, "remove etcd member"]);
+        let why = if how == Loss::Stopped { "is stopped" } else { "has been unreachable since" };
+        let _ = world.run(&["rolling-update"]).await.expect(0).says(&[
+            "1 of 6 machines needs an update",
+            &lost,
+            why,
+            "remove etcd member",
+        ]);
         let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
         assert_replaced(&world, &before, &lost, &format!("{how:?}")).await;
     }

@@ -71,7 +71,7 @@ async fn a_budget_that_never_allows_anything_is_overruled_after_the_same_time_an
         world.nodes.inner.answer(Query::Budgets, &format!("control-plane-us-east-1{zone}-1"), Ok(&said));
     }
     let shown = world.run(&["rolling-update", "--ig", "nodes"]).await.expect(0);
-    let _ = shown.says(&[&format!("{NODE}: drain"), &format!("{NODE}: delete the pods that budgets keep")]);
+    let _ = shown.says(&[&format!("{NODE}: drain"), &format!("{NODE}: delete the pods that PodDisruptionBudgets block")]);
     let json = world.run(&["rolling-update", "-o", "json"]).await.expect(0);
     let json: serde_json::Value = serde_json::from_str(&json.out).unwrap();
     assert_eq!((&json["groups"][1]["drain_timeout"], &json["groups"][1]["on_drain_timeout"]), (&1200.into(), &"force".into()));
@@ -99,7 +99,7 @@ async fn a_forced_drain_that_fails_stops_the_roll() {
 async fn a_machine_that_update_takes_away_is_drained_by_the_settings_of_its_group() {
     for (settings, says) in [
         ("drain_timeout = \"5m\"", "their pods move to other nodes"),
-        ("drain_timeout = \"5m\", on_drain_timeout = \"force\"", "pods that budgets keep for 300 s are deleted"),
+        ("drain_timeout = \"5m\", on_drain_timeout = \"force\"", "pods that PodDisruptionBudgets block for 300 s are deleted"),
     ] {
         let text = spec(settings);
         let world = World::of(&text).await;

@@ -266,7 +266,7 @@ async fn what_only_has_our_tags_is_told_and_left_alone() {
                 });
             }
             let before = world.cloud.snapshot();
-            let says = [strange.as_str(), "kubewright did not make it", "left alone"];
+            let says = [strange.as_str(), "kubewright did not create it", "left alone"];
             let ran = world.run(&["update", "--yes"]).await.expect(0).says(&says);
             assert!(ran.out.contains("No changes"), "{resource}\n{ran}");
             assert_eq!(world.cloud.snapshot(), before, "{resource}");

@@ -264,7 +264,7 @@ async fn ports_between_machines_are_those_of_the_spec() {
             rules.filter(|rule| rule.ports == Some((port, port))).count()
         })
     };
-    assert_eq!(open(&world, 2379), 1, "control planes have it open to each other");
+    assert_eq!(open(&world, 2379), 1, "control-plane nodes have it open to each other");
 
     world.cloud.reset_log();
     let file = world.spec(&spec("\"2380/tcp\""));
@@ -329,8 +329,8 @@ async fn a_cluster_of_an_earlier_version_gets_the_rules_between_machines_and_nob
         let old = world.account();
         assert_ne!(old, wanted);
         let says = [
-            "~ security group control-plane made by an earlier version of kubewright",
-            "~ security group node made by an earlier version of kubewright",
+            "~ security group control-plane created by an earlier version of kubewright",
+            "~ security group node created by an earlier version of kubewright",
             "+ all from node machines",
             "- tcp 10250 from control-plane machines",
             "2 to change",
@@ -360,5 +360,5 @@ async fn a_cluster_of_an_earlier_version_gets_the_rules_between_machines_and_nob
     }
     let many = edit(SMALL, "access = [\"203.0.113.0/24\"] }", &format!("access = [{}] }}", offices.join(", ")));
     let world = World::new();
-    let _ = world.run(&["create", "-f", &world.spec(&many)]).await.expect(0).says(&["gets 66 rules", "L-0EA8095F"]);
+    let _ = world.run(&["create", "-f", &world.spec(&many)]).await.expect(0).says(&["gets 66 inbound rules", "L-0EA8095F"]);
 }

@@ -114,7 +114,7 @@ async fn a_delete_keeps_snapshots_and_says_so_and_a_purge_takes_them() {
     world.create(SMALL).await;
     assert_eq!(listed(&world).await[0]["usable"], false);
     let refused = world.run(&["etcd", "restore", &id, "--yes"]).await.expect(5);
-    let _ = refused.says(&["it is of another cluster of that name", "nothing was changed"]);
+    let _ = refused.says(&["it belongs to another cluster of that name", "nothing was changed"]);
     let _ = world.run(&["etcd", "restore", "latest"]).await.expect(1).says(&["has no snapshot latest"]);
     let _ = snapshot(&world, &["--keep", "1"]).await;
     assert_eq!(listed(&world).await.len(), 2, "those of another cluster are left to people");
@@ -140,7 +140,7 @@ async fn a_restore_shows_what_is_lost_and_brings_back_what_was_on_every_control_
     let _ = world.run(&["etcd", "restore", "20200101T000000Z-00000000"]).await.expect(1).says(&["has no snapshot", &id]);
 
     let ran = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0);
-    let _ = ran.says(&["Restored", &id, "3 control planes", "kubewright validate"]);
+    let _ = ran.says(&["Restored", &id, "3 control-plane nodes", "kubewright validate"]);
     assert_restored(&world, "calm");
     let works = world.nodes.inner.etcd_works();
     let last = |work: &str| works.iter().rposition(|(name, _)| name == work).unwrap();
@@ -268,7 +268,7 @@ async fn a_restore_that_is_killed_at_any_work_or_any_write_is_finished_by_the_sa
             }
             let _ = world.run(&["lock", "break", NAME, "--yes"]).await;
             if world.dump().await.keys().any(|key| key.contains("etcd-restore")) {
-                let _ = world.run(&["etcd", "list"]).await.expect(0).says(&["has not ended"]);
+                let _ = world.run(&["etcd", "list"]).await.expect(0).says(&["has not finished"]);
             }
             let ran = world.run(&["etcd", "restore", &id, "--yes"]).await;
             assert_eq!(ran.code, 0, "{what}\n{ran}");
@@ -333,16 +333,19 @@ async fn when_all_control_planes_are_lost_new_ones_get_the_data_back() {
     end(&lost[..1]);
     let _ = world.run(&["update"]).await.expect(0).says(&["its etcd member is removed"]).silent_about("empty etcd");
     end(&lost);
-    let _ =
-        world.run(&["etcd", "restore", &id, "--yes"]).await.expect(5).says(&["no control plane is left", "kubewright update"]);
+    let _ = world
+        .run(&["etcd", "restore", &id, "--yes"])
+        .await
+        .expect(5)
+        .says(&["no control-plane node is left", "kubewright update"]);
     let dry = world.run(&["update"]).await.expect(0);
-    let _ = dry.says(&["all control planes are gone", "empty etcd", "etcd restore latest"]);
+    let _ = dry.says(&["all control-plane nodes are gone", "empty etcd", "etcd restore latest"]);
     world.nodes.inner.write_etcd(b"empty");
     let _ = world.run(&["update", "--yes"]).await.expect(0);
     let new: Vec<String> = PLANES.iter().map(|slot| world.instance(slot)).collect();
     assert!(new.iter().all(|instance| !lost.contains(instance)), "{lost:?} {new:?}");
     let _ = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0).says(&["Restored", &id]);
-    assert_restored(&world, "new control planes");
+    assert_restored(&world, "new control-plane nodes");
     let _ = world.settled().await;
 }
 

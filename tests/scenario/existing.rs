@@ -27,7 +27,12 @@ async fn a_whole_life_changes_nothing_of_the_network() {
     assert_eq!(groups(&world), 2);
     let _ = world.settled().await.silent_about("warning");
     let fewer = world.spec(&edit(EXAMPLE, "security_groups = ", "# "));
-    let _ = world.run(&["update", "-f", &fewer, "--yes"]).await.expect(0).says(&["2 behind", "-> none"]).silent_about("by hand");
+    let _ = world
+        .run(&["update", "-f", &fewer, "--yes"])
+        .await
+        .expect(0)
+        .says(&["2 need an update", "-> none"])
+        .silent_about("by hand");
     let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
     assert_eq!(groups(&world), 1);
     let during = world.cloud.snapshot();
@@ -45,8 +50,8 @@ async fn what_keeps_a_cluster_from_working_there_is_told_before_anything_is_made
         ("tag:tier=private", "subnet-0123abcd", "subnet-0123abcd names no subnet of vpc-"),
         ("tier=private\"", "tier=private\", \"tag:tier=public\"", "names 2 subnets"),
         ("\"us-east-1b\"", "\"us-east-1c\"", "names no subnet in us-east-1c"),
-        ("tier=private", "tier=public", "machines without a public address get nowhere"),
-        ("tier=public", "tier=private", "leads to tgw-1: nobody reaches public addresses"),
+        ("tier=private", "tier=public", "machines without a public address have no outbound access"),
+        ("tier=public", "tier=private", "leads to tgw-1: its public addresses"),
         ("cni = ", "pods = \"10.50.0.0/17\"\ncni = ", "overlaps 10.50.0.0/16"),
         ("count = 2", "count = 22", "has 11 free addresses, and 12 are needed"),
         ("Name=database-clients", "Name=nobody", "names no group"),

@@ -59,8 +59,8 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         ("fact root no", "sudo asks for a password"),
         ("fact cluster other.example.com sha256:0", "belongs to another cluster (other.example.com)"),
         ("fact kubernetes /etc/kubernetes/kubelet.conf", "there is a kubeadm cluster already"),
-        ("fact remains /var/lib/rancher", "it was a node of something else"),
-        ("fact ports 6443", "listens on ports of Kubernetes: 6443"),
+        ("fact remains /var/lib/rancher", "it was a node of another cluster"),
+        ("fact ports 6443", "listens on Kubernetes' ports: 6443"),
         ("fact memory_cgroup no", "cgroup_enable=memory"),
         ("fact swappers zramswap", "sudo systemctl disable zramswap"),
         ("fact unknown_units wg.service", "it has no unit wg.service"),
@@ -75,7 +75,7 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         ("fact systemd no", "systemd is not running"),
         ("fact arch riscv64", "amd64 or arm64"),
         ("fact cpus 1", "use a larger machine, or"),
-        ("fact disk_free_kib 1", "make room there"),
+        ("fact disk_free_kib 1", "free some disk space there"),
         ("fact containerd 1.2.0", "a newer containerd"),
         ("address 10.7.0.1 eth1 1500", "it has 10.7.0.1 on eth1"),
         ("fact machine_id 1", "hosts nodes.h4, planes.h1 have the same machine-id 1"),
@@ -103,7 +103,7 @@ async fn what_changes_on_a_host_and_what_may_get_in_the_way_is_in_the_plan() {
     let cases = [
         ("fact swap 1\nfact swap_areas /dev/sda3", "swap is turned off, also in /etc/fstab: /dev/sda3"),
         ("fact containerd_config 1", "config.toml is replaced"),
-        ("fact firewall nftables ufw", "the firewall nftables and ufw is on; it has to let in 6443/tcp"),
+        ("fact firewall nftables ufw", "the firewall nftables and ufw is on; it must allow 6443/tcp"),
         ("fact source proxy", "only through apt's proxy"),
         ("fact log_kib 51200", "/var/log holds 50 MiB"),
     ];
@@ -150,7 +150,7 @@ async fn a_dead_host_is_told_and_leaves_without_a_reset() {
     let world = World::of(&home()).await;
     let before = world.nodes.calls();
     world.nodes.inner.silence("h2");
-    let _ = updated(&world, &home()).await.says(&["host planes.h2 is left as it is"]);
+    let _ = updated(&world, &home()).await.says(&["host planes.h2 is left alone"]);
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.says(&["planes.h2 cannot be reset", "--abandon"]);
     assert_eq!(world.nodes.calls(), before);
     let other = rack("", &[], &[1, 3, 5], &[4]);
@@ -176,7 +176,7 @@ async fn whoever_does_not_get_in_forgets_no_host_and_begins_no_second_cluster() 
         .run(&["update", "-f", &world.spec(&rack("", &[], &[1, 2, 5], &[4])), "--yes"])
         .await
         .expect(5)
-        .says(&["no control plane answers"]);
+        .says(&["no control-plane node answers"]);
     assert_eq!(world.nodes.calls(), before);
     let file = world.spec(&rack("", &[], &[5], &[4]));
     let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(5).says(&["would begin empty", "--abandon"]);
@@ -217,9 +217,12 @@ async fn a_roll_refreshes_the_hosts_that_are_behind_and_no_others() {
     world.nodes.inner.tell("h1", "fact reboot yes");
     world.nodes.inner.tell("h3", "fact swap 1");
     let spec = rack("", &[], &[1, 2, 3], &[4, 5]) + "kubelet.cpuManagerPolicy = 'static'\n";
-    let _ = updated(&world, &spec).await.says(&["a reboot is wanted", "step swap", "settings of the kubelet"]);
-    let _ =
-        world.run(&["rolling-update"]).await.expect(0).says(&["4 of 5 machines behind", "planes.h1: refresh meanwhile 2 of 3"]);
+    let _ = updated(&world, &spec).await.says(&["a reboot is required", "step swap", "settings of the kubelet"]);
+    let _ = world
+        .run(&["rolling-update"])
+        .await
+        .expect(0)
+        .says(&["4 of 5 machines need an update", "planes.h1: refresh meanwhile 2 of 3"]);
     let _ = killed_anywhere(&world, &["rolling-update"], &[], 3).await.says(&["4 hosts refreshed"]);
     assert!(!world.nodes.inner.tasks().contains(&(NodeTask::Refresh, "planes.h2".into())));
 }
@@ -234,7 +237,7 @@ async fn an_endpoint_is_in_the_kubeconfig_and_is_checked() {
     let url = "https://k8s.example.org:8443";
     assert!(std::fs::read_to_string(world.home.path().join(".kube/config")).unwrap().contains(url));
     world.nodes.inner.answer(Query::Endpoint(url.into()), "nodes.h4", Err("connection refused"));
-    let _ = world.run(&["validate"]).await.expect(1).says(&["does not lead to the API from nodes.h4: connection refused"]);
+    let _ = world.run(&["validate"]).await.expect(1).says(&["does not reach the API from nodes.h4: connection refused"]);
 }
 
 #[tokio::test(start_paused = true)]

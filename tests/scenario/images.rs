@@ -52,7 +52,7 @@ async fn newer_images_are_planned_taken_and_rolled_out_where_somebody_asks() {
     let new = publish(&world, NEW, "2026-12-15T00:00:00Z");
     let stored = world.dump().await;
     let ran = world.run(&["update", "--new-images", "--detailed-exitcode"]).await.expect(2);
-    let ran = ran.says(&["2 machines behind", &format!("-> {new}"), &format!("New machines get {NEW}")]);
+    let ran = ran.says(&["2 machines need an update", &format!("-> {new}"), &format!("New machines get {NEW}")]);
     let _ = ran.says(&[&format!("To apply: kubewright update {NAME} --new-images --yes")]);
     assert_eq!(world.dump().await, stored, "a dry run wrote");
 

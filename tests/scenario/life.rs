@@ -33,7 +33,7 @@ async fn every_example_lives_from_create_to_delete_and_leaves_no_trace() {
             assert_eq!(world.everything().await, before);
             let open = world.spec(&edit(text, "prevent_destroy = true ", "prevent_destroy = false "));
             let said = world.run(&["update", "-f", &open]).await.expect(0);
-            let _ = said.says(&["No changes", "differs from the registered one in prevent_destroy; it becomes revision 2"]);
+            let _ = said.says(&["No changes", "differs from the stored one in prevent_destroy; it becomes revision 2"]);
             let _ = world.run(&["update", "-f", &open, "--yes"]).await.expect(0);
         }
         let deleted = world.run(&["delete", "cluster", name, "--yes"]).await.expect(0).says(&["0 remain"]);

@@ -84,7 +84,7 @@ async fn a_port_of_ones_own_is_told_to_sshd_or_left_to_the_image_with_a_warning(
     let spec = edit(&spec, &format!("{nodes}\"debian-12\""), &format!("{nodes}\"{own}\""));
     let spec = edit(&spec, "[ssh]\n", "[ssh]\nuser = \"admin\"\n");
     let ran = world.run(&["create", "cluster", "-f", &world.spec(&spec)]).await.expect(0);
-    let _ = ran.says(&["instance group nodes", &own, "listen at port 2222"]).silent_about("instance group control-plane: image");
+    let _ = ran.says(&["instance group nodes", &own, "listen on port 2222"]).silent_about("instance group control-plane: image");
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,8 +100,8 @@ async fn the_port_of_machines_that_there_are_stays() {
     world.nodes.inner.fail_at(NodeTask::Prepare, "control-plane-us-east-1a-1", "ssh", "it does not let us in");
     let _ = world.run(&["create", "cluster", "-f", &world.spec(SMALL), "--yes"]).await.expect(7);
     let refused = world.run(&["create", "cluster", "-f", &other(&world), "--yes"]).await.expect(5);
-    let _ = refused.says(&["22 -> 2222", "set it back to 22", &format!("kubewright delete cluster {NAME} --yes")]);
+    let _ = refused.says(&["22 -> 2222", "revert it to 22", &format!("kubewright delete cluster {NAME} --yes")]);
     let _ = world.run(&["create", "cluster", "-f", &world.spec(SMALL), "--yes"]).await.expect(0);
     let refused = world.run(&["update", "-f", &other(&world), "--yes"]).await.expect(5);
-    let _ = refused.says(&["22 -> 2222", "set it back to 22"]).silent_about("delete cluster");
+    let _ = refused.says(&["22 -> 2222", "revert it to 22"]).silent_about("delete cluster");
 }

@@ -44,7 +44,7 @@ async fn a_machine_that_is_ended_at_any_task_is_told_and_replaced_by_the_next_ru
             let (ran, (task, slot, instance)) = tokio::join!(world.run(&create), end);
             let what = format!("{task:?} of {slot}, done: {done}");
             assert_eq!(ran.code, 7, "{what}\n{ran}");
-            let _ = ran.says(&[&format!("node {slot}"), &format!("{instance} is"), "has ended it meanwhile"]);
+            let _ = ran.says(&[&format!("node {slot}"), &format!("{instance} is"), "has terminated it"]);
             let mut runs = 0;
             loop {
                 let ran = world.run(&["update", "--yes"]).await;

@@ -99,7 +99,7 @@ async fn a_new_etcd_is_begun_only_when_no_disk_of_the_old_one_is_left() {
     world.lose("etcd-us-east-1a-1", Loss::Stopped);
     let _ = world.run(&["update", "--yes"]).await.expect(5).says(&["no quorum without etcd-us-east-1a-1"]);
     world.lose("etcd-us-east-1a-1", Loss::Terminated);
-    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["all machines of etcd are gone"]);
+    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["all etcd machines are gone"]);
     let _ = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0);
     let _ = world.settled().await;
 }
@@ -113,7 +113,7 @@ async fn the_example_loses_and_drops_control_planes_without_touching_etcd() {
     world.lose("control-plane-us-east-1b-1", Loss::Unreachable);
     let _ = updated(&world, example).await.says(&["4 of 4 nodes joined"]);
     let _ = updated(&world, &edit(example, "count = 2  ", "count = 1  ")).await.says(&["1 deleted"]);
-    let _ = world.run(&["validate", "--network"]).await.expect(0).says(&["27 ways tried"]);
+    let _ = world.run(&["validate", "--network"]).await.expect(0).says(&["27 paths tested"]);
     assert!(world.nodes.inner.tasks().iter().all(|(task, _)| *task != NodeTask::RemoveMember));
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0);
     assert_eq!(world.account(), before);

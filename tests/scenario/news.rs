@@ -16,7 +16,7 @@ async fn outdated_machines_are_told_and_replaced_on_request() {
     );
     world.nodes.inner.answer(Query::News, PLANE, Ok(&said));
     let ran = world.run(&["update", "--detailed-exitcode"]).await.expect(0).silent_about("\u{1b}").silent_about("a-stranger");
-    let _ = ran.says(&["For nodes-us-east-1a-1 a reboot is wanted", "For nodes-us-east-1b-1 containerd 1.7.9", "--outdated"]);
+    let _ = ran.says(&["For nodes-us-east-1a-1 a reboot is required", "For nodes-us-east-1b-1 containerd 1.7.9", "--outdated"]);
     let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(0);
     let _ = world.run(&["rolling-update", "--outdated", "--yes"]).await.expect(0).says(&["2 created, 2 deleted"]);
     let left = [one, two, fine].map(|old| world.state().nodes.values().any(|node| node.instance == old));
@@ -28,9 +28,9 @@ async fn outdated_machines_are_told_and_replaced_on_request() {
 async fn a_plan_needs_no_answer_and_a_roll_of_outdated_machines_does() {
     let world = World::of(SMALL).await;
     world.nodes.inner.answer(Query::News, PLANE, Err("no route to host"));
-    let _ = world.settled().await.says(&["No control plane told"]);
+    let _ = world.settled().await.says(&["No control-plane node reported"]);
     world.nodes.inner.answer(Query::News, PLANE, Ok("\"no-api\""));
-    let _ = world.run(&["rolling-update", "--outdated"]).await.expect(1).says(&["no control plane tells"]);
+    let _ = world.run(&["rolling-update", "--outdated"]).await.expect(1).says(&["no control-plane node reports"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -103,7 +103,7 @@ async fn any_edit_of_the_spec_is_refused() {
     assert!(edits.len() > 40, "{}", edits.len());
     for (what, text) in edits {
         world.spec(&text);
-        refused(&world, &what, &["update", "--plan", &plan], &["moved", "spec:", "is not as it was"]).await;
+        refused(&world, &what, &["update", "--plan", &plan], &["moved", "spec:", "has changed"]).await;
     }
     // The same text elsewhere is the same spec; none at all is not.
     world.spec(&changed());
@@ -283,16 +283,16 @@ async fn what_is_no_plan_of_this_kubewright_is_refused_before_anything_is_read()
     };
     let text = String::from_utf8(good.clone()).unwrap();
     let cases: Vec<(&str, Vec<u8>, &str)> = vec![
-        ("nothing", vec![], "cut short or not JSON"),
-        ("half", good[..good.len() / 2].to_vec(), "cut short or not JSON"),
-        ("not text", vec![0xff, 0xfe, 0x00], "cut short or not JSON"),
-        ("other JSON", b"{\"a\": 1}".to_vec(), "no plan of kubewright"),
-        ("deep JSON", "[".repeat(100_000).into_bytes(), "no plan of kubewright"),
+        ("nothing", vec![], "truncated or not JSON"),
+        ("half", good[..good.len() / 2].to_vec(), "truncated or not JSON"),
+        ("not text", vec![0xff, 0xfe, 0x00], "truncated or not JSON"),
+        ("other JSON", b"{\"a\": 1}".to_vec(), "not a kubewright plan"),
+        ("deep JSON", "[".repeat(100_000).into_bytes(), "not a kubewright plan"),
         ("newer", text.replace("\"format\": 1", "\"format\": 2").into_bytes(), "written by a newer kubewright: format 2"),
         ("edited", text.replace("\"a\": \"b\"", "\"a\": \"c\"").into_bytes(), "it was edited or damaged"),
         ("other version", edited(|document| document.kubewright = "9.9.9".into()), "9.9.9 made the plan"),
         ("other account", edited(|document| document.basis.account = "999999999999".into()), "account: it was 999999999999"),
-        ("one action less", edited(|document| drop(document.plan.actions.pop())), "is called for as well"),
+        ("one action less", edited(|document| drop(document.plan.actions.pop())), "is now needed too"),
         ("unknown field", text.replace("\"totals\"", "\"total\"").into_bytes(), "edited or damaged"),
     ];
     for (what, bytes, says) in cases {

@@ -22,7 +22,7 @@ use crate::world::*;
 /// What a plan may want of a cluster that an earlier version has finished: how the action's id begins, and why it was put right. **This is the one
 /// place for it.** New machines are never right, nor is one that is behind.
 const PUT_RIGHT: &[(&str, &str)] = &[
-    ("rules security-group/control-plane", "control planes took nothing from other machines but what was listed"),
+    ("rules security-group/control-plane", "control-plane nodes took nothing from other machines but what was listed"),
     ("permissions iam-role/control-plane", "the cloud controller could make no load balancer in a new account"),
     ("maintain ", "security updates were held back for good, and certificates ended after a year"),
     ("rules security-group/node", "NodePorts and pods on the host network of other machines could not be reached"),
@@ -202,6 +202,8 @@ fn every_command_is_among_those_that_are_tried() {
     let mut all = BTreeSet::new();
     leaves(&kubewright::cli::args::Cli::command(), "", &mut all);
     assert!(all.len() > 15, "{all:?}");
+    // It reads neither a store nor an account.
+    all.remove("bundle create");
     all.retain(|name| !COMMANDS.iter().any(|(args, _)| format!("{} ", args.join(" ")).starts_with(&format!("{name} "))));
     assert!(all.is_empty(), "not tried on clusters of released versions: {all:?}");
 }

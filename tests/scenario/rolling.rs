@@ -51,7 +51,7 @@ async fn a_roll_shows_what_it_will_do_does_it_and_is_at_rest() {
     let all = world.everything().await;
     let shown = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(2);
     let shown = shown.says(&[
-        "6 of 6 machines behind",
+        "6 of 6 machines need an update",
         "image ami-",
         "one at a time, the new one first",
         "max_surge 1, max_unavailable 0",
@@ -97,7 +97,7 @@ async fn a_roll_shows_what_it_will_do_does_it_and_is_at_rest() {
     let _ = rest.silent_about("behind");
     let _ = world.run(&["validate"]).await.expect(0);
     let again = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(0);
-    let _ = again.says(&["0 of 6 machines behind", "Nothing to replace"]);
+    let _ = again.says(&["0 of 6 machines need an update", "Nothing to replace"]);
     let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
     assert_rolled(&world, &before, "nothing to do");
 }
@@ -306,7 +306,7 @@ async fn an_interrupt_ends_what_is_in_work_and_the_same_command_goes_on() {
         });
         let ran = world.run(&["rolling-update", "--yes"]).await;
         if ran.code != 0 {
-            let _ = ran.expect(130).says(&["Stopped after", "goes on where this run stopped"]);
+            let _ = ran.expect(130).says(&["Stopped after", "continues where this run stopped"]);
             assert!(world.state().intents.is_empty());
             let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
         }
@@ -343,7 +343,7 @@ async fn a_cluster_that_cannot_be_rolled_says_what_to_do_instead() {
     world.nodes.inner.fail_at(NodeTask::Init, "control-plane-us-east-1a-1", "init", "no luck");
     let _ = world.run(&["create", "cluster", "-f", &file, "--yes"]).await.expect(7);
     for args in [&["rolling-update"][..], &["rolling-update", "--yes"]] {
-        let _ = world.run(args).await.expect(5).says(&["is not applied to its end", "kubewright update"]);
+        let _ = world.run(args).await.expect(5).says(&["is not fully applied", "kubewright update"]);
     }
 
     let world = behind(SMALL).await;

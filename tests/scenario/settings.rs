@@ -43,7 +43,8 @@ async fn control_planes_are_told_one_after_the_other_and_workers_after_them_the_
 async fn a_wrong_value_costs_one_machine_and_setting_it_back_mends_it() {
     let world = World::of(LARGE).await;
     let wrong = world.spec(&with("[api_server]\nextra_args = { max-requests-inflight = \"-1\" }"));
-    let cause = "kube-apiserver did not work with its new settings, and has the old ones again: --max-requests-inflight cannot be negative";
+    let cause =
+        "kube-apiserver did not work with its new settings, and was rolled back: --max-requests-inflight cannot be negative";
     world.nodes.inner.fail_at(NodeTask::Configure, PLANES[0], "settings", cause);
     let since = world.nodes.inner.tasks().len();
     let ran = world.run(&["update", "-f", &wrong, "--yes"]).await.expect(7);
@@ -123,7 +124,7 @@ async fn lost_nodes_is_spelt_out_for_three_components() {
         "node-monitor-period: 2s",
         "nodeLeaseDurationSeconds: 20",
         "nodeStatusUpdateFrequency: 5s",
-        "default-unreachable-toleration-seconds: 60 (only for pods made afterwards)",
+        "default-unreachable-toleration-seconds: 60 (only for pods that are created afterwards)",
     ]);
     let wrong = world.spec(&with("[lost_nodes]\nnoticed_after = \"5s\"\n[kubelet]\nnodeStatusUpdateFrequency = \"1s\""));
     let _ =

@@ -171,7 +171,7 @@ async fn a_bundle_that_is_not_here_is_told_before_a_machine_is_made() {
     let bob = Person::new(&world, KEY);
     bob.lacks("bundle/VERSION");
     bob.has("clusters/demo.toml", &more());
-    let _ = bob.types(&["update", "-f", "SPEC", "--yes"]).await.expect(5).says(&["no machine can be made", "--bundle DIR"]);
+    let _ = bob.types(&["update", "-f", "SPEC", "--yes"]).await.expect(5).says(&["no machine can be set up", "--bundle DIR"]);
     assert_eq!(world.cloud.snapshot(), before);
     let elsewhere = bob.at("elsewhere");
     bob.has("elsewhere/VERSION", "v1.34.2\n");

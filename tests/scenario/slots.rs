@@ -53,7 +53,7 @@ async fn a_machine_counts_for_its_own_group_only() {
     assert!(edge.contains("- web-us-east-1a-us-east-1a-2"), "{shown}");
     let plan = Document::read(world.run(&["update", "-f", &fewer, "-o", "json"]).await.expect(0).out.as_bytes()).unwrap().plan;
     let drain = plan.actions.iter().find(|action| action.id.starts_with("drain ")).unwrap();
-    assert!(drain.details.iter().any(|line| line.contains("budgets")), "{drain:#?}");
+    assert!(drain.details.iter().any(|line| line.contains("PodDisruptionBudgets")), "{drain:#?}");
     let _ = world.run(&["update", "-f", &fewer, "--yes"]).await.expect(0);
     let _ = world.settled().await;
 

@@ -58,12 +58,12 @@ async fn a_run_that_stopped_a_lock_that_is_held_and_calls_without_an_answer() {
     }
     // Killed: its lock is still there, and looks alive for a while.
     let (ran, json) = look(&world, 0).await;
-    let _ = ran.says(&["is under way", "lock held by ops@build-7", "2 without an answer (RunInstances instance/"]);
+    let _ = ran.says(&["is in progress", "lock held by ops@build-7", "2 without an answer (RunInstances instance/"]);
     assert_eq!(json["interrupted"], false);
     let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
     let (ran, json) = look(&world, 0).await;
     let sentence = "resumes it.";
-    let ran = ran.says(&["An earlier run by ops@build-7 (create -f", "did not come to its end", sentence, "never applied"]);
+    let ran = ran.says(&["An earlier run by ops@build-7 (create -f", "did not finish", sentence, "never applied"]);
     let _ = ran.says(&[&format!("`kubewright update {NAME} --yes`"), "Next: kubewright update"]);
     assert_eq!(json["interrupted"], true);
     // Both were announced together.

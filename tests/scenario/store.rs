@@ -62,8 +62,8 @@ async fn a_state_that_is_damaged_newer_or_of_another_cluster_is_refused_by_every
     let other = std::fs::read(folder.join("prod.k8s.example.com/state.json")).unwrap();
     assert!(edited != text && newer != text);
     let cases: [(&str, &[u8], &str); 6] = [
-        ("empty", b"", "cut short"),
-        ("truncated", half, "cut short"),
+        ("empty", b"", "truncated"),
+        ("truncated", half, "truncated"),
         ("edited by hand", edited.as_bytes(), "edited by hand or damaged"),
         ("newer", newer.as_bytes(), "newer kubewright"),
         ("another cluster's", &other, "prod.k8s.example.com"),
@@ -210,7 +210,7 @@ async fn a_store_in_which_another_program_keeps_something_is_left_alone() {
         ("pki/private/ca.key", "secret", "is not kubewright's"),
         ("spec.toml", spec_of_another, "is not kubewright's"),
         ("state.json", "{\"version\": 4, \"terraform_version\": \"1.10.0\", \"serial\": 7}", "cannot be used"),
-        ("lock.json", "{\"ID\": \"6e2e\"}", "no lock of this kubewright"),
+        ("lock.json", "{\"ID\": \"6e2e\"}", "not a lock of this kubewright"),
     ] {
         let world = World::on_disk();
         let path = world.folder().join(NAME).join(name);
@@ -228,7 +228,7 @@ async fn a_store_in_which_another_program_keeps_something_is_left_alone() {
     let world = World::on_disk();
     write(&world.folder().join("terraform.tfstate"), b"{}");
     let ran = world.run(&["create", "-f", &world.spec(SMALL), "--yes"]).await.expect(0);
-    let _ = ran.says(&["also holds what is not kubewright's, for example terraform.tfstate", "/kubewright"]);
+    let _ = ran.says(&["also holds objects that are not kubewright's, for example terraform.tfstate", "/kubewright"]);
     let _ = world.run(&["delete", "cluster", NAME, "--purge", "--yes"]).await.expect(0);
     assert_eq!(world.dump().await.into_keys().collect::<Vec<_>>(), ["terraform.tfstate"]);
 }

@@ -54,7 +54,7 @@ async fn validate_checks_the_name_that_users_take() {
     let world = World::of(SMALL).await;
     let instance = world.instance("control-plane-us-east-1a-1");
     world.cloud.edit(|account| account.instances.get_mut(&instance).unwrap().seen.public_address = Some("198.51.100.99".into()));
-    let _ = world.run(&["validate"]).await.expect(1).says(&[&format!("api.{NAME} leads to"), "kubewright update"]);
+    let _ = world.run(&["validate"]).await.expect(1).says(&[&format!("api.{NAME} resolves to"), "kubewright update"]);
     let _ = world.run(&["update", "--yes"]).await.expect(0);
     let _ = world.run(&["validate"]).await.expect(0);
 }

@@ -146,7 +146,7 @@ async fn a_machine_whose_upgrade_fails_stops_it_and_is_named() {
         let slot = if task == NodeTask::UpgradeFirst { first_of(&world).await } else { slot.to_owned() };
         world.nodes.inner.fail_at(task, &slot, "upgrade", "the static pod of kube-apiserver did not restart");
         let ran = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(7);
-        let _ = ran.says(&["Blocked after", &slot, "did not restart", "goes on where this run stopped"]);
+        let _ = ran.says(&["Blocked after", &slot, "did not restart", "continues where this run stopped"]);
         assert!(world.state().nodes[&slot].cordoned);
         let _ = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0);
         assert_upgraded(&world, "1.35.12", &slot).await;
@@ -160,7 +160,7 @@ async fn a_machine_that_the_version_does_not_suit_is_named_before_anything_is_to
     world.nodes.inner.fail_at(NodeTask::Fetch, slot, "facts", "cgroup v1: the kubelet of Kubernetes 1.35 refuses it");
     let begun = world.nodes.inner.asked().len();
     let ran = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(7);
-    let _ = ran.says(&["Blocked after", slot, "cannot be upgraded: cgroup v1", "goes on where this run stopped"]);
+    let _ = ran.says(&["Blocked after", slot, "cannot be upgraded: cgroup v1", "continues where this run stopped"]);
     let asked = world.nodes.inner.asked().split_off(begun);
     assert!(asked.iter().all(|asked| asked.task == NodeTask::Fetch), "{asked:?}");
     assert_eq!(asked.len(), world.state().nodes.len(), "all of them are looked at, so that all are named at once");
@@ -224,7 +224,7 @@ async fn what_cannot_be_is_refused_before_anything_is_touched() {
             .run(&args)
             .await
             .expect(5)
-            .says(&["Kubernetes 1.35.12 knows no flag --pod-infra-container-image of kubelet", "instance group nodes"]);
+            .says(&["Kubernetes 1.35.12 has no flag --pod-infra-container-image of kubelet", "instance group nodes"]);
     }
     assert_eq!(world.state().model.kubernetes, version("1.34.2"));
 }

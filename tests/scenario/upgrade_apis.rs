@@ -25,7 +25,7 @@ async fn an_api_that_clients_ask_for_keeps_the_hop_that_takes_it_away_from_being
         .run(&["upgrade", "--to", "1.35.12"])
         .await
         .expect(0)
-        .says(&["No API that is to go was asked for since the youngest API server started"]);
+        .says(&["No API that will be removed has been called since the newest API server started"]);
     for plane in &PLANES[1..] {
         world.nodes.inner.answer(Query::Deprecated, plane, Ok(&told("1.36", "evictions")));
     }
@@ -33,7 +33,7 @@ async fn an_api_that_clients_ask_for_keeps_the_hop_that_takes_it_away_from_being
     let says = ["policy/v1beta1 evictions", PLANES[1], PLANES[2], "old-tool/v1 as jane"];
     // Served by all versions on the way: a note.
     let ran = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&says);
-    let ran = ran.says(&["Deprecated:", "not served from 1.36 on"]).silent_about("Blocked");
+    let ran = ran.says(&["Deprecated:", "removed in 1.36"]).silent_about("Blocked");
     assert!(!ran.out.contains('\u{1b}'), "{ran}");
     for force in [false, true] {
         let args: Vec<&str> = ["upgrade", "--to", "1.36.3"].into_iter().chain(force.then_some("--force")).collect();
@@ -43,7 +43,7 @@ async fn an_api_that_clients_ask_for_keeps_the_hop_that_takes_it_away_from_being
             false => {
                 ran.says(&["Blocked: clients use what Kubernetes 1.36 does not serve", "--force", "/var/log/kubernetes/audit"])
             }
-            true => ran.says(&["! policy/v1beta1 evictions is not served any more"]).silent_about("Blocked"),
+            true => ran.says(&["! policy/v1beta1 evictions is removed"]).silent_about("Blocked"),
         };
         let args: Vec<&str> = args.into_iter().chain(["-o", "json"]).collect();
         let json = world.run(&args).await;
@@ -78,8 +78,10 @@ async fn what_no_version_is_known_to_remove_blocks_nothing() {
     for plane in PLANES {
         world.nodes.inner.answer(Query::Deprecated, plane, Ok(&told("", "endpoints")));
     }
-    let says =
-        ["No API that is to go was asked for", "Deprecated, with no version named that does without: policy/v1beta1 endpoints."];
+    let says = [
+        "No API that will be removed has been called",
+        "Deprecated, with no removal version announced: policy/v1beta1 endpoints.",
+    ];
     let _ = world.run(&["upgrade", "--to", "1.37.0"]).await.expect(0).says(&says);
 }
 
@@ -91,7 +93,7 @@ async fn a_hop_that_was_begun_is_finished_whoever_asks() {
     for plane in PLANES {
         world.nodes.inner.answer(Query::Deprecated, plane, Ok(&told("1.35", "evictions")));
     }
-    let begun = ["what is left of the upgrade to 1.35.12", "! policy/v1beta1 evictions is not served any more"];
+    let begun = ["what is left of the upgrade to 1.35.12", "! policy/v1beta1 evictions is removed"];
     let _ = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&begun);
     let _ = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0).says(&["Upgraded to 1.35.12"]);
 }
@@ -101,10 +103,8 @@ async fn an_api_server_that_does_not_tell_is_named_and_stops_nothing() {
     for said in [Err("connection refused"), Ok("Not Found\u{1b}[2J"), Ok("")] {
         let world = World::of(&HA).await;
         world.nodes.inner.answer(Query::Deprecated, PLANES[1], said);
-        let says = [
-            "control-plane-us-east-1b-1 does not tell which deprecated APIs it was asked for",
-            said.err().unwrap_or("its metrics"),
-        ];
+        let says =
+            ["control-plane-us-east-1b-1 does not report which deprecated APIs were called", said.err().unwrap_or("its metrics")];
         let _ = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&says).says(&["Estimated"]);
         let json = world.run(&["upgrade", "--to", "1.35.12", "-o", "json"]).await.expect(0);
         let json: serde_json::Value = serde_json::from_str(&json.out).unwrap();

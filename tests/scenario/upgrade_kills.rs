@@ -34,10 +34,10 @@ async fn an_upgrade_that_is_killed_at_any_task_is_finished_by_the_next() {
             if n == tasks / 2 {
                 // Nothing else may take it from here.
                 for args in [&["update"][..], &["rolling-update"]] {
-                    let _ = world.run(args).await.expect(5).says(&["is under way", "kubewright upgrade"]);
+                    let _ = world.run(args).await.expect(5).says(&["is in progress", "kubewright upgrade"]);
                 }
                 let lower = world.run(&["upgrade", "--to", "1.34.2"]).await.expect(5);
-                let _ = lower.says(&["an upgrade to 1.35.12 is under way"]);
+                let _ = lower.says(&["an upgrade to 1.35.12 is in progress"]);
                 let _ =
                     world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&["what is left of the upgrade to 1.35.12"]);
             }
@@ -80,7 +80,7 @@ async fn an_interrupt_ends_the_step_and_the_next_run_goes_on() {
         ran = world.run(&["upgrade", "--to", "1.35.12", "--yes"]) => ran,
         () = interrupt => unreachable!(),
     };
-    let _ = ran.expect(130).says(&["Stopped after", "goes on where this run stopped"]);
+    let _ = ran.expect(130).says(&["Stopped after", "continues where this run stopped"]);
     assert!(world.nodes.inner.asked().iter().all(|asked| asked.succeeded.is_some()));
     let _ = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0);
     assert_upgraded(&world, "1.35.12", "after an interrupt").await;

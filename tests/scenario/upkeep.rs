@@ -43,7 +43,7 @@ async fn a_machine_that_cannot_be_maintained_fails_no_update_and_is_asked_again_
         world.nodes.inner.fail_at(NodeTask::Maintain, slot, "ssh", "the agent holds no such key");
     }
     let ran = world.run(&["update", "--yes"]).await.expect(0);
-    let _ = ran.says(&["Put off until the next update: maintaining node", "and 1 more (the agent holds no such key)"]);
+    let _ = ran.says(&["Postponed until the next update: maintaining node", "and 1 more (the agent holds no such key)"]);
     assert!(!world.state().last_run.unwrap().command.is_empty() && world.state().last_run.unwrap().finished);
     let since = world.nodes.inner.tasks().len();
     assert_eq!(maintained(&world, 0).len(), all);

@@ -45,7 +45,7 @@ async fn what_is_older_than_recommended_or_untested_is_told_and_hinders_nobody()
     for (version, says, not) in [
         (
             "1.34.2",
-            &["Calico, the default pod network, has not run", "Flannel has"][..],
+            &["Calico, the default pod network, has not run", "Flannel and Cilium have"][..],
             &["containerd", "release of Calico"][..],
         ),
         (
@@ -108,7 +108,7 @@ async fn a_flag_or_gate_that_a_component_does_not_know_is_refused_before_it_coul
         let world = World::new();
         let untouched = world.everything().await;
         let args = ["create", "cluster", "-f", &world.spec(&text), "--yes"];
-        let _ = world.run(&args).await.expect(5).says(&[what, "correct it, or leave it out"]);
+        let _ = world.run(&args).await.expect(5).says(&[what, "correct it, or remove it"]);
         assert_eq!(world.everything().await, untouched, "{what}");
         let wrong = [
             "goaway-chanse",
@@ -128,7 +128,7 @@ async fn a_flag_or_gate_that_a_component_does_not_know_is_refused_before_it_coul
     let text = SMALL.replace("1.34.2", "1.36.3") + "[etcd]\nextra_args = { experimental-compaction-batch-limit = \"9\" }\n";
     let world = World::of(&text).await;
     for yes in [&[][..], &["--yes"]] {
-        let says = ["Kubernetes 1.37.0 knows no flag --experimental-compaction-batch-limit of etcd, and [etcd] sets it"];
+        let says = ["Kubernetes 1.37.0 has no flag --experimental-compaction-batch-limit of etcd, and [etcd] sets it"];
         let _ = world.run(&[&["upgrade", "--to", "1.37.0"], yes].concat()).await.expect(5).says(&says);
     }
 }

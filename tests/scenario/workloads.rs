@@ -162,7 +162,7 @@ async fn volumes_are_listed_and_kept_and_go_on_their_flag_but_never_those_of_an_
         .run(&DELETE[..3])
         .await
         .expect(0)
-        .says(&["of shop/web", "20 GiB of claim shop/first", "--volumes"])
+        .says(&["of shop/web", "20 GiB of PVC shop/first", "--volumes"])
         .silent_about("in the way");
     let _ = world.run(&DELETE).await.expect(0).says(&["0 remain", "aws ec2 delete-volume --volume-id vol-first"]);
     let kept = world.cloud.snapshot();

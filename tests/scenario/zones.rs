@@ -113,7 +113,7 @@ async fn a_delete_leaves_a_zone_its_last_vpc() {
             world.cloud.fail(When::Every("DisassociateVPCFromHostedZone".into()), last);
         }
         let ran = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
-        assert_eq!(ran.out.contains("a private zone keeps its last VPC"), told, "{ran}");
+        assert_eq!(ran.out.contains("a private zone keeps its last"), told, "{ran}");
         assert!(vpcs_of(&world, &zones[0]).contains(&vpc));
     }
 }
@@ -197,7 +197,7 @@ async fn a_zone_that_cannot_hold_the_names_is_refused_by_its_id_as_well() {
     let (world, _) = with_zones(&[false]);
     let other = world.cloud.plant_zone("example.org", false);
     let cases = [
-        (other.as_str(), "demo.k8s.example.com does not lie in hosted zone"),
+        (other.as_str(), "demo.k8s.example.com is not in hosted zone"),
         ("Z0123456789", "hosted zone Z0123456789 does not exist in this account"),
     ];
     for (zone, what) in cases {
@@ -260,7 +260,7 @@ async fn where_the_name_is_not_found_a_kubeconfig_leads_to_the_address() {
     let resource = format!("instance/{slot}").parse::<ResourceId>().unwrap();
     let address = world.state().resources[&resource].public_address.clone().unwrap();
     let said = flat(&captured.err.text());
-    assert!(said.contains(&format!("api.{NAME} cannot be found from here")) && said.contains(slot), "{said}");
+    assert!(said.contains(&format!("api.{NAME} does not resolve from here")) && said.contains(slot), "{said}");
     let text = std::fs::read_to_string(&file).unwrap();
     for part in [format!("server: https://{address}:6443"), format!("tls-server-name: api.{NAME}")] {
         assert!(text.contains(&part), "{part}");

@@ -16,7 +16,7 @@ async fn what_ends_before_it_runs_is_made_again_when_that_is_asked_for() {
     let _ = world.run(&["create", "-f", &world.spec(SMALL), "--yes"]).await.expect(1).says(&[REASON, &again]);
     let before = made(&world);
     for args in [&["update"][..], &["update", "--yes"], &["create", "-f", &world.spec(SMALL), "--yes"]] {
-        let _ = world.run(args).await.expect(5).says(&["AWS ended", REASON, &again]);
+        let _ = world.run(args).await.expect(5).says(&["AWS terminated", REASON, &again]);
     }
     assert_eq!(made(&world), before);
 

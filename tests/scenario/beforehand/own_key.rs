@@ -114,25 +114,25 @@ async fn a_key_that_opens_no_machine_is_told_by_a_dry_run_and_refused_before_any
     std::fs::create_dir(path("folder")).unwrap();
     for (private, says) in [
         (Some("nothing"), "there is no such file"),
-        (Some("stranger"), "is not that of ssh.public_key (SHA256:"),
+        (Some("stranger"), "does not match ssh.public_key (SHA256:"),
         (Some("words"), "not a private key"),
         (Some("locked"), "KUBEWRIGHT_SSH_PASSPHRASE"),
-        (Some("folder"), "it is a folder"),
+        (Some("folder"), "it is a directory"),
         // There is none, or it has other keys.
         (None, "agent"),
     ] {
         let file = world.spec(&spec(&public, private.map(path).as_deref()));
         let before = world.everything().await;
         let ran = typed(&world, &["create", "-f", &file]).await.expect(0);
-        let _ = ran.says(&["warning: nobody gets into the machines from here", says, "--yes is refused", "To apply:"]);
+        let _ = ran.says(&["warning: the machines cannot be logged in to from here", says, "--yes is refused", "To apply:"]);
         let ran = typed(&world, &["create", "-f", &file, "--yes"]).await.expect(5);
-        let _ = ran.says(&["nobody gets into the machines from here", says, "mend that on this machine"]);
+        let _ = ran.says(&["the machines cannot be logged in to from here", says, "fix that on this machine"]);
         assert_eq!(world.everything().await, before, "{private:?}");
     }
     assert_eq!(changes(&world.cloud.log()), Vec::<String>::new());
 
     let file = world.spec(&spec(&public, Some(&path("own"))));
-    let _ = typed(&world, &["create", "-f", &file]).await.expect(0).silent_about("nobody gets into");
+    let _ = typed(&world, &["create", "-f", &file]).await.expect(0).silent_about("cannot be logged in to");
     let _ = typed(&world, &["create", "-f", &file, "--yes"]).await.expect(0);
 }
 
@@ -148,9 +148,12 @@ async fn without_a_key_everything_is_done_that_needs_none() {
     // A firewall rule is no work on a machine.
     let access = "access = [\"203.0.113.0/24\"]\n\n[[instance_group]]";
     let rule = edit(&text, access, &access.replace("203.0.113.0", "198.51.100.0"));
-    let _ = typed(&world, &["update", "-f", &world.spec(&rule), "--yes"]).await.expect(0).silent_about("nobody gets into");
+    let _ = typed(&world, &["update", "-f", &world.spec(&rule), "--yes"]).await.expect(0).silent_about("cannot be logged in to");
     let label = format!("{rule}labels = {{ tier = \"a\" }}\n");
-    let _ = typed(&world, &["update", "-f", &world.spec(&label)]).await.expect(0).says(&["warning: nobody gets into"]);
+    let _ = typed(&world, &["update", "-f", &world.spec(&label)])
+        .await
+        .expect(0)
+        .says(&["warning: the machines cannot be logged in to"]);
     let before = world.everything().await;
     let _ = typed(&world, &["update", "-f", &world.spec(&label), "--yes"]).await.expect(5).says(&["there is no such file"]);
     assert_eq!(world.everything().await, before);
@@ -158,10 +161,10 @@ async fn without_a_key_everything_is_done_that_needs_none() {
     // Machines that live may know the key that is here: only new ones surely do not.
     keygen(&path("own"));
     let ran = typed(&world, &["update", "-f", &world.spec(&label), "--yes"]).await.expect(0);
-    let _ = ran.says(&["warning: private key", "machines that do not know it let nobody in"]);
+    let _ = ran.says(&["warning: private key", "machines that do not have it refuse the login"]);
     let more = edit(&label, "count = 1\nmachine_type = \"t3.large\"", "count = 2\nmachine_type = \"t3.large\"");
     let _ =
-        typed(&world, &["update", "-f", &world.spec(&more), "--yes"]).await.expect(5).says(&["is not that of ssh.public_key"]);
+        typed(&world, &["update", "-f", &world.spec(&more), "--yes"]).await.expect(5).says(&["does not match ssh.public_key"]);
 }
 
 /// A run that died while it asked for a machine: to ask again may make it.
@@ -192,7 +195,7 @@ async fn without_a_key_a_roll_claims_nothing_of_the_cluster() {
     world.nodes.inner.bar(Some(cause));
     let before = world.cloud.snapshot();
     for args in [&["rolling-update"][..], &["rolling-update", "--yes"], &["upgrade", "--to", "1.35.4"]] {
-        let ran = world.run(args).await.expect(1).says(&[cause, "says nothing of the cluster", "on this machine"]);
+        let ran = world.run(args).await.expect(1).says(&[cause, "so the cluster's health is unknown", "on this machine"]);
         let _ = ran.silent_about("--force").silent_about("validate");
     }
     assert_eq!(world.cloud.snapshot(), before);

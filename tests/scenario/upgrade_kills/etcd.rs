@@ -133,7 +133,7 @@ async fn a_bundle_without_the_image_stops_the_hop_and_force_goes_on_without_it()
     assert_eq!(world.nodes.inner.asked().len(), begun, "nothing was begun");
     assert_eq!(world.state().model.kubernetes.to_string(), from);
     let forced = [&args[..], &["--force"]].concat();
-    let says = ["so its members go on from 3.5.24: members that were removed may come back"];
+    let says = ["so its members upgrade from 3.5.24: members that were removed may come back"];
     let _ = world.run(&forced).await.expect(0).says(&says).silent_about("patch etcd");
 
     // What it names is enough, and so is another patch that will do.
