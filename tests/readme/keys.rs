@@ -20,10 +20,15 @@ pub fn tables() -> Result<(), String> {
     let mut wanted = String::new();
     let mut left: BTreeSet<String> = paths(&schema);
     let mut lines = page.lines().peekable();
+    let mut has_heading = false;
     while let Some(line) = lines.next() {
+        has_heading |= line.starts_with("##");
         wanted.push_str(line);
         wanted.push('\n');
         let Some(name) = line.strip_prefix(MARK).and_then(|rest| rest.strip_suffix(" -->")) else { continue };
+        if !std::mem::take(&mut has_heading) {
+            return Err(format!("{PAGE}: the table {name} has no heading of its own"));
+        }
         while lines.next_if(|line| line.starts_with('|')).is_some() {}
         let path = if name == "the top" { "" } else { name };
         wanted.push_str(&table(&schema, path, &mut left).ok_or(format!("{PAGE}: the schema has no table {name}"))?);

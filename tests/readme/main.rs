@@ -2,6 +2,7 @@
 //!
 //! A step of the demo whose output is not in `target/demo` is not listed at all, and a line on stderr says so.
 
+mod commands;
 mod keys;
 mod page;
 mod shape;
@@ -10,8 +11,6 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use clap::CommandFactory;
-use kubewright::cli::args::Cli;
 use kubewright::cloud::permissions::{balancer_policy, iam_policy, leftovers_policy, roles_policy};
 use kubewright::cluster::{Cni, KubernetesVersion};
 use kubewright::recipe::cni::release::{HELM, HELM_BUNDLED, release};
@@ -20,13 +19,13 @@ use serde_json::Value;
 
 use page::{Shown, parts, shown};
 
-const COMMANDS: &str = "docs/commands.md";
+const EXIT_CODES: &str = "docs/troubleshooting.md";
 const NETWORKS: &str = "docs/networks.md";
 
 fn main() -> ExitCode {
     let args = Arguments::from_args();
     let mut trials = vec![
-        Trial::test("every_command_is_in_the_table", || commands().map_err(Failed::from)),
+        Trial::test("the_sections_of_the_commands_are_those_of_the_help", || commands::sections().map_err(Failed::from)),
         Trial::test("every_exit_code_is_in_the_table", || exit_codes().map_err(Failed::from)),
         Trial::test("the_tables_of_the_spec_are_those_of_the_schema", || keys::tables().map_err(Failed::from)),
         Trial::test("the_examples_of_the_spec_have_every_key_and_load", || keys::examples().map_err(Failed::from)),
@@ -154,9 +153,9 @@ fn furnish(place: &Path) {
     std::fs::write(clusters.join("mistakes.toml"), text).unwrap();
 }
 
-/// Rows of the tables of commands and exit codes, each as its cells.
+/// Rows of the page with the exit codes, each as its cells.
 fn rows() -> Vec<Vec<String>> {
-    let page = read(COMMANDS);
+    let page = read(EXIT_CODES);
     let cells = |line: &str| line.trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect();
     page.lines().filter(|line| line.starts_with("| ")).map(cells).collect()
 }
@@ -167,29 +166,7 @@ fn difference(what: &str, wanted: BTreeSet<String>, found: BTreeSet<String>) -> 
     if missing.is_empty() && surplus.is_empty() {
         return Ok(());
     }
-    Err(format!("{COMMANDS}, {what}: missing {missing:?}, not there any more {surplus:?}"))
-}
-
-fn commands() -> Result<(), String> {
-    fn leaves(path: &str, command: &clap::Command, found: &mut BTreeSet<String>) {
-        let inner: Vec<_> = command.get_subcommands().filter(|inner| inner.get_name() != "help").collect();
-        if inner.is_empty() {
-            found.insert(path.trim().to_owned());
-        }
-        for one in inner {
-            leaves(&format!("{path} {}", one.get_name()), one, found);
-        }
-    }
-    let mut wanted = BTreeSet::new();
-    leaves("", &Cli::command(), &mut wanted);
-    // Rows whose first cell begins with a verb of the program: `create cluster -f FILE` is `create`.
-    let verbs: BTreeSet<&str> = wanted.iter().filter_map(|path| path.split(' ').next()).collect();
-    let first = rows().into_iter().filter_map(|row| row.first().map(|cell| cell.trim_matches('`').to_owned()));
-    let found = first
-        .filter(|cell| cell.split(' ').next().is_some_and(|verb| verbs.contains(verb)))
-        .map(|cell| wanted.iter().find(|path| cell == **path || cell.starts_with(&format!("{path} "))).cloned().unwrap_or(cell));
-    let found = found.collect();
-    difference("commands", wanted, found)
+    Err(format!("{EXIT_CODES}, {what}: missing {missing:?}, not there any more {surplus:?}"))
 }
 
 fn exit_codes() -> Result<(), String> {
