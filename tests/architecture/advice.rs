@@ -27,7 +27,7 @@ fn harmful_advice_is_worded_in_one_place() {
 
 /// Programs that ask the machine or the cluster, and so may fail.
 const ASKS: [&str; 17] = [
-    "list_images ",
+    "list_images",
     "running_containers ",
     "kube ",
     "kubectl ",

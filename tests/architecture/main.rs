@@ -6,6 +6,7 @@ mod dependencies;
 mod documents;
 mod files;
 mod layers;
+mod vocabulary;
 mod words;
 
 use std::path::{Path, PathBuf};
