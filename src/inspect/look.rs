@@ -108,14 +108,13 @@ impl Look {
         let times = if self.kubelet_restarts > 0 { format!(" ({} restarts)", self.kubelet_restarts) } else { String::new() };
         let words = self.last_words().unwrap_or_else(|| "its log does not say why".to_owned());
         let why = cause::guess(&self.kubelet_log).map_or_else(|| words.clone(), |known| format!("{known} ({words})"));
-        let mend = Some("journalctl --unit=kubelet --lines=50".to_owned());
-        Some(Diagnostic::new(format!("the kubelet crashes{times}: {why}")).maybe_next(mend))
+        let fix = Some("journalctl --unit=kubelet --lines=50".to_owned());
+        Some(Diagnostic::new(format!("the kubelet crashes{times}: {why}")).maybe_next(fix))
     }
 
     /// The one cause, the most fundamental first; `None` if the machine looks well.
     pub fn cause(&self) -> Option<Diagnostic> {
-        let cause =
-            |what: String, mend: &str| Some(Diagnostic::new(what).maybe_next((!mend.is_empty()).then(|| mend.to_owned())));
+        let cause = |what: String, fix: &str| Some(Diagnostic::new(what).maybe_next((!fix.is_empty()).then(|| fix.to_owned())));
         if self.disk_free_kib.is_some_and(|free| free < 100 * 1024) {
             return cause(
                 format!("the disk is full: {} MiB are free on /var/lib", self.disk_free_kib.unwrap_or_default() / 1024),
@@ -176,7 +175,7 @@ mod tests {
 
     #[test]
     fn each_fault_is_told_with_what_to_type() {
-        for (good, bad, what, mend) in [
+        for (good, bad, what, fix) in [
             ("fact kubelet active", "fact kubelet inactive", "the kubelet is inactive", "systemctl start kubelet"),
             ("fact containerd active", "fact containerd inactive", "containerd is inactive", "systemctl restart containerd"),
             ("fact cni 1", "fact cni 0", "/etc/cni/net.d is empty", ""),
@@ -188,7 +187,7 @@ mod tests {
             ("kubelet_config yes", "kubelet_config no", "has not joined", ""),
         ] {
             let cause = cause_of(good, bad).unwrap_or_else(|| panic!("{bad}"));
-            assert!(cause.what.contains(what) && cause.next.unwrap_or_default().contains(mend), "{bad}: {}", cause.what);
+            assert!(cause.what.contains(what) && cause.next.unwrap_or_default().contains(fix), "{bad}: {}", cause.what);
         }
     }
 

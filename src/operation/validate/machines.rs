@@ -29,16 +29,16 @@ impl Examination<'_> {
         };
         let asked: Vec<_> = rows.iter().filter(|row| doubtful(row)).cloned().map(one).collect();
         let found: Vec<_> = futures::stream::iter(asked).buffer_unordered(self.env.node_limit.max(1)).collect().await;
-        let mut mends = BTreeMap::new();
+        let mut fixes = BTreeMap::new();
         for (slot, look, cause) in found {
             let Some(row) = rows.iter_mut().find(|row| row.slot == slot) else { continue };
             row.look = look;
             if let Some(cause) = cause {
                 row.cause = Some(cause.what);
-                mends.insert(slot, cause.next);
+                fixes.insert(slot, cause.next);
             }
         }
-        mends
+        fixes
     }
 
     /// Why a node does not work: what AWS says of its instance, then what its machine says of itself.
@@ -71,7 +71,7 @@ impl Examination<'_> {
         let network = findings::network(self.state.model.network.cni);
         let cause = look.cause().map(|cause| {
             let next = match (&cause.next, network) {
-                (Some(mend), _) => Some(row.on(mend)),
+                (Some(fix), _) => Some(row.on(fix)),
                 (None, _) if look.has_expired() => Some(format!("kubewright certs renew {} --yes", self.state.cluster)),
                 (None, _) if !look.joined => update,
                 (None, Some((namespace, name))) => Some(format!("kubectl -n {namespace} rollout restart daemonset/{name}")),

@@ -198,11 +198,11 @@ impl Examination<'_> {
             vitals = rest.map(|text| Vitals::parse(&text)).unwrap_or_default();
         }
         let waiting = rows.iter().filter(|row| self.waits_for_network(row)).count();
-        let mends = self.look_at(&mut rows, &silent, &vitals).await;
+        let fixes = self.look_at(&mut rows, &silent, &vitals).await;
         for (slot, error) in &silent {
             let row = rows.iter().find(|row| row.slot == *slot);
             let why = row.and_then(|row| row.cause.clone()).unwrap_or_else(|| error.clone());
-            let next = mends.get(slot).cloned().flatten();
+            let next = fixes.get(slot).cloned().flatten();
             let is = if unasked.contains_key(slot) { "could not be queried" } else { "does not answer" };
             problems.push(Diagnostic::new(format!("the API server of {slot} {is}: {why}")).maybe_next(next));
         }
@@ -214,7 +214,7 @@ impl Examination<'_> {
         problems.extend(self.ways(&serving).await);
         let asked = answering.first().cloned().unwrap_or_default();
         if !asked.is_empty() {
-            problems.extend(rows.iter().filter_map(|row| self.of_node(row, &silent, &mends)));
+            problems.extend(rows.iter().filter_map(|row| self.of_node(row, &silent, &fixes)));
             // Without a network nothing but kubeadm's own pods runs.
             if waiting == 0 {
                 let seen = Seen {
@@ -277,13 +277,13 @@ impl Examination<'_> {
         &self,
         row: &NodeRow,
         silent: &[(String, String)],
-        mends: &BTreeMap<String, Option<String>>,
+        fixes: &BTreeMap<String, Option<String>>,
     ) -> Option<Diagnostic> {
         // Its API server is told already, for the same reason.
         if self.waits_for_network(row) || silent.iter().any(|(slot, _)| *slot == row.slot) {
             return None;
         }
-        let next = mends.get(&row.slot).cloned().flatten();
+        let next = fixes.get(&row.slot).cloned().flatten();
         let why = row.cause.as_ref().unwrap_or(&row.message);
         let what = match (row.ready, &row.cause) {
             (true, None) => return None,

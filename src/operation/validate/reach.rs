@@ -92,12 +92,12 @@ impl Examination<'_> {
         if model.api.load_balancer.is_none() {
             return vec![];
         }
-        let mend = |what: String| Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name));
+        let fix = |what: String| Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name));
         let mut values =
             self.observed.records.iter().filter(|record| record.name == model.api_name()).flat_map(|one| &one.values);
         let is_named = values.any(|value| self.observed.load_balancers.iter().any(|one| one.dns_name == *value));
         let Some(group) = self.observed.behind_balancer().filter(|_| is_named) else {
-            return vec![mend(format!(
+            return vec![fix(format!(
                 "{} does not point to a load balancer in front of the control-plane nodes",
                 model.api_name()
             ))];
@@ -105,7 +105,7 @@ impl Examination<'_> {
         let each = answering.iter().filter_map(|slot| {
             let instance = &self.state.nodes.get(slot)?.instance;
             match group.targets.iter().find(|target| target.instance == *instance) {
-                None => Some(mend(format!("{slot} is not a target of the load balancer"))),
+                None => Some(fix(format!("{slot} is not a target of the load balancer"))),
                 Some(target) => {
                     Some(Diagnostic::new(format!("the load balancer sends nothing to {slot}: {}", target.unwell.as_ref()?)))
                 }
