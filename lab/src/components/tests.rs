@@ -123,9 +123,9 @@ fn a_release_has_the_programs_of_the_module() {
 
 #[test]
 fn kubeadm_says_what_a_version_stands_on() {
-    let images = "registry.k8s.io/kube-proxy:v1.33.1\nregistry.k8s.io/coredns/coredns:v1.12.0\nregistry.k8s.io/etcd:3.5.21-0\n";
+    let images = "registry.k8s.io/kube-proxy:v1.33.1\nregistry.k8s.io/coredns/coredns:v1.12.0\nregistry.k8s.io/etcd:3.5.20-0\n";
     let [etcd, coredns] = below_of(images).unwrap();
-    assert_eq!((etcd.version.as_str(), coredns.version.as_str()), ("3.5.21", "1.12.0"));
+    assert_eq!((etcd.version.as_str(), coredns.version.as_str()), ("3.5.20", "1.12.0"));
     assert!(etcd.module.is_none() && etcd.release.is_some());
     let [etcd, coredns] = below_of("a/etcd:3.6.5-0\na/coredns:v1.12.1\n").unwrap();
     assert!(etcd.module.is_some() && coredns.module.is_some(), "the lab has modules of these");
