@@ -17,10 +17,11 @@ docker-registry serve registry.yml >registry.log 2>&1 &
 trap 'kill $!' EXIT
 curl --silent --retry 20 --retry-connrefused --retry-delay 1 "http://$registry/v2/" >/dev/null
 
-export CONTAINERS_REGISTRIES_CONF=$PWD/registries.conf
+export HOME=$PWD
+mkdir -p .config/containers
 for host in registry.k8s.io ghcr.io; do
   printf '[[registry]]\nprefix = "%s"\nlocation = "%s/%s"\ninsecure = true\n' $host $registry $host
-done >"$CONTAINERS_REGISTRIES_CONF"
+done >.config/containers/registries.conf
 for archive in "$bundle"/images/*.tar; do
   for image in $(tar -xOf "$archive" manifest.json | python3 -c 'import json, sys; print(*json.load(sys.stdin)[0]["RepoTags"])'); do
     skopeo copy --quiet --dest-tls-verify=false "docker-archive:$archive" "docker://$registry/$image"
