@@ -58,7 +58,7 @@ pub enum OperationError {
     Unsettled(Failure),
     #[error("the machines of {cluster} are unreachable from here, so the cluster's health is unknown: {why}")]
     Blind { cluster: String, why: String },
-    #[error("cluster {cluster} has no etcd that a snapshot could be taken of: none of its members answers")]
+    #[error("cluster {cluster} cannot be backed up: none of its etcd members responds")]
     NoEtcd { cluster: String },
     #[error("cluster {cluster} has no snapshot {id}{}", list(known))]
     UnknownSnapshot { cluster: String, id: String, known: Vec<String> },
@@ -133,7 +133,7 @@ impl OperationError {
             Self::OtherAccount { expected, .. } => format!("use credentials of account {expected} (AWS_PROFILE)"),
             Self::OtherCluster { name, .. } => {
                 format!(
-                    "choose another name; if its state is lost:  kubewright recover {name} -f FILE; if nobody needs it any more:  \
+                    "choose another name; if its state is lost:  kubewright recover {name} -f FILE; if it is no longer needed:  \
                      kubewright delete cluster {name}"
                 )
             }
@@ -143,13 +143,13 @@ impl OperationError {
                 format!("restore {location}/secrets from a backup or from an older version of the bucket's objects")
             }
             Self::Protected(_) => "set prevent_destroy = false in the spec, then kubewright update -f FILE --yes".into(),
-            Self::NoPlan { .. } => "make it again, with --plan-out".into(),
+            Self::NoPlan { .. } => "save a new plan with --plan-out".into(),
             Self::PlanMoved { again, .. } => again.clone(),
             Self::NotSettled { cluster, .. } => format!("kubewright update {cluster} --yes"),
             Self::NotApplied { cluster, .. } => format!("kubewright update {cluster} --yes"),
             Self::NoWay { cluster, to, why } => match why {
-                NoWay::Downgrade { from, .. } => format!("name a version from {from} on"),
-                NoWay::Unknown { .. } => "kubewright version says which this is; a newer one may know more".into(),
+                NoWay::Downgrade { from, .. } => format!("name {from} or a later version"),
+                NoWay::Unknown { .. } => "a newer kubewright may support it; kubewright version shows this one".into(),
                 NoWay::UnderWay(version) => format!("kubewright upgrade {cluster} --to {version} --yes"),
                 NoWay::NoBundle(version) => {
                     format!(

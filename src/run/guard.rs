@@ -84,7 +84,7 @@ fn untouched(slot: &str, error: &StoreError) -> NodeError {
         stderr: vec![],
         log: vec![],
         cause: error.to_string().replace('\n', ";"),
-        left: "nothing was done on it by this task".into(),
+        left: "this task changed nothing on it".into(),
         retryable: !matches!(error, StoreError::LockBroken { .. }),
         here: false,
         seconds: 0,

@@ -107,7 +107,7 @@ pub(crate) async fn unless_stopped<T>(
 ) -> Result<T, OperationError> {
     tokio::select! {
         read = reading => read,
-        () = stop.cancelled() => Err(OperationError::Interrupted("stopped before anything was begun; nothing was changed".into())),
+        () = stop.cancelled() => Err(OperationError::Interrupted("stopped before any work started; nothing was changed".into())),
     }
 }
 

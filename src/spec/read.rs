@@ -51,7 +51,7 @@ impl<T: Text> Read for T {
         let parsed = match text.chars().find(|c| crate::clean::is_unfit(*c)).filter(|_| !private) {
             Some(c) => Err(Fault::new(
                 Code::ControlCharacter,
-                format!("`{key}` holds the character U+{:04X}, which cannot be seen", u32::from(c)),
+                format!("`{key}` holds the character U+{:04X}, which is invisible", u32::from(c)),
             )),
             None => T::parse(text),
         };
@@ -297,7 +297,7 @@ fn unknown_key(name: &str, keys: &'static [Key], table: &DeTable<'_>) -> Fault {
     if let Some(meant) = nearest(name, here()).or_else(|| translated(name).filter(|meant| here().any(|known| known == *meant))) {
         let fault = fault(format!("; did you mean `{meant}`?"));
         // Two of them would be one too many.
-        return if table.contains_key(meant) { fault.help("that is there already: remove this one") } else { fault };
+        return if table.contains_key(meant) { fault.help("that key is already set: remove this one") } else { fault };
     }
     if let Some((home, meant)) = file::elsewhere(name) {
         let verb = if meant == name { "it belongs".to_owned() } else { format!("did you mean `{meant}`, which belongs") };

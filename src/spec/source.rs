@@ -118,7 +118,7 @@ fn explain(text: &str, error: &toml::de::Error) -> (Span, Fault, bool) {
             Some((span, fault)) => return (span, fault, true),
             None if message.starts_with("string values must be quoted") => fault("the value is missing after `=`".into()),
             None if text.get(span.start..).is_some_and(|rest| rest.starts_with("```")) => {
-                fault("this line is of Markdown, not of the spec".into()).help("delete it")
+                fault("this line is Markdown, not TOML".into()).help("delete it")
             }
             None => fault(format!("not TOML: {message}")),
         },

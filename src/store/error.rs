@@ -93,7 +93,7 @@ impl StoreError {
         let place = |key: &str| if key.is_empty() { location.to_owned() } else { format!("{location}/{key}") };
         match error {
             ObjectError::Conflict { key } => {
-                Self::NoAnswer { location: place(&key), message: "it is being changed by others all the time".into() }
+                Self::NoAnswer { location: place(&key), message: "other runs keep changing it".into() }
             }
             ObjectError::Ambiguous { key, message } => Self::NoAnswer { location: place(&key), message },
             ObjectError::Denied { key, message } => Self::Denied { location: place(&key), message },
@@ -111,7 +111,7 @@ impl StoreError {
             Self::Denied { .. } => "the state store refuses access".into(),
             Self::Failed { .. } => "the state store cannot be used".into(),
             Self::State { cluster, .. } => format!("the state of {cluster} cannot be used"),
-            Self::Foreign { cluster, .. } => format!("what is in the place of {cluster} is not kubewright's"),
+            Self::Foreign { cluster, .. } => format!("the files at the location of {cluster} do not belong to kubewright"),
             Self::Name { name, what } => format!("`{name}` cannot be the name of a {what}"),
             Self::NoRevision { cluster, number, .. } => format!("{cluster} has no revision {number}"),
         }
@@ -169,14 +169,14 @@ impl StoreError {
     pub fn next(&self) -> Option<String> {
         Some(match self {
             Self::Locked { cluster, held, .. } if !held.readable => {
-                format!("kubewright lock break {cluster}      (once you know that nobody needs it)")
+                format!("kubewright lock break {cluster}      (if you are sure that no run is active)")
             }
             Self::Locked { held, .. } if held.stale || held.gone => "run the same command again; it takes the lock over".into(),
             Self::Locked { cluster, .. } => {
                 format!("the same command with --lock-wait 10m waits for it; kubewright lock status {cluster} shows it")
             }
             Self::Lost { cluster, .. } | Self::LockBroken { cluster, .. } => {
-                format!("kubewright lock status {cluster}; when nobody works on it, run the same command again")
+                format!("kubewright lock status {cluster}; when the lock is free, run the same command again")
             }
             Self::Gone { .. } => "kubewright get clusters".into(),
             Self::NoAnswer { .. } => "run the same command again; it continues from what was recorded".into(),
@@ -189,7 +189,7 @@ impl StoreError {
                 "kubewright recover {cluster} --previous --yes      (restores the intact one; what was recorded after it \
                     is found by tags)"
             ),
-            Self::Foreign { .. } => "another --state, with a directory or a prefix of its own".into(),
+            Self::Foreign { .. } => "another --state, with a dedicated directory or prefix".into(),
             Self::State { .. } => {
                 "restore an earlier copy of that file (bucket versions, backup); nothing was changed, and nothing is \
                     lost in the account"

@@ -377,7 +377,7 @@ fn failure(key: &str, error: &io::Error) -> ObjectError {
         ErrorKind::PermissionDenied => ObjectError::Denied { key, message: format!("no permission ({error})") },
         ErrorKind::ReadOnlyFilesystem => ObjectError::Denied { key, message: format!("read-only ({error})") },
         ErrorKind::StorageFull => ObjectError::Failed { key, message: format!("disk full ({error})") },
-        ErrorKind::QuotaExceeded => ObjectError::Failed { key, message: format!("disk quota used up ({error})") },
+        ErrorKind::QuotaExceeded => ObjectError::Failed { key, message: format!("disk quota exceeded ({error})") },
         _ => ObjectError::Failed { key, message: error.to_string() },
     }
 }

@@ -36,7 +36,7 @@ impl FromStr for Location {
                 "" => wrong("it is empty", FORMS),
                 _ if text.starts_with("file:") || text.starts_with("s3:") => wrong("`://` is missing", FORMS),
                 _ if text.chars().any(char::is_control) => wrong("it has control characters", FORMS),
-                _ => wrong("it does not say which kind", &format!("file://{text} for a directory or s3://{text} for a bucket")),
+                _ => wrong("it has no scheme", &format!("file://{text} for a directory or s3://{text} for a bucket")),
             });
         };
         match scheme {
@@ -63,9 +63,9 @@ impl FromStr for Location {
                 Ok(Self::S3 { bucket: bucket.into(), prefix: prefix.into() })
             }
             _ if scheme.eq_ignore_ascii_case("file") || scheme.eq_ignore_ascii_case("s3") => {
-                Err(wrong("the kind is written in lower case", &format!("{}://{rest}", scheme.to_ascii_lowercase())))
+                Err(wrong("the scheme must be in lower case", &format!("{}://{rest}", scheme.to_ascii_lowercase())))
             }
-            _ => Err(wrong("there is no store of that kind", FORMS)),
+            _ => Err(wrong("this scheme is not supported", FORMS)),
         }
     }
 }

@@ -350,7 +350,7 @@ impl Hold {
                 }
             }
         }
-        Err(StoreError::NoAnswer { location: store.place(LOCK), message: "it is being changed all the time".into() })
+        Err(StoreError::NoAnswer { location: store.place(LOCK), message: "it keeps changing".into() })
     }
 
     async fn beat_on(self) {
@@ -364,7 +364,7 @@ impl Hold {
                 Err(StoreError::LockBroken { .. }) => return,
                 Err(error) => {
                     pause = AGAIN;
-                    tracing::warn!(%error, "heartbeat of the lock failed; it is tried again");
+                    tracing::warn!(%error, "the lock's heartbeat failed; retrying");
                 }
             }
         }

@@ -135,7 +135,7 @@ impl Described {
         match (snapshot.cluster == cluster, snapshot.id == id) {
             (true, true) => Ok(snapshot),
             (false, _) => Err(format!("it belongs to another cluster, {}", snapshot.cluster)),
-            (_, false) => Err(format!("it is that of another snapshot, {}", snapshot.id)),
+            (_, false) => Err(format!("it belongs to another snapshot, {}", snapshot.id)),
         }
     }
 }

@@ -24,7 +24,7 @@ const FREE: [&str; 2] = ["path/of/directory", "~/..."];
 /// All that a problem proposes; each has to do by itself.
 fn proposals(problem: &Problem) -> Vec<Proposal> {
     let (message, help) = (problem.message.as_str(), problem.help.clone().unwrap_or_default());
-    if help.contains("there already: remove this one") {
+    if help.contains("already set: remove this one") {
         return vec![Proposal::Without(None)];
     }
     let after = |text: &str, words: &str| text.split_once(words).map(|(_, rest)| rest.to_owned());
@@ -69,7 +69,7 @@ fn quoted(help: &str) -> Vec<Proposal> {
         let is_list = before.ends_with('[') && after.starts_with(']');
         let value = if is_list { format!("[\"{text}\"]") } else { format!("\"{text}\"") };
         let key = before.trim_end_matches('[').strip_suffix(" = ").and_then(|words| words.rsplit([' ', '`']).next());
-        let is_range = ["share from ", " to "].iter().any(|words| before.ends_with(words)) && help.contains("from \"");
+        let is_range = ["percentage from ", " to "].iter().any(|words| before.ends_with(words)) && help.contains("from \"");
         match key.map(|key| key.rsplit_once('.').unwrap_or(("", key))) {
             _ if FREE.contains(&text) || is_range || text.is_empty() => {}
             Some(("", "role")) => found.push(Proposal::Group(text.to_owned())),

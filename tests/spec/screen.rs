@@ -29,7 +29,7 @@ error: unknown key `machine-type`; did you mean `machine_type`?
 12 | machine-type = \"t3.medium\"
    | ^^^^^^^^^^^^
    |
-   = help: that is there already: remove this one
+   = help: that key is already set: remove this one
 clusters/ha.toml: 3 errors; nothing was changed
 ";
     assert_eq!(load(text).unwrap_err().render(100, false), expected);

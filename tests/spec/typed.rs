@@ -22,7 +22,7 @@ fn what_a_web_page_or_a_chat_adds_does_not_count() {
     let kept = edit(HA, NODES, &format!("{NODES}tags = {{ owner = \"Ada\u{a0}L\" }}\n"));
     assert_eq!(load(&kept).unwrap().cluster.group("nodes").unwrap().launch().unwrap().tags["owner"], "Ada\u{a0}L");
     let half = load(&format!("```toml\n{HA}")).unwrap_err();
-    assert!(half.render(100, false).contains("of Markdown"), "{}", half.render(100, false));
+    assert!(half.render(100, false).contains("is Markdown"), "{}", half.render(100, false));
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn manifest(keys: &AddonKeys, around: &Surroundings, findings: &mut Findings) ->
         let documents = super::components::yaml(&text)?;
         let objects: Vec<&Value> = documents.iter().filter(|document| !document.is_null()).collect();
         if objects.is_empty() {
-            return Err("it holds no object".into());
+            return Err("it contains no Kubernetes object".into());
         }
         objects.into_iter().try_for_each(object).map(|()| Manifest::Text(text))
     });

@@ -16,7 +16,7 @@ pub(super) fn spell_out(spec: &SpecFile, components: &mut Components, findings: 
         let seconds = at.value.0;
         if !NOTICED.contains(&seconds) {
             let fault = Fault::new(Code::Period, "`noticed_after` is not from 20 s to 30 min");
-            findings.error(&at.span, fault.help("with less, one late heartbeat takes a healthy node out of its services"));
+            findings.error(&at.span, fault.help("with less, one late heartbeat makes a healthy node NotReady"));
         }
         for (flag, value) in [("node-monitor-grace-period", seconds), ("node-monitor-period", (seconds / 8).min(5))] {
             if components.controller_manager.extra_args.insert(flag.into(), format!("{value}s")).is_some() {

@@ -122,7 +122,7 @@ fn volumes(volumes: &Option<At<List<HostPathKeys>>>, findings: &mut Findings) {
     for name in volumes.iter().flat_map(|volumes| volumes.value.values()).filter_map(|keys| keys.name.as_ref()) {
         if !seen.insert(&name.value.0) || name.value.0.starts_with("kubewright-") {
             let message = format!("the volume name `{}` is taken", name.value.0);
-            findings.error(&name.span, refused(message, "each volume of a component needs a name of its own"));
+            findings.error(&name.span, refused(message, "each volume of a component needs a unique name"));
         }
     }
 }

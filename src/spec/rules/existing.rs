@@ -14,18 +14,18 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
     let Some(vpc) = &network.vpc else {
         for list in [&network.subnets, &network.utility_subnets].into_iter().flatten() {
-            findings.error(&list.span, fault("subnets that exist need their VPC", "name it in `vpc`, or remove this"));
+            findings.error(&list.span, fault("existing subnets need their VPC", "name it in `vpc`, or remove this"));
         }
         return;
     };
     // A default stands at its table.
     let cidr = network.cidr.as_ref().map(|at| &at.span).filter(|span| **span != table.span);
     for span in cidr.into_iter().chain(network.nat.as_ref().map(|at| &at.span)) {
-        findings.error(span, fault("a VPC that exists has its own range and gateways", "remove this"));
+        findings.error(span, fault("an existing VPC has its own range and gateways", "remove this"));
     }
     if network.subnets.as_ref().is_none_or(|list| list.value.written == 0) {
         findings
-            .error(&vpc.span, fault("kubewright creates no subnets in a VPC that exists", "name one for each zone in `subnets`"));
+            .error(&vpc.span, fault("kubewright creates no subnets in an existing VPC", "name one for each zone in `subnets`"));
     }
     let mut roles = spec.instance_group.iter().flat_map(|groups| groups.value.values()).flat_map(|keys| &keys.role);
     let is_private = network.topology.as_ref().is_some_and(|at| at.value == Reach::Private);

@@ -16,10 +16,8 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     let mut names = BTreeSet::new();
     for addon in spec.addons.iter().flat_map(|list| &list.value.items) {
         if let Some(name) = addon.value.name.as_ref().filter(|name| !names.insert(&name.value.0)) {
-            findings.error(
-                &name.span,
-                fault(&format!("a second add-on is called `{}`", name.value.0), "each needs a name of its own"),
-            );
+            findings
+                .error(&name.span, fault(&format!("a second add-on is called `{}`", name.value.0), "each needs a unique name"));
         }
         source(addon, findings);
     }
@@ -37,7 +35,7 @@ fn fault(message: &str, help: &str) -> Fault {
 fn features(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Findings) {
     let is = |key: &Option<At<bool>>, value| key.as_ref().is_some_and(|at| at.value == value);
     if let Some(snapshots) = keys.volume_snapshots.as_ref().filter(|at| at.value && is(&keys.volumes, false)) {
-        findings.error(&snapshots.span, fault("snapshots of volumes need the driver", "add volumes = true"));
+        findings.error(&snapshots.span, fault("VolumeSnapshots need the EBS CSI driver", "add volumes = true"));
     }
     let groups = spec.instance_group.iter().flat_map(|groups| groups.value.values());
     for (flag, _) in groups.flat_map(|group| &group.kubelet_args).flat_map(|args| &args.value.0) {

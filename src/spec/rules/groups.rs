@@ -35,7 +35,7 @@ fn names(groups: &List<GroupKeys>, findings: &mut Findings) {
     for name in groups.values().filter_map(|keys| keys.name.as_ref()) {
         if !seen.insert(&name.value.0) {
             let fault = Fault::new(Code::DuplicateGroup, format!("a second instance group is called `{}`", name.value.0));
-            findings.error(&name.span, fault.help("each group needs a name of its own"));
+            findings.error(&name.span, fault.help("each group needs a unique name"));
         }
     }
 }
@@ -65,7 +65,7 @@ fn quorum(groups: &At<List<GroupKeys>>, role: Role, findings: &mut Findings) {
     };
     let what = if role == Role::Etcd { "etcd machine" } else { "control-plane node" };
     let count: u64 = sizes.iter().map(|size| u64::from(size.value)).sum();
-    let why = if count == 2 { "lose quorum when one fails" } else { "survive no more losses than one fewer would" };
+    let why = if count == 2 { "lose quorum when one fails" } else { "tolerate no more failures than one fewer" };
     let fault = match count {
         0 => fault(format!("there is no {what}; use 1, 3 or 5")),
         _ if role != Role::Etcd && groups.value.values().any(|keys| is(keys, Role::Etcd)) => return,

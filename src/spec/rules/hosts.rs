@@ -31,7 +31,8 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
             ];
             let twice: Vec<_> = own.into_iter().flatten().filter(|(what, text, _)| !seen.insert((*what, text.clone()))).collect();
             if let Some((what, _, span)) = twice.first() {
-                findings.error(span, fault(format!("a second host has this {what}")).help("a machine is in one group, once"));
+                findings
+                    .error(span, fault(format!("a second host has this {what}")).help("list each machine once, in one group"));
             }
             if let (Some(group), Some(name)) = (&group.name, &host.name)
                 && group.value.0.len() + name.value.0.len() >= LONGEST_SLOT

@@ -25,7 +25,7 @@ fn login(spec: &SpecFile, findings: &mut Findings) {
     if let (Some(agent), None) = (&ssh.agent, &ssh.private_key)
         && !agent.value
     {
-        let fault = Fault::new(Code::Login, "without the agent and without `private_key` there is no way to log in");
+        let fault = Fault::new(Code::Login, "without the agent and without `private_key` kubewright cannot log in");
         findings.error(&agent.span, fault.help("give private_key = \"~/.ssh/id_ed25519\", or remove `agent`"));
     }
     if let Some(private) = &ssh.private_key {
@@ -55,7 +55,8 @@ fn user(spec: &SpecFile, findings: &mut Findings) {
         })
         .collect();
     if let Some(alias) = others.iter().flatten().next() {
-        let message = format!("nobody logs in as `{}`: the login user of {} is `{}`", user.value.0, alias.as_str(), alias.user());
+        let message =
+            format!("the user `{}` is never used: the login user of {} is `{}`", user.value.0, alias.as_str(), alias.user());
         let fault = Fault::new(Code::User, message);
         findings.warning(&user.span, fault.help("remove `user`: it is for images that are given by their ids"));
     }

@@ -177,7 +177,7 @@ impl Text for Period {
 }
 
 impl Read for Amount {
-    const WANTED: &'static str = "a whole number or a share, such as 1 or \"25%\"";
+    const WANTED: &'static str = "a whole number or a percentage, such as 1 or \"25%\"";
 
     fn schema() -> Json {
         json!({ "type": ["integer", "string"], "minimum": 0 })
@@ -196,11 +196,11 @@ impl Read for Amount {
         match number.and_then(|number| number.parse().ok()) {
             Some(percent) if percent <= 100 => Some(Self::Percent(percent)),
             _ => {
-                let message = format!("{} is not an amount of machines", quoted(text));
+                let message = format!("{} is not a number of machines", quoted(text));
                 findings.error(
                     &value.span(),
                     Fault::new(Code::RollingUpdate, message)
-                        .help("write a number without quotes, or a share from \"0%\" to \"100%\""),
+                        .help("write a number without quotes, or a percentage from \"0%\" to \"100%\""),
                 );
                 None
             }

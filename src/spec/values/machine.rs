@@ -144,7 +144,7 @@ impl Text for PathText {
     fn parse(text: &str) -> Result<Self, Fault> {
         if text.contains("PRIVATE KEY-----") {
             return Err(Fault::new(Code::Login, "this is a private key itself; a spec holds no secrets")
-                .help("write the path of the key file; and regard this key as known to whoever can read the spec"));
+                .help("write the path of the key file; and treat this key as leaked"));
         }
         if text.trim().is_empty() {
             return Err(Fault::new(Code::Path, "the path is empty"));

@@ -27,7 +27,7 @@ fn dns_fault(code: Code, text: &str) -> Fault {
     let fault = |reason: String| Fault::new(code, format!("{} is not a DNS name: {reason}", quoted(text)));
     let odd = text.chars().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '.'));
     if let Some(odd) = odd {
-        return fault(format!("{} may not stand in it", quoted(&odd.to_string())))
+        return fault(format!("{} is not allowed in it", quoted(&odd.to_string())))
             .help("lower-case letters, digits, `-` and `.`, such as \"demo.k8s.example.com\"");
     }
     if text.bytes().any(|b| b.is_ascii_uppercase()) {
