@@ -372,7 +372,7 @@ async fn failure(world: &World, change: &Change, mut error: CloudError) -> Failu
             return Failure::Blocked { resource, blocker, owner };
         }
         Ok(None) => {}
-        Err(unseen) => error.message.push_str(&format!("; what holds it cannot be seen: {unseen}")),
+        Err(unseen) => error.message.push_str(&format!("; its owner cannot be looked up:  {unseen}")),
     }
     Failure::Cloud(error)
 }

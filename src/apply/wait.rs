@@ -171,7 +171,7 @@ pub async fn turn<'a>(world: &World, places: &'a Semaphore, slot: &str) -> Resul
     if let Ok(place) = places.try_acquire() {
         return Ok(place);
     }
-    let event = NodeEvent::Waiting(format!("its turn: at most {} nodes at once", world.node_limit));
+    let event = NodeEvent::Waiting(format!("a free slot: at most {} nodes run at once", world.node_limit));
     (world.events)(Event::Node { slot: slot.to_owned(), event });
     places.acquire().await.map_err(|_| Failure::Defect("the run is over".into()))
 }

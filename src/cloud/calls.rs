@@ -239,7 +239,7 @@ calls! {
 /// Reads that commands do without ([`super::optional`]), each with what nobody knows then. A policy that was enough for a command stays
 /// enough: what a later version reads besides has its line here.
 pub static OPTIONAL: &[(&Call, &str)] = &[
-    (&DESCRIBE_INSTANCE_STATUS, "machines that run and answer nothing are not found"),
+    (&DESCRIBE_INSTANCE_STATUS, "running machines that do not respond are not detected"),
     (&GET_HOSTED_ZONE, "whether the hosted zone is delegated is not known"),
     (&DESCRIBE_DHCP_OPTIONS, "which DNS servers the machines will ask is not known"),
     (&LIST_HOSTED_ZONES_BY_VPC, "whether a private hosted zone hides the API's name is not known"),
@@ -251,7 +251,7 @@ pub static OPTIONAL: &[(&Call, &str)] = &[
     (&DESCRIBE_NETWORK_ACLS, IN_THE_WAY),
 ];
 
-const IN_THE_WAY: &str = "what of others keeps the VPC from being deleted may not all be shown";
+const IN_THE_WAY: &str = "some resources that block the deletion of the VPC may not be shown";
 
 /// The listing of what others put into a VPC.
 pub fn of_guests(kind: GuestKind) -> &'static Call {

@@ -89,10 +89,10 @@ pub const CODES: &[(&str, ErrorClass)] = &[
 
 /// Nobody may, in this account: what there is to do about it.
 pub const ACCOUNT: &[(&str, &str)] = &[
-    ("AccountDisabled", "ask AWS Support why"),
-    ("Blocked", "ask AWS Support why"),
+    ("AccountDisabled", "contact AWS Support why"),
+    ("Blocked", "contact AWS Support why"),
     ("OptInRequired", "sign up for EC2 in the AWS console, or wait until the new account is verified"),
-    ("PendingVerification", "wait for the mail that says that the account is verified; that takes up to four hours"),
+    ("PendingVerification", "wait for the email that confirms the account's verification; that takes up to four hours"),
 ];
 
 /// No code of AWS's: a role wants MFA, and nobody can be asked for its code.

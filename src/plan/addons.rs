@@ -41,7 +41,7 @@ pub fn follow(builder: &mut Builder<'_>) {
             || action.changes().any(|change| matches!(change, Change::Iam { .. } | Change::AssociateProfile { .. }))
     };
     let after = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
-    let reasons = Vec::from_iter((!is_new).then(|| "the spec has other add-ons than the cluster".to_owned()));
+    let reasons = Vec::from_iter((!is_new).then(|| "the add-ons of the spec differ from those of the cluster".to_owned()));
     builder.add(Action { details, reasons, ..task(NodeTask::Addons, &plane.name, after) });
 }
 
@@ -60,7 +60,7 @@ fn refuse(builder: &mut Builder<'_>) {
         builder.error_at("etcd.snapshot_every", what, "remove it, or keep the state in S3: --state s3://BUCKET");
     }
     if cluster.features.metrics_server && !cluster.components.asks_for_serving_certificates() {
-        let what = "metrics-server would refuse the kubelets, whose certificates are not the cluster's";
+        let what = "metrics-server would refuse the kubelets, whose serving certificates are self-signed";
         builder.error_at("features.metrics_server", what, format!("add {ASKS} = true to [kubelet]"));
     }
 }

@@ -51,7 +51,7 @@ pub fn follow(builder: &mut Builder<'_>) {
 /// AWS would answer the create with the object that has the name.
 fn refuse_other(builder: &mut Builder<'_>, what: &str, other: Option<&String>) {
     if let Some(id) = other {
-        let next = format!("see whose it is, and delete it:  aws elbv2 describe-tags --resource-arns {id}");
+        let next = format!("check who owns it, and delete it:  aws elbv2 describe-tags --resource-arns {id}");
         builder.error(format!("{what} {} exists and is not this cluster's", balancer::name(&builder.input.cluster.name)), next);
     }
 }

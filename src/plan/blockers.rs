@@ -175,7 +175,7 @@ fn of_group(group: &SecurityGroup, holder: Option<Blocker>, named: bool) -> Bloc
     let delete = format!("aws ec2 delete-security-group --group-id {}", group.id);
     let next = match (holder, named) {
         (Some(holder), _) => holder.next,
-        (None, true) => format!("after the delete, since the cluster's own groups name it:  {delete}"),
+        (None, true) => format!("after the delete, since the cluster's security groups refer to it:  {delete}"),
         (None, false) => delete,
     };
     Blocker { kind: "security group".into(), id: group.id.clone(), whose, next }

@@ -87,7 +87,7 @@ pub(super) fn control_planes(builder: &mut Builder<'_>, leaving: &[Departure]) -
     let mut last: Vec<String> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
     if leaving.iter().any(|plane| (NodePhase::Serving..NodePhase::Leaving).contains(&plane.phase)) {
         let seconds = if builder.input.observed.behind_balancer().is_some() { DEREGISTERING } else { TTL };
-        let why = format!("clients get {seconds} s to forget the control-plane nodes that leave");
+        let why = format!("clients get {seconds} s to stop using the control-plane nodes that leave");
         builder.then(&mut last, update("await", ResourceId::Records, vec![Call::Pause(seconds)], why));
     }
     let mut departed = Departed::new();
@@ -123,7 +123,7 @@ fn refuse(builder: &mut Builder<'_>, leaving: &[Departure]) -> bool {
     let surplus = leaving.iter().find(|plane| is_rolling || !is_explained(plane)).filter(|_| !cluster.has_etcd_apart());
     let name = &cluster.name;
     if let Some(plane) = surplus {
-        let what = format!("a rolling update was interrupted, and has left control-plane node {} beyond the count", plane.name);
+        let what = format!("a rolling update was interrupted, and has left the extra control-plane node {}", plane.name);
         let next =
             format!("finish it:  kubewright rolling-update {name} --yes; or:  kubewright rolling-update {name} --abort --yes");
         builder.error(what, next);

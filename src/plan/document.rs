@@ -180,8 +180,8 @@ impl Basis {
     pub fn state_moved(&self, now: &Self) -> Option<String> {
         let moved = match (&self.lineage, &now.lineage) {
             (None, Some(_)) => "the cluster was registered meanwhile".to_owned(),
-            (Some(_), None) => "there is none any more".to_owned(),
-            (Some(was), Some(is)) if was != is => "it is that of another cluster of this name".to_owned(),
+            (Some(_), None) => "it no longer exists".to_owned(),
+            (Some(was), Some(is)) if was != is => "it belongs to another cluster with this name".to_owned(),
             _ if self.serial != now.serial => {
                 format!("it was written meanwhile: serial {}, now {}", self.serial, now.serial)
             }
@@ -228,7 +228,7 @@ fn actions_moved(was: &Plan, is: &Plan) -> Vec<String> {
     }
     moved.extend(now.keys().filter(|id| !before.contains_key(*id)).map(|id| format!("plan: `{id}` is now needed too")));
     if moved.is_empty() {
-        moved.push("plan: it comes out differently now".to_owned());
+        moved.push("plan: it has changed".to_owned());
     }
     moved
 }

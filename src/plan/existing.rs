@@ -77,7 +77,7 @@ fn subnets<'a>(
     let key = if audience == Audience::Machines { "network.subnets" } else { "network.utility_subnets" };
     let next = format!("name one for each zone:  aws ec2 describe-subnets --filters Name=vpc-id,Values={}", vpc.id);
     for name in names.iter().filter(|name| !all.iter().any(|subnet| name.selects(&subnet.id, &subnet.tags))) {
-        builder.error_at(key, format!("{key}: {name} names no subnet of {}", vpc.id), &next);
+        builder.error_at(key, format!("{key}: {name} matches no subnet in {}", vpc.id), &next);
     }
     let mut used = vec![];
     for zone in zones {
@@ -202,8 +202,8 @@ pub fn security_groups(builder: &mut Builder<'_>) {
         for name in &launch.security_groups {
             let meant: Vec<_> = all.iter().filter(|one| name.selects(&one.id, &one.tags)).collect();
             if meant.is_empty() {
-                let next = "name a group of that VPC; a VPC that kubewright creates has none of yours until it exists";
-                builder.error(format!("{key}: {name} names no group of the cluster's VPC"), next);
+                let next = "name a security group of that VPC; a new VPC has none of your groups yet";
+                builder.error(format!("{key}: {name} matches no security group in the cluster's VPC"), next);
             }
             for one in meant.iter().filter(|one| one.tags.contains_key(&marked)) {
                 let what = format!(

@@ -28,7 +28,7 @@ pub(super) fn refuse(builder: &mut Builder<'_>) {
 }
 
 /// EBS user guide, "Requirements for Amazon EBS encryption".
-const KMS: &str = "if volumes have a KMS key of yours, enable it and allow these credentials kms:CreateGrant, kms:Decrypt, \
+const KMS: &str = "if volumes use a customer managed KMS key, enable it and allow these credentials kms:CreateGrant, kms:Decrypt, \
     kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext and kms:ReEncrypt* on it";
 
 /// One for each reason. AWS lists terminated instances for about an hour.

@@ -78,7 +78,7 @@ pub fn rules(builder: &mut Builder<'_>) {
         if !gained.is_empty() {
             let mut action = update("revoke", resource.clone(), calls(builder, &resource, &gained, true), BY_HAND.into());
             action.details = gained.iter().map(|rule| format!("- {}", words(rule))).collect();
-            action.disruptive = Some("connections that the removed rules allowed are cut".to_owned());
+            action.disruptive = Some("connections that the removed rules allowed are dropped".to_owned());
             builder.drifted(
                 &mut action,
                 drift.iter().filter(|(rule, _)| gained.contains(rule)).map(|(_, drift)| drift.clone()).collect(),
@@ -119,7 +119,7 @@ pub fn rules(builder: &mut Builder<'_>) {
             action.details = add.iter().map(|rule| format!("+ {}", words(rule))).collect();
             action.details.extend(remove.iter().map(|rule| format!("- {}", words(rule))));
             action.disruptive =
-                remove.iter().any(widens).then(|| "connections that the removed rules allowed are cut".to_owned());
+                remove.iter().any(widens).then(|| "connections that the removed rules allowed are dropped".to_owned());
         }
         builder
             .drifted(&mut action, drift.into_iter().filter(|(rule, _)| !gained.contains(rule)).map(|(_, drift)| drift).collect());

@@ -89,7 +89,8 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
                 builder.remove_member(&mut last, slot);
             }
             let is_former = Slot::is_former(slot);
-            let details = vec![if is_former { REINSTALLED } else { "its pods start elsewhere: be sure that it is off" }.into()];
+            let details =
+                vec![if is_former { REINSTALLED } else { "its pods are rescheduled: make sure that it is powered off" }.into()];
             builder.then(&mut last, Action { details, ..task(NodeTask::Forget, slot, vec![]) });
         }
         give_back(builder, &mut last, slot);
@@ -128,7 +129,7 @@ pub(super) fn let_go(builder: &mut Builder<'_>) {
 pub(super) fn refuse_empty_etcd(builder: &mut Builder<'_>) {
     if let Some(command) = builder.input.options.abandon_command {
         builder.error(
-            "no host that has etcd's data answers, so the new ones would begin empty",
+            "no host that has etcd's data answers, so the new ones would start with an empty etcd",
             format!("bring one back; or, if they are gone for good:  {command}"),
         );
     }

@@ -106,10 +106,10 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
 /// Flags that no component of a live cluster may get otherwise, and why.
 const FIXED: [(&str, &str, &str); 5] = [
     ("api_server", "encryption-provider-config", "API servers could not read the Secrets that are stored"),
-    ("api_server", "etcd-prefix", "API servers would find nothing that is stored"),
-    ("api_server", "service-account-issuer", "every token that pods have would be refused"),
-    ("controller_manager", "node-cidr-mask-size", "ranges of nodes of both sizes would overlap"),
-    ("controller_manager", "node-cidr-mask-size-ipv4", "ranges of nodes of both sizes would overlap"),
+    ("api_server", "etcd-prefix", "API servers would not find the stored objects"),
+    ("api_server", "service-account-issuer", "all existing service-account tokens would be rejected"),
+    ("controller_manager", "node-cidr-mask-size", "the pod CIDRs of old and new nodes would overlap"),
+    ("controller_manager", "node-cidr-mask-size-ipv4", "the pod CIDRs of old and new nodes would overlap"),
 ];
 
 /// Settings of components that differ and cannot be told to machines that live, with what to do instead.

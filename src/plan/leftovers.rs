@@ -70,7 +70,7 @@ pub fn balancers(plan: &mut Plan, site: &Premises<'_>, around: &mut Around) -> B
     actions.extend(groups.map(|one| action(one.kind, &one.name, vec![delete(one.kind, &one.id)], whose(&one.tags), &ended)));
     // Rules of the cluster's own groups name these, and go with them.
     let unnamed = [ended, ids(plan, |resource| matches!(resource, ResourceId::SecurityGroup(_)))].concat();
-    let unproven = "has the cluster's tag, but is not proven to be its own";
+    let unproven = "has the cluster's tag, but cannot be proven to belong to it";
     around.security_groups.retain(|group| {
         if !is_made_in(cluster, &group.tags) || group.tags.contains_key(tags::CLUSTER_UID) || site.own.contains(&group.id) {
             return true;

@@ -122,7 +122,7 @@ fn keep_port(builder: &mut Builder<'_>) {
 }
 
 pub(super) const ALL_GONE: &str =
-    "all control-plane nodes are gone: the new ones begin with an empty etcd, and pods are stopped on the nodes that are left";
+    "all control-plane nodes are gone: the new ones start with an empty etcd, and pods are stopped on the nodes that are left";
 
 /// `all_lost`: of the control planes.
 pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {

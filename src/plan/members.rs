@@ -109,7 +109,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
             Platform::Ec2(_) => {}
             Platform::Hosts => hosts::refuse_empty_etcd(builder),
         }
-        let what = "all etcd machines are gone: the new ones begin empty, and pods are stopped";
+        let what = "all etcd machines are gone: the new ones start empty, and pods are stopped";
         return builder.plan.warnings.push(remedy::restore_afterwards(name, what));
     }
     let text = format!("etcd may have no quorum without {}", dead.join(", "));

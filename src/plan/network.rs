@@ -229,7 +229,7 @@ fn route_tables(builder: &mut Builder<'_>) {
                 tables.iter().any(|had| had.id == table.id && had.subnets.contains(subnet))
             });
             if had && builder.was_finished(&table.id) && builder.was_finished(subnet) && builder.exists(subnet) {
-                let is = other.map_or("none of the cluster's", |(other, _)| other.as_str());
+                let is = other.map_or("not one of the cluster's", |(other, _)| other.as_str());
                 drift.push(Drift::new(&table.id, &have.id, format!("route table of {subnet}"), is, &have.id));
             }
         }

@@ -66,7 +66,7 @@ pub fn withdraw(builder: &mut Builder<'_>) {
 fn new_role(builder: &mut Builder<'_>, role: Role) {
     let (cluster, resource, name) = (builder.input.cluster, ResourceId::IamRole(role), name(builder, role));
     if builder.input.observed.roles.iter().any(|other| other.name == name) {
-        let next = format!("see whose it is, and delete it:  aws iam get-role --role-name {name}");
+        let next = format!("check who owns it, and delete it:  aws iam get-role --role-name {name}");
         builder.error(format!("IAM role {name} exists and is not this cluster's"), next);
     }
     let open_to_pods = cluster.launches().filter(|(group, launch)| group.role == role && launch.metadata_hop_limit > 1);
@@ -164,7 +164,7 @@ fn fill_profile(builder: &mut Builder<'_>, role: Role) {
     if have.role.as_ref() != Some(&name) {
         let edits = have.role.clone().map(Iam::RemoveRole).into_iter().chain([Iam::AddRole]);
         let mut action =
-            Action { after, ..update("fill", resource.clone(), calls(&name, edits), "its role is not in it".into()) };
+            Action { after, ..update("fill", resource.clone(), calls(&name, edits), "it does not contain its IAM role".into()) };
         if builder.was_finished(&resource) {
             builder
                 .drifted(&mut action, vec![Drift::new(&resource, &name, "role", have.role.as_deref().unwrap_or("none"), &name)]);

@@ -159,7 +159,7 @@ const CAVEATS: [(&[&str], &str); 3] = [
         ],
         "API servers answer differently until all have it",
     ),
-    (&["kube_proxy.mode"], "services have a gap on each machine in turn"),
+    (&["kube_proxy.mode"], "Services are briefly interrupted on one machine at a time"),
 ];
 
 fn line(change: &Difference) -> String {

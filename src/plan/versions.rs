@@ -25,7 +25,7 @@ pub fn check(builder: &mut Builder<'_>) {
         match before.contains(&name) {
             true => builder.plan.warnings.push(what),
             false => {
-                builder.error(what, "a component does not start with a name that it does not know: correct it, or remove it")
+                builder.error(what, "a component does not start with an unknown flag or feature gate: correct it, or remove it")
             }
         }
     }

@@ -177,7 +177,7 @@ pub fn tie(recorded: &State, observed: &Observed, region: &str, vpc: Option<&str
         (Some(false), _) | (None, false) => Tie::None,
         (Some(true), _) if is_last => Tie::Stays(format!(
             "private hosted zone {name} ({id}) stays associated with {vpc}, which is deleted: a private zone keeps its \
-                last VPC; delete the zone if nobody needs it any more"
+                last VPC; delete the zone if it is no longer needed"
         )),
         (_, true) => Tie::Goes(id.clone()),
         (Some(true), false) => Tie::Stays(format!(

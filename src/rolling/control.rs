@@ -230,7 +230,7 @@ impl<'a> ControlPlane<'a> {
         if let Some(why) = &group.refused {
             return Decision::blocked(
                 format!("no control-plane node can be launched in {}: {why}", group.name),
-                "make room for one, then run the same command again",
+                "free capacity for one machine, then run the same command again",
             );
         }
         let zone = instead_of.map(|machine| machine.slot.zone.clone());
@@ -256,7 +256,7 @@ impl<'a> ControlPlane<'a> {
                         "{} cannot be replaced: no new machine can be launched ({why}), and without it etcd has {quorum}",
                         target.slot
                     ),
-                    "make room for one more machine, then run the same command again",
+                    "free capacity for one more machine, then run the same command again",
                 ),
                 None => no_quorum(target, quorum, "goes"),
             };
@@ -280,7 +280,7 @@ impl<'a> ControlPlane<'a> {
             _ if target.cordon == Cordon::No => self.step(target, Work::Cordon),
             _ if !target.drained => nodes::drain(self.view, target),
             Address::Withdrawn(at) if self.view.now < self.view.forgotten(at) => Decision::Wait {
-                what: format!("clients to forget the address of {}", target.slot),
+                what: format!("clients to stop using the address of {}", target.slot),
                 until: self.view.forgotten(at),
             },
             _ => return None,

@@ -113,7 +113,7 @@ fn stuck(view: &View, machine: &Machine, next: &str) -> Decision {
             Decision::blocked(what, format!("{next}; on_drain_timeout = \"force\" would delete these pods"))
         }
         (failed, _) => {
-            let (work, why) = failed.unwrap_or(("work", "it is not known why"));
+            let (work, why) = failed.unwrap_or(("work", "the cause is not known"));
             Decision::blocked(format!("{slot}: {work} failed: {why}{kept}"), next)
         }
     }

@@ -245,7 +245,7 @@ impl<'a> Crew<'a> {
             };
             return Decision::blocked(
                 format!("no machine can be launched in {}: {why}", self.group.name),
-                format!("make room for one, then run the same command again{hint}"),
+                format!("free capacity for one machine, then run the same command again{hint}"),
             );
         }
         let never = |machine: &Machine| machine.blockers.iter().find(|blocker| blocker.never).cloned();

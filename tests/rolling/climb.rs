@@ -339,7 +339,7 @@ fn run(
                 let busy: Vec<usize> = (0..view.machines.len()).filter(|place| view.machines[*place].work.is_some()).collect();
                 if busy.is_empty() {
                     assert!(
-                        (what.contains("clients to forget") || what.contains("to stay Ready")),
+                        (what.contains("clients to stop using") || what.contains("to stay Ready")),
                         "nothing is in work, and it waits for {what}"
                     );
                     view.now = until;

@@ -17,7 +17,7 @@ pub struct Bridge {
 /// Sources: etcd.io/blog/2025/zombie_members_upgrade and etcd.io/docs/v3.7/upgrades/upgrade_3_7; the images that kubernetes/k8s.io#9672 published.
 const BRIDGES: [Bridge; 2] = [
     Bridge { least: (3, 5, 26), tag: "3.5.32-0", or: "members that were removed may come back" },
-    Bridge { least: (3, 6, 11), tag: "3.6.13-0", or: "its members may not work beside newer ones" },
+    Bridge { least: (3, 6, 11), tag: "3.6.13-0", or: "its members may be incompatible with newer ones" },
 ];
 
 /// What members need before a version of Kubernetes that brings the next minor of etcd; `None`: it brings none.

@@ -87,7 +87,7 @@ fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
         (_, None) => format!("instance group {} was removed from the spec", slot.group),
         _ if departures::has_left(builder, &slot) => format!("zone {} was removed from the instance group", slot.zone),
         (Some(before), Some(now)) if before != now.count => format!("count {before} -> {}", now.count),
-        (_, Some(now)) => format!("beyond the count of {}", now.count),
+        (_, Some(now)) => format!("exceeds the count of {}", now.count),
     };
     Some(Departure { name: name.to_owned(), slot, phase, reason })
 }

@@ -112,7 +112,7 @@ pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
         said.push(format!("a new account may run {NEW_ACCOUNT} (quota L-1216C47A)"));
     }
     if !left_out.is_empty() {
-        said.push(format!("one on AWS's free plan cannot run {}", left_out.join(", ")));
+        said.push(format!("an account on AWS's free plan cannot run {}", left_out.join(", ")));
     }
     if !said.is_empty() {
         builder.plan.warnings.push(format!("this takes {all} vCPUs; {}", said.join("; ")));

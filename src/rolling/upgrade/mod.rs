@@ -189,7 +189,7 @@ impl<'a> Hop<'a> {
             Machine { cordon: Cordon::No, .. } if !patch => self.step(target, Work::Cordon),
             Machine { drained: false, .. } if !patch => nodes::drain(self.view, target),
             Machine { address: Address::Withdrawn(at), .. } if self.view.now < self.view.forgotten(*at) => Decision::Wait {
-                what: format!("clients to forget the address of {}", target.slot),
+                what: format!("clients to stop using the address of {}", target.slot),
                 until: self.view.forgotten(*at),
             },
             _ if patch => self.step(target, Work::PatchEtcd),
