@@ -72,7 +72,7 @@ fn of_cloud(what: &str, error: &CloudError) -> Diagnostic {
         }
         ErrorClass::Credentials => "get valid credentials (AWS_PROFILE, aws sso login), then run the same command again".into(),
         ErrorClass::Quota => {
-            "ask for a higher quota in Service Quotas, or free some of it, then run the same command again".into()
+            "request a quota increase in Service Quotas, or free some resources, then run the same command again".into()
         }
         ErrorClass::Capacity => "try again later, or choose another machine type or zone for the group".into(),
         ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous => {

@@ -87,9 +87,9 @@ pub type Upkeep = (&'static str, fn(Role) -> bool);
 pub const UPKEEP: [Upkeep; 5] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
-    ("machines note on their Nodes when they need a reboot", Role::joins),
+    ("machines annotate their Nodes when they need a reboot", Role::joins),
     ("new pods may open 1048576 files, and swap stays off at boot", Role::has_kubelet),
-    ("scheduled snapshots are signed without curl's help", Role::serves_api),
+    ("scheduled snapshots no longer need a recent curl", Role::serves_api),
 ];
 
 /// How far a machine can be maintained.

@@ -31,7 +31,7 @@ impl Failure {
             NodeTask::Prepare => "the machine is up, not joined",
             NodeTask::Init => "the machine is up; the cluster has no API server yet",
             NodeTask::JoinControlPlane | NodeTask::JoinWorker => "the machine is up, not fully joined",
-            NodeTask::InitEtcd | NodeTask::JoinEtcd => "the machine is up; its member may be a learner, which has no vote",
+            NodeTask::InitEtcd | NodeTask::JoinEtcd => "the machine is up; its etcd member may still be a learner",
             NodeTask::Point | NodeTask::Divert => "it has the old addresses or the new ones; no member has been removed yet",
             NodeTask::Registries => "the node keeps running; it may still use the old registry settings",
             NodeTask::Refresh => "the host stays out of service; the same command continues with it",

@@ -53,7 +53,7 @@ impl Run<'_> {
                     let log = self.logs(line, step).await;
                     let cause = cause::guess(&log).map(|cause| format!(": {cause}")).unwrap_or_default();
                     let cause = format!(
-                        "not done after {minutes} minutes{cause}; it still runs on the node as unit {unit}; `timeout_factor` in the spec gives it longer"
+                        "not done after {minutes} minutes{cause}; it still runs on the node as unit {unit}; `timeout_factor` in the spec raises the timeout"
                     );
                     return Err(Failure { log, command: step.command, ..Failure::at(step.name, cause) });
                 }

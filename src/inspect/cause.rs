@@ -4,7 +4,7 @@
 const ENDED: &str = "a certificate has expired";
 
 const KEY_EXPIRED: &str =
-    "the key that signs the package repository has expired: name an extended one in packages.signing_key_file";
+    "the key that signs the package repository has expired: set a key with a later expiry in packages.signing_key_file";
 const NO_IMAGE: &str = "an image that the node needs is missing and cannot be pulled";
 
 /// Known symptoms, the most telling first: all words of one entry must appear (case ignored) in one line that is no warning.
@@ -18,10 +18,10 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
         &["does not use the systemd cgroup driver"],
         "containerd on this node does not use the systemd cgroup driver: it has to read /etc/containerd/config.toml",
     ),
-    (&["unknown service runtime.v1"], "the CRI plugin of containerd is switched off in its configuration"),
+    (&["unknown service runtime.v1"], "the CRI plugin of containerd is disabled in its configuration"),
     (
         &["cri plugin of containerd does not run"],
-        "the CRI plugin of containerd does not run: it has to read /etc/containerd/config.toml",
+        "the CRI plugin of containerd is not running: it has to read /etc/containerd/config.toml",
     ),
     (
         &["kubelet is v", ", not v"],
@@ -68,8 +68,8 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["cannot evict pod", "disruption budget"], "a PodDisruptionBudget does not allow these pods to be evicted"),
     (&["running with swap on is not supported"], "swap is on"),
     (&["out of memory"], "the node ran out of memory"),
-    (&["connection refused", "/run/containerd/containerd.sock"], "containerd does not run"),
-    (&["containerd.sock", "no such file"], "containerd does not run"),
+    (&["connection refused", "/run/containerd/containerd.sock"], "containerd is not running"),
+    (&["containerd.sock", "no such file"], "containerd is not running"),
 ];
 
 /// What keeps a machine from joining, and can be taken away at once.

@@ -202,7 +202,7 @@ mod tests {
             "the kubelet crashes (7 restarts): failed to load kubelet config file, path: /var/lib/kubelet/config.yaml, error: \"bad\""
         );
         let other = log.replace("failed to load kubelet config file", "unknown service runtime.v1.RuntimeService");
-        assert!(Look::parse(&other, 0.0).cause().unwrap().what.contains("CRI plugin of containerd is switched off"));
+        assert!(Look::parse(&other, 0.0).cause().unwrap().what.contains("CRI plugin of containerd is disabled"));
         let silent = log.lines().take(4).collect::<Vec<_>>().join("\n");
         assert!(Look::parse(&silent, 0.0).cause().unwrap().what.ends_with("its log does not say why"));
     }

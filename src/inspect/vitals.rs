@@ -107,7 +107,7 @@ fn dns(line: &str) -> Option<Dns> {
             (5, _) => "REFUSED".to_owned(),
             (code, _) => format!("code {code}"),
         },
-        _ => "not an answer of DNS".to_owned(),
+        _ => "not a valid DNS response".to_owned(),
     };
     Some(Dns { server: clean(&server), answered: error.is_empty(), error })
 }
@@ -161,7 +161,7 @@ mod tests {
             ("75 87 133 3 0 1 0 0 0 1", "NXDOMAIN"),
             ("75 87 133 2 0 1 0 0", "SERVFAIL"),
             ("75 87 133 0 0 1 0 0", "the name is empty"),
-            ("1 2 3", "not an answer of DNS"),
+            ("1 2 3", "not a valid DNS response"),
         ] {
             assert_eq!(Vitals::parse(&format!("dns 10.96.0.10 {bytes}\n")).dns.unwrap().error, error);
         }

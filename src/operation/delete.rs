@@ -214,7 +214,7 @@ async fn plan_on_ec2(
         plan.warnings.push("nothing of it is left in the account; only its entries in the state store are deleted".into());
     }
     if let Some(defect) = plan.check().first() {
-        return Err(OperationError::Failed(format!("the planner made a wrong plan, nothing was changed: {defect}")));
+        return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
     }
     let prepared = DeletePrepared {
         plan,

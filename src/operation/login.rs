@@ -75,7 +75,7 @@ async fn barred(env: &Env, opened: &Opened) -> Option<Barred> {
 }
 
 fn problem(barred: &Barred) -> Diagnostic {
-    Diagnostic::new(format!("the machines cannot be logged in to from here: {}", barred.cause))
+    Diagnostic::new(format!("SSH login to the machines fails from here: {}", barred.cause))
         .next("fix that on this machine, then run the same command again")
 }
 

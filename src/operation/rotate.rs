@@ -85,11 +85,12 @@ async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     let model = &site.state.model;
     let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.count).sum();
     let (what, next) = if model.components.api_server.extra_args.contains_key("encryption-provider-config") {
-        ("the spec gives the API server an encryption-provider-config of its own".into(), "rotate the keys in that file".into())
+        ("the spec gives the API server a custom encryption-provider-config".into(), "rotate the keys in that file".into())
     } else if let Some(restore) = site.store.restore().await? {
         ("a restore of etcd is not finished".into(), format!("kubewright etcd restore {} {name} --yes", restore.snapshot))
     } else if !site.unready.is_empty() || site.planes().len() != wanted as usize {
-        let what = format!("a control-plane node joins, leaves or is gone: {} serve, the spec has {wanted}", site.planes().len());
+        let what =
+            format!("a control-plane node is joining, leaving or missing: {} serve, the spec has {wanted}", site.planes().len());
         (what, format!("kubewright status {name}"))
     } else {
         return Ok(site);

@@ -82,7 +82,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Drain => drain::leave(&mut list, place)?,
         NodeTask::Addons | NodeTask::AllAddons => return Err("add-ons are the cluster's, not a machine's".into()),
         // Its bytes go to whoever asks, piece by piece: `EtcdWork`.
-        NodeTask::Snapshot => return Err("a snapshot is nothing that a machine keeps for itself".into()),
+        NodeTask::Snapshot => return Err("a snapshot is not a step of one machine".into()),
         NodeTask::MoveLeader => {
             let body = etcd("leader", json!({"address": place.machine.private_address}))?;
             list.named("leader", 2 * MINUTE, "etcdctl move-leader", Work::Elsewhere(body));

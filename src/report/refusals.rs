@@ -8,7 +8,7 @@ const REMEDIES: &[(&str, &str, &str)] = &[
     (
         "VcpuLimitExceeded",
         "",
-        "ask for more vCPUs in Service Quotas (L-1216C47A for the standard families), or use smaller or fewer machines; \
+        "request more vCPUs in Service Quotas (L-1216C47A for the standard families), or use smaller or fewer machines; \
             then run the same command again",
     ),
     (
@@ -18,7 +18,7 @@ const REMEDIES: &[(&str, &str, &str)] = &[
          `aws ec2 describe-instance-types --filters Name=free-tier-eligible,Values=true` lists",
     ),
     ("InsufficientFreeAddressesInSubnet", "", "give the instance group more zones, or fewer machines"),
-    ("PendingVerification", "", "AWS still verifies the account: run the same command again later"),
+    ("PendingVerification", "", "AWS is still verifying the account: run the same command again later"),
     (
         "OptInRequired",
         "",
@@ -29,7 +29,7 @@ const REMEDIES: &[(&str, &str, &str)] = &[
         "",
         "log in by `eval \"$(aws configure export-credentials --format env)\"`, which asks for the code, then run the same command again",
     ),
-    ("Blocked", "", "AWS has blocked the account: ask AWS Support"),
+    ("Blocked", "", "AWS has blocked the account: contact AWS Support"),
 ];
 
 pub(super) fn of(error: &CloudError) -> Option<&'static str> {

@@ -158,7 +158,7 @@ async fn of_several_addresses_the_one_that_leads_there_is_used_and_a_stranger_at
     // The machine may still boot, and somebody else's answers at what will be its private address.
     let error = refused(&Target { known: known.clone(), ..at(lost, "127.0.0.1") }).await;
     let text = error.to_string();
-    assert!(error.is_retryable() && text.starts_with(lost) && text.contains("127.0.0.1 does not reach it"), "{text}");
+    assert!(error.is_retryable() && text.starts_with(lost) && text.contains("127.0.0.1 cannot reach it"), "{text}");
     let error = refused(&Target { known, ..at("127.0.0.1", lost) }).await;
     assert!(matches!(error, SshError::HostKey { .. }), "{error}");
     let other = keygen(pair.keys.path(), "other", "ed25519", "");
@@ -290,7 +290,7 @@ async fn a_command_that_says_nothing_for_long_is_waited_for_while_the_far_end_li
     };
     let (result, ()) = tokio::join!(waiting, freezing);
     let error = result.unwrap_err();
-    assert!(error.to_string().contains("no sign of life") && error.is_retryable(), "{error}");
+    assert!(error.to_string().contains("no output or keepalive") && error.is_retryable(), "{error}");
 }
 
 #[tokio::test]

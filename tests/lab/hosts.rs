@@ -240,7 +240,7 @@ pub fn one_machine(lab: &Lab) {
 
     applied(&cluster, "update", &Spec(spec.0.replace("run_workloads = true", "run_workloads = false")), &[]);
     assert_eq!(taints(), "node-role.kubernetes.io/control-plane");
-    cluster.ok(&["validate"]).says(&["no pod of yours can be scheduled"]);
+    cluster.ok(&["validate"]).says(&["your pods cannot be scheduled"]);
     cluster.kubectl(&["taint", "node", "solo", "node-role.kubernetes.io/control-plane-"]);
     restores(&cluster, &[]);
     assert_eq!(taints(), "");

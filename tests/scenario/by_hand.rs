@@ -191,7 +191,10 @@ pub fn cases() -> Vec<Case> {
             "associations",
             |world| {
                 of_table(world, "route-table/us-east-1a", |table| table.associations.clear());
-                vec!["route table of subnet/us-east-1a is none of the cluster's, was".into(), id(world, "route-table/us-east-1a")]
+                vec![
+                    "route table of subnet/us-east-1a is not one of the cluster's, was".into(),
+                    id(world, "route-table/us-east-1a"),
+                ]
             },
             Mended,
         ),

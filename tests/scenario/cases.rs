@@ -153,7 +153,7 @@ pub fn cases() -> Vec<Case> {
             Does(&["rules security-group/control-plane"]),
             &["+ tcp 6443 from 198.51.100.0/24", "- tcp 6443 from 203.0.113.0/24", "disruptive"],
         ),
-        ("ssh.user", "user = \"admin\"", "user = \"ops\"", Registers, &["ssh.user", "nobody logs in as `ops`"]),
+        ("ssh.user", "user = \"admin\"", "user = \"ops\"", Registers, &["ssh.user", "the user `ops` is never used"]),
         ("ssh.port", "port = 22", "port = 2222", Refused, &["ssh.port", "22 -> 2222", "revert it to 22"]),
         (
             "ssh.public_key",
@@ -336,14 +336,14 @@ pub fn cases() -> Vec<Case> {
             "\n[packages]",
             "\n[controller_manager]\nextra_args = { node-cidr-mask-size = \"25\" }\n[packages]",
             Refused,
-            &["node-cidr-mask-size cannot be changed in a live cluster: nothing -> 25", "ranges of nodes"],
+            &["node-cidr-mask-size cannot be changed in a live cluster: nothing -> 25", "pod CIDRs"],
         ),
         (
             "api_server",
             "\n[packages]",
             "\n[api_server]\nextra_args = { service-account-issuer = \"https://other\" }\n[packages]",
             Refused,
-            &["service-account-issuer", "every token that pods have would be refused"],
+            &["service-account-issuer", "all existing service-account tokens would be rejected"],
         ),
         (
             "scheduler",

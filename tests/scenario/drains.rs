@@ -29,7 +29,11 @@ async fn pods_that_are_left_are_deleted_where_the_spec_says_so_and_nowhere_else(
             let world = behind(&spec(settings)).await;
             let before = machines(&world);
             let shown = world.run(&["rolling-update"]).await.expect(0);
-            let _ = shown.says(&[if force { "after 1 min 30 s of a drain are deleted" } else { "after 1 min 30 s stops it" }]);
+            let _ = shown.says(&[if force {
+                "1 min 30 s after a drain began are deleted"
+            } else {
+                "if a drain takes longer than 1 min 30 s"
+            }]);
             world.nodes.inner.keep_pods(slot, "pods \"web-7d4b9-x\" are left");
             let ran = world.run(&["rolling-update", "--yes"]).await;
             let done = tasks(&world, slot, &before[slot]);
@@ -115,7 +119,7 @@ async fn an_upgrade_deletes_pods_by_the_same_rule() {
     for slot in [NODE, PLANE] {
         world.nodes.inner.keep_pods(slot, "pods are left");
     }
-    let _ = world.run(&["upgrade", "--to", "1.34.3"]).await.expect(0).says(&["after 10 min of a drain are deleted"]);
+    let _ = world.run(&["upgrade", "--to", "1.34.3"]).await.expect(0).says(&["10 min after a drain began are deleted"]);
     let _ = world.run(&["upgrade", "--to", "1.34.3", "--yes"]).await.expect(0).says(&["deleted pods of"]);
     for slot in [NODE, PLANE] {
         let done = tasks(&world, slot, &world.instance(slot));

@@ -63,7 +63,7 @@ async fn status_tells_members_quorum_and_how_many_may_be_lost() {
         world.nodes.inner.answer(Query::EtcdStatus, slot, Ok("local \nmembers \nhealth \nstatus \nalarms \n"));
     }
     let _ = world.run(&["etcd", "status"]).await.expect(1).says(&["has no quorum", "kubewright etcd restore latest"]);
-    let _ = world.run(&["etcd", "snapshot"]).await.expect(1).says(&["none of its members answers"]);
+    let _ = world.run(&["etcd", "snapshot"]).await.expect(1).says(&["none of its etcd members responds"]);
     assert_eq!(world.everything().await.0, before.0);
 }
 

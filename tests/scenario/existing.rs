@@ -47,14 +47,14 @@ async fn what_keeps_a_cluster_from_working_there_is_told_before_anything_is_made
     let typed = [
         ("Name=shared", "Name=other", "names no VPC in us-east-1"),
         ("tag:Name=shared", "vpc-0123abcd", "names no VPC"),
-        ("tag:tier=private", "subnet-0123abcd", "subnet-0123abcd names no subnet of vpc-"),
+        ("tag:tier=private", "subnet-0123abcd", "subnet-0123abcd matches no subnet in vpc-"),
         ("tier=private\"", "tier=private\", \"tag:tier=public\"", "names 2 subnets"),
         ("\"us-east-1b\"", "\"us-east-1c\"", "names no subnet in us-east-1c"),
         ("tier=private", "tier=public", "machines without a public address have no outbound access"),
         ("tier=public", "tier=private", "leads to tgw-1: its public addresses"),
         ("cni = ", "pods = \"10.50.0.0/17\"\ncni = ", "overlaps 10.50.0.0/16"),
         ("count = 2", "count = 22", "has 11 free addresses, and 12 are needed"),
-        ("Name=database-clients", "Name=nobody", "names no group"),
+        ("Name=database-clients", "Name=nobody", "matches no security group"),
     ];
     let found: [(Hand, &str); 4] = [
         (|account| account.vpcs.values_mut().for_each(|vpc| vpc.dns_support = false), "--enable-dns-support"),
@@ -80,8 +80,8 @@ async fn what_keeps_a_cluster_from_working_there_is_told_before_anything_is_made
         let world = shared();
         world.cloud.edit(hand);
         let ran = world.run(&["create", "-f", &world.spec(&spec), "--yes"]).await.expect(5).says(&[says]);
-        if says != "names no group" {
-            let _ = ran.silent_about("names no group");
+        if says != "matches no security group" {
+            let _ = ran.silent_about("matches no security group");
         }
         assert_eq!(changes(&world.cloud.log()), [""; 0], "{says}");
     }
@@ -156,7 +156,8 @@ async fn only_balancers_whose_targets_are_our_machines_go_and_the_others_are_nam
     balancers(&world, "ours", None);
     balancers(&world, "namesake", Some("i-of-another-cluster"));
     let ran = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0);
-    let _ = ran.says(&["not proven to be its own", "aws elb delete-load-balancer --load-balancer-name namesake", "0 remain"]);
+    let _ =
+        ran.says(&["cannot be proven to belong to it", "aws elb delete-load-balancer --load-balancer-name namesake", "0 remain"]);
     let left = world.cloud.snapshot();
     let count = |name| left.lines().filter(|line| line.contains(name)).count();
     assert_eq!((count("ours"), count("namesake")), (0, 6), "{left}");

@@ -75,7 +75,7 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         ("fact systemd no", "systemd is not running"),
         ("fact arch riscv64", "amd64 or arm64"),
         ("fact cpus 1", "use a larger machine, or"),
-        ("fact disk_free_kib 1", "free some disk space there"),
+        ("fact disk_free_kib 1", "free some disk space on the machine"),
         ("fact containerd 1.2.0", "a newer containerd"),
         ("address 10.7.0.1 eth1 1500", "it has 10.7.0.1 on eth1"),
         ("fact machine_id 1", "hosts nodes.h4, planes.h1 have the same machine-id 1"),
@@ -179,7 +179,7 @@ async fn whoever_does_not_get_in_forgets_no_host_and_begins_no_second_cluster() 
         .says(&["no control-plane node answers"]);
     assert_eq!(world.nodes.calls(), before);
     let file = world.spec(&rack("", &[], &[5], &[4]));
-    let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(5).says(&["would begin empty", "--abandon"]);
+    let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(5).says(&["would start with an empty etcd", "--abandon"]);
     assert_eq!(world.nodes.calls(), before);
     let _ =
         world.run(&["update", "-f", &file, "--abandon", "--yes"]).await.expect(0).says(&["empty etcd", "etcd restore latest"]);

@@ -41,7 +41,7 @@ async fn a_debian_bastion_leads_to_ubuntu_machines() {
     let jane = Person::new(&world, KEY);
     let spec = edit(&private(&ubuntu), "[ssh]\n", "[ssh]\nuser = \"ubuntu\"\n");
     jane.has("clusters/demo.toml", &spec);
-    let _ = jane.types(&["create", "cluster", "-f", "SPEC", "--yes"]).await.expect(0).silent_about("nobody logs in");
+    let _ = jane.types(&["create", "cluster", "-f", "SPEC", "--yes"]).await.expect(0).silent_about("is never used");
     let users = users(&jane);
     assert_eq!(users["bastion-us-east-1a-1"], ["admin"]);
     for slot in ["control-plane-us-east-1a-1", "nodes-us-east-1a-1"] {

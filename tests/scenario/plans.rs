@@ -228,7 +228,7 @@ async fn any_write_of_the_state_is_refused() {
     for (what, commands, says) in [
         ("a run that found nothing to do", vec![vec!["update", "--yes"]], "state: it was written meanwhile"),
         ("another revision", vec![vec!["update", "-f", "TAGGED", "--yes"]], "state: it was written meanwhile"),
-        ("a delete", vec![vec!["delete", "cluster", NAME, "--yes"], vec!["create", "-f", "SPEC", "--yes"]], "of another cluster"),
+        ("a delete", vec![vec!["delete", "cluster", NAME, "--yes"], vec!["create", "-f", "SPEC", "--yes"]], "to another cluster"),
     ] {
         let world = World { cloud: base.cloud.fork(), ..World::new() };
         world.restore(&stored).await;

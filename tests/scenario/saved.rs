@@ -121,7 +121,7 @@ async fn whatever_a_store_does_to_a_write_no_control_plane_is_touched_without_it
                 && ran.out.contains("etcd snapshot failed")
             {
                 stopped += 1;
-                let _ = ran.says(&["the state store has no snapshot of this moment", "Blocked"]);
+                let _ = ran.says(&["a current snapshot could not be stored", "Blocked"]);
             }
             let ran = world.run(&args).await;
             assert_eq!(ran.code, 0, "{what}\n{ran}");

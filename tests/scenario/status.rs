@@ -23,7 +23,7 @@ async fn a_cluster_at_rest_with_changes_and_with_drift() {
     let (ran, json) = look(&world, 0).await;
     let ran = ran.says(&[NAME, "us-east-1", "Kubernetes 1.34.2", "revision 1, applied", "ops@build-7 (create cluster -f"]);
     let ran = ran.says(&["finished", "lock free", "bastion: 1 of 1 prepared", "nodes: 2 of 2 joined", "no changes pending"]);
-    let _ = ran.says(&["none without an answer", "kubewright validate"]).silent_about("earlier run");
+    let _ = ran.says(&["none unanswered", "kubewright validate"]).silent_about("earlier run");
     assert_eq!((&json["revision"], &json["applied"], &json["interrupted"]), (&1.into(), &1.into(), &false.into()));
     assert_eq!(json["pending"]["changes"], 0);
 
@@ -40,8 +40,7 @@ async fn a_cluster_at_rest_with_changes_and_with_drift() {
         table.routes.push(kubewright::observed::Route { destination, target, state: "active".into() });
     });
     let (ran, json) = look(&world, 0).await;
-    let _ =
-        ran.says(&["2 changes pending, 2 of them because of changes by hand; 1 change by hand left alone", "kubewright update"]);
+    let _ = ran.says(&["2 changes pending, 2 of them because of drift; 1 change by hand left alone", "kubewright update"]);
     assert_eq!(json["pending"]["by_hand"], 2, "{json}");
 }
 
@@ -58,7 +57,7 @@ async fn a_run_that_stopped_a_lock_that_is_held_and_calls_without_an_answer() {
     }
     // Killed: its lock is still there, and looks alive for a while.
     let (ran, json) = look(&world, 0).await;
-    let _ = ran.says(&["is in progress", "lock held by ops@build-7", "2 without an answer (RunInstances instance/"]);
+    let _ = ran.says(&["is in progress", "lock held by ops@build-7", "2 unanswered (RunInstances instance/"]);
     assert_eq!(json["interrupted"], false);
     let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
     let (ran, json) = look(&world, 0).await;

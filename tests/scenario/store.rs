@@ -205,10 +205,10 @@ async fn a_run_killed_at_any_write_of_a_create_is_finished_by_the_next() {
 async fn a_store_in_which_another_program_keeps_something_is_left_alone() {
     let spec_of_another = "title = \"a book\"\n";
     for (name, content, says) in [
-        ("config", "apiVersion: kops.k8s.io/v1alpha2", "is not kubewright's"),
-        ("instancegroup/nodes", "kind: InstanceGroup", "is not kubewright's"),
-        ("pki/private/ca.key", "secret", "is not kubewright's"),
-        ("spec.toml", spec_of_another, "is not kubewright's"),
+        ("config", "apiVersion: kops.k8s.io/v1alpha2", "do not belong to kubewright"),
+        ("instancegroup/nodes", "kind: InstanceGroup", "do not belong to kubewright"),
+        ("pki/private/ca.key", "secret", "do not belong to kubewright"),
+        ("spec.toml", spec_of_another, "do not belong to kubewright"),
         ("state.json", "{\"version\": 4, \"terraform_version\": \"1.10.0\", \"serial\": 7}", "cannot be used"),
         ("lock.json", "{\"ID\": \"6e2e\"}", "not a lock of this kubewright"),
     ] {

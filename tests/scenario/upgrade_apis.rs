@@ -40,9 +40,11 @@ async fn an_api_that_clients_ask_for_keeps_the_hop_that_takes_it_away_from_being
         let ran =
             world.run(&args).await.expect(if force { 0 } else { 5 }).says(&says).says(&["Hop 1", "Hop 2: 1.35.12 -> 1.36.3"]);
         let _ = match force {
-            false => {
-                ran.says(&["Blocked: clients use what Kubernetes 1.36 does not serve", "--force", "/var/log/kubernetes/audit"])
-            }
+            false => ran.says(&[
+                "Blocked: clients call APIs that Kubernetes 1.36 does not serve",
+                "--force",
+                "/var/log/kubernetes/audit",
+            ]),
             true => ran.says(&["! policy/v1beta1 evictions is removed"]).silent_about("Blocked"),
         };
         let args: Vec<&str> = args.into_iter().chain(["-o", "json"]).collect();
@@ -61,7 +63,7 @@ async fn an_api_that_clients_ask_for_keeps_the_hop_that_takes_it_away_from_being
 
     let asked = world.nodes.inner.asked().len();
     let ran = world.run(&["upgrade", "--to", "1.36.3", "--yes"]).await.expect(1).says(&says);
-    let _ = ran.says(&["Blocked after", "clients use what Kubernetes 1.36 does not serve", "--force"]);
+    let _ = ran.says(&["Blocked after", "clients call APIs that Kubernetes 1.36 does not serve", "--force"]);
     assert_eq!(
         (world.nodes.inner.asked().len(), world.state().model.kubernetes),
         (asked, version("1.34.2")),
@@ -93,7 +95,7 @@ async fn a_hop_that_was_begun_is_finished_whoever_asks() {
     for plane in PLANES {
         world.nodes.inner.answer(Query::Deprecated, plane, Ok(&told("1.35", "evictions")));
     }
-    let begun = ["what is left of the upgrade to 1.35.12", "! policy/v1beta1 evictions is removed"];
+    let begun = ["the rest of the upgrade to 1.35.12", "! policy/v1beta1 evictions is removed"];
     let _ = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&begun);
     let _ = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0).says(&["Upgraded to 1.35.12"]);
 }

@@ -38,8 +38,7 @@ async fn an_upgrade_that_is_killed_at_any_task_is_finished_by_the_next() {
                 }
                 let lower = world.run(&["upgrade", "--to", "1.34.2"]).await.expect(5);
                 let _ = lower.says(&["an upgrade to 1.35.12 is in progress"]);
-                let _ =
-                    world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&["what is left of the upgrade to 1.35.12"]);
+                let _ = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0).says(&["the rest of the upgrade to 1.35.12"]);
             }
             let ran = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await;
             assert_eq!(ran.code, 0, "{what}\n{ran}");

@@ -112,7 +112,7 @@ async fn an_upgrade_that_stops_while_they_wait_is_under_way_and_can_end_at_the_h
         let _ = world.run(args).await.expect(5).says(&["is in progress", "kubewright upgrade"]);
     }
     let shown = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(0);
-    let _ = shown.says(&["what is left of the upgrade to 1.35.12", "pool-us-east-1a-1: terminate", "1.34.2, replaced"]);
+    let _ = shown.says(&["the rest of the upgrade to 1.35.12", "pool-us-east-1a-1: terminate", "1.34.2, replaced"]);
     let _ = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0);
     assert_upgraded(&world, "1.35.12", "ended at the first hop").await;
 }

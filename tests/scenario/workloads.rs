@@ -109,9 +109,12 @@ async fn add_ons_follow_their_files_and_one_that_failed_is_removed_when_the_spec
     let file = world.home.path().join("clusters/own.yaml");
     let spec = with("addons = [{ name = \"own\", file = \"own.yaml\" }]");
     let object = |kind: &str, data: &str| format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: a}}, data: {{a: {data}}}}}");
-    for (text, says) in
-        [("", "no object"), ("a: [", "not YAML"), ("a: b", "lacks `apiVersion`"), (&object("Secret", "b"), "a Secret with data")]
-    {
+    for (text, says) in [
+        ("", "no Kubernetes object"),
+        ("a: [", "not YAML"),
+        ("a: b", "lacks `apiVersion`"),
+        (&object("Secret", "b"), "a Secret with data"),
+    ] {
         write(&file, text.as_bytes());
         assert_ne!(update(&world, &spec).await.says(&[says]).code, 0);
     }

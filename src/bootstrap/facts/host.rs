@@ -90,7 +90,7 @@ impl HostFacts {
         }
         let (said, user) = (self.said("sudo"), Some(self.said("user")).filter(|user| !user.is_empty()).unwrap_or(&host.ssh.user));
         let fix = match said.is_empty() || said.contains("password") {
-            true => format!("add there, with `sudo visudo`:  {user} ALL=(ALL) NOPASSWD: ALL"),
+            true => format!("add this line on the host with `sudo visudo`:  {user} ALL=(ALL) NOPASSWD: ALL"),
             false => format!("let {user} run sudo without a password or a terminal, or log in as root"),
         };
         let said = if said.is_empty() { "sudo asks for a password, or is refused" } else { said };
@@ -119,12 +119,12 @@ impl HostFacts {
             add(
                 !remains.is_empty(),
                 format!("it was a node of another cluster, and still has {remains}"),
-                "uninstall that, remove these, and reboot".into(),
+                "uninstall that cluster, remove these files, and reboot".into(),
             );
             add(
                 !ports.is_empty(),
                 format!("another process listens on Kubernetes' ports: {ports}"),
-                "stop it; `sudo ss -ltnp` there names it".into(),
+                "stop it; `sudo ss -ltnp` on the host shows which".into(),
             );
         }
         add(
@@ -135,7 +135,7 @@ impl HostFacts {
         add(
             !swappers.is_empty(),
             format!("{swappers} turns swap on at each boot, and then no kubelet starts"),
-            format!("there:  sudo systemctl disable {swappers}"),
+            format!("on the host:  sudo systemctl disable {swappers}"),
         );
         add(!units.is_empty(), format!("it has no unit {units}"), "install it, or correct network.after".into());
         add(
@@ -195,7 +195,7 @@ impl HostFacts {
         };
         Some(format!(
             "the firewall {names} is on; it must allow 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel} from the other hosts, \
-                and to accept and forward all from {}",
+                and accept and forward all traffic from {}",
             cluster.network.pods
         ))
     }

@@ -82,7 +82,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     }
     let (more_disk, way) = match cluster.platform {
         Platform::Ec2(_) => ("use a larger volume", "NAT gateway, security group"),
-        Platform::Hosts => ("free some disk space there", "route, DNS, firewall"),
+        Platform::Hosts => ("free some disk space on the machine", "route, DNS, firewall"),
     };
     let mut problems = Vec::new();
     let mut add = |is: bool, what: String, fix: &str| {

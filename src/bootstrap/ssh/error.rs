@@ -13,7 +13,7 @@ pub enum SshError {
     #[error("{at} cannot be reached: {detail}")]
     Unreachable { at: String, detail: String },
     /// A machine with several addresses: what became of the best one, and the others.
-    #[error("{best}; {others} does not reach it either")]
+    #[error("{best}; {others} cannot reach it either")]
     Nowhere { best: Box<SshError>, others: String },
     #[error("{at} closed the connection during the SSH handshake: {detail}")]
     Handshake { at: String, detail: String },

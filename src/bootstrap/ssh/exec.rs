@@ -85,7 +85,7 @@ impl Wait<'_> {
 
     fn check(&self) -> Result<(), SshError> {
         if self.unwanted.load(Ordering::Relaxed) {
-            return Err(lost(self.link, "it is no longer wanted"));
+            return Err(lost(self.link, "it was cancelled"));
         }
         if self.moved.elapsed() > self.limit || self.begun.elapsed() > self.limit.saturating_mul(super::WITH_PROGRESS) {
             return Err(SshError::TooSlow { limit: self.limit });
@@ -98,7 +98,7 @@ impl Wait<'_> {
         self.check()?;
         let silence = self.heard.elapsed();
         if silence > self.keepalive * 3 {
-            return Err(lost(self.link, &format!("no sign of life for {} s", silence.as_secs())));
+            return Err(lost(self.link, &format!("no output or keepalive for {} s", silence.as_secs())));
         }
         if silence > self.keepalive && self.asked.elapsed() > self.keepalive {
             self.asked = Instant::now();

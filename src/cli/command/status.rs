@@ -33,7 +33,7 @@ fn next(session: &Session<'_>, status: &Status) {
     let name = &status.cluster;
     if status.lock.as_ref().is_some_and(|lock| lock.stale) {
         let command = format!("kubewright lock break {name} --yes");
-        return session.next("Next:", &command, Some("once you know that run is dead"));
+        return session.next("Next:", &command, Some("if you are sure that the run is dead"));
     }
     if status.interrupted {
         return session.next("Next:", &format!("kubewright update {name} --yes"), Some("resumes it"));
@@ -181,14 +181,14 @@ fn machines(group: &GroupPhases) -> String {
 fn calls(status: &Status) -> String {
     let intents = &status.intents;
     if intents.is_empty() {
-        return "none without an answer".into();
+        return "none unanswered".into();
     }
     let mut named: Vec<String> =
         intents.iter().take(NAMED).map(|intent| format!("{} {}", intent.action, intent.resource)).collect();
     if intents.len() > NAMED {
         named.push(format!("{} more", intents.len() - NAMED));
     }
-    format!("{} without an answer ({})", intents.len(), named.join(", "))
+    format!("{} unanswered ({})", intents.len(), named.join(", "))
 }
 
 /// The number of changes a plan would make, and how many of them are drift.
@@ -197,7 +197,7 @@ fn pending(pending: &Pending) -> String {
     let mut parts = vec![match (changes, by_hand) {
         (0, _) => "no changes pending".to_owned(),
         (n, 0) => format!("{} pending", count(*n, "change")),
-        (n, by_hand) => format!("{} pending, {by_hand} of them because of changes by hand", count(*n, "change")),
+        (n, by_hand) => format!("{} pending, {by_hand} of them because of drift", count(*n, "change")),
     }];
     parts.extend((*left_alone > 0).then(|| format!("{} by hand left alone", count(*left_alone, "change"))));
     parts.extend((*behind > 0).then(|| format!("{} {}", count(*behind, "machine"), need_update(*behind))));

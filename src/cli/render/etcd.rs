@@ -40,7 +40,7 @@ pub fn status(report: &EtcdReport, now: Timestamp, width: usize, wide: bool) -> 
         let revision = etcd.revision.map(|revision| format!(" Revision {revision}.")).unwrap_or_default();
         let lose = match etcd.may_lose {
             0 if !etcd.has_quorum() => "no quorum".to_owned(),
-            0 => "none may be lost".into(),
+            0 => "no failure is tolerated".into(),
             n => format!("{n} may be lost"),
         };
         let text = format!(
@@ -172,7 +172,7 @@ pub fn taken(report: &SnapshotReport, width: usize) -> Page {
         count(usize::try_from(snapshot.keys).unwrap_or(usize::MAX), "key"),
     );
     page.flow(0, 2, vec![ink(Ink::Add, "Snapshot "), text.into()]);
-    page.flow(0, 2, vec![format!("Read back and compared: sha256 {}, in {}.", snapshot.sha256, report.location).into()]);
+    page.flow(0, 2, vec![format!("Verified by reading it back: sha256 {}, in {}.", snapshot.sha256, report.location).into()]);
     if !report.dropped.is_empty() {
         page.flow(
             0,

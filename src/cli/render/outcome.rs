@@ -81,7 +81,7 @@ fn settled(page: &mut Page, report: &Report) {
         page.flow(0, 2, vec![text.into()]);
     }
     if not > 0 {
-        let text = format!("The plan decided again on {} of an earlier run that had not taken effect.", count(not, "call"));
+        let text = format!("The plan covers {} of an earlier run that had not taken effect.", count(not, "call"));
         page.flow(0, 2, vec![text.into()]);
     }
 }

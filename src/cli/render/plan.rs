@@ -300,7 +300,7 @@ impl PlanView<'_> {
 
 /// Dead hosts that leave, each with what is still on it.
 pub fn unreset(page: &mut Page, hosts: &[Blocker]) {
-    staying(page, "not reset", "; this is still on them", hosts);
+    staying(page, "not reset", "; this is still installed there", hosts);
 }
 
 /// What a delete does not take, each with what takes it away.

@@ -77,8 +77,8 @@ fn rule(group: &Group, on_hosts: bool) -> String {
 pub(super) fn drain_rule(group: &Group) -> String {
     let time = in_words(group.drain_timeout as f64);
     match group.force_drain {
-        true => format!("pods that are left after {time} of a drain are deleted, ignoring PodDisruptionBudgets"),
-        false => format!("a drain that leaves pods after {time} stops it"),
+        true => format!("pods that remain {time} after a drain began are deleted, ignoring PodDisruptionBudgets"),
+        false => format!("the update stops if a drain takes longer than {time}"),
     }
 }
 

@@ -115,7 +115,7 @@ fn replaced_in(prepared: &UpgradePrepared, machine: &Machine) -> Option<usize> {
 fn one(page: &mut Page, hop: &Hop, number: usize, whole: bool) {
     page.blank();
     let title = match hop.begun {
-        true => format!("Hop {number}: what is left of the upgrade to {}", hop.to),
+        true => format!("Hop {number}: the rest of the upgrade to {}", hop.to),
         false => format!("Hop {number}: {} -> {}", hop.from, hop.to),
     };
     page.flow(0, 2, vec![ink(Ink::Strong, title)]);

@@ -16,7 +16,7 @@ const OWN: [(&str, Option<&str>); 7] = [
     ),
     ("host key", Some("on a clone:  sudo rm /etc/ssh/ssh_host_* && sudo dpkg-reconfigure openssh-server")),
     ("machine-id", Some("on a clone:  sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup")),
-    ("MAC address", Some("give each clone its own in the hypervisor")),
+    ("MAC address", Some("give each clone a unique one in the hypervisor")),
     ("hostname", Some("on each:  sudo hostnamectl set-hostname NAME")),
     ("product_uuid", None),
 ];
@@ -61,7 +61,7 @@ pub(super) fn find(survey: &mut HostReport, cluster: &Cluster, state: &State, tw
         && state.hosts.keys().any(|slot| is_new(&slot.as_str()))
     {
         survey.warnings.push(format!(
-            "a host has the MTU {least}, so that packets of {used} bytes are lost; a new cluster takes network.mtu = {least}"
+            "a host has the MTU {least}, so that packets of {used} bytes are lost; for a new cluster, set network.mtu = {least}"
         ));
     }
 }

@@ -56,7 +56,7 @@ impl HostReport {
         } else if let Some(key) = error.changed_host_key().filter(|_| stays) {
             let or = if host.bastion.is_some() { " (or `bastion_host_key`)" } else { "" };
             let next = format!(
-                "known_hosts does not count once a key is pinned; if the machine was reinstalled, compare the key there, and give the \
+                "known_hosts is ignored once a key is pinned; if the machine was reinstalled, compare the key there, and give the \
                  host{or}:  host_key = \"{key}\""
             );
             self.refuse(asked, &error.cause, next);

@@ -159,7 +159,7 @@ fn is_needed(members: &BTreeMap<String, Option<String>>, slot: &str, answers: &A
     };
     let quorum = Quorum { voters: members.len(), healthy: members.iter().filter(is_healthy).count() };
     match members.contains_key(slot) && !quorum.is_kept() {
-        true => Fact::Unknown("too few other members of etcd answer".into()),
+        true => Fact::Unknown("too few other etcd members respond".into()),
         false => Fact::Known(false),
     }
 }

@@ -105,7 +105,7 @@ impl SavingNodes {
 
 /// The control plane is as it was; the roll stops at it.
 fn not_saved(slot: &str, error: OperationError) -> NodeError {
-    let left = "etcd and its members are unchanged; without a snapshot nothing is done to it".to_owned();
+    let left = "etcd and its members are unchanged; etcd is never changed without a snapshot".to_owned();
     match error {
         OperationError::Node(error) => NodeError { left, ..*error },
         error => NodeError {
@@ -116,7 +116,7 @@ fn not_saved(slot: &str, error: OperationError) -> NodeError {
             exit: None,
             stderr: vec![],
             log: vec![],
-            cause: format!("the state store has no snapshot of this moment: {error}").replace('\n', "; "),
+            cause: format!("a current snapshot could not be stored: {error}").replace('\n', "; "),
             left,
             retryable: false,
             here: false,

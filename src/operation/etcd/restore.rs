@@ -127,14 +127,12 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
         return Err(refused(&snapshot.id, why, list));
     }
     if let Some(slot) = site.unready.first() {
-        let why = format!(
-            "control-plane node {slot} has not joined, or is about to leave: it would be left out, with the data that it has"
-        );
+        let why = format!("control-plane node {slot} has not joined, or is about to leave: it would keep its old data");
         let next = format!("kubewright update {cluster} --yes, or kubewright rolling-update {cluster} --abort --yes");
         return Err(refused(&snapshot.id, why, next));
     }
     if site.planes().is_empty() || site.fleet.members().is_empty() {
-        let why = "no control-plane node is left that it could be restored on".to_owned();
+        let why = "no control-plane node is left to restore it on".to_owned();
         return Err(refused(&snapshot.id, why, format!("kubewright update {cluster} --yes      (launches new ones)")));
     }
     let (status, ..) = site.status().await?;

@@ -135,7 +135,7 @@ async fn take(site: &LiveCluster, slot: &str, id: &str, order: &Order<'_>) -> Re
     let saved = Saved::parse(&String::from_utf8_lossy(&text))
         .ok_or_else(|| OperationError::Failed(format!("{slot} took a snapshot and did not report its contents")))?;
     let parts = u32::try_from(saved.size.div_ceil(PART as u64))
-        .map_err(|_| OperationError::Failed(format!("the snapshot has {} bytes: too many", saved.size)))?;
+        .map_err(|_| OperationError::Failed(format!("the snapshot is too large: {} bytes", saved.size)))?;
     let (mut size, mut digest) = (0_u64, Sha256::new());
     for part in 1..=parts {
         if order.stop.is_cancelled() {
@@ -177,7 +177,7 @@ async fn take(site: &LiveCluster, slot: &str, id: &str, order: &Order<'_>) -> Re
 
 async fn proven(site: &LiveCluster, snapshot: &Snapshot) -> Result<(), OperationError> {
     Reader::new(&site.store, snapshot).check().await.map_err(|trouble| match trouble {
-        Ok(why) => OperationError::Failed(format!("the snapshot was stored and cannot be read back; it does not count: {why}")),
+        Ok(why) => OperationError::Failed(format!("the snapshot was stored and cannot be read back; it is not valid: {why}")),
         Err(error) => error,
     })
 }

@@ -232,7 +232,7 @@ pub(super) async fn make_plan(
     };
     let defects = plan.check();
     if let Some(defect) = defects.first() {
-        return Err(OperationError::Failed(format!("the planner made a wrong plan, nothing was changed: {defect}")));
+        return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
     }
     let new_images = images::moved(&pinned, &plan.images);
     let prepared = Prepared {

@@ -65,8 +65,9 @@ pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Diagnostic>
     let list = gone.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let next = "move those clients to a newer API version, then use --force: an API server reports past calls until it restarts. \
         The audit log on each control-plane node, /var/log/kubernetes/audit, marks such calls with k8s.io/removed-release";
-    (!gone.is_empty())
-        .then(|| Diagnostic::new(format!("clients use what Kubernetes {} does not serve: {list}", to.minor_line())).next(next))
+    (!gone.is_empty()).then(|| {
+        Diagnostic::new(format!("clients call APIs that Kubernetes {} does not serve: {list}", to.minor_line())).next(next)
+    })
 }
 
 /// Asks every API server, since each one counts for itself.

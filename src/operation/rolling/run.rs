@@ -117,7 +117,7 @@ fn begin(
         // Waiting for AWS takes nobody's turn.
         let busy = memory.works.values().filter(|(_, work, _)| work.is_over_ssh()).count();
         if world.stop.is_cancelled() || (step.work.is_over_ssh() && busy >= world.node_limit.max(1)) {
-            let what = "its turn: the limit of concurrent machines is reached".to_owned();
+            let what = "a free slot: the limit of concurrent machines is reached".to_owned();
             return (begun, Decision::Wait { what, until: view.now + LOOK });
         }
         if step.work == Work::Create {
@@ -256,7 +256,7 @@ fn keep(
     };
     match (&step.work, &failure) {
         (_, Failure::Record(why)) => {
-            let next = "kubewright lock status says who works on this cluster now";
+            let next = "kubewright lock status says which run holds the lock";
             return Some(Diagnostic::new(why.to_string()).next(next));
         }
         // Only where there is no room does the old machine go first: after any other refusal nothing may be taken away.

@@ -162,7 +162,7 @@ impl Seen<'_> {
             if addon.wanted == 0 && addon.name == "coredns" {
                 problems.push((
                     name,
-                    Diagnostic::new("coredns has no replicas, so no name in the cluster is found")
+                    Diagnostic::new("coredns has no replicas, so cluster DNS does not work")
                         .next(format!("kubectl -n {} scale {kind}/{name} --replicas=2", addon.namespace)),
                 ));
             } else if addon.wanted.saturating_sub(addon.ready) > excused {

@@ -21,8 +21,8 @@ impl Examination<'_> {
                 facts.containerd().map(|wrong| Diagnostic::new(format!("host {slot}: {}", wrong.what)).next(wrong.advice()));
             validation.problems.extend(runtime);
             if let Some(firewall) = facts.firewall(&self.state.model).filter(|_| network_fails) {
-                let problem =
-                    Diagnostic::new(format!("host {slot}: {firewall}")).next("open that there, then run the same command again");
+                let problem = Diagnostic::new(format!("host {slot}: {firewall}"))
+                    .next("allow that traffic in the host's firewall, then run the same command again");
                 validation.problems.insert(0, problem);
             }
         }

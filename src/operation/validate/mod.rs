@@ -99,7 +99,7 @@ impl Validation {
     }
 }
 
-const NO_WORKLOADS: &str = "no pod of yours can be scheduled, since every node has the control-plane taint; add workers, or write run_workloads = \
+const NO_WORKLOADS: &str = "your pods cannot be scheduled, since every node has the control-plane taint; add workers, or write run_workloads = \
     true in the control-plane group";
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(10);

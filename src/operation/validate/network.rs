@@ -29,7 +29,7 @@ impl Examination<'_> {
                 for (row, name) in rows.iter().zip(&names) {
                     match targets(&listed, name) {
                         Some(targets) => started.push((row.slot.as_str(), targets)),
-                        None => problems.push(format!("a pod on {} gets no address", row.slot)),
+                        None => problems.push(format!("a pod on {} gets no IP address", row.slot)),
                     }
                 }
                 validation.ways = Some(started.len() * started.len().min(NEIGHBOURS) * WAYS.len());
@@ -39,7 +39,7 @@ impl Examination<'_> {
         }
         validation.problems.extend(problems.into_iter().map(Diagnostic::new));
         if let Err(why) = self.ask(Query::Probes(vec![]), &plane.slot).await {
-            let what = format!("the network test pods are left: {why}");
+            let what = format!("the network test pods could not be deleted: {why}");
             validation.problems.push(Diagnostic::new(what).next("kubectl delete namespace kubewright-network"));
         }
     }

@@ -21,7 +21,7 @@ impl Examination<'_> {
         };
         for machine in self.fleet.machines.values() {
             if self.state.nodes.get(&machine.slot).is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
-                let what = format!("{} is pointed at other machines than those that serve", machine.slot);
+                let what = format!("{} points to machines that do not serve the API", machine.slot);
                 problems.push(Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name)));
             }
         }
@@ -107,7 +107,7 @@ impl Examination<'_> {
             match group.targets.iter().find(|target| target.instance == *instance) {
                 None => Some(fix(format!("{slot} is not a target of the load balancer"))),
                 Some(target) => {
-                    Some(Diagnostic::new(format!("the load balancer sends nothing to {slot}: {}", target.unwell.as_ref()?)))
+                    Some(Diagnostic::new(format!("the load balancer sends no traffic to {slot}: {}", target.unwell.as_ref()?)))
                 }
             }
         });

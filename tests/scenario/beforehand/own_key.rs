@@ -124,15 +124,15 @@ async fn a_key_that_opens_no_machine_is_told_by_a_dry_run_and_refused_before_any
         let file = world.spec(&spec(&public, private.map(path).as_deref()));
         let before = world.everything().await;
         let ran = typed(&world, &["create", "-f", &file]).await.expect(0);
-        let _ = ran.says(&["warning: the machines cannot be logged in to from here", says, "--yes is refused", "To apply:"]);
+        let _ = ran.says(&["warning: SSH login to the machines fails from here", says, "--yes is refused", "To apply:"]);
         let ran = typed(&world, &["create", "-f", &file, "--yes"]).await.expect(5);
-        let _ = ran.says(&["the machines cannot be logged in to from here", says, "fix that on this machine"]);
+        let _ = ran.says(&["SSH login to the machines fails from here", says, "fix that on this machine"]);
         assert_eq!(world.everything().await, before, "{private:?}");
     }
     assert_eq!(changes(&world.cloud.log()), Vec::<String>::new());
 
     let file = world.spec(&spec(&public, Some(&path("own"))));
-    let _ = typed(&world, &["create", "-f", &file]).await.expect(0).silent_about("cannot be logged in to");
+    let _ = typed(&world, &["create", "-f", &file]).await.expect(0).silent_about("SSH login to the machines fails");
     let _ = typed(&world, &["create", "-f", &file, "--yes"]).await.expect(0);
 }
 
@@ -148,12 +148,13 @@ async fn without_a_key_everything_is_done_that_needs_none() {
     // A firewall rule is no work on a machine.
     let access = "access = [\"203.0.113.0/24\"]\n\n[[instance_group]]";
     let rule = edit(&text, access, &access.replace("203.0.113.0", "198.51.100.0"));
-    let _ = typed(&world, &["update", "-f", &world.spec(&rule), "--yes"]).await.expect(0).silent_about("cannot be logged in to");
-    let label = format!("{rule}labels = {{ tier = \"a\" }}\n");
-    let _ = typed(&world, &["update", "-f", &world.spec(&label)])
+    let _ = typed(&world, &["update", "-f", &world.spec(&rule), "--yes"])
         .await
         .expect(0)
-        .says(&["warning: the machines cannot be logged in to"]);
+        .silent_about("SSH login to the machines fails");
+    let label = format!("{rule}labels = {{ tier = \"a\" }}\n");
+    let _ =
+        typed(&world, &["update", "-f", &world.spec(&label)]).await.expect(0).says(&["warning: SSH login to the machines fails"]);
     let before = world.everything().await;
     let _ = typed(&world, &["update", "-f", &world.spec(&label), "--yes"]).await.expect(5).says(&["there is no such file"]);
     assert_eq!(world.everything().await, before);
