@@ -209,4 +209,9 @@ fn what_is_not_well_stops_it_and_what_comes_back_does_not() {
     let only = &mut view.machines[0];
     (only.cordon, only.drained, only.kubelet, only.api, only.health) = (Cordon::Ours, true, None, None, Health::Unknown);
     assert!(matches!(next_step(&view), Decision::Do(Step { work: Work::Upgrade { first: true, .. }, .. })));
+    // The new kubelet restarts etcd and the API server: they are waited for.
+    for api in [None, Some(to)] {
+        (view.machines[0].kubelet, view.machines[0].api) = (Some(to), api);
+        assert!(matches!(next_step(&view), Decision::Wait { .. }), "{:?}", next_step(&view));
+    }
 }

@@ -201,8 +201,9 @@ impl<'a> Hop<'a> {
         let mut planes = self.planes();
         let (only, more) = (planes.next(), planes.next());
         match (only, more) {
-            // The only one is silent because it is being upgraded: its upgrade continues.
-            (Some(only), None) if only.cordon == Cordon::Ours && only.drained => self.upgrade(only),
+            // The only one is silent because it is being upgraded: its upgrade continues. If it has the new kubelet, that is
+            // restarting etcd, and kubeadm must not run again.
+            (Some(only), None) if only.cordon == Cordon::Ours && only.drained && !self.is_there(only) => self.upgrade(only),
             _ => gate::wait_for_member_list(self.view),
         }
     }
