@@ -17,6 +17,7 @@ docker-registry serve registry.yml >registry.log 2>&1 &
 trap 'kill $!' EXIT
 curl --silent --retry 20 --retry-connrefused --retry-delay 1 "http://$registry/v2/" >/dev/null
 
+ln -s ~/.ssh .ssh
 export HOME=$PWD
 mkdir -p .config/containers
 for host in registry.k8s.io ghcr.io; do
