@@ -158,3 +158,21 @@ fn bad_arguments_are_refused_before_any_download() {
     assert_eq!(mirror.create(&["--kubernetes", "1.20.0"], "").0, 64);
     assert!(!mirror.directory.path().join("a bundle.partial").exists());
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn any_directory_name_works_and_other_files_beside_the_downloads_stay() {
+    let mirror = Mirror::new();
+    for name in ["a:b", "-dash", "new/nested"] {
+        let own = mirror.directory.path().join(format!("{name}.partial/own"));
+        executable(&own, "kept");
+        let (code, said) = mirror.create(&[&format!("--out={name}")], "");
+        assert_eq!(code, 0, "{name}: {said}");
+        assert!(mirror.directory.path().join(name).join("SHA256SUMS").is_file(), "{name}");
+        assert!(own.is_file() && !own.with_file_name("downloads").exists(), "{name}");
+    }
+    for name in [".", "new/.."] {
+        let (code, said) = mirror.create(&["--out", name], "");
+        assert!(code == 1 && said.contains("does not end with a directory's name"), "{name}: {said}");
+    }
+}

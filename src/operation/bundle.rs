@@ -36,7 +36,9 @@ pub fn create_bundle(request: &BundleRequest<'_>, progress: &dyn Fn(&str)) -> Re
     let mut images = downloads::images(cluster);
     images.extend_from_slice(request.extra_images);
     refuse_early(directory, &images)?;
-    let partial = PathBuf::from(format!("{}.partial", directory.components().collect::<PathBuf>().display()));
+    // tar takes a relative path with a colon for a remote file.
+    let absolute = std::path::absolute(directory).map_err(|error| unwritable(directory, &error))?;
+    let partial = PathBuf::from(format!("{}.partial", absolute.components().collect::<PathBuf>().display()));
     let work = Work { request, cache: partial.join("downloads"), root: partial.join("bundle"), progress };
     let left = |problem: Diagnostic| problem.row("left", partial.display().to_string());
     work.assemble(images).map_err(left)?;
@@ -46,11 +48,17 @@ pub fn create_bundle(request: &BundleRequest<'_>, progress: &dyn Fn(&str)) -> Re
         return Err(left(Diagnostic::new(format!("{file} is for {other}, not for {arch}")).next(AGAIN)));
     }
     fs::rename(&work.root, directory).map_err(|error| left(unwritable(directory, &error)))?;
-    fs::remove_dir_all(&partial).map_err(|error| unwritable(&partial, &error))?;
+    fs::remove_dir_all(&work.cache).map_err(|error| unwritable(&work.cache, &error))?;
+    // It stays if it holds files of the user's.
+    fs::remove_dir(&partial).ok();
     Ok(files)
 }
 
 fn refuse_early(directory: &Path, images: &[String]) -> Result<(), Diagnostic> {
+    if directory.file_name().is_none() {
+        let what = format!("{} does not end with a directory's name", word(directory.display()));
+        return Err(Diagnostic::new(what).row("left", "nothing was changed").next("name a new directory with --out DIR"));
+    }
     if directory.exists() && !fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none()) {
         let what = format!("{} exists and is not an empty directory", directory.display());
         return Err(Diagnostic::new(what).row("left", "nothing was changed").next("choose another directory with --out DIR"));
