@@ -215,3 +215,14 @@ fn what_is_not_well_stops_it_and_what_comes_back_does_not() {
         assert!(matches!(next_step(&view), Decision::Wait { .. }), "{:?}", next_step(&view));
     }
 }
+
+#[test]
+fn the_only_control_plane_is_uncordoned_once_its_api_server_has_restarted() {
+    let to = Some(version(32, 2));
+    let mut view = View { to, ..cluster(1, &[], version(31, 2)) };
+    let only = &mut view.machines[0];
+    (only.cordon, only.drained, only.kubelet, only.api, only.since) = (Cordon::Ours, true, to, to, view.now);
+    assert!(matches!(next_step(&view), Decision::Wait { .. }), "{:?}", next_step(&view));
+    view.now += SETTLED;
+    assert!(matches!(next_step(&view), Decision::Do(Step { work: Work::Uncordon, .. })), "{:?}", next_step(&view));
+}

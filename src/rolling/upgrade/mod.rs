@@ -162,7 +162,8 @@ impl<'a> Hop<'a> {
     fn back(&self, target: &Machine) -> Decision {
         let until = target.since + SETTLED;
         match target.cordon {
-            Cordon::Ours => self.step(target, Work::Uncordon),
+            // The only control-plane node is uncordoned through its own API server, which the new kubelet is about to restart.
+            Cordon::Ours if self.planes().count() > 1 || self.view.now >= until => self.step(target, Work::Uncordon),
             _ if self.view.now < until => Decision::Wait { what: format!("{} to stay Ready", target.slot), until },
             _ => self.step(target, Work::Publish),
         }
