@@ -26,7 +26,7 @@ impl Meant {
     pub fn complete(&self, text: &str) -> String {
         let mut out = String::with_capacity(text.len());
         let mut rest = text;
-        while let Some((at, typed)) = first(rest) {
+        while let Some((at, typed)) = first(rest, self.cluster.as_deref()) {
             let (before, from) = rest.split_at(at);
             let (words, after) = from.split_at(typed.end);
             out.push_str(before);
@@ -50,7 +50,7 @@ impl Meant {
 /// The commands in a text, as they can be typed.
 pub fn commands(text: &str) -> Vec<&str> {
     let (mut found, mut rest) = (vec![], text);
-    while let Some((at, typed)) = first(rest) {
+    while let Some((at, typed)) = first(rest, None) {
         let end = at + typed.end;
         found.extend(rest.get(at..end));
         rest = rest.get(end..).unwrap_or_default();
@@ -59,10 +59,10 @@ pub fn commands(text: &str) -> Vec<&str> {
 }
 
 /// Where the first command begins, and how far it goes.
-fn first(text: &str) -> Option<(usize, Typed)> {
+fn first(text: &str, cluster: Option<&str>) -> Option<(usize, Typed)> {
     text.match_indices(PROGRAM).find_map(|(at, _)| {
         let begins = !text.get(..at)?.ends_with(|c: char| c.is_alphanumeric() || "-_/.".contains(c));
-        let typed = Typed::read(text.get(at + PROGRAM.len()..)?).filter(|_| begins)?;
+        let typed = Typed::read(text.get(at + PROGRAM.len()..)?, cluster).filter(|_| begins)?;
         let behind = |end: usize| end + PROGRAM.len();
         Some((at, Typed { end: behind(typed.end), name_at: behind(typed.name_at), ..typed }))
     })
@@ -85,7 +85,7 @@ const WITHOUT_STORE: [&str; 3] = ["completion", "schema", "version"];
 
 impl Typed {
     /// `None`: these words are no command, but a sentence.
-    fn read(text: &str) -> Option<Self> {
+    fn read(text: &str, cluster: Option<&str>) -> Option<Self> {
         let mut command = Cli::command();
         command.build();
         let mut command = &command;
@@ -109,6 +109,9 @@ impl Typed {
                 (command, end, name_at) = (sub, to, to);
             } else if is_value(command, typed) {
                 names += usize::from(typed.contains('.'));
+                (end, name_at) = (to, to);
+            } else if command.get_positionals().next().is_some() && is_plain_name(typed, text.get(to..)?, cluster) {
+                names += usize::from(cluster == Some(typed));
                 (end, name_at) = (to, to);
             } else {
                 break;
@@ -156,6 +159,12 @@ fn is_value(command: &Command, word: &str) -> bool {
     command.get_positionals().next().is_some() && (is_written || command.get_positionals().any(known))
 }
 
+/// Whether a word without dots names a cluster or a group: it is the cluster that is meant, or no sentence continues after it.
+fn is_plain_name(word: &str, rest: &str, cluster: Option<&str>) -> bool {
+    let next = rest.strip_prefix(' ').and_then(|rest| rest.split(' ').next());
+    cluster == Some(word) || rest.is_empty() || next.is_some_and(|next| next.starts_with('-') || cluster == Some(next))
+}
+
 /// Words that one space divides, with the end of each, and whether a sentence goes on behind it. Quotes hold a word together.
 struct Words<'a> {
     text: &'a str,
@@ -188,6 +197,16 @@ mod tests {
     use super::*;
 
     const STATE: &str = "s3://acme/prod";
+
+    #[test]
+    fn a_name_without_dots_is_a_name() {
+        for cluster in [None, Some("dev".to_owned())] {
+            let meant = Meant { options: vec![("state", STATE.into())], cluster };
+            for text in ["kubewright update dev --yes", "kubewright validate dev", "kubewright scale nodes dev --count 2"] {
+                assert_eq!(meant.complete(text).replace(GLUE, " "), format!("{text} --state {STATE}"));
+            }
+        }
+    }
 
     #[test]
     fn each_command_of_a_text_gets_what_it_lacks_and_nothing_else_changes() {

@@ -152,7 +152,7 @@ pub enum Nat {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Api {
-    /// Name of the Route 53 hosted zone that holds `api.<name>`; a suffix of the cluster's name.
+    /// Name of the Route 53 hosted zone that holds `api.<name>`; a suffix of the cluster's name. Empty: there is none.
     pub dns_zone: String,
     /// More names or addresses in the API server's certificate.
     pub sans: Vec<String>,
@@ -320,6 +320,11 @@ impl Cluster {
 
     pub fn has_apt(&self) -> bool {
         matches!(self.packages, Packages::Apt { .. })
+    }
+
+    /// Whether Route 53 has the names of the API. Otherwise workers have the addresses of the control-plane nodes in `/etc/hosts`.
+    pub fn has_zone(&self) -> bool {
+        !self.api.dns_zone.is_empty()
     }
 
     pub fn has_bastion(&self) -> bool {

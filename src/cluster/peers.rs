@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Addresses that a machine is pointed at. On EC2 with etcd on the control planes there are none.
+/// Addresses that a machine is pointed at. With a hosted zone, and etcd on the control planes, there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peers {
-    /// For a worker on a host: those of the control planes.
+    /// For a worker of a cluster without a hosted zone: those of the control planes.
     pub planes: Vec<String>,
     /// For a control plane: those of etcd's own machines.
     pub etcd: Vec<String>,

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::apply::{Addresses, NodeInputs, addresses, fleet_of};
 use crate::cluster::{API_PORT, Platform, Role};
 use crate::desired::dns::names as names_of;
-use crate::desired::{ResourceId, tags};
+use crate::desired::{ResourceId, balancer, tags};
 use crate::observe::account;
 use crate::pki::{self, Holder, Pki};
 use crate::recorded::{NodePhase, State};
@@ -174,6 +174,12 @@ pub struct Access {
     pub until: Timestamp,
     /// The control plane that it leads to, slot and address, where the API's name cannot be found from here.
     pub instead: Option<(String, String)>,
+    pub has_zone: bool,
+}
+
+impl Access {
+    /// Stands in the place of a slot.
+    pub const LOAD_BALANCER: &str = "the load balancer";
 }
 
 /// A kubeconfig with a fresh client certificate, made from the store's keys alone.
@@ -184,8 +190,9 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let model = &held.state.model;
     let (api, port) =
         model.api.endpoint.as_ref().map_or_else(|| (model.api_name(), API_PORT), |own| (own.address.clone(), own.port));
-    let instead = match serving(&held.state, &keys).filter(|_| model.api.endpoint.is_none()) {
+    let instead = match serving(&held.state, &keys, &Addresses::new()).filter(|_| model.api.endpoint.is_none()) {
         Some(one) => match model.platform {
+            Platform::Ec2(_) if !model.has_zone() => Some(without_zone(env, &held.state, &keys).await?.unwrap_or(one)),
             Platform::Ec2(_) => (env.resolver.finds(&api).await == Some(false)).then_some(one),
             Platform::Hosts => Some(one),
         },
@@ -199,13 +206,27 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
         return Err(failed(format!("the CA that signs it is valid until {}, and it cannot outlive that", last.strftime("%F"))));
     }
     let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(failed)?;
-    Ok(Access { cluster: name, kubeconfig, until, instead })
+    Ok(Access { has_zone: model.has_zone(), cluster: name, kubeconfig, until, instead })
+}
+
+/// The load balancer, or else a control-plane node that runs: its public address changes when it is stopped.
+async fn without_zone(env: &Env, state: &State, keys: &Pki) -> Result<Option<(String, String)>, OperationError> {
+    let cloud = env.cloud_of(state).await?;
+    if state.model.api.load_balancer.is_some()
+        && let Some(balancer) = cloud.load_balancer(&balancer::name(&state.cluster)).await?
+    {
+        return Ok(Some((Access::LOAD_BALANCER.into(), balancer.dns_name)));
+    }
+    let instances = account::machines(cloud.as_ref(), state).await?;
+    let mut state = state.clone();
+    state.nodes.retain(|_, node| instances.iter().any(|instance| instance.id == node.instance && instance.runs()));
+    Ok(serving(&state, keys, &addresses(&instances)))
 }
 
 /// A control plane whose API server answers, and the address that the API's name has for it.
-fn serving(state: &State, keys: &Pki) -> Option<(String, String)> {
+fn serving(state: &State, keys: &Pki, addresses: &Addresses) -> Option<(String, String)> {
     let inputs = NodeInputs { cluster: state.model.clone(), pki: keys.clone(), in_place: false };
-    let mut fleet = fleet_of(state, &inputs, &Addresses::new());
+    let mut fleet = fleet_of(state, &inputs, addresses);
     let machine = fleet.machines.remove(fleet.ready_control_planes.first()?)?;
     let address = if names_of(&state.model).api_public { machine.public_address? } else { machine.private_address };
     Some((machine.slot, address))

@@ -85,7 +85,14 @@ pub(super) fn control_planes(builder: &mut Builder<'_>, leaving: &[Departure]) -
     }
     let cluster = builder.input.cluster;
     let mut last: Vec<String> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
-    if leaving.iter().any(|plane| (NodePhase::Serving..NodePhase::Leaving).contains(&plane.phase)) {
+    let mut serving = leaving.iter().filter(|plane| (NodePhase::Serving..NodePhase::Leaving).contains(&plane.phase));
+    if !cluster.has_zone() {
+        for plane in serving.clone() {
+            builder.then(&mut last, super::leaving::retire(&plane.name, &plane.reason));
+        }
+        super::peers::point(builder, &mut last, Role::Node, true);
+    }
+    if serving.next().is_some() {
         let seconds = if builder.input.observed.behind_balancer().is_some() { DEREGISTERING } else { TTL };
         let why = format!("clients get {seconds} s to stop using the control-plane nodes that leave");
         builder.then(&mut last, update("await", ResourceId::Records, vec![Call::Pause(seconds)], why));

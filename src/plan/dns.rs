@@ -133,7 +133,7 @@ pub fn publish(builder: &mut Builder<'_>, ready: &[&Machine], after: Vec<String>
     let mut action = update("publish", ResourceId::Records, vec![Call::Change(change)], reason);
     action.id.clone_from(&id);
     action.after = after;
-    action.after.push(create_id(&ResourceId::Records));
+    action.after.extend([create_id(&ResourceId::Records), refresh_id()]);
     // Whoever waits for the names is to find them.
     action.after.extend(zone::association_ids());
     builder.add(action);
@@ -147,9 +147,13 @@ pub(super) fn refuse_foreign(builder: &mut Builder<'_>, name: &str) {
     );
 }
 
+pub(super) fn refresh_id() -> String {
+    format!("addresses {}", ResourceId::Records)
+}
+
 /// Names whose addresses changed under us (a stop and start, a lost machine), and the bastion's name. `publishing`: the plan writes those of the API anyway.
 pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
-    let Some(zone) = zone::of(builder).cloned() else { return };
+    let Some(zone) = zone::of(builder).cloned().filter(|_| !builder.has(&refresh_id())) else { return };
     let names = &builder.desired.names;
     let joined: Vec<&Machine> =
         builder.control_planes().into_iter().filter(|machine| builder.phase(machine) >= NodePhase::Serving).collect();

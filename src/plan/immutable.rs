@@ -2,6 +2,7 @@
 
 use crate::cluster::Components;
 use crate::cluster::serving::{ASKS, CA_FILE, VERIFIES};
+use crate::desired::ResourceId;
 use crate::desired::settings::LASTING;
 use crate::plan::builder::Builder;
 use crate::plan::zone;
@@ -44,8 +45,17 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     let text = ToString::to_string;
     // Which VPC a name stands for is compared where it is looked up.
     let whose = |exists| String::from(if exists { "one that exists" } else { "its own" });
+    // A zone can be added. Until that is applied it can be removed again, unless it is associated with the VPC.
+    let is_bound =
+        recorded.resources.contains_key(if cluster.has_zone() { &ResourceId::Records } else { &ResourceId::ZoneAssociation });
+    let zone_before = if !previous.has_zone() && is_bound { &recorded.model.api.dns_zone } else { &api.dns_zone };
     // The same zone has a name and an id.
-    let dns_zone = if zone::recorded(builder).is_some() { &api.dns_zone } else { &cluster.api.dns_zone }.clone();
+    let is_same = zone_before.is_empty() || zone::recorded(builder).is_some();
+    let dns_zone = match &cluster.api.dns_zone {
+        _ if is_same => zone_before.clone(),
+        _ if !cluster.has_zone() => "nothing".into(),
+        other => other.clone(),
+    };
     let mtu = |mtu: Option<u32>| mtu.map_or_else(|| "nothing".to_owned(), |mtu| mtu.to_string());
     let fixed: [(&str, String, String); 11] = [
         ("the role that runs etcd", previous.etcd_role().as_str().into(), cluster.etcd_role().as_str().into()),
@@ -58,7 +68,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         ("network.services", text(services), text(&cluster.network.services)),
         ("network.cni", cni.as_str().into(), cluster.network.cni.as_str().into()),
         ("network.topology", kind(topology).into(), kind(&cluster.network.topology).into()),
-        ("api.dns_zone", api.dns_zone.clone(), dns_zone),
+        ("api.dns_zone", zone_before.clone(), dns_zone),
     ];
     for (field, was, is) in fixed {
         let in_nodes = ["network.pods", "network.services", "network.cni", "network.mtu"].contains(&field);

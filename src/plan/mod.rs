@@ -36,6 +36,7 @@ mod settings;
 mod versions;
 mod vpc_dns;
 pub mod zone;
+mod zoneless;
 
 pub use action::{Action, Behind, Call, Dead, GroupSummary, PHASES, Plan, Totals, Until, Verb, Work};
 pub use blockers::{Blocker, blockers, foreign_rules};

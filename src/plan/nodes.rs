@@ -46,7 +46,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Whether the API server of an instance answers, be it one that leaves the spec.
-    fn has_serving_instance(&self) -> bool {
+    pub(super) fn has_serving_instance(&self) -> bool {
         let (state, whole) = (self.input.recorded, self.input.recorded.with_leaving(self.input.cluster));
         let runs = |slot: &String| {
             super::dead::first(self.found, &ResourceId::Instance(slot.clone())).is_some_and(|one| super::dead::why(one).is_none())
@@ -55,6 +55,11 @@ impl<'a> Builder<'a> {
             Platform::Ec2(_) => state.served(&whole, Role::ControlPlane).any(|(slot, ..)| runs(slot)),
             Platform::Hosts => false,
         }
+    }
+
+    /// Whether a live cluster gets a hosted zone by this plan.
+    pub(super) fn gains_zone(&self) -> bool {
+        self.input.cluster.has_zone() && self.input.previous.is_some_and(|previous| !previous.has_zone())
     }
 
     pub fn control_planes(&self) -> Vec<&'a Machine> {
@@ -204,6 +209,8 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
     );
     // The first publication is enough for workers; later control planes join beside them.
     let mut there = told.clone();
+    // A zone that is added to a live cluster.
+    there.extend([dns::refresh_id()].into_iter().chain(super::zone::association_ids()).filter(|_| builder.gains_zone()));
     for machine in control_planes {
         let slot = &machine.name;
         if serves(builder, machine) {
@@ -231,15 +238,15 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
         };
         ready.push(machine);
         previous = Some(task_id(kind, slot));
-        match builder.input.cluster.platform {
-            Platform::Ec2(_) => {
+        match builder.input.cluster.has_zone() {
+            true => {
                 let publication = dns::publish(builder, &ready, after.into_iter().chain(published.clone()).collect(), why);
                 if published.replace(publication.clone()).is_none() {
                     there.extend([task_id(NodeTask::Init, slot), publication]);
                 }
             }
             // Workers get the addresses of all control-plane nodes.
-            Platform::Hosts => there.push(task_id(kind, slot)),
+            false => there.push(task_id(kind, slot)),
         }
         builder.add(task(NodeTask::Ready, slot, vec![task_id(kind, slot)]));
     }

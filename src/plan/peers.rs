@@ -27,17 +27,19 @@ pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<String>, role: Rol
         let is_due = match phase >= NodePhase::Serving {
             true => changes || is_off,
             // It joins while those that leave still serve.
-            false => changes && role == Role::Node && builder.has_serving_host(),
+            false => changes && role == Role::Node && (builder.has_serving_host() || builder.has_serving_instance()),
         };
         if !is_due || builder.is_dead(slot) || builder.has(&task_id(NodeTask::Point, slot)) {
             continue;
         }
         let detail = match role {
+            Role::Node if cluster.has_zone() => "DNS takes the place of /etc/hosts; kube-proxy restarts",
             Role::Node => "/etc/hosts names the control-plane nodes; kube-proxy restarts",
             _ if cluster.has_etcd_apart() => "API servers restart, one at a time, if etcd's members have changed",
             _ => "the address of the API on the loopback interface",
         };
-        let action = Action { details: vec![detail.into()], ..task(NodeTask::Point, slot, before.clone()) };
+        let after = before.iter().cloned().chain([task_id(NodeTask::JoinWorker, slot)]).collect();
+        let action = Action { details: vec![detail.into()], ..task(NodeTask::Point, slot, after) };
         if role == Role::Node {
             last.push(action.id.clone());
             builder.add(action);

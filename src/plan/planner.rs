@@ -84,6 +84,10 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     dead::workers(builder, lost);
     departures::dead_control_planes(builder);
     machines::instances(builder, lost.all_planes);
+    if builder.gains_zone() {
+        // Workers that join look the name up.
+        dns::refresh(builder, false);
+    }
     let publishing = kubernetes(builder);
     roles::withdraw(builder);
     balancer::targets(builder);

@@ -13,7 +13,7 @@ use crate::recorded::State;
 pub fn check(builder: &mut Builder<'_>) {
     let zones = &builder.input.observed.hosted_zones;
     let (cluster, wanted) = (&builder.input.cluster.name, &builder.input.cluster.api.dns_zone);
-    if recorded(builder).is_some() {
+    if recorded(builder).is_some() || !builder.input.cluster.has_zone() {
         return;
     }
     let (what, next) = match (zones.as_slice(), meant(zones)) {

@@ -8,6 +8,10 @@ use super::steps::{List, MINUTE, Work, body};
 use crate::cluster::Platform;
 
 pub(super) fn point(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    if !place.group.role.serves_api() && place.cluster.has_zone() {
+        list.add("endpoint", MINUTE, Work::Now(body("resolved", json!({"name": place.cluster.api_internal_name()}))?));
+        return Ok(());
+    }
     if !place.group.role.serves_api() {
         return planes(list, place, true);
     }

@@ -16,7 +16,7 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         (Machines::Hosts(_), NodeTask::Prepare | NodeTask::Fetch) => hosts::claim(&mut list, fleet, place, bundle)?,
         // The reset of an earlier version does not know what this one adds.
         (Machines::Hosts(_), NodeTask::Maintain) => hosts::claim(&mut list, fleet, place, None)?,
-        (Machines::Hosts(_), NodeTask::JoinWorker) => peers::planes(&mut list, place, false)?,
+        (_, NodeTask::JoinWorker) if !cluster.has_zone() => peers::planes(&mut list, place, false)?,
         (Machines::Hosts(_) | Machines::Instances(_), _) => {}
     }
     if task == NodeTask::Prepare && has_registries {

@@ -107,6 +107,7 @@ embedded!(
     "steps/cloud-init.sh.j2",
     "steps/cni.sh.j2",
     "steps/cordon.sh.j2",
+    "steps/resolved.sh.j2",
     "steps/defaults.sh.j2",
     "steps/dns.sh.j2",
     "steps/drain.sh.j2",

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Node, NodePhase, Recorded, State};
-use crate::cluster::{Cluster, Host, InstanceGroup, Peers, Platform, Role};
+use crate::cluster::{Cluster, Host, InstanceGroup, Peers, Role};
 use crate::desired::{ResourceId, Slot};
 
 /// A host with its keys and its private address filled in. It is still reached after it has left the spec.
@@ -96,10 +96,7 @@ impl State {
         };
         let endpoint = cluster.api.endpoint.as_ref().filter(|endpoint| endpoint.on_loopback && role.serves_api());
         Peers {
-            planes: match cluster.platform {
-                Platform::Ec2(_) => Default::default(),
-                Platform::Hosts => staying(role == Role::Node, Role::ControlPlane),
-            },
+            planes: staying(role == Role::Node && !cluster.has_zone(), Role::ControlPlane),
             etcd: staying(role.serves_api() && cluster.has_etcd_apart(), Role::Etcd),
             loopback: endpoint.map(|endpoint| endpoint.address.clone()),
         }

@@ -141,6 +141,9 @@ pub struct Node {
     /// When a roll took its address out of the records of the API, RFC 3339.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub withdrawn: Option<String>,
+    /// A roll has launched it, and workers and the load balancer may not know it yet. With a hosted zone, the records tell that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unpublished: bool,
     /// When etcd was last saved before this machine is to be replaced, RFC 3339.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
@@ -187,6 +190,7 @@ impl Node {
             marks: None,
             cordoned: false,
             withdrawn: None,
+            unpublished: false,
             snapshot: None,
             earlier_marks: vec![],
             upkeep: 0,

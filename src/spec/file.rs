@@ -31,7 +31,7 @@ table! {
     SpecFile {
         /// Version of this file format.
         schema: SchemaVersion = required;
-        /// DNS name of the cluster, inside `api.dns_zone`. The API is at `api.<name>`. At most 53 characters.
+        /// Name of the cluster: a DNS name of at most 53 characters, inside `api.dns_zone` if there is one.
         name: ClusterName = required;
         /// Kubernetes version, all three numbers.
         kubernetes: KubernetesVersion = required;
@@ -135,8 +135,9 @@ table! {
 table! {
     /// How the Kubernetes API is reached.
     ApiKeys {
-        /// An existing Route 53 hosted zone for `api.<name>`: its name, or its id if several zones have that name.
-        dns_zone: DnsZone = required on Ec2;
+        /// An existing Route 53 hosted zone for `api.<name>`: its name, or its id if several zones have that name. Without
+        /// one, kubeconfigs name the load balancer or a control-plane node.
+        dns_zone: DnsZone = optional on Ec2;
         /// Extra names or addresses (SANs) in the API server's certificate.
         sans: List<San> = default([]);
         /// Your own DNS name, load balancer or virtual IP for the API, as `ADDRESS[:PORT]`. It goes into the certificate and

@@ -13,6 +13,7 @@ const LONG: &[(&str, &str)] = &[
     ("src/operation/update.rs", "create and update are one operation, told from its start to its end"),
     ("src/apply/tests.rs", "one rig, and the faults that it goes through"),
     ("src/bootstrap/run.rs", "how each kind of step is carried out"),
+    ("tests/promises/lives.rs", "one table, a row for every command that is killed"),
     ("tests/cli.rs", "one rig, and the commands"),
     ("tests/spec/mistakes.rs", "one table, a row for every mistake"),
     ("tests/scenario/by_hand.rs", "one table, a row for every change by hand"),

@@ -95,7 +95,23 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 37] = [
+pub const LIVES: [Life; 41] = [
+    Life { name: "create-zoneless", before: None, after: || Some(zoneless(SMALL)), hand: Hand::Keeps, verb: "create" },
+    Life { name: "add-zone", before: Some(|| zoneless(SMALL)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },
+    Life {
+        name: "roll-zoneless",
+        before: Some(|| zoneless(&balanced(SMALL))),
+        after: || None,
+        hand: Hand::Outdates(|| edit(&zoneless(&balanced(SMALL)), "t3.medium", "t3.xlarge")),
+        verb: "rolling-update",
+    },
+    Life {
+        name: "lost-zoneless",
+        before: Some(|| zoneless(LARGE)),
+        after: || None,
+        hand: Hand::Ends("control-plane-us-east-1b-1"),
+        verb: "update",
+    },
     Life { name: "create-hosts", before: None, after: || Some(hosts()), hand: Hand::Keeps, verb: "create" },
     Life {
         name: "swap-hosts",

@@ -131,3 +131,8 @@ pub fn claim(world: &World, name: &str, uid: &str) {
     let one = |(kind, prefix)| Claimed { kind, id: format!("{prefix}-{name}"), size_gib: 20, tags: tags.clone() };
     world.cloud.edit(|account| account.claimed.extend([(Leftover::Volume, "vol"), (Leftover::VolumeSnapshot, "snap")].map(one)));
 }
+
+/// The same cluster without a hosted zone.
+pub fn zoneless(spec: &str) -> String {
+    edit(spec, "dns_zone = \"k8s.example.com\", ", "")
+}

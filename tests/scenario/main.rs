@@ -50,4 +50,5 @@ mod upkeep;
 mod versions;
 mod workloads;
 mod world;
+mod zoneless;
 mod zones;

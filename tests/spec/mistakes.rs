@@ -110,7 +110,7 @@ pub fn errors() -> Vec<Case> {
         case(Name, name, "name = \"a..k8s.example.com\"", "each part between the dots", "name"),
         case(Name, name, "name = \"demo.k8s.example.com.\"", "ends with a dot", "name"),
         case(Name, name, "name = \"\"", "is not a DNS name", "name"),
-        case(Name, name, "name = \"demo\"", "only one part", "name"),
+        case(Name, name, "name = \"cluster\"", "for a keyword", "name"),
         case(Name, name, format!("name = \"{}.k8s.example.com\"", "d".repeat(50)), "the limit is 53", "name"),
         case(DnsZone, name, "name = \"demo.example.org\"", "is not in the zone", "dns_zone"),
         case(DnsZone, dns, "dns_zone = \"8s.example.com\"", "is not in the zone", "dns_zone"),

@@ -41,7 +41,7 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
         None => Holder::administrator(validity),
     };
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
-    let Access { cluster, kubeconfig, until, instead } = access;
+    let Access { cluster, kubeconfig, until, instead, has_zone } = access;
     match Destination::of(&path) {
         Destination::File(_) => {}
         Destination::Stdout => {
@@ -74,6 +74,14 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
     if let Some((slot, address)) = instead.as_ref().filter(|(slot, _)| Slot::is_host(slot)) {
         session
             .say(&format!("The kubeconfig points to {address}, which is {slot}; with api.endpoint it would outlive that host."));
+    } else if let Some((slot, address)) = instead.as_ref().filter(|_| !has_zone) {
+        let until = match slot == Access::LOAD_BALANCER {
+            true => "",
+            false => {
+                " Run this command again once that machine is replaced or restarted; api.load_balancer gives a lasting address."
+            }
+        };
+        session.say(&format!("The kubeconfig points to {address}, which is {slot}.{until}"));
     } else if let Some((slot, address)) = instead {
         session.say(&format!(
             "api.{cluster} does not resolve from here (its hosted zone is private, or not delegated): the kubeconfig \

@@ -66,6 +66,10 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
         session.ui.status(&failures);
     }
     session.show(&rolling::done_json(&report), || rolling::done(&report, width))?;
+    if report.moved_api {
+        let label = "The API has another address. To update your kubeconfig:";
+        session.next(label, &format!("kubewright export kubeconfig {}", report.cluster), None);
+    }
     let rest = "; --abort finishes or reverts what was begun";
     Ok(ended(session, &report.cluster, &report.end, &report.outcome, &again, rest))
 }

@@ -24,7 +24,8 @@ pub(super) async fn gather(
 ) -> Result<Findings, OperationError> {
     let cluster = &opened.cluster;
     warnings.extend(opened.given.warnings.clone());
-    if let Some(zone) = observed.hosted_zones.iter().find(|zone| !zone.private).filter(|_| state.applied == 0) {
+    let had_zone = state.applied > 0 && state.applied_model.as_ref().is_none_or(|applied| applied.has_zone());
+    if let Some(zone) = observed.hosted_zones.iter().find(|zone| !zone.private).filter(|_| !had_zone) {
         warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);
     }
     if opened.held.is_none() {

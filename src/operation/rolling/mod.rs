@@ -8,6 +8,7 @@ mod etcd;
 mod fetch;
 mod hops;
 mod observer;
+mod publication;
 mod refusals;
 mod run;
 mod steps;
@@ -93,6 +94,8 @@ pub enum End {
 pub struct RollReport {
     pub cluster: String,
     pub end: End,
+    /// Kubeconfigs name a control-plane node, and one of those was replaced.
+    pub moved_api: bool,
     pub outcome: Outcome,
     pub settled: Vec<Settled>,
     pub calls: Calls,
@@ -149,7 +152,8 @@ impl Rollout {
             }
             Does::Calls(_) => action.id == "replace key-pair" && state.applied != state.revision,
         };
-        if plan.actions.iter().any(is_untold) && !request.dead && !request.abort {
+        let gains_zone = state.applied_model.as_ref().is_some_and(|applied| applied.has_zone() != cluster.has_zone());
+        if (gains_zone || plan.actions.iter().any(is_untold)) && !request.dead && !request.abort {
             return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
         }
         let found = Found::new(&rollout.observed, &state.uid, state);
@@ -281,7 +285,10 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &RollRequest) -
     let recorder = Arc::new(Recorder::new(opened.store.clone(), held));
     let Rolled { settled, outcome, end } = rolled(&run, request, &mut opened, &recorder).await?;
     record_end(&recorder, &outcome, &end).await?;
+    let joined_plane =
+        outcome.done.iter().any(|done| matches!(done.action.work, Does::Node { task: NodeTask::JoinControlPlane, .. }));
     Ok(RollReport {
+        moved_api: joined_plane && !opened.cluster.has_zone() && opened.cluster.api.load_balancer.is_none(),
         cluster: opened.cluster.name.clone(),
         end,
         outcome,

@@ -11,7 +11,7 @@ use crate::apply::{self, Event, Failure, NodeInputs, Outcome, World};
 use crate::cloud::{CloudError, ErrorClass};
 use crate::cluster::DrainEnd;
 use crate::diagnostic::Diagnostic;
-use crate::recorded::State;
+use crate::recorded::{Node, State};
 use crate::rolling::{Decision, LOOK, Machine, Stage, Step, View, Work, next_step};
 use crate::run::OperationError;
 
@@ -151,10 +151,17 @@ async fn carry_out(
     let now = world.clock.now().to_string();
     if step.work == Work::Withdraw {
         // Before it: an address that is out, and nobody knows since when, would be taken for one that never was in.
-        let mark = note(world, &slot, Some(now)).await;
-        if let Err(why) = mark {
+        if let Err(why) = note(world, &slot, |node| node.withdrawn = Some(now)).await {
             return failed(&plan, why);
         }
+    }
+    let joins_plane =
+        step.work == Work::Join && inputs.cluster.group(&step.slot.group).is_some_and(|group| group.role.serves_api());
+    if joins_plane
+        && !inputs.cluster.has_zone()
+        && let Err(why) = note(world, &slot, |node| node.unpublished = true).await
+    {
+        return failed(&plan, why);
     }
     let outcome = tried(world, inputs, observed, &plan).await;
     let since = match step.work {
@@ -164,7 +171,9 @@ async fn carry_out(
         Work::Withdraw if observed.behind_balancer().is_some() => Some(world.clock.now().to_string()),
         _ => return outcome,
     };
-    note(world, &slot, since).await.map_or_else(|why| failed(&plan, why), |()| outcome)
+    note(world, &slot, |node| (node.withdrawn, node.unpublished) = (since, false))
+        .await
+        .map_or_else(|why| failed(&plan, why), |()| outcome)
 }
 
 /// Carries a plan out, again while nothing but connections fails.
@@ -192,12 +201,12 @@ pub(super) fn is_lost(failure: &Failure) -> bool {
     matches!(failure, Failure::Node(error) if error.retryable)
 }
 
-/// Records since when an address is out of the records of the API.
-async fn note(world: &World, slot: &str, withdrawn: Option<String>) -> Result<(), Diagnostic> {
+/// Records whether clients have the address of a control-plane node.
+async fn note(world: &World, slot: &str, edit: impl FnOnce(&mut Node) + Send + 'static) -> Result<(), Diagnostic> {
     let slot = slot.to_owned();
     let edit = move |state: &mut State| {
         if let Some(node) = state.nodes.get_mut(&slot) {
-            node.withdrawn = withdrawn;
+            edit(node);
         }
     };
     world.record.update(Box::new(edit)).await

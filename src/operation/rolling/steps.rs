@@ -1,18 +1,17 @@
 //! What a step is made of: a small plan, carried out like any other, with intents before calls and records after them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use crate::change::{Change, Elb, RecordChange, Ref};
-use crate::cluster::{Platform, Role};
-use crate::desired::dns::names;
+use crate::change::{Change, Ref};
+use crate::cluster::Role;
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Observed;
-use crate::plan::{Action, Call, Plan, Until, Verb, Work as Does, balancer, retire};
+use crate::plan::{Action, Call, Plan, Until, Verb, Work as Does, retire};
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Step, Work};
 use crate::task::NodeTask;
 
-use super::{Rollout, has_joined};
+use super::{Rollout, has_joined, publication};
 
 /// The actions of a step, or why there are none.
 pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, step: &Step) -> Result<Plan, String> {
@@ -31,21 +30,20 @@ pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
     match &step.work {
         Work::Create => made(rollout, state, step, |action| action.verb == Verb::Create).map(of),
         Work::Join => made(rollout, state, step, |action| matches!(action.work, Does::Node { .. })).map(of),
-        Work::Clear if !live => one(NodeTask::Forget),
-        Work::Clear | Work::Terminate => ended(state, &slot).map(of),
+        Work::Clear | Work::Terminate => {
+            let mut actions =
+                if step.work == Work::Clear && !live { one(NodeTask::Forget)?.actions } else { ended(state, &slot)? };
+            actions.extend(publication::without(rollout, state, &slot, actions.last()));
+            Ok(of(actions))
+        }
         Work::Refresh => one(NodeTask::Refresh),
         Work::Replace => replaced(rollout, state, &slot).map(of),
-        Work::Publish | Work::Withdraw => {
-            let publish = step.work == Work::Publish;
-            match rollout.cluster.platform {
-                Platform::Ec2(_) => records(rollout, state, observed, &step.slot, publish).map(|action| of(vec![action])),
-                Platform::Hosts => Ok(of(workers(rollout, state, if publish { NodeTask::Point } else { NodeTask::Divert }))),
-            }
-        }
+        Work::Publish => publication::change(rollout, state, observed, &slot, true).map(of),
+        Work::Withdraw => publication::change(rollout, state, observed, &slot, false).map(of),
         Work::Snapshot => one(NodeTask::Snapshot),
         Work::MoveLeader { .. } => one(NodeTask::MoveLeader),
         Work::Cordon => {
-            let mut actions = not_diverted(rollout, state, &slot);
+            let mut actions = publication::unfinished(rollout, state, observed, &slot);
             let after = actions.iter().map(|action| action.id.clone()).collect();
             actions.push(task_on(NodeTask::Cordon, &slot, gone.clone(), after));
             Ok(of(actions))
@@ -60,7 +58,7 @@ pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
     }
 }
 
-fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<String>) -> Action {
+pub(super) fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<String>) -> Action {
     Action {
         id: format!("{} {slot}", task.as_str()),
         verb: Verb::Node,
@@ -71,26 +69,6 @@ fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<Stri
         disruptive: None,
         work: Does::Node { task, slot: slot.to_owned(), instance },
     }
-}
-
-/// On hosts each worker has the addresses of the API.
-fn workers(rollout: &Rollout, state: &State, task: NodeTask) -> Vec<Action> {
-    state.served(&rollout.cluster, Role::Node).map(|(slot, ..)| task_on(task, slot, None, vec![])).collect()
-}
-
-/// An address is recorded as withdrawn before the workers are told, so a killed run may have left some out.
-fn not_diverted(rollout: &Rollout, state: &State, plane: &str) -> Vec<Action> {
-    let is_withdrawn = match rollout.cluster.platform {
-        Platform::Ec2(_) => false,
-        Platform::Hosts => state.nodes.get(plane).is_some_and(|node| node.withdrawn.is_some()),
-    };
-    let record = state.resources.get(&ResourceId::Instance(plane.into())).filter(|_| is_withdrawn);
-    let Some(address) = record.and_then(|record| record.private_address.as_ref()) else { return vec![] };
-    state
-        .served(&rollout.cluster, Role::Node)
-        .filter(|(_, node, _)| node.unpointed || node.peers.planes.contains(address))
-        .map(|(slot, ..)| task_on(NodeTask::Divert, slot, None, vec![]))
-        .collect()
 }
 
 /// A machine of etcd is retired, and then an update's plan for etcd follows: either command finishes it.
@@ -167,61 +145,4 @@ fn ended(state: &State, slot: &str) -> Result<Vec<Action>, String> {
     };
     let forget = task_on(NodeTask::Forget, slot, Some(record.id.clone()), vec![delete.id.clone()]);
     Ok(vec![delete, forget])
-}
-
-/// The records of the API with a control plane more or less; what is not a live control plane's goes with it.
-fn records(rollout: &Rollout, state: &State, observed: &Observed, slot: &Slot, publish: bool) -> Result<Action, String> {
-    let names = names(&rollout.cluster);
-    let zone = state.resources.get(&ResourceId::Records).map(|record| record.id.clone()).ok_or("no hosted zone is recorded")?;
-    let by_id: BTreeMap<&str, _> =
-        observed.instances.iter().filter(|one| one.is_live()).map(|one| (one.id.as_str(), one)).collect();
-    let known = observed.records.iter().find(|record| record.name == names.api_internal && record.kind == "A");
-    let before = known.map(|record| record.values.clone()).unwrap_or_default();
-    let (mut private, mut public) = (vec![], vec![]);
-    let (mut running, mut this) = (vec![], None);
-    for (resource, record) in &state.resources {
-        let ResourceId::Instance(name) = resource else { continue };
-        let Some(instance) = by_id.get(record.id.as_str()) else { continue };
-        let Some(address) = instance.private_address.clone() else { continue };
-        let is_this = *name == slot.to_string();
-        this = this.or(is_this.then_some(&instance.id));
-        if if is_this { publish } else { before.contains(&address) } {
-            let shown = if names.api_public { instance.public_address.clone() } else { Some(address.clone()) };
-            public.extend(shown.map(Ref::Known));
-            private.push(Ref::Known(address));
-            running.extend((instance.runs()).then(|| Ref::Known(instance.id.clone())));
-        }
-    }
-    if private.is_empty() || public.is_empty() {
-        return Err("the API would have no address left".into());
-    }
-    let mut changes = vec![RecordChange::addresses(&names.api_internal, private)];
-    let is_alias = observed.records.iter().any(|record| record.name == names.api && record.alias_zone.is_some());
-    changes.extend((!is_alias).then(|| RecordChange::addresses(&names.api, public)));
-    // The records come last: they alone tell the next look that the step is done.
-    let mut calls = observed.behind_balancer().map_or_else(Vec::new, |group| targets(&group.id, running, this, publish));
-    calls.push(Call::Change(Change::ChangeRecords { zone, changes }));
-    let verb = if publish { "publish" } else { "withdraw" };
-    Ok(Action {
-        id: format!("{verb} {slot}"),
-        verb: Verb::Update,
-        resource: ResourceId::Records,
-        reasons: vec![format!("{slot} {}", if publish { "serves the API" } else { "goes" })],
-        work: Does::Calls(calls),
-        ..task_on(NodeTask::Forget, "", None, vec![])
-    })
-}
-
-/// The same at the load balancer. All that stay are registered, since a killed run may have left one out. A control plane leaves only
-/// while another one is healthy there.
-fn targets(group: &str, staying: Vec<Ref>, this: Option<&String>, publish: bool) -> Vec<Call> {
-    let (Some(this), false) = (this, staying.is_empty()) else { return vec![] };
-    let group = || Ref::Known(group.to_owned());
-    let awaited = if publish { vec![Ref::Known(this.clone())] } else { staying.clone() };
-    let mut calls = vec![
-        balancer::call(Elb::Register { group: group(), instances: staying }),
-        Call::AwaitTarget { group: group(), instances: awaited },
-    ];
-    calls.extend((!publish).then(|| balancer::call(Elb::Deregister { group: group(), instance: this.clone() })));
-    calls
 }

@@ -198,6 +198,8 @@ fn machine(
     };
     let published = if view.refreshes {
         withdrawn.is_none()
+    } else if !rollout.cluster.has_zone() {
+        live.is_some() && withdrawn.is_none() && node.is_some_and(|node| left_something(node.phase) && !node.unpublished)
     } else if seen.records.iter().any(|record| record.name == names.api && record.alias_zone.is_some()) {
         has(&names.api_internal, private)
     } else if withdrawn.is_some() {

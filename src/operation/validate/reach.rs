@@ -11,6 +11,7 @@ impl Examination<'_> {
         let model = &self.state.model;
         let mut problems = match model.platform {
             Platform::Hosts => Vec::from_iter(self.endpoint(answering).await),
+            Platform::Ec2(_) if !model.has_zone() => self.balancer(answering),
             Platform::Ec2(_) => {
                 let names = crate::desired::dns::names(model);
                 // Users take this name, and machines the internal one.
@@ -96,7 +97,7 @@ impl Examination<'_> {
         let mut values =
             self.observed.records.iter().filter(|record| record.name == model.api_name()).flat_map(|one| &one.values);
         let is_named = values.any(|value| self.observed.load_balancers.iter().any(|one| one.dns_name == *value));
-        let Some(group) = self.observed.behind_balancer().filter(|_| is_named) else {
+        let Some(group) = self.observed.behind_balancer().filter(|_| is_named || !model.has_zone()) else {
             return vec![fix(format!(
                 "{} does not point to a load balancer in front of the control-plane nodes",
                 model.api_name()

@@ -7,7 +7,7 @@ use crate::desired::{ResourceId, Slot};
 use crate::plan::builder::Builder;
 use crate::plan::departures::{self, Departure};
 use crate::plan::leaving::release_id;
-use crate::plan::{Action, Verb, balancer, firewall, roles};
+use crate::plan::{Action, Verb, balancer, firewall, roles, zoneless};
 use crate::recorded::NodePhase;
 
 /// Objects with the cluster's uid that the cluster does not call for: twins of interrupted runs, machines beyond the count,
@@ -45,6 +45,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
     }
     let mut departed = departures::workers(builder, &workers);
     departed.extend(departures::control_planes(builder, &planes));
+    zoneless::point_workers(builder);
     // A plan that is refused does not show the termination of a control-plane node that has not left.
     doomed.retain(|doomed| {
         let stays = |plane: &Departure| {

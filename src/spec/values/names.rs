@@ -51,9 +51,8 @@ impl Text for ClusterName {
         if !is_dns_name(text) {
             return Err(dns_fault(Code::Name, text));
         }
-        if !text.contains('.') {
-            return Err(Fault::new(Code::Name, format!("{} has only one part; the API gets names below it", quoted(text)))
-                .help(format!("write the full name, such as \"{text}.k8s.example.com\"")));
+        if text == "cluster" {
+            return Err(Fault::new(Code::Name, "commands take `cluster` for a keyword, not a name").help("write \"my-cluster\""));
         }
         if text.len() > LONGEST_CLUSTER {
             let message = format!("the name has {} characters; the limit is {LONGEST_CLUSTER}", text.len());

@@ -90,6 +90,7 @@ pub fn clusters() -> Vec<(&'static str, Spec)> {
         ("private", Spec::parse(PRIVATE)),
         ("shared", of(SMALL, shared)),
         ("external-etcd", of(&apart(3, "t3.medium"), "aws.zones = ['us-east-1a', 'us-east-1b']")),
+        ("zoneless", of(SMALL, "-api.dns_zone; aws.zones = ['us-east-1a', 'us-east-1b']")),
         ("hosts", hosts(&[], &[1, 2, 3])),
         ("hosts-etcd", hosts(&[4, 5, 6], &[1])),
     ]
@@ -127,6 +128,7 @@ pub const STRUCTURAL: &[&str] = &[
     "@nodes.tags = { team = 'green' }",
     "api.load_balancer = 'internal'",
     "-api.load_balancer",
+    "api.dns_zone = 'k8s.example.com'",
     "network.nat = 'one'",
     "network.subnets = ['tag:two=yes']",
     "@nodes.hosts += { name = 'h9', address = '10.1.0.9' }",
