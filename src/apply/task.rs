@@ -169,6 +169,9 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             if task == NodeTask::Snapshot {
                 node.snapshot = Some(now.to_string());
             }
+            if task == NodeTask::Refresh {
+                state.replacing.values_mut().for_each(|instances| instances.retain(|instance| *instance != node.instance));
+            }
             node.cordoned &= task != NodeTask::Uncordon;
             if task == NodeTask::Authorize {
                 node.authorize(key);

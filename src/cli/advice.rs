@@ -152,7 +152,8 @@ fn find<'a>(command: &'a Command, flag: &str) -> Option<&'a Arg> {
 fn is_value(command: &Command, word: &str) -> bool {
     let known = |arg: &Arg| {
         let names = arg.get_value_names().unwrap_or_default();
-        names.iter().any(|name| name == word) || arg.get_possible_values().iter().any(|value| value.matches(word, false))
+        names.iter().any(|name| name.split('|').any(|noun| noun == word))
+            || arg.get_possible_values().iter().any(|value| value.matches(word, false))
     };
     let stands_for = word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase());
     let is_written = word == "latest" || word.contains(|c: char| c == '.' || c.is_ascii_digit()) || stands_for;

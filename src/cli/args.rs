@@ -161,15 +161,21 @@ pub enum SchemaOf {
     Plan,
 }
 
-/// Delete a cluster in dependency order, and verify that nothing is left
+/// Delete a cluster and verify that nothing is left, or replace one instance
 ///
-/// Without a state, the cluster's resources are found by their tags.
+/// Without a state, the cluster's resources are found by their tags. `delete instance` takes an instance id, a Node or a name
+/// from `get instances`, and replaces that machine by the rules of a rolling update.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubewright delete cluster demo.k8s.example.com --yes")]
+#[command(
+    after_help = "Examples:\n  kubewright delete cluster demo.k8s.example.com --yes\n  kubewright delete instance i-0123456789abcdef0 --yes"
+)]
 pub struct DeleteArgs {
-    /// The word `cluster`, and the name of the cluster
-    #[arg(value_names = ["cluster", "NAME"], num_args = 1..=2, required = true)]
+    /// The word `cluster` or `instance`, and its name
+    #[arg(value_names = ["cluster|instance", "NAME"], num_args = 1..=2, required = true)]
     pub words: Vec<String>,
+    /// Replace the instance although the cluster is unhealthy; etcd's quorum is still kept
+    #[arg(long)]
+    pub force: bool,
     /// Delete it; without this, only show the plan
     #[arg(short, long)]
     pub yes: bool,

@@ -8,6 +8,7 @@ mod changed;
 mod delete;
 mod etcd;
 mod login;
+mod machine;
 mod planning;
 mod read;
 mod recover;

@@ -2,9 +2,11 @@
 
 mod hosts;
 mod logins;
+mod requests;
 
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
+pub use requests::{Deleting, Replacing};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,6 +61,10 @@ pub struct State {
     /// Groups that have left the spec and still have machines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_groups: Vec<InstanceGroup>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub replacing: Replacing,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleting: Option<Deleting>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -91,6 +97,8 @@ impl State {
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],
+            replacing: Replacing::new(),
+            deleting: None,
         }
     }
 }

@@ -48,6 +48,8 @@ pub enum OperationError {
     NotSettled { cluster: String, calls: String },
     #[error("cluster {cluster} has no {kind} {name}; it has {}", known.join(", "))]
     UnknownGroup { cluster: String, kind: &'static str, name: String, known: Vec<String> },
+    #[error("cluster {cluster} has no machine {name}")]
+    UnknownMachine { cluster: String, name: String, nearest: Option<String> },
     #[error("instance group {group} has the role {role}, and only others are selected")]
     OtherRole { group: String, role: &'static str },
     #[error("{why}")]
@@ -93,7 +95,7 @@ impl OperationError {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Store(error) => error.exit_code(),
-            Self::UnknownGroup { .. } | Self::OtherRole { .. } => 64,
+            Self::UnknownGroup { .. } | Self::UnknownMachine { .. } | Self::OtherRole { .. } => 64,
             Self::Refused(_) | Self::OtherName { .. } => 5,
             Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => 5,
             Self::NoWay { .. } | Self::NotApplied { .. } => 5,
@@ -162,6 +164,8 @@ impl OperationError {
                 Some(near) => format!("did you mean {near}?"),
                 None => "kubewright get instance-groups".into(),
             },
+            Self::UnknownMachine { nearest: Some(near), .. } => format!("did you mean {near}?"),
+            Self::UnknownMachine { cluster, .. } => format!("kubewright get instances {cluster}"),
             Self::OtherRole { role, .. } => format!("remove --instance-group-roles, or add {role} to it"),
             Self::Blind { .. } => "fix that on this machine, then run the same command again".into(),
             Self::NoEtcd { cluster } => format!("kubewright etcd status {cluster}"),

@@ -95,7 +95,16 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 41] = [
+pub const LIVES: [Life; 44] = [
+    Life { name: "roll-all", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "rolling-update --all" },
+    Life { name: "roll-all-hosts", before: Some(hosts), after: || None, hand: Hand::Keeps, verb: "rolling-update --all" },
+    Life {
+        name: "delete-instance",
+        before: Some(|| SMALL.into()),
+        after: || None,
+        hand: Hand::Keeps,
+        verb: "delete instance nodes-us-east-1a-1 --name",
+    },
     Life { name: "create-zoneless", before: None, after: || Some(zoneless(SMALL)), hand: Hand::Keeps, verb: "create" },
     Life { name: "add-zone", before: Some(|| zoneless(SMALL)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },
     Life {
@@ -324,11 +333,11 @@ impl Life {
     }
 
     pub fn rolls(&self) -> bool {
-        self.verb == "rolling-update"
+        self.verb.starts_with("rolling-update") || self.verb.starts_with("delete instance")
     }
 
     pub fn deletes(&self) -> bool {
-        self.verb.starts_with("delete")
+        self.verb.starts_with("delete") && !self.rolls()
     }
 
     /// The command, through a gate.

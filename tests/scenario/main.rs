@@ -3,6 +3,7 @@
 mod account;
 mod advice;
 mod answers;
+mod asked;
 mod balancer;
 mod beforehand;
 mod beside;

@@ -22,10 +22,12 @@ pub struct RollingArgs {
     /// Only instance groups of these roles: control-plane, node, etcd
     #[arg(long = "instance-group-roles", value_name = "ROLE", value_delimiter = ',')]
     pub roles: Vec<String>,
-    /// Proceed although the cluster is unhealthy; etcd's quorum is still kept. Unlike in kops, unchanged machines are not
-    /// replaced
+    /// Proceed although the cluster is unhealthy; etcd's quorum is still kept. For kops's --force, use --all
     #[arg(long)]
     pub force: bool,
+    /// Also replace machines that need no update
+    #[arg(long, conflicts_with = "abort")]
+    pub all: bool,
     /// Also replace machines that need a reboot or have an outdated containerd
     #[arg(long)]
     pub outdated: bool,

@@ -13,6 +13,7 @@ impl Command {
             Self::Status(args) => &args.words,
             Self::Validate(args) => &args.words,
             Self::Recover(args) => &args.words,
+            Self::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => return None,
             Self::Delete(args) => return args.words.get(1).map(String::as_str),
             Self::Get(args) => return args.cluster.as_deref(),
             Self::Render(args) => return args.cluster.as_deref(),

@@ -16,6 +16,18 @@ use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
 
 pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
+    if let [noun, machine @ ..] = args.words.as_slice()
+        && noun == "instance"
+    {
+        let machine = machine.first().ok_or_else(|| Refusal::Usage("which machine? write: delete instance ID".into()))?;
+        if args.purge || args.volumes || args.abandon {
+            return Err(Refusal::Usage("--purge, --volumes and --abandon are for `delete cluster`".into()));
+        }
+        return super::rolling::delete_instance(session, machine, args.force, args.yes).await;
+    }
+    if args.force {
+        return Err(Refusal::Usage("--force is for `delete instance`".into()));
+    }
     let name = name(session, &args)?;
     let purge = if args.purge { " --purge" } else { "" };
     let volumes = if args.volumes { " --volumes" } else { "" };
@@ -42,7 +54,9 @@ fn name(session: &Session<'_>, args: &DeleteArgs) -> Result<String, Refusal> {
     let given = match args.words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["cluster", name] => Some((*name).to_owned()),
         ["cluster"] => session.cluster(None),
-        [noun, ..] => return Err(Refusal::Usage(format!("`{noun}` cannot be deleted; write: delete cluster NAME"))),
+        [noun, ..] => {
+            return Err(Refusal::Usage(format!("`{noun}` cannot be deleted; write: delete cluster NAME, or delete instance ID")));
+        }
         [] => None,
     };
     given.ok_or_else(|| Refusal::Usage("which cluster? write: delete cluster NAME".into()))

@@ -12,6 +12,7 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::{End, RollRequest, apply_roll, prepare_roll};
 use crate::report::{self, exit};
 use crate::run::Env;
+use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
@@ -23,15 +24,39 @@ pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal
         .map(|group| format!(" --instance-group {group}"))
         .chain((!args.roles.is_empty()).then(|| format!(" --instance-group-roles {}", args.roles.join(","))))
         .chain(args.force.then(|| " --force".to_owned()))
+        .chain(args.all.then(|| " --all".to_owned()))
         .chain(args.outdated.then(|| " --outdated".to_owned()))
         .chain(args.abort.then(|| " --abort".to_owned()))
         .collect();
     let command = format!("kubewright rolling-update {name}{flags}");
-    let RollingArgs { groups, roles, force, abort, outdated, yes, detailed_exitcode, .. } = args;
-    let request = RollRequest { name: Some(name), groups, roles, force, abort, outdated, dead: false };
+    let RollingArgs { groups, roles, force, abort, outdated, all, yes, detailed_exitcode, .. } = args;
+    let request = RollRequest { name: Some(name), groups, roles, force, abort, outdated, all, ..RollRequest::default() };
     match yes {
         true => apply(session, &env, &request, &command).await,
         false => dry_run(session, &env, &request, &command, detailed_exitcode).await,
+    }
+}
+
+/// `delete instance`: a rolling update of one machine.
+pub async fn delete_instance(session: &Session<'_>, machine: &str, force: bool, yes: bool) -> Result<u8, Refusal> {
+    let env = session.env().await?;
+    let name = env.name(session.cluster(None).as_deref()).await?;
+    let command = format!("kubewright delete instance {} --name {name}{}", word(machine), if force { " --force" } else { "" });
+    let request = RollRequest { name: Some(name), instance: Some(machine.to_owned()), force, ..RollRequest::default() };
+    match yes {
+        true => apply(session, &env, &request, &command).await,
+        false => dry_run(session, &env, &request, &command, false).await,
+    }
+}
+
+/// kops's `--force` replaces every machine.
+fn suggest_all(session: &Session<'_>, request: &RollRequest, command: &str) {
+    if request.force && !request.all && !request.abort && request.instance.is_none() {
+        session.next(
+            "--force only ignores bad health. To replace unchanged machines:",
+            &command.replace(" --force", " --all"),
+            None,
+        );
     }
 }
 
@@ -40,6 +65,9 @@ async fn dry_run(session: &Session<'_>, env: &Env, request: &RollRequest, comman
     let whole = session.global.verbose > 0;
     session.show(&rolling::json(&prepared), || rolling::page(&prepared, session.ui.width(), whole))?;
     let (blocked, nothing) = (prepared.end.stop(), prepared.lines.is_empty());
+    if nothing && blocked.is_none() {
+        suggest_all(session, request, command);
+    }
     Ok(planned(
         session,
         &prepared.cluster,
@@ -70,7 +98,10 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
         let label = "The API has another address. To update your kubeconfig:";
         session.next(label, &format!("kubewright export kubeconfig {}", report.cluster), None);
     }
-    let rest = "; --abort finishes or reverts what was begun";
+    if report.end == End::Done && report.outcome.done.is_empty() {
+        suggest_all(session, request, command);
+    }
+    let rest = if request.instance.is_some() { "" } else { "; --abort finishes or reverts what was begun" };
     Ok(ended(session, &report.cluster, &report.end, &report.outcome, &again, rest))
 }
 

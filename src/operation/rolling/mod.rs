@@ -4,12 +4,14 @@
 //! decision is made from a fresh look, so the next run continues one that was killed.
 
 mod apis;
+mod asked;
 mod etcd;
 mod fetch;
 mod hops;
 mod observer;
 mod publication;
 mod refusals;
+mod rollout;
 mod run;
 mod steps;
 mod upgrade;
@@ -26,16 +28,14 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::resume::{Settled, adopt};
 use crate::apply::{Event, NodeInputs, Outcome, Sink};
 use crate::cloud::Calls;
-use crate::cluster::policy::EtcdVersion;
-use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
-use crate::desired::{ResourceId, Slot, desired};
+use crate::cluster::{Cluster, Role};
+use crate::desired::{Slot, desired};
 use crate::diagnostic::Diagnostic;
-use crate::observe::updates::outdated;
 use crate::observed::Observed;
 use crate::operation::etcd::{Next, saving_nodes};
-use crate::operation::planning::{Purpose, make_plan, user_data_of};
+use crate::operation::planning::{Purpose, make_plan};
 use crate::operation::request::UpdateRequest;
-use crate::plan::{Action, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
+use crate::plan::{Plan, Work as Does, found::Found, slot_of};
 use crate::recorded::{NodePhase, State};
 use crate::rolling::{Decision, Line, Time, View, outline};
 use crate::run::keys::{pki_of, stored_pki};
@@ -46,6 +46,7 @@ use crate::store::Recorder;
 use crate::task::NodeTask;
 use observer::{Memory, Observer};
 use refusals::{check, refuse_hosts, refuse_unborn};
+use rollout::Rollout;
 
 /// What is asked for.
 #[derive(Clone, Debug, Default)]
@@ -63,6 +64,10 @@ pub struct RollRequest {
     pub dead: bool,
     /// Also machines that want a reboot, or for which there is a newer containerd.
     pub outdated: bool,
+    /// Also machines that need no update.
+    pub all: bool,
+    /// This machine alone, as it was typed.
+    pub instance: Option<String>,
 }
 
 /// What a roll would do.
@@ -102,131 +107,6 @@ pub struct RollReport {
     pub seconds: f64,
 }
 
-/// A cluster on which a roll works: what does not change while it runs.
-struct Rollout {
-    cluster: Cluster,
-    request: RollRequest,
-    /// An upgrade: the version that machines are brought to.
-    to: Option<KubernetesVersion>,
-    /// And the one after that.
-    then: Option<KubernetesVersion>,
-    /// What etcd's members need before it.
-    etcd: Option<EtcdVersion>,
-    /// By instance, why a machine is behind: a new one may live in the same slot.
-    behind: BTreeMap<String, Vec<String>>,
-    /// Instances that were stopped when this began: somebody may start them meanwhile.
-    stopped: BTreeSet<String>,
-    /// Bastions that are behind: nothing of a roll is for them.
-    bastions: Vec<String>,
-    /// As it was seen last.
-    observed: Observed,
-    user_data: BTreeMap<String, String>,
-}
-
-impl Rollout {
-    fn new(cluster: &Cluster, request: &RollRequest, state: &State, observed: Observed) -> Result<Self, OperationError> {
-        check(cluster, request)?;
-        let user_data = user_data_of(cluster)?;
-        let mut rollout = Self {
-            cluster: cluster.clone(),
-            request: request.clone(),
-            to: None,
-            then: None,
-            etcd: None,
-            behind: BTreeMap::new(),
-            stopped: BTreeSet::new(),
-            bastions: vec![],
-            observed,
-            user_data,
-        };
-        let plan = rollout.plan(state, &BTreeSet::new());
-        if !plan.errors.is_empty() {
-            return Err(OperationError::Refused(plan.errors));
-        }
-        // New machines would get what the cluster keeps, which is the old until a control plane has proven the new.
-        // They would also get the old key pair, and machines that leave the spec are an update's to remove.
-        let is_untold = |action: &Action| match action.work {
-            Does::Node { task, .. } => {
-                matches!(task, NodeTask::Configure | NodeTask::Reset | NodeTask::Authorize)
-                    || (task == NodeTask::Drain && state.applied != state.revision)
-            }
-            Does::Calls(_) => action.id == "replace key-pair" && state.applied != state.revision,
-        };
-        let gains_zone = state.applied_model.as_ref().is_some_and(|applied| applied.has_zone() != cluster.has_zone());
-        if (gains_zone || plan.actions.iter().any(is_untold)) && !request.dead && !request.abort {
-            return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
-        }
-        let found = Found::new(&rollout.observed, &state.uid, state);
-        let id = |slot: &String| found.id(&ResourceId::Instance(slot.clone())).map(str::to_owned);
-        let behind = plan.behind.iter().filter(|_| !request.dead);
-        let behind = behind.filter_map(|behind| Some((id(&behind.slot)?, behind.reasons.clone())));
-        let dead = plan.dead.iter().map(|dead| (dead.instance.clone(), vec![dead.why.clone()]));
-        let behind = behind.chain(dead).collect();
-        let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
-        let bastions = plan.behind.iter().filter(|behind| of_bastions(&behind.group)).map(|behind| behind.slot.clone()).collect();
-        let stopped = rollout.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();
-        (rollout.behind, rollout.stopped, rollout.bastions) = (behind, stopped, bastions);
-        Ok(rollout)
-    }
-
-    /// Machines stay where they are, and come back.
-    fn is_in_place(&self) -> bool {
-        self.to.is_some() || self.refreshes()
-    }
-
-    /// Whether machines that need an update are refreshed in place instead of being replaced.
-    fn refreshes(&self) -> bool {
-        match self.cluster.platform {
-            Platform::Ec2(_) => false,
-            Platform::Hosts => true,
-        }
-    }
-
-    async fn add_outdated(&mut self, env: &Env, state: &State) -> Result<(), OperationError> {
-        // A host that wants a reboot is behind anyway, and its containerd is its owner's.
-        if self.request.outdated && !self.refreshes() {
-            for (instance, reasons) in outdated(env, state, &self.observed).await? {
-                self.behind.entry(instance).or_default().extend(reasons);
-            }
-        }
-        Ok(())
-    }
-
-    /// The plan of a cluster that calls for every machine that there is, and for these as well.
-    fn plan(&self, state: &State, slots: &BTreeSet<Slot>) -> Plan {
-        let found = Found::new(&self.observed, &state.uid, state);
-        let there = found.instances.iter().filter_map(|(resource, twins)| slot_of(resource, twins.first()?));
-        let mut counts = BTreeMap::<String, u32>::new();
-        for slot in there.chain(slots.iter().cloned()).collect::<BTreeSet<_>>() {
-            *counts.entry(slot.group).or_default() += 1;
-        }
-        let mut cluster = self.cluster.clone();
-        for group in cluster.groups.iter_mut().filter(|group| group.role != Role::Etcd) {
-            group.count = group.count.max(counts.get(&group.name).copied().unwrap_or(0));
-        }
-        // Machines that are gone are the roll's own business, but for those of etcd.
-        let mut recorded = state.clone();
-        let live: BTreeSet<&str> =
-            self.observed.instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();
-        recorded
-            .nodes
-            .retain(|slot, node| live.contains(node.instance.as_str()) || Slot::role(slot, &cluster) == Some(Role::Etcd));
-        let input = Input {
-            cluster: &cluster,
-            previous: state.applied_model.as_ref(),
-            uid: &state.uid,
-            revision: state.revision,
-            recorded: &recorded,
-            observed: &self.observed,
-            catalogue: None,
-            user_data: &self.user_data,
-            options: Default::default(),
-            findings: &Default::default(),
-        };
-        plan_with(input, slots)
-    }
-}
-
 fn of(request: &RollRequest) -> UpdateRequest {
     UpdateRequest { name: request.name.clone(), ..UpdateRequest::default() }
 }
@@ -241,6 +121,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     refuse_hosts(&prepared.plan)?;
     let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
     rollout.add_outdated(env, &state).await?;
+    rollout.add_asked(&state)?;
     let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki: keys, in_place: rollout.is_in_place() });
     let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
@@ -283,8 +164,8 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &RollRequest) -
     };
     refuse_unborn(&opened.state)?;
     let recorder = Arc::new(Recorder::new(opened.store.clone(), held));
-    let Rolled { settled, outcome, end } = rolled(&run, request, &mut opened, &recorder).await?;
-    record_end(&recorder, &outcome, &end).await?;
+    let Rolled { settled, outcome, end, finished_groups } = rolled(&run, request, &mut opened, &recorder).await?;
+    record_end(&recorder, &outcome, &end, finished_groups).await?;
     let joined_plane =
         outcome.done.iter().any(|done| matches!(done.action.work, Does::Node { task: NodeTask::JoinControlPlane, .. }));
     Ok(RollReport {
@@ -302,6 +183,7 @@ pub(super) struct Rolled {
     settled: Vec<Settled>,
     pub outcome: Outcome,
     pub end: End,
+    finished_groups: BTreeSet<String>,
 }
 
 /// The end of an update: dead control planes are replaced as a roll replaces them, under the update's lock, and nothing else is.
@@ -335,26 +217,34 @@ async fn rolled(
     refuse_hosts(&prepared.plan)?;
     let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
     rollout.add_outdated(env, &state).await?;
+    let (replacing, deleting) = (rollout.add_asked(&state)?, rollout.deleting.clone());
     adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
     let pki = pki_of(env, &opened.store, run.lock).await?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: rollout.is_in_place() });
     let (begun, images) = (env.begin(0), state.images);
-    recorder.update(move |state| (state.last_run, state.images) = (Some(begun), images)).await?;
+    let edit = move |state: &mut State| {
+        (state.last_run, state.images, state.replacing, state.deleting) = (Some(begun), images, replacing, deleting);
+    };
+    recorder.update(edit).await?;
 
     (run.events)(Event::Phase("apply"));
     let observer =
         Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
     let (outcome, end) = run.watched(async { run::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
-    Ok(Rolled { settled, outcome, end })
+    Ok(Rolled { settled, outcome, end, finished_groups: rollout.finishes(&recorder.state()) })
 }
 
 /// How many steps there are is known only at the end.
-async fn record_end(recorder: &Recorder, outcome: &Outcome, end: &End) -> Result<(), OperationError> {
+async fn record_end(recorder: &Recorder, outcome: &Outcome, end: &End, groups: BTreeSet<String>) -> Result<(), OperationError> {
     if recorder.fence().is_some() {
         return Ok(());
     }
     let (done, finished) = (u32::try_from(outcome.done.len()).unwrap_or(u32::MAX), *end == End::Done);
     let edit = move |state: &mut State| {
+        if finished {
+            state.replacing.retain(|group, _| !groups.contains(group));
+            state.deleting = None;
+        }
         if let Some(run) = &mut state.last_run {
             (run.finished, run.actions_done, run.actions_total) = (finished, Some(done), done);
         }

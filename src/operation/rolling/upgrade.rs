@@ -207,6 +207,7 @@ pub(super) fn rollout(
         behind: BTreeMap::new(),
         stopped: BTreeSet::new(),
         bastions: vec![],
+        deleting: None,
         observed,
         user_data: user_data_of(cluster)?,
     })
@@ -295,7 +296,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     (run.events)(Event::Phase("apply"));
     let upgrade_run = UpgradeRun { run: &run, opened: &opened, request, recorder: &recorder };
     let (reached, outcome, end) = run.watched(Box::pin(upgrade_run.hops(&way, observed))).await?;
-    record_end(&recorder, &outcome, &end).await?;
+    record_end(&recorder, &outcome, &end, Default::default()).await?;
     Ok(UpgradeReport {
         cluster: opened.cluster.name.clone(),
         reached,

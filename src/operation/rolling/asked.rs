@@ -1,0 +1,70 @@
+//! Machines that are replaced because somebody asks for it: `rolling-update --all` and `delete instance`.
+
+use std::collections::BTreeSet;
+
+use super::Rollout;
+use super::observer::is_selected;
+use crate::cluster::{Platform, Role};
+use crate::desired::Slot;
+use crate::diagnostic::Diagnostic;
+use crate::operation::machine::find;
+use crate::recorded::{Replacing, State};
+use crate::run::OperationError;
+
+impl Rollout {
+    /// Adds them to those that need an update. Returns what the state has to remember, so that a later run replaces no new machine.
+    pub(super) fn add_asked(&mut self, state: &State) -> Result<Replacing, OperationError> {
+        let mut replacing = state.replacing.clone();
+        if let Some(typed) = self.request.instance.clone() {
+            return self.only(state, &typed).map(|()| replacing);
+        }
+        for group in self.cluster.groups.iter().filter(|group| self.request.all && is_selected(self, group)) {
+            let of_group = |slot: &str| Slot::read(slot, self.cluster.region()).is_some_and(|slot| slot.group == group.name);
+            let instances = state.nodes.iter().filter(|(slot, _)| of_group(slot)).map(|(_, node)| node.instance.clone());
+            if group.role.has_kubelet() {
+                replacing.entry(group.name.clone()).or_insert_with(|| instances.collect());
+            }
+        }
+        for instance in replacing.values().flatten().filter(|_| !self.request.dead) {
+            self.behind.entry(instance.clone()).or_default().push("requested with --all".into());
+        }
+        Ok(replacing)
+    }
+
+    /// The groups of which nothing is asked any more once this roll is done.
+    pub(super) fn finishes(&self, state: &State) -> BTreeSet<String> {
+        let is_whole = self.request.instance.is_none() && !self.request.dead;
+        let is_rolled = |name: &&String| self.cluster.group(name).is_none_or(|group| is_selected(self, group));
+        state.replacing.keys().filter(is_rolled).filter(|_| is_whole).cloned().collect()
+    }
+
+    fn only(&mut self, state: &State, typed: &str) -> Result<(), OperationError> {
+        let refuse = |what: String, next: String| Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
+        let cluster = &self.cluster.name;
+        match self.cluster.platform {
+            Platform::Ec2(_) => {}
+            Platform::Hosts => {
+                let next = format!("remove it from the spec:  kubewright edit cluster {cluster}");
+                return refuse(format!("{typed} cannot be replaced: kubewright neither creates nor terminates hosts"), next);
+            }
+        }
+        let interrupted = state.deleting.as_ref().filter(|deleting| deleting.names(typed));
+        let (slot, instance) = match interrupted {
+            Some(deleting) => (deleting.slot.clone(), deleting.instance.clone()),
+            None => find(state, typed).map(|(slot, node)| (slot.clone(), node.instance.clone()))?,
+        };
+        let group = Slot::read(&slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
+        let Some(group) = group.filter(|group| group.role != Role::Bastion) else {
+            let terminate = format!("aws ec2 terminate-instances --region {} --instance-ids {instance}", state.region);
+            return refuse(
+                format!("{slot} is not a Kubernetes node"),
+                format!("{terminate}; then:  kubewright update {cluster} --yes"),
+            );
+        };
+        self.request.groups = vec![group.name.clone()];
+        self.behind = [(instance.clone(), vec!["requested with delete instance".into()])].into();
+        self.deleting = Some(crate::recorded::Deleting { slot, instance });
+        self.bastions.clear();
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! What a rolling update knows of its cluster: which machines need an update, and the plan that launches others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::RollRequest;
+use super::refusals::check;
+use crate::cluster::policy::EtcdVersion;
+use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
+use crate::desired::{ResourceId, Slot};
+use crate::observe::updates::outdated;
+use crate::observed::Observed;
+use crate::operation::planning::user_data_of;
+use crate::plan::{Action, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
+use crate::recorded::{Deleting, State};
+use crate::run::{Env, OperationError};
+use crate::task::NodeTask;
+
+/// A cluster on which a roll works: what does not change while it runs.
+pub(super) struct Rollout {
+    pub cluster: Cluster,
+    pub request: RollRequest,
+    /// An upgrade: the version that machines are brought to.
+    pub to: Option<KubernetesVersion>,
+    /// And the one after that.
+    pub then: Option<KubernetesVersion>,
+    /// What etcd's members need before it.
+    pub etcd: Option<EtcdVersion>,
+    /// By instance, why a machine is behind: a new one may live in the same slot.
+    pub behind: BTreeMap<String, Vec<String>>,
+    /// Instances that were stopped when this began: somebody may start them meanwhile.
+    pub stopped: BTreeSet<String>,
+    /// Bastions that are behind: nothing of a roll is for them.
+    pub bastions: Vec<String>,
+    /// The machine of [`RollRequest::instance`].
+    pub deleting: Option<Deleting>,
+    /// As it was seen last.
+    pub observed: Observed,
+    pub user_data: BTreeMap<String, String>,
+}
+
+impl Rollout {
+    pub fn new(cluster: &Cluster, request: &RollRequest, state: &State, observed: Observed) -> Result<Self, OperationError> {
+        check(cluster, request)?;
+        let user_data = user_data_of(cluster)?;
+        let mut rollout = Self {
+            cluster: cluster.clone(),
+            request: request.clone(),
+            to: None,
+            then: None,
+            etcd: None,
+            behind: BTreeMap::new(),
+            stopped: BTreeSet::new(),
+            bastions: vec![],
+            deleting: None,
+            observed,
+            user_data,
+        };
+        let plan = rollout.plan(state, &BTreeSet::new());
+        if !plan.errors.is_empty() {
+            return Err(OperationError::Refused(plan.errors));
+        }
+        // New machines would get what the cluster keeps, which is the old until a control plane has proven the new.
+        // They would also get the old key pair, and machines that leave the spec are an update's to remove.
+        let is_untold = |action: &Action| match action.work {
+            Does::Node { task, .. } => {
+                matches!(task, NodeTask::Configure | NodeTask::Reset | NodeTask::Authorize)
+                    || (task == NodeTask::Drain && state.applied != state.revision)
+            }
+            Does::Calls(_) => action.id == "replace key-pair" && state.applied != state.revision,
+        };
+        let gains_zone = state.applied_model.as_ref().is_some_and(|applied| applied.has_zone() != cluster.has_zone());
+        if (gains_zone || plan.actions.iter().any(is_untold)) && !request.dead && !request.abort {
+            return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
+        }
+        let found = Found::new(&rollout.observed, &state.uid, state);
+        let id = |slot: &String| found.id(&ResourceId::Instance(slot.clone())).map(str::to_owned);
+        let behind = plan.behind.iter().filter(|_| !request.dead);
+        let behind = behind.filter_map(|behind| Some((id(&behind.slot)?, behind.reasons.clone())));
+        let dead = plan.dead.iter().map(|dead| (dead.instance.clone(), vec![dead.why.clone()]));
+        let behind = behind.chain(dead).collect();
+        let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
+        let bastions = plan.behind.iter().filter(|behind| of_bastions(&behind.group)).map(|behind| behind.slot.clone()).collect();
+        let stopped = rollout.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();
+        (rollout.behind, rollout.stopped, rollout.bastions) = (behind, stopped, bastions);
+        Ok(rollout)
+    }
+
+    /// Machines stay where they are, and come back.
+    pub fn is_in_place(&self) -> bool {
+        self.to.is_some() || self.refreshes()
+    }
+
+    /// Whether machines that need an update are refreshed in place instead of being replaced.
+    pub fn refreshes(&self) -> bool {
+        match self.cluster.platform {
+            Platform::Ec2(_) => false,
+            Platform::Hosts => true,
+        }
+    }
+
+    pub async fn add_outdated(&mut self, env: &Env, state: &State) -> Result<(), OperationError> {
+        // A host that wants a reboot is behind anyway, and its containerd is its owner's.
+        if self.request.outdated && !self.refreshes() {
+            for (instance, reasons) in outdated(env, state, &self.observed).await? {
+                self.behind.entry(instance).or_default().extend(reasons);
+            }
+        }
+        Ok(())
+    }
+
+    /// The plan of a cluster that calls for every machine that there is, and for these as well.
+    pub fn plan(&self, state: &State, slots: &BTreeSet<Slot>) -> Plan {
+        let found = Found::new(&self.observed, &state.uid, state);
+        let there = found.instances.iter().filter_map(|(resource, twins)| slot_of(resource, twins.first()?));
+        let mut counts = BTreeMap::<String, u32>::new();
+        for slot in there.chain(slots.iter().cloned()).collect::<BTreeSet<_>>() {
+            *counts.entry(slot.group).or_default() += 1;
+        }
+        let mut cluster = self.cluster.clone();
+        for group in cluster.groups.iter_mut().filter(|group| group.role != Role::Etcd) {
+            group.count = group.count.max(counts.get(&group.name).copied().unwrap_or(0));
+        }
+        // Machines that are gone are the roll's own business, but for those of etcd.
+        let mut recorded = state.clone();
+        let live: BTreeSet<&str> =
+            self.observed.instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();
+        recorded
+            .nodes
+            .retain(|slot, node| live.contains(node.instance.as_str()) || Slot::role(slot, &cluster) == Some(Role::Etcd));
+        let input = Input {
+            cluster: &cluster,
+            previous: state.applied_model.as_ref(),
+            uid: &state.uid,
+            revision: state.revision,
+            recorded: &recorded,
+            observed: &self.observed,
+            catalogue: None,
+            user_data: &self.user_data,
+            options: Default::default(),
+            findings: &Default::default(),
+        };
+        plan_with(input, slots)
+    }
+}
