@@ -11,6 +11,7 @@ pub use etcd::{EtcdCommand, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotA
 pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
+pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
 pub use words::cluster_in;
@@ -18,6 +19,7 @@ pub use words::cluster_in;
 mod bundle;
 mod certs;
 mod change;
+mod edit;
 mod etcd;
 mod own;
 mod rolling;
@@ -103,6 +105,10 @@ pub enum Command {
     Delete(DeleteArgs),
     Get(GetArgs),
     Edit(EditArgs),
+    Scale(ScaleArgs),
+    History(HistoryArgs),
+    Diff(DiffArgs),
+    Rollback(RollbackArgs),
     Status(StatusArgs),
     Validate(ValidateArgs),
     /// Export a kubeconfig
@@ -203,20 +209,6 @@ pub struct GetArgs {
     /// An earlier revision of the spec
     #[arg(long, value_name = "N")]
     pub revision: Option<u32>,
-}
-
-/// Edit the stored spec, and show the plan
-///
-/// Opens KUBE_EDITOR, VISUAL, EDITOR or vi. Use it if you do not have the cluster's spec file.
-#[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubewright edit cluster demo.k8s.example.com")]
-pub struct EditArgs {
-    /// Name of the cluster; the word `cluster` may precede it
-    #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
-    pub words: Vec<String>,
-    /// Apply the plan
-    #[arg(short, long)]
-    pub yes: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

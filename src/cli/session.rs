@@ -132,6 +132,16 @@ impl Session<'_> {
         self.read(path, bytes, loaded.map_err(Refusal::Spec)?)
     }
 
+    /// A spec that was made from a stored one. The files that the stored one names keep their registered content.
+    pub async fn stored_spec(&self, cluster: &str, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
+        let (path, here) = (Path::new("spec.toml"), self.here());
+        let registered = registered_files(&self.env().await?, cluster).await?;
+        let mut files = OwnFiles::or_registered(&here, &spec_files::folder(path).map_err(Refusal::Spec)?, registered);
+        files.prefers_registered = true;
+        let loaded = spec_files::check(path, &bytes, &files).map_err(Refusal::Spec)?;
+        self.read(path, bytes, loaded)
+    }
+
     fn read(&self, path: &Path, bytes: Vec<u8>, loaded: Loaded) -> Result<SpecFile, Refusal> {
         if !loaded.warnings.is_empty() {
             self.ui.status_as_is(&loaded.warnings.render(self.ui.width(), self.ui.colour_of_status()));

@@ -33,23 +33,31 @@ pub struct OwnFiles<'a> {
     pub here: &'a Here,
     /// What files that are not here held when the cluster was registered, by where they would be.
     registered: BTreeMap<PathBuf, Vec<u8>>,
+    /// The spec is the stored one, so a file of the same name in this directory is not the one that it means.
+    pub prefers_registered: bool,
 }
 
 impl<'a> OwnFiles<'a> {
     pub fn new(here: &'a Here) -> Self {
-        Self { here, registered: BTreeMap::new() }
+        Self { here, registered: BTreeMap::new(), prefers_registered: false }
     }
 
     /// `registered`: by the names that a spec in this folder has for them.
     pub fn or_registered(here: &'a Here, folder: &Path, registered: BTreeMap<String, Vec<u8>>) -> Self {
         let at = |name: &str| place(name, folder, here.home.as_deref());
-        Self { here, registered: registered.into_iter().filter_map(|(name, bytes)| Some((at(&name)?, bytes))).collect() }
+        Self {
+            registered: registered.into_iter().filter_map(|(name, bytes)| Some((at(&name)?, bytes))).collect(),
+            ..Self::new(here)
+        }
     }
 }
 
 impl SpecFiles for OwnFiles<'_> {
     fn read(&self, path: &Path) -> Result<Vec<u8>, String> {
-        DiskFiles.read(path).or_else(|why| self.registered.get(path).cloned().ok_or(why))
+        match self.registered.get(path) {
+            Some(bytes) if self.prefers_registered => Ok(bytes.clone()),
+            registered => DiskFiles.read(path).or_else(|why| registered.cloned().ok_or(why)),
+        }
     }
 
     fn home(&self) -> Option<PathBuf> {

@@ -7,6 +7,7 @@ mod certs;
 mod changed;
 mod delete;
 mod etcd;
+mod history;
 mod login;
 mod machine;
 mod planning;
@@ -28,6 +29,7 @@ pub use etcd::{
     EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_restore, etcd_snapshot, etcd_snapshots,
     etcd_status, prepare_restore,
 };
+pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use planning::{Prepared, available_updates};
 pub use read::{ADMIN_VALIDITY, Access, ClusterSummary, InstanceRow, Registered, clusters, instances, kubeconfig, registered};
 pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};

@@ -14,6 +14,8 @@ pub struct UpdateRequest {
     pub name: Option<String>,
     /// A spec to register as the next revision; `None`: the registered one.
     pub spec: Option<SpecFile>,
+    /// The stored revision that `spec` is an edit of. It must still be the current one.
+    pub edited: Option<u32>,
     /// The cluster must be new, or its creation unfinished.
     pub create: bool,
     /// The plan must come out as this one.

@@ -144,7 +144,7 @@ async fn register(
         }
     };
     let revision = match (&request.spec, prepared.new_revision) {
-        (Some(spec), true) => Some(opened.store.add_revision(&spec.bytes).await?),
+        (Some(spec), true) => Some(run.env.origin(opened.store.add_revision(&spec.bytes).await?)),
         _ => None,
     };
     if opened.held.is_none() {
@@ -161,7 +161,7 @@ async fn register(
     recorder
         .update(move |state| {
             if let Some(revision) = revision {
-                state.revision = revision;
+                state.revise(revision);
             }
             // The survey has enlisted hosts, and moved those that have another slot now.
             if let Some(surveyed) = surveyed {

@@ -1,9 +1,11 @@
 //! What the state store remembers: ids, intents, node progress. The envelope around it (format, checksum, write id) is the store's.
 
+mod history;
 mod hosts;
 mod logins;
 mod requests;
 
+pub use history::Origin;
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
 pub use requests::{Deleting, Replacing};
@@ -65,6 +67,8 @@ pub struct State {
     pub replacing: Replacing,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleting: Option<Deleting>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub history: Vec<Origin>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -99,6 +103,7 @@ impl State {
             former_groups: vec![],
             replacing: Replacing::new(),
             deleting: None,
+            history: vec![],
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::cloud::{Cloud, CloudError};
 use crate::cluster::Platform;
 use crate::diagnostic::Diagnostic;
 use crate::observed::Account;
-use crate::recorded::{Run, State};
+use crate::recorded::{Origin, Run, State};
 use crate::run::{Here, OperationError, Resolver};
 use crate::store::{ClusterStore, Held, Hold, Objects, Owner, Recorder, StoreError, clusters};
 
@@ -123,6 +123,11 @@ impl Env {
     pub fn begin(&self, actions_total: u32) -> Run {
         let (by, command, started) = (self.by.clone(), self.command.clone(), self.clock.now().to_string());
         Run { by, command, started, finished: false, actions_done: None, actions_total }
+    }
+
+    /// A revision that this run stores now.
+    pub fn origin(&self, revision: u32) -> Origin {
+        Origin { revision, at: self.clock.now(), by: self.by.clone(), command: self.command.clone() }
     }
 
     /// The cluster that is meant: the given name, or the only one of the store.

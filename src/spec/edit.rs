@@ -25,6 +25,11 @@ pub fn with_version(bytes: &[u8], version: KubernetesVersion, bundle: Option<&Pa
     Ok(text.into_bytes())
 }
 
+/// The keys and values as they are written; `None`: it is not TOML.
+pub fn tree(bytes: &[u8]) -> Option<serde_json::Value> {
+    toml::from_str(&source::plain(std::str::from_utf8(bytes).ok()?)).ok()
+}
+
 /// The line, from 1, of a key such as `network.pods`; `None` where the spec leaves it out.
 pub fn line_of(bytes: &[u8], key: &str) -> Option<usize> {
     let text = source::plain(std::str::from_utf8(bytes).ok()?);

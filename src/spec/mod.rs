@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use crate::cluster::Cluster;
 
+mod assign;
 mod build;
 mod edit;
 mod file;
@@ -25,7 +26,8 @@ mod table;
 mod typed;
 mod values;
 
-pub use edit::{line_of, with_version};
+pub use assign::{Assignment, assign};
+pub use edit::{line_of, tree, with_version};
 pub use place::Place;
 pub use problem::{Code, Problem, Problems, Severity};
 pub use schema::{schema, schema_text};

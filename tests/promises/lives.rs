@@ -95,7 +95,15 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 44] = [
+pub const LIVES: [Life; 46] = [
+    Life { name: "scale", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "scale nodes --count 2" },
+    Life {
+        name: "rollback",
+        before: Some(|| SMALL.into()),
+        after: || None,
+        hand: Hand::Outdates(|| edit(SMALL, "count = 1\nmachine_type = \"t3.large\"", "count = 2\nmachine_type = \"t3.large\"")),
+        verb: "rollback",
+    },
     Life { name: "roll-all", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "rolling-update --all" },
     Life { name: "roll-all-hosts", before: Some(hosts), after: || None, hand: Hand::Keeps, verb: "rolling-update --all" },
     Life {

@@ -33,6 +33,7 @@ mod plans;
 mod racks;
 mod rejoin;
 mod released;
+mod revisions;
 mod rolling;
 mod rotation;
 mod saved;

@@ -49,6 +49,8 @@ pub struct UpdateArgs {
     #[arg(long, conflicts_with = "plan")]
     pub abandon: bool,
     #[command(flatten)]
+    pub set: super::SetArgs,
+    #[command(flatten)]
     pub apply: ApplyArgs,
 }
 

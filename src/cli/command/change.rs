@@ -9,13 +9,13 @@ use crate::apply::Failure;
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
-use crate::cli::command::{rolling, saved};
+use crate::cli::command::{rolling, saved, set};
 use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Page, count};
-use crate::operation::{End, Prepared, Report, UpdateRequest, apply_update, available_updates, prepare_update};
+use crate::operation::{End, Prepared, Report, UpdateRequest, apply_update, available_updates, prepare_update, registered};
 use crate::plan::document::Command;
 use crate::plan::failed_launches::is_client_reason;
 use crate::plan::images::newer::Images;
@@ -44,6 +44,10 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
 
 pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
+    let edits = args.set.edits();
+    if !edits.is_empty() && (args.file.is_some() || args.apply.plan.is_some() || args.apply.plan_out.is_some()) {
+        return Err(Refusal::Usage("--set and --unset change the stored spec, and do not go with --file or saved plans".into()));
+    }
     if let Some(plan) = &args.apply.plan {
         let request = saved::request(session, plan, Command::Update, given, args.file.as_deref()).await?;
         return run(session, request, args.apply.clone(), &command_of(plan, "update", args.file.as_deref())).await;
@@ -70,7 +74,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
         (args.abandon, " --abandon"),
     ];
     let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
-    let command = format!("kubewright update {shown}{file}{flags}");
+    let command = format!("kubewright update {shown}{file}{}{flags}", set::flags(&edits));
     let request = UpdateRequest {
         name,
         spec,
@@ -81,7 +85,11 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
         all_addons: args.all_addons,
         ..UpdateRequest::default()
     };
-    run(session, request, args.apply, &command).await
+    if edits.is_empty() {
+        return run(session, request, args.apply, &command).await;
+    }
+    let stored = registered(&session.env().await?, Some(&shown), None).await?;
+    set::run(session, stored, &edits, request, args.apply, &command).await
 }
 
 fn command_of(plan: &Path, verb: &str, file: Option<&Path>) -> String {

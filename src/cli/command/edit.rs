@@ -1,10 +1,10 @@
-//! `edit cluster`: the registered spec in an editor, then the plan of what was written.
+//! `edit cluster` and `edit ig`: the registered spec in an editor, then the plan of what was written.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use crate::cli::args::{ApplyArgs, EditArgs, cluster_in};
-use crate::cli::command::change;
+use crate::cli::command::{change, set};
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
@@ -13,9 +13,23 @@ use crate::report::exit;
 use crate::shell::word;
 
 pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
-    let given = session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?);
+    let (group, given) = match args.group() {
+        Some([group]) => (Some(group), None),
+        Some(_) => return Err(Refusal::Usage("which instance group? write: edit ig GROUP".into())),
+        None => (None, cluster_in(&args.words).map_err(Refusal::Usage)?),
+    };
     let env = session.env().await?;
-    let Registered { cluster, spec: before, .. } = registered(&env, given.as_deref(), None).await?;
+    let stored = registered(&env, session.cluster(given).as_deref(), None).await?;
+    let (apply, mut edits) = (ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, args.set.edits());
+    if let Some(group) = group {
+        set::group(&env, &stored.cluster, group).await?;
+        edits = edits.into_iter().map(|edit| edit.in_group(group)).collect();
+    }
+    if !edits.is_empty() {
+        let command = format!("kubewright update {}{}", stored.cluster, set::flags(&edits));
+        return set::run(session, stored, &edits, UpdateRequest::default(), apply, &command).await;
+    }
+    let Registered { cluster, spec: before, revision } = stored;
     let file = draft(&cluster, &before)?;
     edit(session, &file, &before).await?;
     let again = format!("kubewright update {cluster} -f {}", word(file.display()));
@@ -33,8 +47,9 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
         }
     };
     session.say(&format!("{}: your edits, until they are applied.", file.display()));
-    let apply = ApplyArgs { yes: args.yes, ..ApplyArgs::default() };
-    let request = UpdateRequest { name: Some(cluster), spec: Some(spec), images: Images::Compared, ..UpdateRequest::default() };
+    session.next("Afterwards, this prints the spec for your own file:", &format!("kubewright get spec {cluster}"), None);
+    let (name, spec, edited) = (Some(cluster), Some(spec), Some(revision));
+    let request = UpdateRequest { name, spec, edited, images: Images::Compared, ..UpdateRequest::default() };
     let code = change::run(session, request, apply, &again).await?;
     if args.yes && code == exit::DONE {
         discard(session, &file);

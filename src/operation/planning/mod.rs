@@ -109,8 +109,12 @@ pub(super) fn basis(opened: &Opened, request: &UpdateRequest) -> Basis {
     }
 }
 
-/// Refuses a saved plan for what is known before the account is read, so that not even a lock is left behind.
+/// Refuses an outdated edit or saved plan for what is known before the account is read, so that not even a lock is left behind.
 pub(super) fn refuse_early(opened: &Opened, request: &UpdateRequest) -> Result<(), OperationError> {
+    if let Some(edited) = request.edited.filter(|edited| *edited != opened.state.revision) {
+        let what = format!("the stored spec has changed meanwhile, from revision {edited} to {}", opened.state.revision);
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next("run the same command again")]));
+    }
     let Some(saved) = &request.saved else { return Ok(()) };
     settled(&saved.document)?;
     saved.refuse(saved.document.basis.state_moved(&basis(opened, request)).into_iter().collect())

@@ -129,10 +129,11 @@ impl UpgradeRun<'_> {
                 let what = format!("revision {} of the spec ({}) cannot be edited", state.revision, store.location());
                 OperationError::Failed(format!("{what}: {why}"))
             })?;
-            let (revision, model) = (store.add_revision(&bytes).await?, cluster.clone());
+            let (revision, model) = (self.run.env.origin(store.add_revision(&bytes).await?), cluster.clone());
             self.recorder
                 .update(move |state| {
-                    (state.revision, state.model) = (revision, model);
+                    state.revise(revision);
+                    state.model = model;
                     // Each hop saves etcd again.
                     state.nodes.values_mut().for_each(|node| node.snapshot = None);
                 })

@@ -1,0 +1,64 @@
+//! `scale`, and `--set` of other commands: the stored spec is edited, and the result is planned as `update` would.
+
+use crate::cli::args::{ApplyArgs, ScaleArgs};
+use crate::cli::command::change;
+use crate::cli::session::{Refusal, Session};
+use crate::cluster::Machines;
+use crate::operation::{Registered, UpdateRequest, registered};
+use crate::run::{Env, OperationError};
+use crate::shell::word;
+use crate::spec::{Assignment, assign};
+
+pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal> {
+    let env = session.env().await?;
+    let stored = registered(&env, session.cluster(args.cluster.as_deref()).as_deref(), None).await?;
+    let cluster = &stored.cluster;
+    match group(&env, cluster, &args.group).await? {
+        Machines::Instances(_) => {}
+        Machines::Hosts(_) => {
+            let next = format!("add or remove them with:  kubewright edit ig {} --name {cluster}", args.group);
+            return Err(crate::diagnostic::Diagnostic::new(format!("instance group {} has hosts, not a count", args.group))
+                .next(next)
+                .into());
+        }
+    }
+    let edit = Assignment::set(&format!("count={}", args.count)).map_err(Refusal::Usage)?.in_group(&args.group);
+    let command = format!("kubewright scale {} {cluster} --count {}", args.group, args.count);
+    run(session, stored, &[edit], UpdateRequest::default(), ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command).await
+}
+
+/// The machines of a group that the stored spec has.
+pub(super) async fn group(env: &Env, cluster: &str, name: &str) -> Result<Machines, OperationError> {
+    let model = env.held(cluster).await?.1.state.model;
+    model.group(name).map(|group| group.machines.clone()).ok_or_else(|| OperationError::UnknownGroup {
+        cluster: cluster.to_owned(),
+        kind: "instance group",
+        name: name.to_owned(),
+        known: model.groups.iter().map(|group| group.name.clone()).collect(),
+    })
+}
+
+/// As they are typed, each after a space.
+pub(super) fn flags(edits: &[Assignment]) -> String {
+    edits.iter().map(|edit| format!(" {} {}", edit.flag(), word(edit))).collect()
+}
+
+pub(super) async fn run(
+    session: &Session<'_>,
+    stored: Registered,
+    edits: &[Assignment],
+    request: UpdateRequest,
+    args: ApplyArgs,
+    command: &str,
+) -> Result<u8, Refusal> {
+    let (bytes, instructions) = assign(&stored.spec, edits).map_err(Refusal::Usage)?;
+    let spec = session.stored_spec(&stored.cluster, bytes).await?;
+    if spec.bytes != stored.spec {
+        session.say("Make the same change in your spec file, or `update -f` will revert it:");
+        let mut page = session.ui.page();
+        instructions.iter().for_each(|line| page.flow(2, 4, vec![line.into()]));
+        session.ui.status(&page);
+    }
+    let request = UpdateRequest { name: Some(stored.cluster), spec: Some(spec), edited: Some(stored.revision), ..request };
+    change::run(session, request, args, command).await
+}
