@@ -238,6 +238,11 @@ pub enum Change {
     TerminateInstance {
         instance: Ref,
     },
+    /// Starts an instance, or stops it.
+    SetPower {
+        instance: Ref,
+        running: bool,
+    },
     ModifySourceDestCheck {
         instance: Ref,
         value: bool,
@@ -315,6 +320,8 @@ impl Change {
             Self::DeleteKeyPair { .. } => "DeleteKeyPair",
             Self::RunInstance { .. } => "RunInstances",
             Self::TerminateInstance { .. } => "TerminateInstances",
+            Self::SetPower { running: true, .. } => "StartInstances",
+            Self::SetPower { running: false, .. } => "StopInstances",
             Self::ModifySourceDestCheck { .. } => "ModifyInstanceAttribute",
             Self::CreateTags { .. } => "CreateTags",
             Self::DeleteTags { .. } => "DeleteTags",
@@ -369,6 +376,7 @@ impl Change {
             }
             Self::AssociateProfile { instance, .. }
             | Self::TerminateInstance { instance }
+            | Self::SetPower { instance, .. }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],
             Self::CreateTags { resource, .. } | Self::DeleteTags { resource, .. } => vec![resource],
             Self::ChangeRecords { changes, .. } => {

@@ -72,6 +72,7 @@ fn nature(change: &Change) -> Nature {
         | Change::AuthorizeRules { .. }
         | Change::AssociateProfile { .. }
         | Change::ModifySourceDestCheck { .. }
+        | Change::SetPower { .. }
         // "Not found" is the object, not the tag: it does not mean that the tag is gone.
         | Change::DeleteTags { .. }
         | Change::CreateTags { .. }

@@ -188,7 +188,7 @@ enum Looked {
 
 async fn look(world: &World, watch: &Watch, since: jiff::Timestamp, until: Until, id: &str) -> Result<Looked, CloudError> {
     Ok(match until {
-        Until::InstanceRunning | Until::InstanceTerminated | Until::InstanceTerminatedFirst => {
+        Until::InstanceRunning | Until::InstanceStopped | Until::InstanceTerminated | Until::InstanceTerminatedFirst => {
             let listing = watch.instances(world, since).await?;
             let instance = listing.iter().find(|instance| instance.id == id);
             match (until, instance.map(|instance| instance.state)) {
@@ -198,6 +198,7 @@ async fn look(world: &World, watch: &Watch, since: jiff::Timestamp, until: Until
                     let why = why.unwrap_or_else(|| "AWS does not say why".into());
                     Looked::Ended(why)
                 }
+                (Until::InstanceStopped, Some(InstanceState::Stopped | InstanceState::Terminated)) => Looked::Done(None),
                 // Terminated instances leave the listing after about an hour.
                 (Until::InstanceTerminated | Until::InstanceTerminatedFirst, Some(InstanceState::Terminated)) => {
                     Looked::Done(None)

@@ -12,6 +12,7 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
+pub use machines::PowerArgs;
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
 pub use words::cluster_in;
@@ -21,6 +22,7 @@ mod certs;
 mod change;
 mod edit;
 mod etcd;
+mod machines;
 mod own;
 mod rolling;
 mod words;
@@ -109,6 +111,14 @@ pub enum Command {
     History(HistoryArgs),
     Diff(DiffArgs),
     Rollback(RollbackArgs),
+    /// Stop all instances of a cluster, and keep their disks
+    ///
+    /// Until `start`, commands that would change the cluster refuse, so no machine is replaced. `delete cluster` works.
+    #[command(after_help = "Example:\n  kubewright stop demo.k8s.example.com --yes")]
+    Stop(PowerArgs),
+    /// Start a stopped cluster, update its records, and wait until it works
+    #[command(after_help = "Example:\n  kubewright start demo.k8s.example.com --yes")]
+    Start(PowerArgs),
     Status(StatusArgs),
     Validate(ValidateArgs),
     /// Export a kubeconfig

@@ -132,6 +132,8 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::History(args) => Box::pin(command::history::list(session, args)).await,
         Command::Diff(args) => Box::pin(command::history::diff(session, args)).await,
         Command::Rollback(args) => Box::pin(command::history::rollback(session, args)).await,
+        Command::Stop(args) => Box::pin(command::power::run(session, args, false)).await,
+        Command::Start(args) => Box::pin(command::power::run(session, args, true)).await,
         Command::Get(args) => Box::pin(command::get::run(session, args)).await,
         Command::Validate(args) => Box::pin(command::validate::run(session, args)).await,
         Command::Status(args) => Box::pin(command::status::run(session, args)).await,

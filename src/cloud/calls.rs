@@ -164,6 +164,8 @@ calls! {
     DELETE_KEY_PAIR = Ec2 Change "DeleteKeyPair" Grant::Owned;
     RUN_INSTANCES = Ec2 Change "RunInstances"
         creates(&["instance", "network-interface", "volume"], &["image", "key-pair", "security-group", "subnet"]);
+    START_INSTANCES = Ec2 Change "StartInstances" Grant::Owned;
+    STOP_INSTANCES = Ec2 Change "StopInstances" Grant::Owned;
     TERMINATE_INSTANCES = Ec2 Change "TerminateInstances" Grant::Owned;
     MODIFY_INSTANCE_ATTRIBUTE = Ec2 Change "ModifyInstanceAttribute" Grant::Owned;
     CREATE_TAGS = Ec2 Change "CreateTags" Grant::Tagging;
@@ -295,6 +297,8 @@ pub fn of(change: &Change) -> &'static Call {
         Change::ImportKeyPair { .. } => &IMPORT_KEY_PAIR,
         Change::DeleteKeyPair { .. } => &DELETE_KEY_PAIR,
         Change::RunInstance { .. } => &RUN_INSTANCES,
+        Change::SetPower { running: true, .. } => &START_INSTANCES,
+        Change::SetPower { running: false, .. } => &STOP_INSTANCES,
         Change::TerminateInstance { .. } => &TERMINATE_INSTANCES,
         Change::ModifySourceDestCheck { .. } => &MODIFY_INSTANCE_ATTRIBUTE,
         Change::CreateTags { .. } => &CREATE_TAGS,

@@ -28,7 +28,7 @@ pub struct ClusterSummary {
     pub control_planes: u32,
     pub nodes: u32,
     pub revision: u32,
-    /// `applied`, `not applied`, `interrupted`, `unreadable`.
+    /// `applied`, `not applied`, `interrupted`, `stopped`, `unreadable`.
     pub state: String,
     /// `user@host` of the run that holds the lock.
     pub locked_by: Option<String>,
@@ -73,6 +73,7 @@ fn summary(state: &State, locked_by: Option<String>) -> ClusterSummary {
         nodes: count(Role::Node),
         revision: state.revision,
         state: match (interrupted, state.applied == state.revision) {
+            _ if state.stopped.is_some() => "stopped",
             (true, _) => "interrupted",
             (false, true) => "applied",
             (false, false) => "not applied",

@@ -37,6 +37,9 @@ pub struct Status {
     pub last_run: Option<Run>,
     /// The last run did not come to its end, and is not under way.
     pub interrupted: bool,
+    /// Since when `stop` has parked it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<Timestamp>,
     pub lock: Option<LockSummary>,
     /// Calls that were decided and have no answer.
     pub intents: Vec<OpenIntent>,
@@ -147,6 +150,9 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
 /// The first one is due when the timers of new machines have started.
 fn is_overdue(state: &State, newest: Option<&Newest>, now: Timestamp) -> bool {
     let Some(schedule) = state.applied_model.as_ref().and_then(|model| model.schedule.as_ref()) else { return false };
+    if state.stopped.is_some() {
+        return false;
+    }
     let is_older = |time: Timestamp, seconds: u32| now.duration_since(time).as_secs() > i64::from(seconds);
     match newest {
         Some(newest) => is_older(newest.taken, schedule.every.saturating_mul(2).saturating_add(300)),
@@ -187,6 +193,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         applied: state.applied,
         interrupted: state.last_run.as_ref().is_some_and(|run| !run.finished) && !is_under_way,
         last_run: state.last_run.clone(),
+        stopped: state.stopped,
         lock: lock.map(|lock| LockSummary {
             stale: lock.stale || lock.gone,
             since: lock.since.map(|since| since.to_string()),

@@ -165,6 +165,7 @@ pub enum Until {
     InstanceTerminatedFirst,
     NatAvailable,
     NatDeleted,
+    InstanceStopped,
 }
 
 /// How many resources a plan touches, each counted once.

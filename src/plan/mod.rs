@@ -29,6 +29,7 @@ mod nodes;
 mod peers;
 pub mod planner;
 pub mod pod_network;
+pub mod power;
 mod request;
 mod retag;
 mod roles;

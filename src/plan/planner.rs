@@ -28,6 +28,10 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     closed.extend(members::dead(&input, &found));
     let desired = desired(input.cluster, &taken, &closed, input.user_data);
     let mut builder = Builder::new(input, &found, &desired, Slots { taken: &taken, closed: &closed, asked: slots });
+    if let Some(stopped) = super::power::refusal(input.recorded) {
+        builder.plan.errors.push(stopped);
+        return builder.plan;
+    }
     builder.plan.dead.clone_from(&lost.planes);
     builder.plan.errors.clone_from(&lost.errors);
     builder.plan.warnings.clone_from(&lost.warnings);

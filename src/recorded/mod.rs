@@ -69,6 +69,9 @@ pub struct State {
     pub deleting: Option<Deleting>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<Origin>,
+    /// Since when `stop` has parked the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<Timestamp>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -104,6 +107,7 @@ impl State {
             replacing: Replacing::new(),
             deleting: None,
             history: vec![],
+            stopped: None,
         }
     }
 }

@@ -51,7 +51,10 @@ pub async fn converges(life: Life, rig: &Rig, calm: &Calm) -> Result<(), String>
 
 /// The same, whatever was made on the way.
 pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), String> {
-    let (ended, _) = life.run(rig, Script::default()).await;
+    let (ended, _) = match life.is_over(rig) {
+        true => rig.run(&["update", NAME, "--yes"], Script::default()).await,
+        false => life.run(rig, Script::default()).await,
+    };
     match ended {
         Ended::Code(ran) if ran.code == 0 => {}
         // A create that was killed in its last breath has ended; so has a delete.
@@ -87,6 +90,7 @@ pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), Stri
     }
     match rig.run(&["update", NAME, "--detailed-exitcode"], Script::default()).await.0 {
         Ended::Code(ran) if ran.code == 0 && ran.out.contains("No changes") => Ok(()),
+        Ended::Code(ran) if life.verb == "stop" && ran.code == 5 && ran.out.contains("has been stopped") => Ok(()),
         ended => Err(format!("there is more to do: {}", shown(&ended))),
     }
 }

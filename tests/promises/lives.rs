@@ -50,6 +50,8 @@ enum Hand {
     Forgets(&'static str),
     /// Installs a kernel on a host.
     Reboots(&'static str),
+    /// Runs `stop`.
+    Parks,
 }
 
 fn three() -> Option<String> {
@@ -95,7 +97,9 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 46] = [
+pub const LIVES: [Life; 48] = [
+    Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
+    Life { name: "start", before: Some(|| SMALL.into()), after: || None, hand: Hand::Parks, verb: "start" },
     Life { name: "scale", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "scale nodes --count 2" },
     Life {
         name: "rollback",
@@ -278,6 +282,10 @@ impl Life {
         }
         match self.hand {
             Hand::Keeps => {}
+            Hand::Parks => {
+                let (ended, _) = rig.run(&["stop", NAME, "--yes"], Script::default()).await;
+                assert!(matches!(&ended, Ended::Code(ran) if ran.code == 0), "{}: {ended:?}", self.name);
+            }
             Hand::Reboots(host) => rig.world.nodes.inner.tell(host, "fact reboot yes"),
             Hand::Forgets(slot) => {
                 let ended = Pki::generate(Timestamp::UNIX_EPOCH).unwrap().ca_cert;
@@ -342,6 +350,13 @@ impl Life {
 
     pub fn rolls(&self) -> bool {
         self.verb.starts_with("rolling-update") || self.verb.starts_with("delete instance")
+    }
+
+    /// Whether a run of it has come to its end, and the same command would do the same once more.
+    pub fn is_over(&self, rig: &Rig) -> bool {
+        let repeats = ["rolling-update --all", "delete instance", "rollback"].iter().any(|verb| self.verb.starts_with(verb));
+        let last = rig.world.state_if_any().filter(|_| repeats).and_then(|state| state.last_run);
+        last.is_some_and(|run| run.finished && run.command.starts_with(self.verb))
     }
 
     pub fn deletes(&self) -> bool {

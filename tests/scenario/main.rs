@@ -30,6 +30,7 @@ mod output;
 mod paste;
 mod person;
 mod plans;
+mod power;
 mod racks;
 mod rejoin;
 mod released;

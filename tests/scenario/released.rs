@@ -30,6 +30,8 @@ const PUT_RIGHT: &[(&str, &str)] = &[
 
 /// Calls that the policy of a released version lacks and a command may need all the same: only for what that version could not do.
 const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
+    ("ec2:StopInstances", "stop"),
+    ("ec2:StartInstances", "start"),
     ("ec2:DescribeVpcAttribute", "clusters in a VPC that exists"),
     ("route53:AssociateVPCWithHostedZone", "clusters in a private hosted zone"),
     ("route53:DisassociateVPCFromHostedZone", "clusters in a private hosted zone"),
@@ -209,6 +211,8 @@ fn every_command_is_among_those_that_are_tried() {
     assert!(all.len() > 15, "{all:?}");
     // It reads neither a store nor an account.
     all.remove("bundle create");
+    // Their exit codes depend on the platform; `power` tries them on these clusters.
+    all.retain(|name| !["stop", "start"].contains(&name.as_str()));
     all.retain(|name| !COMMANDS.iter().any(|(args, _)| format!("{} ", args.join(" ")).starts_with(&format!("{name} "))));
     assert!(all.is_empty(), "not tried on clusters of released versions: {all:?}");
 }

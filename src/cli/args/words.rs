@@ -11,6 +11,7 @@ impl Command {
             Self::Upgrade(args) => &args.words,
             Self::Edit(args) if args.group().is_some() => return None,
             Self::Edit(args) => &args.words,
+            Self::Stop(args) | Self::Start(args) => &args.words,
             Self::History(args) => &args.words,
             Self::Diff(args) => &args.words,
             Self::Rollback(args) => &args.words,

@@ -11,6 +11,7 @@ pub mod get;
 pub mod history;
 mod interrupt;
 pub mod lock;
+pub mod power;
 pub mod recording;
 pub mod recover;
 pub mod render;

@@ -35,6 +35,9 @@ fn next(session: &Session<'_>, status: &Status) {
         let command = format!("kubewright lock break {name} --yes");
         return session.next("Next:", &command, Some("if you are sure that the run is dead"));
     }
+    if status.stopped.is_some() {
+        return session.next("Next:", &format!("kubewright start {name} --yes"), Some("the cluster is stopped"));
+    }
     if status.interrupted {
         return session.next("Next:", &format!("kubewright update {name} --yes"), Some("resumes it"));
     }

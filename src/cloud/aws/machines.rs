@@ -39,6 +39,16 @@ impl Posted {
 }
 
 impl AwsCloud {
+    pub(super) async fn set_power(&self, instance: &Ref, running: bool) -> Result<Changed> {
+        let call = if running { &calls::START_INSTANCES } else { &calls::STOP_INSTANCES };
+        let id = known(instance).map_err(hole(call))?;
+        match running {
+            true => drop(send(&self.pace, call, Repeat::Harmless, || self.ec2.start_instances().instance_ids(id).send()).await?),
+            false => drop(send(&self.pace, call, Repeat::Harmless, || self.ec2.stop_instances().instance_ids(id).send()).await?),
+        }
+        Ok(Changed::default())
+    }
+
     pub(super) async fn list_instances(&self, scope: &Scope) -> Result<Vec<Instance>> {
         let request = self.ec2_long.describe_instances().filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();

@@ -279,6 +279,7 @@ impl Cloud for AwsCloud {
             Change::ImportKeyPair { name, public_key, tags } => self.import_key_pair(name, public_key, tags).await,
             Change::DeleteKeyPair { name } => self.delete_key_pair(name).await,
             Change::RunInstance { token, request } => self.run_instance(token, request).await,
+            Change::SetPower { instance, running } => self.set_power(instance, *running).await,
             Change::TerminateInstance { instance } => self.terminate_instance(instance).await,
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value).await,
             Change::CreateTags { resource, tags } => self.create_tags(resource, tags).await,

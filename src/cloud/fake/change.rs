@@ -37,6 +37,7 @@ impl World {
             Change::ImportKeyPair { name, public_key, tags } => self.import_key_pair(name, public_key, tags),
             Change::DeleteKeyPair { name } => self.delete_key_pair(name),
             Change::RunInstance { token, request } => self.run_instance(token, request),
+            Change::SetPower { instance, running } => self.set_power(instance, *running),
             Change::TerminateInstance { instance } => self.terminate_instance(instance),
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value),
             Change::CreateTags { resource, tags } => self.create_tags(resource, tags),

@@ -48,8 +48,16 @@ impl World {
             }
             let request = request_of(&seen);
             let (public_key, attached) = Default::default();
-            let instance =
-                FakeInstance { vpc: vpc_of(&subnet), request, public_key, attached, reads_left: 0, console_left: 0, seen };
+            let instance = FakeInstance {
+                vpc: vpc_of(&subnet),
+                request,
+                public_key,
+                attached,
+                reads_left: 0,
+                is_stopping: false,
+                console_left: 0,
+                seen,
+            };
             self.instances.insert(instance.seen.id.clone(), instance);
         }
         let known = |seen| FakeVpc { seen, name_servers: vec![], dns_support: true, dns_hostnames: true };

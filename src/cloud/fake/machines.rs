@@ -80,8 +80,16 @@ impl World {
         let console_left = self.options.reads_until_console;
         let public_key = self.key_pairs.get(&request.key_name).and_then(|pair| pair.public_key.clone()).unwrap_or_default();
         let attached = seen.attached.iter().map(|id| (id.clone(), request.tags.clone())).collect();
-        let instance =
-            FakeInstance { seen, vpc: subnet.vpc, request: request.clone(), public_key, attached, reads_left, console_left };
+        let instance = FakeInstance {
+            seen,
+            vpc: subnet.vpc,
+            request: request.clone(),
+            public_key,
+            attached,
+            reads_left,
+            is_stopping: false,
+            console_left,
+        };
         self.instances.insert(id.clone(), instance);
         let answer = Changed { id: Some(id), private_address: Some(address.to_string()), public_address: None };
         self.remember("RunInstances", token, stored, &answer);
@@ -186,6 +194,23 @@ impl World {
         Ok(Changed::default())
     }
 
+    /// A stopped instance loses its public address, and gets another one when it runs.
+    pub(super) fn set_power(&mut self, instance: &Ref, running: bool) -> Answer<Changed> {
+        let id = known(instance)?;
+        let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
+        match (instance.seen.state, running) {
+            (InstanceState::Running, false) => {
+                (instance.seen.state, instance.seen.public_address) = (InstanceState::Stopping, None)
+            }
+            (InstanceState::Stopped, true) => instance.seen.state = InstanceState::Pending,
+            (InstanceState::Stopping | InstanceState::Stopped, false)
+            | (InstanceState::Pending | InstanceState::Running, true) => {}
+            _ => return Err(Refusal::new("IncorrectInstanceState", format!("The instance '{id}' is not in a valid state"))),
+        }
+        (instance.reads_left, instance.is_stopping) = (2, !running);
+        Ok(Changed::default())
+    }
+
     pub(super) fn modify_source_dest_check(&mut self, instance: &Ref, value: bool) -> Answer<Changed> {
         let id = known(instance)?;
         let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
@@ -199,11 +224,16 @@ impl World {
     /// Moves an instance on when a listing looks at it. A terminated one stays listed, without address, subnet and groups.
     pub(super) fn age_instance(&mut self, id: &str) {
         let Some(instance) = self.instances.get_mut(id) else { return };
-        if !matches!(instance.seen.state, InstanceState::Pending | InstanceState::ShuttingDown) {
+        let stops = instance.is_stopping && instance.seen.state == InstanceState::Stopping;
+        if !stops && !matches!(instance.seen.state, InstanceState::Pending | InstanceState::ShuttingDown) {
             return;
         }
         if instance.reads_left > 1 {
             instance.reads_left -= 1;
+            return;
+        }
+        if stops {
+            instance.seen.state = InstanceState::Stopped;
             return;
         }
         let never = self.options.never_runs.filter(|_| instance.seen.state == InstanceState::Pending);

@@ -67,6 +67,8 @@ pub struct FakeInstance {
     pub attached: BTreeMap<String, Tags>,
     /// Listings until the next state.
     pub reads_left: u32,
+    /// By a call. One that a test sets to `stopping` stays so.
+    pub is_stopping: bool,
     /// Console calls until there is a text.
     pub console_left: u32,
 }

@@ -1,0 +1,42 @@
+//! `stop` and `start`: all instances of a cluster, without any change to the cluster itself.
+
+use crate::change::{Change, Ref};
+use crate::cluster::Role;
+use crate::desired::{ResourceId, Slot};
+use crate::diagnostic::Diagnostic;
+use crate::observed::{Instance, InstanceState};
+use crate::plan::action::{Action, Call, Plan, Until};
+use crate::plan::builder::update;
+use crate::recorded::State;
+
+/// Why no other plan is made for a stopped cluster: its machines would count as dead.
+pub fn refusal(state: &State) -> Option<Diagnostic> {
+    let what = format!("{} has been stopped since {}", state.cluster, state.stopped?.strftime("%F %H:%M UTC"));
+    Some(Diagnostic::new(what).next(format!("kubewright start {} --yes", state.cluster)))
+}
+
+/// Control-plane nodes stop first, so that nothing evicts the pods of workers that are gone. All start at once.
+pub fn plan(state: &State, instances: &[Instance], running: bool) -> Plan {
+    let mut actions: Vec<(bool, Action)> = vec![];
+    for (resource, record) in &state.resources {
+        let ResourceId::Instance(slot) = resource else { continue };
+        let Some(instance) = instances.iter().find(|instance| instance.id == record.id) else { continue };
+        let this = || Ref::Known(instance.id.clone());
+        let wait = |running| Call::Wait(if running { Until::InstanceRunning } else { Until::InstanceStopped }, this());
+        let switch = Call::Change(Change::SetPower { instance: this(), running });
+        // EC2 refuses to switch an instance that is still switching.
+        let calls = match (instance.state, running) {
+            (InstanceState::Running, false) | (InstanceState::Stopped, true) => vec![switch, wait(running)],
+            (InstanceState::Pending, false) | (InstanceState::Stopping, true) => vec![wait(!running), switch, wait(running)],
+            (InstanceState::Stopping, false) | (InstanceState::Pending, true) => vec![wait(running)],
+            _ => continue,
+        };
+        let is_first = !running && Slot::role(slot, &state.model) == Some(Role::ControlPlane);
+        actions.push((is_first, update(if running { "start" } else { "stop" }, resource.clone(), calls, instance.id.clone())));
+    }
+    let (first, others): (Vec<_>, Vec<_>) = actions.into_iter().partition(|(is_first, _)| *is_first);
+    let mut actions: Vec<Action> = first.into_iter().map(|(_, action)| action).collect();
+    let after: Vec<String> = actions.iter().map(|action| action.id.clone()).collect();
+    actions.extend(others.into_iter().map(|(_, action)| Action { after: after.clone(), ..action }));
+    Plan { cluster: state.cluster.clone(), uid: state.uid.clone(), region: state.region.clone(), actions, ..Plan::default() }
+}

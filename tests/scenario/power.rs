@@ -1,0 +1,57 @@
+//! `stop` and `start`.
+
+use std::time::Duration;
+
+use kubewright::cloud::fake::Fault;
+
+use crate::beside::zoneless;
+use crate::racks::rack;
+use crate::released::{CLUSTERS, released};
+use crate::world::{LARGE, NAME, PRIVATE, SMALL, World, changes};
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_cluster_keeps_its_machines_and_works_after_start() {
+    let mut worlds = vec![World::of(LARGE).await, World::of(PRIVATE).await, World::of(&zoneless(SMALL)).await];
+    for of in &CLUSTERS[..3] {
+        worlds.push(released(of).await);
+    }
+    for world in worlds {
+        let machines = || Vec::from_iter(world.state().nodes.into_values().map(|node| node.instance));
+        let (before, everything) = (machines(), world.everything().await);
+        let _ = world.run(&["stop"]).await.expect(0).says(&["to stop", "still billed"]);
+        assert_eq!(world.everything().await, everything);
+        let _ = world.run(&["stop", "--yes"]).await.expect(0);
+        assert_eq!(world.cloud.snapshot().matches(" stopped ").count(), before.len());
+        tokio::time::sleep(Duration::from_secs(8 * 3600)).await;
+        let account = world.cloud.snapshot();
+        for command in ["update --yes", "rolling-update --all --yes", "upgrade --to 1.34.9 --yes", "validate", "etcd snapshot"] {
+            let _ =
+                world.run(&Vec::from_iter(command.split(' '))).await.expect(5).says(&["has been stopped", "kubewright start"]);
+        }
+        assert_eq!(world.cloud.snapshot(), account);
+        let _ = world.run(&["get", "clusters"]).await.expect(0).says(&["stopped"]);
+        let _ = world.run(&["status"]).await.expect(0).says(&["kubewright start"]);
+        let _ = world.run(&["start", "--yes"]).await.expect(0).says(&["works"]);
+        assert_eq!(machines(), before);
+        let _ = world.settled().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_stays_stopped_until_every_instance_has_started() {
+    let world = World::of(LARGE).await;
+    let _ = world.run(&["stop", "--yes"]).await.expect(0);
+    world.cloud.fail_with(|call| (call.action == "ec2:StartInstances").then(|| Fault::refused("UnauthorizedOperation", "no")));
+    let _ = world.run(&["start", "--yes"]).await.expect(1).says(&["kubewright start"]);
+    let _ = world.run(&["update", "--yes"]).await.expect(5);
+    assert!(!changes(&world.cloud.log()).contains(&"ec2:TerminateInstances".into()));
+    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_are_not_switched() {
+    let world = World::of(&rack("", &[], &[1], &[2])).await;
+    for verb in ["stop", "start"] {
+        let _ = world.run(&[verb, "--yes"]).await.expect(5).says(&["runs on hosts"]);
+    }
+}
