@@ -65,6 +65,27 @@ pub fn last_lines(bytes: &[u8], count: usize, secrets: &[Secret]) -> Vec<String>
     lines.into_iter().rev().take(count).rev().collect()
 }
 
+/// A whole log without the secrets, private keys of any origin, bootstrap tokens and service-account tokens.
+pub fn redacted(text: &str, secrets: &[Secret]) -> String {
+    let mut text = scrub(text, secrets);
+    // Passwords are shorter than the keys that `scrub` looks for.
+    for short in secrets.iter().map(Secret::expose).filter(|secret| (4..16).contains(&secret.len())) {
+        text = text.replace(short, "[secret]");
+    }
+    // Every second part is between the lines that begin and end a key. A log that was cut may begin with an end.
+    let mut parts = text.split("PRIVATE KEY-----").peekable();
+    let mut kept = String::with_capacity(text.len());
+    let mut is_key = false;
+    while let Some(part) = parts.next() {
+        let marker = part.rsplit("-----").next().filter(|_| parts.peek().is_some()).unwrap_or_default();
+        kept.push_str(if is_key || marker.starts_with("END ") { "[secret]" } else { part });
+        is_key = marker.starts_with("BEGIN ");
+    }
+    let is_part = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+    let is_jwt = |word: &str| word.starts_with("eyJ") && word.contains(".eyJ");
+    kept.split_inclusive(|c| !is_part(c)).map(|word| if is_jwt(word) { "[secret] " } else { word }).collect()
+}
+
 /// Replaces secrets, whole or by line (a PEM key), and anything that looks like a bootstrap token or a private key.
 fn scrub(text: &str, secrets: &[Secret]) -> String {
     let mut text = text.to_string();

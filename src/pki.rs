@@ -44,6 +44,12 @@ const FILES: [&str; 8] =
     ["ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.pub", "sa.key"];
 
 impl Pki {
+    /// Every private key.
+    pub fn secrets(&self) -> Vec<Secret> {
+        let Self { ca_key, etcd_ca_key, front_proxy_ca_key, sa_key, encryption, .. } = self;
+        [ca_key, etcd_ca_key, front_proxy_ca_key, sa_key].into_iter().chain(encryption.keys()).cloned().collect()
+    }
+
     /// Fresh ECDSA P-256 authorities, valid for ten years from `now`, and a service-account key.
     pub fn generate(now: jiff::Timestamp) -> Result<Self, String> {
         let (ca_cert, ca_key) = authority("kubernetes", now)?;

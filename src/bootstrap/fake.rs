@@ -274,7 +274,7 @@ impl Nodes for FakeNodes {
             }
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
             Query::Pods => serde_json::json!({ "items": [] }).to_string(),
-            Query::Vitals | Query::Look | Query::Certificates | Query::News => String::new(),
+            Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump => String::new(),
             Query::EtcdStatus if stopped => String::new(),
             Query::Etcd | Query::EtcdStatus => members::etcd(&inner.tasks, &instance, &inner.silent, inner.etcd.revision),
             Query::Deprecated => "process_start_time_seconds 1.7672256e+09\n".into(),

@@ -35,7 +35,7 @@ pub(super) const RECEIVE: &str = "set -e; umask 077; d=/var/lib/kubewright/etcd/
 pub(super) type Waiting<'a> = &'a (dyn Fn(String) + Send + Sync);
 
 pub(super) struct Line {
-    target: Target,
+    pub target: Target,
     limits: Limits,
     clock: Arc<dyn Clock>,
     /// Bounds the connections through one bastion.

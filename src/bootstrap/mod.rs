@@ -198,6 +198,11 @@ pub trait Nodes: Send + Sync {
         format!("ssh {port}{}{}@{address}", through.unwrap_or_default(), user(machine))
     }
 
+    /// The user, keys and bastion with which a machine is logged in to, for OpenSSH's client.
+    async fn login_to(&self, _slot: &str, _: Arc<Fleet>) -> Result<ssh::Target, String> {
+        Err("it has no SSH server".into())
+    }
+
     /// The address at which a bastion answered; before that, the one that is tried first.
     fn reached_at(&self, bastion: &Machine) -> String {
         bastion.public_address.as_ref().unwrap_or(&bastion.private_address).clone()

@@ -333,6 +333,11 @@ impl Nodes for SshNodes {
         Some(Barred { only_new: matches!(error, SshError::OtherPair { .. }), cause: error.to_string() })
     }
 
+    async fn login_to(&self, slot: &str, fleet: Arc<Fleet>) -> Result<Target, String> {
+        let machine = fleet.machines.get(slot).ok_or("there is no such machine")?;
+        self.known_line(&fleet, machine, &silent()).await.map(|line| line.target.clone()).map_err(|failure| failure.cause)
+    }
+
     fn reached_at(&self, bastion: &Machine) -> String {
         match &bastion.public_address {
             Some(public) => self.door(public, &bastion.private_address).to_string(),

@@ -322,7 +322,7 @@ impl<'a> Run<'a> {
             ["claim", "cloud-init", "hostname", "hosts", "time", "defaults", "kernel", "swap", "packages", "authorized-keys"];
         let Ok(script) = self.question("diagnose", json!({"logs": !is_apart.contains(&step.name)})) else { return Vec::new() };
         match line.script(ROOT, &script, SHORT, &self.waiting()).await {
-            Ok(output) => clean::last_lines(&output.stdout, 6, &self.secrets()),
+            Ok(output) => clean::last_lines(&output.stdout, 6, &self.pki.secrets()),
             Err(_) => Vec::new(),
         }
     }
@@ -334,7 +334,7 @@ impl<'a> Run<'a> {
         output: &Output,
         mut log: Vec<String>,
     ) -> Failure {
-        let secrets = self.secrets();
+        let secrets = self.pki.secrets();
         let mut stderr = clean::last_lines(&output.stderr, LINES_SHOWN, &secrets);
         if stderr.is_empty() {
             stderr = clean::last_lines(&output.stdout, LINES_SHOWN, &secrets);
@@ -354,11 +354,6 @@ impl<'a> Run<'a> {
             None => "it was killed".into(),
         });
         Failure { step, command, exit: output.status, stderr, log, cause, retryable: false, here: false }
-    }
-
-    fn secrets(&self) -> Vec<Secret> {
-        let Pki { ca_key, etcd_ca_key, front_proxy_ca_key, sa_key, encryption, .. } = self.pki;
-        [ca_key, etcd_ca_key, front_proxy_ca_key, sa_key].into_iter().chain(encryption.keys()).cloned().collect()
     }
 
     pub(super) fn waiting(&self) -> impl Fn(String) + Send + Sync + use<> {

@@ -12,7 +12,7 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
-pub use machines::PowerArgs;
+pub use machines::{DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
 pub use words::cluster_in;
@@ -121,6 +121,10 @@ pub enum Command {
     Start(PowerArgs),
     Status(StatusArgs),
     Validate(ValidateArgs),
+    Ssh(SshArgs),
+    Logs(LogsArgs),
+    Proxy(ProxyArgs),
+    Dump(DumpArgs),
     /// Export a kubeconfig
     #[command(
         subcommand,

@@ -73,7 +73,7 @@ fn answer(error: &clap::Error, ui: Ui) -> u8 {
 
 /// The value of an option as it was typed.
 fn typed(words: &[String], option: &str) -> Option<String> {
-    words.iter().enumerate().find_map(|(n, word)| match word.strip_prefix(option)? {
+    words.iter().take_while(|word| *word != "--").enumerate().find_map(|(n, word)| match word.strip_prefix(option)? {
         "" => words.get(n + 1).cloned(),
         rest => rest.strip_prefix('=').map(str::to_owned),
     })
@@ -134,6 +134,10 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Rollback(args) => Box::pin(command::history::rollback(session, args)).await,
         Command::Stop(args) => Box::pin(command::power::run(session, args, false)).await,
         Command::Start(args) => Box::pin(command::power::run(session, args, true)).await,
+        Command::Ssh(args) => Box::pin(command::ssh::ssh(session, args)).await,
+        Command::Logs(args) => Box::pin(command::ssh::logs(session, args)).await,
+        Command::Proxy(args) => Box::pin(command::ssh::proxy(session, args)).await,
+        Command::Dump(args) => Box::pin(command::dump::run(session, args)).await,
         Command::Get(args) => Box::pin(command::get::run(session, args)).await,
         Command::Validate(args) => Box::pin(command::validate::run(session, args)).await,
         Command::Status(args) => Box::pin(command::status::run(session, args)).await,

@@ -52,6 +52,11 @@ impl OutputFile {
         &self.path
     }
 
+    /// For content that is written piece by piece, before [`Self::write`] finishes the file.
+    pub fn stream(&self) -> io::Result<std::fs::File> {
+        self.new.as_file().try_clone()
+    }
+
     pub fn write(mut self, text: &str) -> io::Result<()> {
         self.new.write_all(text.as_bytes())?;
         self.new.as_file().sync_all()?;

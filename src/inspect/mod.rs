@@ -60,7 +60,11 @@ pub enum Query {
     Probes(Vec<(String, String)>),
     /// Which of these addresses and names the machine's probe reaches.
     Reach(Vec<String>),
+    /// The files of a support archive, each after a line of [`DUMP_MARK`] and its name.
+    Dump,
 }
+
+pub const DUMP_MARK: &str = "== kubewright dump: ";
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct SeenNode {

@@ -2,10 +2,12 @@
 //!
 //! `planning`, `request`, `saved`, `changed` and `login` are the parts of `update` that `rolling-update` and `upgrade` share.
 
+mod access;
 mod bundle;
 mod certs;
 mod changed;
 mod delete;
+mod dump;
 mod etcd;
 mod history;
 mod login;
@@ -23,9 +25,11 @@ mod status;
 mod update;
 mod validate;
 
+pub use access::{Route, Routes, Wanted, log_command, routes};
 pub use bundle::{BundleRequest, create_bundle};
 pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, certs_status, renew_certs};
 pub use delete::{Also, DeletePrepared, DeleteReport, apply_delete, prepare_delete};
+pub use dump::{Dumped, dump};
 pub use etcd::{
     EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_restore, etcd_snapshot, etcd_snapshots,
     etcd_status, prepare_restore,

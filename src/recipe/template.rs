@@ -83,6 +83,8 @@ embedded!(
     "queries/budgets.sh.j2",
     "queries/deprecated.sh.j2",
     "queries/diagnose.sh.j2",
+    "queries/dump.sh.j2",
+    "queries/logs.sh.j2",
     "queries/etcd-status.sh.j2",
     "queries/etcd.sh.j2",
     "queries/facts.sh.j2",

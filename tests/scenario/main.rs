@@ -15,6 +15,7 @@ mod damage;
 mod dead;
 mod drains;
 mod drift;
+mod dump;
 mod edits;
 mod etcd;
 mod existing;

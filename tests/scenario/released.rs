@@ -55,6 +55,11 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["rollback", "--to", "1"], 0),
     (&["scale", "unknown", "--count", "2"], 64),
     (&["update", "--set", "kubelet.maxPods=60"], 0),
+    (&["dump", "--out", "HOME/dump.tar.zst"], 0),
+    // Machines in memory have no SSH server.
+    (&["ssh", "unknown"], 64),
+    (&["logs", "unknown"], 64),
+    (&["proxy", "--port", "0"], 1),
     (&["status"], 0),
     (&["lock", "status"], 0),
     (&["validate"], 0),

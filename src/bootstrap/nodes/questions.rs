@@ -9,6 +9,7 @@ use crate::bootstrap::line::{PROBE, ROOT};
 use crate::bootstrap::ssh::{Call, Stdin};
 use crate::clean;
 use crate::cluster::Role;
+use crate::inspect::DUMP_MARK;
 use crate::recipe::steps::environment;
 use crate::recipe::template::render;
 
@@ -19,17 +20,22 @@ const STRANGER_LIMIT: Duration = Duration::from_secs(20);
 impl SshNodes {
     /// The line to a machine that is up: one that boots, or does not show its host keys, is not waited for.
     pub(super) async fn near(&self, fleet: &Fleet, machine: &Machine, events: &Events) -> Result<Arc<Line>, Failure> {
-        let line = tokio::select! {
-            // Where the host keys are known there is nothing to wait for.
-            biased;
-            line = self.line(fleet, machine, events) => line?,
-            () = self.clock.wait(STRANGER_LIMIT) => {
-                let seconds = STRANGER_LIMIT.as_secs();
-                return Err(Failure::at("ask", format!("its host keys are not known, and could not be read within {seconds} s")));
-            }
-        };
+        let line = self.known_line(fleet, machine, events).await?;
         line.try_open().await?;
         Ok(line)
+    }
+
+    /// The same, not opened yet.
+    pub(super) async fn known_line(&self, fleet: &Fleet, machine: &Machine, events: &Events) -> Result<Arc<Line>, Failure> {
+        tokio::select! {
+            // Where the host keys are known there is nothing to wait for.
+            biased;
+            line = self.line(fleet, machine, events) => line,
+            () = self.clock.wait(STRANGER_LIMIT) => {
+                let seconds = STRANGER_LIMIT.as_secs();
+                Err(Failure::at("ask", format!("its host keys are not known, and could not be read within {seconds} s")))
+            }
+        }
     }
 
     pub(super) async fn question(&self, query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, Failure> {
@@ -80,6 +86,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::Version => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/version",
         Query::Pods => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get pods -A -o json",
+        Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK, "runtime": "containerd"})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),
         Query::Look => return with_certificates("look"),

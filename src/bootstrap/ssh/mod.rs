@@ -5,6 +5,7 @@
 
 mod address;
 mod auth;
+mod client;
 mod config;
 mod connection;
 mod dial;
@@ -22,6 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use address::Address;
+pub use client::Client;
 pub use config::{OpenSsh, SshConfig};
 pub use connection::Connection;
 pub use error::SshError;

@@ -1,0 +1,74 @@
+//! `dump`: the files of a support archive. Every text is searched for the cluster's secrets before it is handed out.
+
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use futures::StreamExt;
+use serde::Serialize;
+
+use crate::clean;
+use crate::inspect::{DUMP_MARK, Query};
+use crate::operation::etcd::LiveCluster;
+use crate::recipe::credentials;
+use crate::run::{Env, OperationError};
+use crate::secret::Secret;
+
+/// What an archive holds.
+#[derive(Debug, Serialize)]
+pub struct Dumped {
+    pub cluster: String,
+    pub machines: Vec<String>,
+    /// Machines that did not answer, and why.
+    pub silent: Vec<(String, String)>,
+}
+
+/// Takes one file: its path in the archive, and its text.
+pub type Archive<'a> = &'a mut (dyn FnMut(&str, &str) -> std::io::Result<()> + Send);
+
+/// Files are handed out as machines answer, so that a large cluster is never in memory as a whole.
+pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped, OperationError> {
+    let live = LiveCluster::open(env, name).await?;
+    let secrets = secrets(&live);
+    let mut add = |path: &str, text: &str| {
+        archive(path, &clean::redacted(text, &secrets))
+            .map_err(|error| OperationError::Failed(format!("the archive cannot be written: {error}")))
+    };
+    add("spec.toml", &String::from_utf8_lossy(&live.store.revision(live.state.revision).await?))?;
+    // The models hold the content of the user's files.
+    let recorded =
+        serde_json::json!({"resources": live.state.resources, "intents": live.state.intents, "last_run": live.state.last_run});
+    add("state.json", &format!("{recorded:#}\n"))?;
+    let (nodes, fleet) = (&live.nodes, &live.fleet);
+    let slots: Vec<String> = fleet.machines.keys().cloned().collect();
+    let ask = |slot: String| async move { (nodes.ask(Query::Dump, &slot, Arc::clone(fleet)).await, slot) };
+    let mut answers = futures::stream::iter(slots).map(ask).buffered(env.node_limit.max(1));
+    let mut dumped = Dumped { cluster: name.to_owned(), machines: vec![], silent: vec![] };
+    while let Some((answer, slot)) = answers.next().await {
+        match answer {
+            Ok(text) => {
+                for (file, text) in
+                    text.split(&format!("\n{DUMP_MARK}")).skip(1).map(|part| part.split_once('\n').unwrap_or((part, "")))
+                {
+                    // A machine does not choose where its files go.
+                    let file = file.replace(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '-'), "_");
+                    add(&format!("{slot}/{:.60}", file.trim_start_matches('.')), text)?;
+                }
+                dumped.machines.push(slot);
+            }
+            Err(error) => {
+                add(&format!("{slot}/unreachable.txt"), &error.cause)?;
+                dumped.silent.push((slot, error.cause));
+            }
+        }
+    }
+    Ok(dumped)
+}
+
+/// Each as it is, and in base64, as kubeconfigs and HTTP headers have it.
+fn secrets(live: &LiveCluster) -> Vec<Secret> {
+    let logins = live.state.model.registries.iter().filter_map(|registry| credentials(registry).ok().flatten());
+    let passwords = |login: Secret| [login.expose().split_once(':').map(|(_, password)| Secret::new(password)), Some(login)];
+    let plain = live.fleet.pki.secrets().into_iter().chain(logins.flat_map(passwords).flatten());
+    plain.flat_map(|secret| [Secret::new(STANDARD.encode(secret.expose())), secret]).collect()
+}
