@@ -1,5 +1,6 @@
 //! Every minor from 1.29 to 1.35 on real Kubernetes, installed from the lab's apt repository.
 
+use kubewright::cluster::policy::etcd::bridge;
 use libtest_mimic::Trial;
 
 use crate::cluster::{Cluster, MINIMAL, Spec};
@@ -85,8 +86,14 @@ fn upgrades(lab: &Lab, first: &str) {
         spec = spec.set("schema", "kubernetes", &format!("{version:?}"));
         provide(lab, version);
         // The lab has no registry to pull from.
-        for image in std::fs::read_dir(cluster.bundle().join("images")).expect("images").flatten() {
-            machines(lab).iter().for_each(|machine| machine.import(&image.path()));
+        let images = std::fs::read_dir(cluster.bundle().join("images")).expect("images").flatten().map(|image| image.path());
+        let patched_etcd = bridge(version.parse().expect("a version")).map(|bridge| {
+            let made = lab.command(&["etcd", bridge.tag]).output().expect("the lab");
+            assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+            String::from_utf8_lossy(&made.stdout).trim().into()
+        });
+        for image in images.chain(patched_etcd) {
+            machines(lab).iter().for_each(|machine| machine.import(&image));
         }
         done(&cluster, &["upgrade", "--to", version], &[]).says(&[&format!("Upgraded to {version}")]);
         assert_runs(&cluster, version);

@@ -117,6 +117,7 @@ pub const ETCD: &[Module] = &[
     etcd!("etcd-3.5.15", "3.5.15"),
     etcd!("etcd-3.5.16", "3.5.16"),
     etcd!("etcd-3.5.21", "3.5.21"),
+    etcd!("etcd-3.5.32", "3.5.32"),
 ];
 
 pub const COREDNS: &[Module] = &[
