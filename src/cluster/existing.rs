@@ -1,4 +1,4 @@
-//! A network that exists already and is somebody else's: the cluster lives in it and changes nothing of it.
+//! A network that exists already and is somebody else's: the cluster lives in it and changes nothing that it has not created.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Existing {
     pub vpc: Selector,
-    /// Together they name one subnet in each of the cluster's zones.
+    /// Together they name one subnet in each of the cluster's zones. Empty: the cluster creates its own in `network.cidr`.
     pub subnets: Vec<Selector>,
     /// The same for the zones of a private topology's bastions, and of its public load balancer.
     pub utility_subnets: Vec<Selector>,

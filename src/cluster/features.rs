@@ -10,10 +10,20 @@ pub struct Features {
     /// Only with `volumes`.
     pub volume_snapshots: bool,
     pub metrics_server: bool,
+    /// The kubelet gets a credential provider for ECR.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub ecr: bool,
     /// Images that take the place of pinned ones, by the last part of the pinned name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub images: std::collections::BTreeMap<String, String>,
 }
+
+/// Where a machine has the kubelet's credential providers, and their configuration.
+pub const ECR_DIRECTORY: &str = "/opt/kubewright/credential-providers";
+pub const ECR_CONFIG: &str = "/opt/kubewright/credential-providers.json";
+/// The kubelet's flags that name them.
+pub const ECR_FLAGS: [(&str, &str); 2] =
+    [("image-credential-provider-bin-dir", ECR_DIRECTORY), ("image-credential-provider-config", ECR_CONFIG)];
 
 /// A manifest of the user's own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,12 +43,16 @@ pub enum Manifest {
     },
 }
 
-/// The IAM roles of machines, beyond what features need. All values are ARNs of managed policies.
+/// The IAM roles of machines, beyond what features need. Policies are ARNs of managed ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Iam {
     pub permissions_boundary: Option<String>,
     pub control_plane_policies: Vec<String>,
     pub node_policies: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub control_plane_statements: Vec<serde_json::Value>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub node_statements: Vec<serde_json::Value>,
 }
 
 /// Snapshots of etcd that control planes take by themselves.

@@ -30,7 +30,7 @@ mod stored;
 pub mod version;
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};
 pub use existing::{Existing, Selector};
-pub use features::{Addon, Bucket, Features, Iam, Manifest, Schedule};
+pub use features::{Addon, Bucket, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule};
 pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
@@ -116,7 +116,7 @@ pub struct Network {
     #[serde(default)]
     pub ports: Vec<Ports>,
     pub topology: Topology,
-    /// `None`: the VPC is the cluster's own. Otherwise `cidr` and the number of NAT gateways mean nothing.
+    /// `None`: the VPC is the cluster's own. If it names subnets, `cidr` and the number of NAT gateways mean nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub existing: Option<Box<Existing>>,
     #[serde(default, skip_serializing_if = "is_default")]

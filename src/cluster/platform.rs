@@ -48,6 +48,8 @@ pub struct Launch {
     pub metadata_hop_limit: u8,
     /// Existing security groups, in addition to that of the role; sorted.
     pub security_groups: Vec<Selector>,
+    /// Existing subnets in place of the cluster's; sorted.
+    pub subnets: Vec<Selector>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -66,13 +66,26 @@ pub(super) struct Group {
     security_groups: Vec<Selector>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     hosts: Vec<Host>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    subnets: Vec<Selector>,
 }
 
 impl From<Group> for InstanceGroup {
     fn from(stored: Group) -> Self {
-        let Group { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, .. } =
-            stored;
-        let launch = Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups };
+        let Group {
+            zones,
+            machine_type,
+            image,
+            volume,
+            tags,
+            instance_profile,
+            metadata_hop_limit,
+            security_groups,
+            subnets,
+            ..
+        } = stored;
+        let launch =
+            Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets };
         let machines =
             if launch.machine_type.is_empty() { Machines::Hosts(stored.hosts) } else { Machines::Instances(Box::new(launch)) };
         let Group { name, role, count, ssh_user, labels, taints, run_workloads, rolling_update, settings, .. } = stored;
@@ -88,7 +101,8 @@ impl From<InstanceGroup> for Group {
             Machines::Instances(launch) => (*launch, vec![]),
             Machines::Hosts(hosts) => (placeholder(role), hosts),
         };
-        let Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups } = launch;
+        let Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets } =
+            launch;
         Self {
             name,
             role,
@@ -107,6 +121,7 @@ impl From<InstanceGroup> for Group {
             rolling_update,
             settings,
             security_groups,
+            subnets,
             hosts,
         }
     }
@@ -123,6 +138,7 @@ fn placeholder(role: Role) -> Launch {
         instance_profile: None,
         metadata_hop_limit: 1,
         security_groups: vec![],
+        subnets: vec![],
     }
 }
 

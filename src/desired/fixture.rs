@@ -61,6 +61,7 @@ pub fn group(name: &str, role: Role, count: u32, machine_type: &str, zones: &[St
         role,
         count,
         machines: Machines::Instances(Box::new(Launch {
+            subnets: vec![],
             zones: zones.to_vec(),
             machine_type: machine_type.into(),
             image: Image::Alias(ImageAlias::Debian12),

@@ -49,7 +49,7 @@ pub fn subnet_cidr(vpc: Ipv4Net, zone: &str, audience: Audience) -> Option<Ipv4N
 
 pub fn network(cluster: &Cluster) -> Network {
     let cidr = cluster.network.cidr;
-    if cluster.network.existing.is_some() {
+    if cluster.network.existing.as_ref().is_some_and(|theirs| !theirs.subnets.is_empty()) {
         return Network { cidr, subnets: vec![], nat_zones: vec![], route_tables: vec![] };
     }
     let subnet = |zone: &String, audience, public| {

@@ -21,7 +21,7 @@ pub fn name(cluster: &str, region: &str, role: Role) -> String {
 /// Whether machines of a role ask something of AWS.
 pub fn asks(cluster: &Cluster, role: Role) -> bool {
     let has_policy = role.serves_api() && (cluster.features.cloud_controller || cluster.schedule.is_some());
-    has_policy || !managed(cluster, role, "").is_empty()
+    has_policy || !own_statements(cluster, role).is_empty() || !managed(cluster, role, "").is_empty()
 }
 
 /// Whether a group's machines get the cluster's own instance profile.
@@ -62,7 +62,20 @@ pub fn policy(cluster: &Cluster, role: Role, uid: &str, partition: &str) -> Opti
     if let Some(bucket) = cluster.schedule.as_ref().and_then(|schedule| schedule.bucket.as_ref()) {
         statements.extend(snapshots(bucket, &cluster.name, uid, partition));
     }
-    (role.serves_api() && !statements.is_empty()).then(|| document(statements))
+    statements.retain(|_| role.serves_api());
+    statements.extend(own_statements(cluster, role));
+    (!statements.is_empty()).then(|| document(statements))
+}
+
+/// Those that workers may have too: for pulls from ECR, and the spec's.
+fn own_statements(cluster: &Cluster, role: Role) -> Vec<Value> {
+    let of_spec = match role {
+        Role::ControlPlane => &cluster.iam.control_plane_statements,
+        Role::Node => &cluster.iam.node_statements,
+        Role::Bastion | Role::Etcd => return vec![],
+    };
+    let pulls = actions("ecr", "BatchCheckLayerAvailability BatchGetImage GetAuthorizationToken GetDownloadUrlForLayer");
+    cluster.features.ecr.then(|| allow("PullsFromEcr", pulls, json!("*"), None)).into_iter().chain(of_spec.clone()).collect()
 }
 
 pub fn document(statements: Vec<Value>) -> Value {

@@ -61,6 +61,8 @@ pub struct Builder<'a> {
     pub borrowed: BTreeMap<ResourceId, String>,
     /// Ids of the security groups of others, by instance group.
     pub their_groups: BTreeMap<&'a str, Vec<String>>,
+    /// By instance group and zone, the subnets that groups name for themselves.
+    pub group_subnets: BTreeMap<(String, String), String>,
     ids: BTreeSet<String>,
     /// Access that was given by hand: taken away before anything else is done.
     pub revoked: Vec<Action>,
@@ -98,6 +100,7 @@ impl<'a> Builder<'a> {
             way_in: vec![],
             borrowed: BTreeMap::new(),
             their_groups: BTreeMap::new(),
+            group_subnets: BTreeMap::new(),
             input,
             desired,
             slots,
@@ -110,6 +113,11 @@ impl<'a> Builder<'a> {
     pub fn id_of(&self, resource: &ResourceId) -> Ref {
         let id = self.borrowed.get(resource).map(String::as_str).or_else(|| self.found.id(resource));
         id.map_or_else(|| Ref::Id(resource.clone()), |id| Ref::Known(id.to_owned()))
+    }
+
+    /// The existing subnet that a machine belongs in.
+    pub fn their_subnet(&self, machine: &crate::desired::Machine) -> Option<&String> {
+        self.group_subnets.get(&(machine.group.clone(), machine.slot.zone.clone())).or_else(|| self.borrowed.get(&machine.subnet))
     }
 
     pub fn exists(&self, resource: &ResourceId) -> bool {

@@ -41,11 +41,30 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
         unfit(builder, "network.vpc", what, format!("aws ec2 modify-vpc-attribute --vpc-id {} --enable-dns-support", vpc.id));
     }
     super::vpc_dns::check(builder);
+    if theirs.subnets.is_empty() {
+        ranges(builder, vpc, &[]);
+        return super::new_subnets::plan(builder, vpc);
+    }
     let is_public = cluster.network.topology == Topology::Public;
     let of_bastions = cluster.groups_of(Role::Bastion).filter(|_| !is_public).flat_map(|group| group.zones());
     let of_balancer = cluster.zones().iter().filter(|_| balancer::audience(cluster) == Audience::Utility);
-    let mut used = subnets(builder, vpc, Audience::Machines, &theirs.subnets, cluster.zones().iter().collect());
-    used.extend(subnets(builder, vpc, Audience::Utility, &theirs.utility_subnets, of_bastions.chain(of_balancer).collect()));
+    let mut used = vec![];
+    for (audience, key, names, zones) in [
+        (Audience::Machines, "network.subnets", &theirs.subnets, cluster.zones().iter().collect()),
+        (Audience::Utility, "network.utility_subnets", &theirs.utility_subnets, of_bastions.chain(of_balancer).collect()),
+    ] {
+        for subnet in subnets(builder, vpc, key, is_public || audience == Audience::Utility, names, zones) {
+            builder.borrowed.insert(ResourceId::Subnet(audience, subnet.zone.clone()), subnet.id.clone());
+            used.push(subnet);
+        }
+    }
+    for (group, launch) in cluster.launches().filter(|(_, launch)| !launch.subnets.is_empty()) {
+        let (key, is_public) = (format!("instance group {}: subnets", group.name), is_public || group.role == Role::Bastion);
+        for subnet in subnets(builder, vpc, &key, is_public, &launch.subnets, launch.zones.iter().collect()) {
+            builder.group_subnets.insert((group.name.clone(), subnet.zone.clone()), subnet.id.clone());
+            used.push(subnet);
+        }
+    }
     ranges(builder, vpc, &used);
     if cluster.features.cloud_controller {
         balancers(builder);
@@ -69,12 +88,12 @@ fn listed<'a>(kind: &str, ids: impl Iterator<Item = &'a String>) -> String {
 fn subnets<'a>(
     builder: &mut Builder<'a>,
     vpc: &Vpc,
-    audience: Audience,
+    key: &str,
+    is_public: bool,
     names: &[Selector],
     zones: BTreeSet<&String>,
 ) -> Vec<&'a Subnet> {
     let all = &builder.input.observed.borrowed.subnets;
-    let key = if audience == Audience::Machines { "network.subnets" } else { "network.utility_subnets" };
     let next = format!("name one for each zone:  aws ec2 describe-subnets --filters Name=vpc-id,Values={}", vpc.id);
     for name in names.iter().filter(|name| !all.iter().any(|subnet| name.selects(&subnet.id, &subnet.tags))) {
         builder.error_at(key, format!("{key}: {name} matches no subnet in {}", vpc.id), &next);
@@ -84,8 +103,6 @@ fn subnets<'a>(
         let is_meant = |subnet: &&Subnet| subnet.zone == *zone && names.iter().any(|name| name.selects(&subnet.id, &subnet.tags));
         match all.iter().filter(is_meant).collect::<Vec<_>>().as_slice() {
             [subnet] => {
-                builder.borrowed.insert(ResourceId::Subnet(audience, zone.clone()), subnet.id.clone());
-                let is_public = audience == Audience::Utility || builder.input.cluster.network.topology == Topology::Public;
                 way_out(builder, key, subnet, is_public);
                 used.push(*subnet);
             }

@@ -44,7 +44,11 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     };
     let text = ToString::to_string;
     // Which VPC a name stands for is compared where it is looked up.
-    let whose = |exists| String::from(if exists { "one that exists" } else { "its own" });
+    let whose = |existing: &Option<Box<crate::cluster::Existing>>| match existing {
+        Some(theirs) if theirs.subnets.is_empty() => "its own subnets in one that exists".to_owned(),
+        Some(_) => "one that exists".to_owned(),
+        None => "its own".to_owned(),
+    };
     // A zone can be added. Until that is applied it can be removed again, unless it is associated with the VPC.
     let is_bound =
         recorded.resources.contains_key(if cluster.has_zone() { &ResourceId::Records } else { &ResourceId::ZoneAssociation });
@@ -60,7 +64,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     let fixed: [(&str, String, String); 11] = [
         ("the role that runs etcd", previous.etcd_role().as_str().into(), cluster.etcd_role().as_str().into()),
         ("network.mtu", mtu(underlay.mtu), mtu(cluster.network.underlay.mtu)),
-        ("network.vpc", whose(existing.is_some()), whose(cluster.network.existing.is_some())),
+        ("network.vpc", whose(existing), whose(&cluster.network.existing)),
         ("name", name.clone(), cluster.name.clone()),
         ("aws.region", previous.region().into(), cluster.region().into()),
         ("network.cidr", text(cidr), text(&cluster.network.cidr)),

@@ -220,7 +220,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Stri
     let request = RunInstance {
         image: image.id.clone(),
         machine_type: launch.machine_type.clone(),
-        subnet: builder.id_of(&machine.subnet),
+        subnet: builder.their_subnet(machine).map_or_else(|| builder.id_of(&machine.subnet), |id| Ref::Known(id.clone())),
         security_groups: security_groups(builder, machine),
         public_address: machine.public_address,
         key_name: key_name(&cluster.name, builder.input.uid),
@@ -280,7 +280,7 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
     if launch.machine_type != instance.machine_type {
         reasons.push(format!("machine type {} -> {}", instance.machine_type, launch.machine_type));
     }
-    if let (Some(was), Some(is)) = (&instance.subnet, builder.borrowed.get(&machine.subnet))
+    if let (Some(was), Some(is)) = (&instance.subnet, builder.their_subnet(machine))
         && was != is
         && !is.is_empty()
     {

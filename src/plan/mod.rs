@@ -25,6 +25,7 @@ mod logins;
 mod machines;
 mod members;
 mod network;
+pub mod new_subnets;
 mod nodes;
 mod peers;
 pub mod planner;

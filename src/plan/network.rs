@@ -13,6 +13,10 @@ use crate::plan::firewall;
 pub fn own(builder: &mut Builder<'_>) {
     vpc(builder);
     internet_gateway(builder);
+    inside_vpc(builder);
+}
+
+pub(super) fn inside_vpc(builder: &mut Builder<'_>) {
     subnets(builder);
     nat_gateways(builder);
     route_tables(builder);

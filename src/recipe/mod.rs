@@ -10,6 +10,7 @@ mod dns_tests;
 pub mod downloads;
 #[cfg(test)]
 mod drain_tests;
+mod ecr;
 pub(crate) mod hosts;
 pub mod kubeadm;
 mod logins;

@@ -37,6 +37,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
     }
     list.add("cri", 2 * MINUTE, Work::Now(body("cri", json!({"pause": policy(cluster.kubernetes).sandbox_image()}))?));
+    super::ecr::provider(list, cluster)?;
     list.add("kubelet", 3 * MINUTE, Work::Now(kubelet(place, false)?));
     list.mix(bundle.and_then(|bundle| bundle.sum("bin/kubelet")).unwrap_or_default());
     if apt && place.group.role.has_static_pods() {

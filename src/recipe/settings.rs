@@ -23,6 +23,7 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
     if place.group.role == Role::Etcd {
         return members::configure(list, place, false);
     }
+    super::ecr::provider(list, place.cluster)?;
     // The unit's flag for name servers would win over a new `resolvConf`.
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, false)?));
     list.add("settings", 45 * MINUTE + rollout(place.cluster), Work::Unit(script(place, control_plane)?));

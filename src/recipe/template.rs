@@ -42,6 +42,7 @@ embedded!(
     "containerd/hosts.toml.j2",
     "containerd/v2.toml.j2",
     "containerd/v3.toml.j2",
+    "ecr-credentials.sh.j2",
     "kubeadm/cluster.yaml.j2",
     "kubeadm/fields.yaml.j2",
     "kubeadm/init.yaml.j2",

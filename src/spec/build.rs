@@ -54,7 +54,11 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     value(&spec.schema)?;
     let (ssh, public_key, auth) = ssh?;
     let groups = spec.instance_group.as_ref()?.value.values().zip(settings);
-    let groups = groups.map(|(keys, settings)| group(keys, settings?, &zones, ssh)).collect::<Option<Vec<_>>>()?;
+    let mut groups = groups.map(|(keys, settings)| group(keys, settings?, &zones, ssh)).collect::<Option<Vec<_>>>()?;
+    let features = features::of(&spec.features.as_ref()?.value)?;
+    for group in groups.iter_mut().filter(|group| features.ecr && group.role.joins()) {
+        group.settings.kubelet_args.extend(crate::cluster::ECR_FLAGS.map(|(flag, value)| (flag.to_owned(), value.to_owned())));
+    }
     let mut components = components?;
     components.signed_kubelets = can_sign_kubelets(&components, &groups);
     Some(Cluster {
@@ -104,7 +108,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         timeout_factor: value(&spec.timeout_factor)?.0,
         snapshots_kept: value(&spec.etcd.as_ref()?.value.snapshots_kept)?.0,
         schedule: value(&spec.etcd.as_ref()?.value.snapshot_every).map(|every| Schedule { every: every.0, bucket: None }),
-        features: features::of(&spec.features.as_ref()?.value)?,
+        features,
         addons: addons?,
         iam: features::iam(&spec.iam.as_ref()?.value),
         registries: spec.registries.as_ref()?.value.values().map(hosts::registry).collect::<Option<_>>()?,
@@ -172,6 +176,7 @@ fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[S
         },
         tags: tags(&keys.tags)?,
         security_groups: sorted(&keys.security_groups, |name| &name.0),
+        subnets: sorted(&keys.subnets, |name| &name.0),
         instance_profile: value(&keys.instance_profile).map(|name| name.0),
         metadata_hop_limit: u8::try_from(value(&keys.metadata_hop_limit)?.0).ok()?,
     })

@@ -100,7 +100,7 @@ table! {
     /// Addresses and routes.
     NetworkKeys {
         /// CIDR of the VPC, /16 to /24. It is split into 16 blocks: for each zone letter one subnet, and one utility subnet for
-        /// NAT gateway and bastion.
+        /// NAT gateway and bastion. With `vpc` and without `subnets`: a free range of that VPC, which is split in the same way.
         cidr: Cidr = default("10.20.0.0/16") on Ec2;
         /// Pod CIDR, /8 to /24. Each node takes a /24 of it.
         pods: Cidr = default("192.168.0.0/16");
@@ -117,7 +117,7 @@ table! {
         /// NAT gateways of the private topology: one per zone (default), or a single one, which is cheaper but fails with its
         /// zone.
         nat: Nat = optional on Ec2;
-        /// An existing VPC, by id or as `tag:KEY=VALUE`, instead of `cidr` and `nat`. kubewright does not change it.
+        /// An existing VPC, by id or as `tag:KEY=VALUE`. With `subnets` kubewright changes nothing of it; with `cidr` it adds subnets.
         vpc: VpcName = optional on Ec2;
         /// With `vpc`: the subnets of the machines, by ids or tags; one in each zone.
         subnets: List<SubnetName> = optional on Ec2;
@@ -210,10 +210,15 @@ table! {
         role: Role = required;
         /// Existing machines (bare metal or VMs), in a spec without [aws].
         hosts: List<MachineKeys> = required on Hosts;
+        /// Instead of `hosts`: `FILE#OUTPUT`, an output in a file that `terraform output -json` has written. It maps names to
+        /// addresses or to tables of `hosts`, or is a list of such tables.
+        hosts_from: PathText = optional on Hosts;
         /// The number of machines. Those that run etcd must total 1, 3, 5 or 7.
         count: Int<0, 5000> = required on Ec2;
         /// Zones of this group, spread evenly. Default: all of the cluster.
         zones: List<Zone> = optional on Ec2;
+        /// With `network.subnets`: other subnets for this group, by ids or tags; one in each of its zones.
+        subnets: List<SubnetName> = optional on Ec2;
         /// EC2 instance type.
         machine_type: MachineType = required on Ec2;
         /// Alias, resolved once to the newest image and then pinned, or an AMI id.
@@ -363,6 +368,8 @@ table! {
         volume_snapshots: bool = default(false) on Ec2;
         /// metrics-server, for `kubectl top` and autoscalers.
         metrics_server: bool = default(false);
+        /// Nodes pull private images from Amazon ECR with their IAM role, through a credential provider of the kubelet.
+        ecr: bool = default(false) on Ec2;
         /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
     }
@@ -391,6 +398,11 @@ table! {
         control_plane_policies: List<PolicyArn> = default([]);
         /// ARNs of managed policies for workers.
         node_policies: List<PolicyArn> = default([]);
+        /// Statements for the inline policy of control-plane nodes, such as `{ Effect = "Allow", Action = "s3:GetObject",
+        /// Resource = "*" }`.
+        control_plane_statements: List<FreeFields> = default([]);
+        /// Statements for the inline policy of workers.
+        node_statements: List<FreeFields> = default([]);
     }
 }
 
@@ -440,7 +452,7 @@ impl SpecFile {
         let groups = tree.get("instance_group").and_then(|groups| groups.get_ref().as_array());
         let has = |key| groups.is_some_and(|groups| groups.iter().any(|group| group.get_ref().get(key).is_some()));
         // Where no group asks for an instance, [aws] is the mistake, not all that EC2 would need besides.
-        if has("hosts") && !(tree.contains_key("aws") && has("machine_type")) {
+        if (has("hosts") || has("hosts_from")) && !(tree.contains_key("aws") && has("machine_type")) {
             findings.ground = Ground::Hosts;
         } else if !tree.contains_key("api") {
             findings.error(&first, Fault::new(Code::MissingKey, "the table [api] is missing: How the Kubernetes API is reached"));

@@ -12,6 +12,7 @@ use crate::cluster::Cluster;
 
 mod assign;
 mod build;
+mod draft;
 mod edit;
 mod file;
 mod place;
@@ -23,10 +24,12 @@ mod rules;
 mod schema;
 mod source;
 mod table;
+mod terraform;
 mod typed;
 mod values;
 
 pub use assign::{Assignment, assign};
+pub use draft::Draft;
 pub use edit::{line_of, tree, with_version};
 pub use place::Place;
 pub use problem::{Code, Problem, Problems, Severity};
@@ -68,12 +71,19 @@ pub fn load(path: &Path, bytes: &[u8], base: &Path, files: &dyn SpecFiles) -> Re
     let text = source::text(&label, bytes)?;
     let mut findings = problem::Findings::new(&text);
     let cluster = source::parse(&text, &mut findings, |tree, whole, findings| {
-        let spec = file::SpecFile::read_root(tree, findings);
+        let around = build::Surroundings { base, files };
+        let hosts = terraform::read(tree, &around, findings)?;
+        let with_hosts = (!hosts.is_empty()).then(|| {
+            let mut tree = tree.clone();
+            terraform::insert(&mut tree, &hosts);
+            tree
+        });
+        let spec = file::SpecFile::read_root(with_hosts.as_ref().unwrap_or(tree), findings);
         if !whole {
             return None;
         }
         rules::check(&spec, findings);
-        build::cluster(&spec, &build::Surroundings { base, files }, findings)
+        build::cluster(&spec, &around, findings)
     });
     let problems = findings.finish(label, text.clone());
     match cluster {

@@ -18,6 +18,7 @@ pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
         role,
         count,
         machines: Machines::Instances(Box::new(Launch {
+            subnets: vec![],
             zones: vec!["us-east-1a".into()],
             machine_type: "t3.medium".into(),
             image: Image::Alias(ImageAlias::Debian12),

@@ -97,7 +97,8 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 48] = [
+pub const LIVES: [Life; 49] = [
+    Life { name: "create-subnets-tenant", before: None, after: || Some(own_subnets(PRIVATE)), hand: Hand::Keeps, verb: "create" },
     Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
     Life { name: "start", before: Some(|| SMALL.into()), after: || None, hand: Hand::Parks, verb: "start" },
     Life { name: "scale", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "scale nodes --count 2" },

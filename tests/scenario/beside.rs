@@ -136,3 +136,12 @@ pub fn claim(world: &World, name: &str, uid: &str) {
 pub fn zoneless(spec: &str) -> String {
     edit(spec, "dns_zone = \"k8s.example.com\", ", "")
 }
+
+/// The same cluster with subnets of its own in the VPC of [`their_network`].
+pub fn own_subnets(spec: &str) -> String {
+    let keys = "vpc = \"tag:Name=shared\", cidr = \"10.50.192.0/18\"";
+    match spec.contains("network = { ") {
+        true => edit(spec, "network = { ", &format!("network = {{ {keys}, ")),
+        false => edit(spec, "\n[ssh]", &format!("network = {{ {keys} }}\n[ssh]")),
+    }
+}

@@ -493,6 +493,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             instance_profile: _,
             metadata_hop_limit: _,
             security_groups: _,
+            subnets: _,
         } = *launch;
         let NodeSettings { kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } = settings;
         let Volume { size_gib: _, kind: _, tuning: _ } = volume;

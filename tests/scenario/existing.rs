@@ -162,3 +162,62 @@ async fn only_balancers_whose_targets_are_our_machines_go_and_the_others_are_nam
     let count = |name| left.lines().filter(|line| line.contains(name)).count();
     assert_eq!((count("ours"), count("namesake")), (0, 6), "{left}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn subnets_of_its_own_come_and_go_and_all_else_stays() {
+    for spec in [SMALL, PRIVATE].map(own_subnets) {
+        let world = shared();
+        world.cloud.edit(|account| account.vpcs.values_mut().for_each(|vpc| vpc.dns_hostnames = true));
+        let before = world.cloud.snapshot();
+        for (range, says) in [("10.50.0.0/18", "overlaps subnet-"), ("10.51.0.0/18", "is not inside")] {
+            let refused = world.run(&["create", "-f", &world.spec(&edit(&spec, "10.50.192.0/18", range)), "--yes"]).await;
+            let _ = refused.expect(5).says(&[says, "write cidr = \"10.50.192.0/18\""]);
+        }
+        world.create(&spec).await;
+        let _ = world.settled().await;
+        let _ = world.run(&["update", "--set", "aws.zones=us-east-1a,us-east-1b,us-east-1c", "--yes"]).await.expect(0);
+        let _ = world.run(&["rolling-update", "--all", "--yes"]).await.expect(0);
+        let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
+        assert_eq!(world.cloud.snapshot(), before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_moves_to_subnets_of_its_own_by_a_roll() {
+    use kubewright::change::{Change, Ref};
+    let world = World::new();
+    let vpc = Ref::Known(their_network(&world.cloud));
+    let own = ["a", "b"].into_iter().zip(10..).map(|(zone, n)| {
+        let (cidr, zone) = (format!("10.50.{n}.0/24").parse().unwrap(), format!("us-east-1{zone}"));
+        world
+            .cloud
+            .plant(&Change::CreateSubnet { vpc: vpc.clone(), cidr, zone, tags: tagged("tier", "pods") })
+            .unwrap()
+            .id
+            .unwrap()
+    });
+    let own: Vec<String> = own.collect();
+    world.create(EXAMPLE).await;
+    let set = |tier: &str| format!("instance_group.nodes.subnets=tag:tier={tier}");
+    let _ = world.run(&["update", "--set", &set("public")]).await.expect(0).says(&["have no outbound access"]);
+    let _ = world.run(&["update", "--set", &set("none")]).await.expect(5).says(&["instance group nodes: subnets"]);
+    let _ = world.run(&["update", "--set", &set("pods"), "--yes"]).await.expect(0).says(&["2 need an update"]);
+    let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+    let is_inside = |subnet: &Option<String>| subnet.as_ref().is_some_and(|subnet| own.contains(subnet));
+    assert_eq!(world.cloud.edit(|account| account.instances.values().filter(|one| is_inside(&one.seen.subnet)).count()), 2);
+    let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn workers_get_statements_and_pulls_from_ecr_without_being_replaced() {
+    let world = World::of(SMALL).await;
+    let statement = "iam.node_statements=[{ Effect = 'Allow', Action = 's3:GetObject', Resource = 'arn:aws:s3:::shop/*' }]";
+    let _ = world
+        .run(&["update", "--set", statement, "--set", "features.ecr=true", "--yes"])
+        .await
+        .expect(0)
+        .silent_about("rolling-update");
+    let roles = world.cloud.edit(|account| Vec::from_iter(account.roles.values().map(|role| format!("{role:?}"))));
+    assert_eq!(["ecr:BatchGetImage", "s3:::shop"].map(|text| roles.iter().filter(|role| role.contains(text)).count()), [2, 1]);
+    let _ = world.settled().await;
+}

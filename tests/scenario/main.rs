@@ -45,6 +45,7 @@ mod slots;
 mod status;
 mod store;
 mod takeover;
+mod terraform;
 mod unknown;
 mod upgrade;
 mod upgrade_apis;

@@ -44,7 +44,9 @@ labels.disk = "ssd"
 "#;
 
 /// These exclude keys of `FULL`.
-const APART: [&str; 7] = [
+const APART: [&str; 9] = [
+    "instance_group.subnets",
+    "instance_group.hosts_from",
     "packages.signing_key_file",
     "packages.mirror",
     "packages.signing_key",

@@ -6,7 +6,10 @@ use super::components::text;
 use super::{Surroundings, resolve, sorted, value};
 use crate::cluster::{Addon, Features, Iam, Manifest};
 use crate::spec::file::{AddonKeys, FeatureKeys, IamKeys, SpecFile};
+use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
+use crate::spec::read::List;
+use crate::spec::values::components::FreeFields;
 
 /// The text is in every write of the state.
 const LONGEST: usize = 256 * 1024;
@@ -17,6 +20,7 @@ pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
         volumes: value(&keys.volumes)?,
         volume_snapshots: value(&keys.volume_snapshots)?,
         metrics_server: value(&keys.metrics_server)?,
+        ecr: value(&keys.ecr)?,
         images: keys.images.as_ref()?.value.0.iter().map(|(name, image)| (name.value.0.clone(), image.value.0.clone())).collect(),
     })
 }
@@ -26,7 +30,15 @@ pub(super) fn iam(keys: &IamKeys) -> Iam {
         permissions_boundary: value(&keys.permissions_boundary).map(|arn| arn.0),
         control_plane_policies: sorted(&keys.control_plane_policies, |arn| &arn.0),
         node_policies: sorted(&keys.node_policies, |arn| &arn.0),
+        control_plane_statements: statements(&keys.control_plane_statements),
+        node_statements: statements(&keys.node_statements),
     }
+}
+
+fn statements(list: &Option<At<List<FreeFields>>>) -> Vec<Value> {
+    let table =
+        |fields: &FreeFields| Value::Object(fields.0.iter().map(|(name, value)| (name.value.clone(), value.clone())).collect());
+    list.iter().flat_map(|list| list.value.values()).map(table).collect()
 }
 
 /// All files are looked at, so that all problems are told.

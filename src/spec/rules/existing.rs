@@ -12,6 +12,10 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     fn fault(message: &str, help: &str) -> Fault {
         Fault::new(Code::Existing, message).help(help)
     }
+    let of_groups = spec.instance_group.iter().flat_map(|groups| groups.value.values()).flat_map(|keys| &keys.subnets);
+    for list in of_groups.filter(|_| network.subnets.is_none()) {
+        findings.error(&list.span, fault("subnets of a group need `network.subnets`", "remove this"));
+    }
     let Some(vpc) = &network.vpc else {
         for list in [&network.subnets, &network.utility_subnets].into_iter().flatten() {
             findings.error(&list.span, fault("existing subnets need their VPC", "name it in `vpc`, or remove this"));
@@ -20,12 +24,20 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     };
     // A default stands at its table.
     let cidr = network.cidr.as_ref().map(|at| &at.span).filter(|span| **span != table.span);
-    for span in cidr.into_iter().chain(network.nat.as_ref().map(|at| &at.span)) {
-        findings.error(span, fault("an existing VPC has its own range and gateways", "remove this"));
-    }
     if network.subnets.as_ref().is_none_or(|list| list.value.written == 0) {
-        findings
-            .error(&vpc.span, fault("kubewright creates no subnets in an existing VPC", "name one for each zone in `subnets`"));
+        if cidr.is_none() {
+            findings.error(
+                &vpc.span,
+                fault("an existing VPC needs subnets", "name them in `subnets`, or a free range for new ones in `cidr`"),
+            );
+        }
+        if let Some(list) = &network.utility_subnets {
+            findings.error(&list.span, fault("existing utility subnets need `subnets`", "remove this"));
+        }
+        return;
+    }
+    for span in cidr.into_iter().chain(network.nat.as_ref().map(|at| &at.span)) {
+        findings.error(span, fault("existing subnets have their own range and gateways", "remove this"));
     }
     let mut roles = spec.instance_group.iter().flat_map(|groups| groups.value.values()).flat_map(|keys| &keys.role);
     let is_private = network.topology.as_ref().is_some_and(|at| at.value == Reach::Private);

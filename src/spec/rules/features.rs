@@ -2,10 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::ECR_FLAGS;
 use crate::spec::file::{AddonKeys, FeatureKeys, SpecFile};
 use crate::spec::place::At;
-use crate::spec::problem::{Code, Fault, Findings};
+use crate::spec::problem::{Code, Fault, Findings, quoted};
+use crate::spec::read::List;
+use crate::spec::values::components::FreeFields;
 
+/// IAM allows a role 10,240 characters of inline policies, and the features need the rest.
+const LONGEST_STATEMENTS: usize = 6000;
 /// Seconds.
 const SHORTEST_SCHEDULE: u32 = 300;
 
@@ -13,6 +18,8 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     if let Some(keys) = &spec.features {
         features(spec, &keys.value, findings);
     }
+    let lists = spec.iam.iter().flat_map(|iam| [&iam.value.control_plane_statements, &iam.value.node_statements]);
+    lists.flatten().for_each(|list| statements(list, findings));
     let mut names = BTreeSet::new();
     for addon in spec.addons.iter().flat_map(|list| &list.value.items) {
         if let Some(name) = addon.value.name.as_ref().filter(|name| !names.insert(&name.value.0)) {
@@ -44,9 +51,32 @@ fn features(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Findings) {
                 "with `cloud-provider` new Nodes keep a taint: the controller of `cloud_controller` initialises no Nodes"
             }
             "root-dir" if is(&keys.volumes, true) => "the driver of `volumes` looks for the kubelet in /var/lib/kubelet",
+            name if is(&keys.ecr, true) && ECR_FLAGS.iter().any(|(flag, _)| *flag == name) => "`ecr` sets this flag itself",
             _ => continue,
         };
         findings.error(&flag.span, fault(message, "remove the flag; or remove the feature, and install your own"));
+    }
+}
+
+/// IAM would refuse the policy only after the role exists.
+fn statements(list: &At<List<FreeFields>>, findings: &mut Findings) {
+    const FIELDS: [&str; 7] = ["Sid", "Effect", "Action", "NotAction", "Resource", "NotResource", "Condition"];
+    let mut refuse = |span, message: String| findings.error(span, Fault::new(Code::InstanceProfile, message));
+    for statement in &list.value.items {
+        let field = |name: &str| statement.value.0.iter().find(|(key, _)| key.value == name).map(|(_, value)| value);
+        let lacks =
+            ["Action", "Resource"].into_iter().find(|name| field(name).is_some() == field(&format!("Not{name}")).is_some());
+        if let Some((key, _)) = statement.value.0.iter().find(|(key, _)| !FIELDS.contains(&key.value.as_str())) {
+            refuse(&key.span, format!("a statement of a role has no field {}", quoted(&key.value)));
+        } else if !field("Effect").is_some_and(|effect| effect == "Allow" || effect == "Deny") {
+            refuse(&statement.span, "the `Effect` of a statement must be Allow or Deny".into());
+        } else if let Some(name) = lacks {
+            refuse(&statement.span, format!("a statement needs either `{name}` or `Not{name}`"));
+        }
+    }
+    let fields = list.value.values().flat_map(|statement| &statement.0);
+    if fields.map(|(key, value)| key.value.len() + value.to_string().len() + 5).sum::<usize>() > LONGEST_STATEMENTS {
+        refuse(&list.span, format!("statements have over {LONGEST_STATEMENTS} characters; use a managed policy"));
     }
 }
 

@@ -199,6 +199,10 @@ pub const OTHERS: &[&str] = &[
     "iam = { permissions_boundary = 'POLICY', control_plane_policies = ['POLICY'], node_policies = ['POLICY'] }",
     "registries = [{ name = 'docker.io', mirrors = ['https://mirror.example.com'] }]",
     "registries = [{ name = 'docker.io', credentials_env = 'NOT_SET_ANYWHERE' }]",
+    "features.ecr = true",
+    "iam.control_plane_statements = [STATEMENT]; iam.node_statements = [STATEMENT]",
+    "@nodes.subnets = ['tag:two=yes']",
+    "-@nodes.hosts; @nodes.hosts_from = 'outputs.json#workers'",
     "@nodes.ssh_user = 'nobody'",
     "@nodes.volume = { size_gib = 80, kind = 'gp3', iops = 4000, throughput = 250, kms_key = 'alias/ebs' }",
     "@nodes.labels = { tier = 'web' }",
@@ -224,5 +228,9 @@ pub const OTHERS: &[&str] = &[
 /// The edit with its long values written out.
 pub fn spelled(edit: &str) -> String {
     let volume = "{ name = 'a', host_path = '/srv/a', mount_path = '/a', read_only = false, path_type = 'DirectoryOrCreate' }";
-    edit.replace("VOLUME", volume).replace("SHA256", &"0".repeat(64)).replace("POLICY", crate::beside::SSM)
+    let statement = "{ Effect = 'Allow', Action = 's3:GetObject', Resource = '*' }";
+    edit.replace("STATEMENT", statement)
+        .replace("VOLUME", volume)
+        .replace("SHA256", &"0".repeat(64))
+        .replace("POLICY", crate::beside::SSM)
 }
