@@ -28,6 +28,7 @@ pub mod desired;
 pub mod diagnostic;
 pub mod digest;
 pub mod inspect;
+pub mod kops;
 pub mod observe;
 pub mod observed;
 pub mod operation;

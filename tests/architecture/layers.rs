@@ -10,6 +10,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("diagnostic.rs", &[]),
     ("cluster", &["diagnostic"]),
     ("spec", &["cluster", "desired", "clean"]),
+    ("kops", &["cluster", "spec", "clean", "diagnostic"]),
     ("desired", &["cluster", "digest"]),
     ("observed", &["desired"]),
     ("change.rs", &["cluster", "desired"]),

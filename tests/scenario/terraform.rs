@@ -33,6 +33,7 @@ async fn a_wrong_output_is_refused_at_its_key() {
     for (text, says) in [
         ("workers = []".to_owned(), "not from `terraform output -json`"),
         (r#"{"worker": {"value": {}}}"#.to_owned(), "it has `worker`"),
+        (outputs("{}"), "lists no host"),
         (outputs(r#"["10.1.0.2"]"#), "neither a map"),
         (outputs(r#"{"h2": {"adress": "10.1.0.2"}}"#), "did you mean `address`"),
         (outputs(r#"{"h2": "10.1.0.1"}"#), "a second host has this address"),

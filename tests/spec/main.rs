@@ -4,6 +4,7 @@ mod chaos;
 mod disk;
 mod examples;
 mod hosts;
+mod kops;
 mod mistakes;
 mod proposals;
 mod public_keys;

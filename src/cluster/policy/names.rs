@@ -59,6 +59,14 @@ pub fn is_gone(component: &str, version: KubernetesVersion, flag: &str) -> bool 
     component != "etcd" && (earlier || long_ago) && !knows(spans, version.minor, flag)
 }
 
+/// The flag of a component that differs from this name only in case and dashes: `oidcIssuerURL` is `oidc-issuer-url`.
+pub fn flag_named(component: &str, version: KubernetesVersion, name: &str) -> Option<String> {
+    let plain = |text: &str| text.replace('-', "").to_lowercase();
+    let spans = spans(&format!("{component} flags")).iter().filter(|span| span.minors.contains(&version.minor));
+    let flags = spans.flat_map(|span| &span.names).flat_map(|flag| ["log", "webhook"].map(|backend| flag.replace("%s", backend)));
+    flags.into_iter().find(|flag| plain(flag) == plain(name))
+}
+
 /// Flags that go on the way from one version to another, by component.
 pub fn lost(from: KubernetesVersion, to: KubernetesVersion) -> Vec<(&'static str, Vec<&'static str>)> {
     let of = |component: &'static str| {

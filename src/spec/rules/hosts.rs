@@ -20,6 +20,12 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
                 fault("a bastion of hosts is in no group").help("name it in `bastion` of each host behind it"),
             );
         }
+        // The outputs of a wrong workspace would take all hosts out of the cluster.
+        if let Some(source) =
+            group.hosts_from.as_ref().filter(|_| group.hosts.as_ref().is_some_and(|hosts| hosts.value.written == 0))
+        {
+            findings.error(&source.span, fault("the output lists no host"));
+        }
         for host in group.hosts.iter().flat_map(|hosts| hosts.value.values()) {
             // Several machines may be behind one address.
             let way = format!("{:?} {:?}", value(&host.port), value(&host.bastion));

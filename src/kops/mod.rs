@@ -1,0 +1,169 @@
+//! kops's YAML as a spec. A field is carried over, or is known to mean nothing here, or is named with its line.
+//!
+//! The files of this module take the fields that they carry over. [`unread`] then reports all others, so none is lost silently.
+
+mod cluster;
+mod components;
+mod groups;
+mod network;
+mod unread;
+mod yaml;
+
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+
+use crate::clean;
+use crate::diagnostic::Diagnostic;
+use crate::spec::{self, Draft, Severity, SpecFiles};
+use yaml::Node;
+
+pub use cluster::{always_on, version};
+pub use groups::image;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// The spec does not load until this is changed.
+    Invalid,
+    /// kubewright has nothing like it.
+    Missing,
+    /// It works otherwise here.
+    Differs,
+}
+
+/// Something that the user has to know of an import.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Note {
+    pub kind: Kind,
+    /// The YAML file and the line; none where it is about the whole cluster. For [`Kind::Invalid`] the line is that of the spec.
+    pub file: Option<String>,
+    pub line: Option<u64>,
+    pub field: String,
+    pub text: String,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Imported {
+    pub spec: String,
+    pub notes: Vec<Note>,
+}
+
+/// What an import takes from whoever runs it.
+pub struct Options {
+    /// Values of `ssh.public_key` and `ssh.private_key`.
+    pub public_key: String,
+    pub private_key: Option<String>,
+    pub state_is_bucket: bool,
+}
+
+/// One YAML document.
+#[derive(Clone, Copy)]
+struct Object<'a> {
+    file: &'a str,
+    root: &'a Node,
+    spec: &'a Node,
+}
+
+/// The spec so far, and what has to be said of it.
+#[derive(Default)]
+struct Import {
+    draft: Draft,
+    notes: Vec<Note>,
+}
+
+impl Import {
+    /// About the field at `path` below the object's `spec`.
+    fn note(&mut self, kind: Kind, object: Object<'_>, path: &str, text: impl AsRef<str>) {
+        self.note_at(kind, object.file, object.spec.get(path).unwrap_or(object.spec).line, path, text.as_ref());
+    }
+
+    fn note_at(&mut self, kind: Kind, file: &str, line: u64, field: &str, text: &str) {
+        self.notes.push(Note {
+            kind,
+            file: Some(file.into()),
+            line: Some(line),
+            field: clean::line(field),
+            text: clean::line(text),
+        });
+    }
+
+    fn differs(&mut self, field: &str, text: &str) {
+        self.notes.push(Note { kind: Kind::Differs, file: None, line: None, field: field.into(), text: text.into() });
+    }
+}
+
+/// Whether a file that is given as a spec is kops's YAML.
+pub fn is_yaml(bytes: &[u8]) -> bool {
+    let is_version = |line: &str| {
+        line.trim().strip_prefix("apiVersion:").is_some_and(|rest| rest.trim_matches([' ', '"', '\'']).starts_with("kops"))
+    };
+    String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}').lines().any(is_version) && spec::tree(bytes).is_none()
+}
+
+/// `files` are names with their texts. Together they hold one Cluster.
+pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported, Diagnostic> {
+    let read = files.iter().map(|(file, text)| {
+        let refusal = |(line, why): (Option<u64>, String)| {
+            let place = line.map(|line| format!(":{line}")).unwrap_or_default();
+            Diagnostic::new(format!("{file}{place} cannot be imported")).row("why", why)
+        };
+        yaml::documents(text).map(|documents| (file.as_str(), documents)).map_err(refusal)
+    });
+    let read = read.collect::<Result<Vec<_>, _>>()?;
+    let mut import = Import::default();
+    let (mut clusters, mut groups, mut keys) = (vec![], vec![], vec![]);
+    for (file, root) in read.iter().flat_map(|(file, documents)| documents.iter().map(move |root| (*file, root))) {
+        let object = Object { file, root, spec: root.get("spec").unwrap_or(root) };
+        match root.get("kind").and_then(Node::text).as_deref() {
+            Some("Cluster") if root.is_kops() => clusters.push(object),
+            Some("InstanceGroup") if root.is_kops() => groups.push(object),
+            Some("SSHCredential") => keys.extend(object.spec.take("publicKey", Node::text)),
+            _ if root.fields().is_empty() && root.items().is_empty() => {}
+            other => {
+                let text = "not imported: name a manifest in [[addons]], and a component's configuration in its `files`";
+                import.note_at(Kind::Missing, file, root.line, other.unwrap_or("document"), text);
+            }
+        }
+    }
+    let [cluster] = clusters.as_slice() else {
+        let refusal =
+            Diagnostic::new(format!("the files hold {} objects of kops's kind Cluster, and one is needed", clusters.len()));
+        return Err(refusal.next("write the cluster and its groups to a file:  kops get --name NAME -o yaml >kops.yaml"));
+    };
+    cluster::carry_over(&mut import, *cluster, options, &keys);
+    let layout = network::carry_over(&mut import, *cluster, &groups);
+    components::carry_over(&mut import, *cluster);
+    groups::carry_over(&mut import, &groups, &layout);
+    unread::report(&mut import, *cluster, &groups);
+    Ok(import.finish())
+}
+
+impl Import {
+    fn finish(mut self) -> Imported {
+        self.draft.header = vec!["Imported from kops. This is a second cluster: kops's machines cannot be taken over.".into()];
+        let spec = self.draft.text();
+        let problems =
+            spec::load(Path::new("spec"), spec.as_bytes(), Path::new("/"), &AnyKey).err().map(|problems| problems.list);
+        for problem in problems.into_iter().flatten().filter(|problem| problem.severity == Severity::Error) {
+            let text = problem.help.iter().fold(problem.message, |message, help| format!("{message}; {help}"));
+            let line = problem.place.map(|place| place.line as u64);
+            self.notes.push(Note { kind: Kind::Invalid, file: None, line, field: "spec".into(), text });
+        }
+        self.notes.sort_by_key(|note| (note.kind, note.file.is_none(), note.file.clone(), note.line));
+        Imported { spec, notes: self.notes }
+    }
+}
+
+/// The SSH key is the only file that an imported spec names, and its content is not the import's business.
+struct AnyKey;
+
+impl SpecFiles for AnyKey {
+    fn read(&self, _: &Path) -> Result<Vec<u8>, String> {
+        Ok(b"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f".into())
+    }
+
+    fn home(&self) -> Option<PathBuf> {
+        Some("/".into())
+    }
+}

@@ -1,0 +1,171 @@
+//! The fields that no other file of this module has taken, and what each of them means here.
+
+use serde_json::Value;
+
+use super::yaml::{Content, Node};
+use super::{Import, Kind, Object};
+
+/// Fields, separated by spaces, and what is said of them. `FIELD=VALUE` applies to that value only. The first rule that applies counts.
+type Rule = (&'static str, Option<(Kind, &'static str)>);
+
+/// It means nothing here, or is so anyway.
+const DROPPED: Option<(Kind, &str)> = None;
+
+const fn missing(text: &'static str) -> Option<(Kind, &'static str)> {
+    Some((Kind::Missing, text))
+}
+
+const fn differs(text: &'static str) -> Option<(Kind, &'static str)> {
+    Some((Kind::Differs, text))
+}
+
+const CLUSTER: &[Rule] = &[
+    (
+        "channel cloudProvider=aws configBase keyStore secretStore masterInternalName authorization.rbac iam.legacy api.dns \
+         containerRuntime=containerd kubeDNS.provider=CoreDNS kubelet.anonymousAuth=false kubelet.authenticationTokenWebhook=true \
+         kubelet.authorizationMode=Webhook kubeProxy.enabled=true subnets.cidr topology.masters topology.nodes metricsServer.insecure \
+         etcdClusters.name etcdClusters.cpuRequest etcdClusters.memoryRequest etcdClusters.provider etcdClusters.etcdMembers.name \
+         etcdClusters.etcdMembers.instanceGroup etcdClusters.etcdMembers.encryptedVolume etcdClusters.manager.env \
+         etcdClusters.manager.image etcdClusters.manager.logLevel networking.calico.majorVersion networking.flannel.backend=vxlan \
+         cloudControllerManager.cloudProvider encryptionConfig",
+        DROPPED,
+    ),
+    ("authorization.alwaysAllow", differs("RBAC is always on")),
+    ("containerRuntime", differs("the runtime is containerd")),
+    ("kubeProxy.enabled networking.cilium.enableNodePort", differs("kube-proxy runs, also beside Cilium")),
+    ("networking.flannel.backend", differs("Flannel uses VXLAN")),
+    ("sshKeyName", differs("kubewright logs in itself: name that key in ssh.public_key and ssh.private_key")),
+    ("certManager nodeProblemDetector addons", differs("name the project's manifest in [[addons]]")),
+    ("assets", differs("name mirrors in [[registries]] and packages.mirror")),
+    ("etcdClusters.version etcdClusters.image", differs("kubeadm chooses the release of etcd")),
+    (
+        "etcdClusters.manager.backupRetentionDays etcdClusters.backups",
+        differs("the state store keeps etcd.snapshots_kept snapshots"),
+    ),
+    (
+        "etcdClusters.etcdMembers.volumeSize etcdClusters.etcdMembers.volumeType etcdClusters.etcdMembers.volumeIops \
+         etcdClusters.etcdMembers.volumeThroughput etcdClusters.etcdMembers.kmsKeyId",
+        differs("etcd uses the root volume: set `volume` of the control-plane groups"),
+    ),
+    (
+        "api.loadBalancer.crossZoneLoadBalancing api.loadBalancer.idleTimeoutSeconds",
+        differs("the load balancer has fixed settings"),
+    ),
+    ("topology.bastion.bastionPublicName", differs("with a hosted zone, the bastion is bastion.<name>")),
+    ("externalPolicies.bastion additionalPolicies.bastion", differs("give the bastion an instance_profile of your own")),
+    ("subnets.egress", differs("new private subnets get new NAT gateways; existing subnets keep their routes")),
+    ("rollingUpdate", differs("set rolling_update of each group")),
+    ("masterKubelet controlPlaneKubelet", differs("set `kubelet` of the control-plane groups")),
+    ("cloudControllerManager cloudConfig", differs("the cloud controller and the EBS CSI driver have fixed settings")),
+    ("target", differs("`kubewright export terraform` writes the network as a module, and no instances")),
+    ("clusterAutoscaler karpenter warmPool", missing("there is no autoscaling")),
+    ("nodeTerminationHandler", missing("there are no Spot Instances")),
+    (
+        "iam.serviceAccountExternalPermissions iam.useServiceAccountExternalPermissions podIdentityWebhook \
+         serviceAccountIssuerDiscovery serviceOIDCProvider",
+        missing("there are no IAM roles for pods (IRSA)"),
+    ),
+    ("fileAssets hooks sysctlParameters egressProxy", missing(SCRIPTS)),
+    ("awsLoadBalancerController externalDns", missing("this controller is not built in; install it yourself")),
+    ("authentication", missing("there is no login with IAM; OIDC works by api_server.extra_args")),
+    ("kubeDNS", missing("CoreDNS has kubeadm's settings, and there is no node-local DNS")),
+    ("nonMasqueradeCIDR subnets.ipv6CIDR", missing("there is no IPv6")),
+    (
+        "additionalNetworkCIDRs subnets.additionalRoutes subnets.publicIP",
+        missing("create such a VPC yourself, and name it in network.vpc"),
+    ),
+    ("networking.cilium.ipam", missing("pods get no VPC addresses")),
+    (
+        "networking.cilium.* networking.calico.*",
+        missing("the pod network has fixed settings; with cni = \"none\" you install your own"),
+    ),
+    ("api.loadBalancer.* topology.bastion.loadBalancer", missing("load balancers have no such option")),
+    ("containerd.nvidiaGPU", missing("GPU drivers are not installed; use an AMI that has them")),
+    ("containerd.*", missing("containerd is the distribution's; [containerd] sets fields of its config.toml")),
+    (
+        "kubeAPIServer.* kubeControllerManager.* kubeScheduler.*",
+        differs("not carried over: use extra_args for a flag, and [[patches]] for resources"),
+    ),
+    ("kubelet.* kubeProxy.*", differs(FIELDS)),
+];
+
+const GROUP: &[Rule] = &[
+    (
+        "associatePublicIp compressUserData rootVolumeEncryption rootVolumeOptimization manager=CloudGroup \
+         instanceMetadata.httpTokens=required kubelet.anonymousAuth=false",
+        DROPPED,
+    ),
+    ("instanceMetadata.httpTokens", differs("IMDSv2 is always required")),
+    ("subnets", differs("the Cluster does not have all of these subnets, so the group uses all zones")),
+    ("rollingUpdate", differs("control-plane nodes are replaced one at a time, and nodes are always drained")),
+    (
+        "autoscale autoscalePriority instanceProtection manager maxInstanceLifetime suspendProcesses warmPool",
+        missing("there are no Auto Scaling groups"),
+    ),
+    (
+        "maxPrice mixedInstancesPolicy capacityRebalance spotDurationInMinutes",
+        missing("a group has On-Demand Instances of one type"),
+    ),
+    ("additionalUserData fileAssets hooks packages sysctlParameters", missing(SCRIPTS)),
+    ("externalLoadBalancers", missing("machines are not registered with your load balancers; use a Service")),
+    (
+        "cpuCredits detailedInstanceMonitoring securityGroupOverride tenancy volumes volumeMounts",
+        missing("instances have no such option"),
+    ),
+    ("kubelet.*", differs(FIELDS)),
+];
+
+const SCRIPTS: &str = "machines get no files, scripts, packages or proxy of yours; use an AMI that has them";
+const FIELDS: &str = "not carried over: write the field of KubeletConfiguration or KubeProxyConfiguration into the spec";
+const UNKNOWN: &str = "left out: kubewright does not know this field, or cannot read its value";
+
+pub(super) fn report(import: &mut Import, cluster: Object<'_>, groups: &[Object<'_>]) {
+    for (object, rules) in groups.iter().map(|group| (*group, GROUP)).chain([(cluster, CLUSTER)]) {
+        walk(import, object.file, rules, "", object.spec);
+    }
+}
+
+fn walk(import: &mut Import, file: &str, rules: &[Rule], path: &str, node: &Node) {
+    if node.is_read() {
+        return;
+    }
+    let (value, parent) = (node.text(), path.rsplit_once('.').map(|(parent, _)| parent));
+    let applies = |field: &str| match field.split_once('=') {
+        Some((field, wanted)) => field == path && value.as_deref() == Some(wanted),
+        None => field == path || field.strip_suffix(".*").is_some_and(|above| Some(above) == parent),
+    };
+    let below = format!("{path}.");
+    let fields = || rules.iter().flat_map(|(fields, _)| fields.split_whitespace());
+    let has_exceptions = path.is_empty() || fields().any(|field| field.starts_with(&below)) || is_partly_read(node);
+    let rule = rules.iter().find(|(fields, _)| fields.split_whitespace().any(applies));
+    // Below a field that has a rule, what has no rule of its own falls under that one.
+    let inherited =
+        || rules.iter().find(|(fields, _)| fields.split_whitespace().any(|field| path.starts_with(&format!("{field}."))));
+    match (&node.content, rule.or_else(inherited)) {
+        (_, Some((_, None))) => {}
+        // Only the kinds of authentication and authorization are chosen by an empty map.
+        (Content::Map(all), _) if all.is_empty() && !path.starts_with("auth") => {}
+        (Content::Map(all), _) if has_exceptions => {
+            for (key, node) in all {
+                walk(import, file, rules, &if path.is_empty() { key.clone() } else { format!("{below}{key}") }, node);
+            }
+        }
+        (Content::List(items), _) if has_exceptions => items.iter().for_each(|item| walk(import, file, rules, path, item)),
+        (_, rule) if is_off(node, rule.is_some_and(|(_, said)| said.is_some_and(|(kind, _)| kind == Kind::Missing))) => {}
+        (_, Some((_, Some((kind, text))))) => import.note_at(*kind, file, node.line, path, text),
+        (_, None) => import.note_at(Kind::Missing, file, node.line, path, UNKNOWN),
+    }
+}
+
+fn is_partly_read(node: &Node) -> bool {
+    node.fields().iter().map(|(_, node)| node).chain(node.items()).any(|node| node.is_read() || is_partly_read(node))
+}
+
+/// Whether a field asks for nothing. `false` does so only for a feature: as a setting it may switch a default off.
+fn is_off(node: &Node, is_feature: bool) -> bool {
+    match &node.content {
+        Content::Scalar(value) => value.is_null() || value == "" || is_feature && *value == Value::Bool(false),
+        Content::List(items) => items.is_empty(),
+        Content::Map(_) => node.get("enabled").and_then(Node::flag) == Some(false),
+    }
+}

@@ -1,0 +1,151 @@
+//! `import kops`: what is carried over, that nothing else is dropped without a word, and input that is not fit.
+
+use kubewright::kops::{Imported, Kind, Options, import, is_yaml};
+use serde_json::{Value, json};
+
+const CLUSTER: &str = "apiVersion: kops.k8s.io/v1alpha2
+kind: Cluster
+metadata:
+  name: shop.k8s.local
+spec:
+  kubernetesVersion: v1.33.2
+  kubernetesApiAccess: &office [198.51.100.0/24]
+  sshAccess: *office
+  networkCIDR: 172.20.0.0/16
+  networking:
+    calico: {}
+  subnets:
+  - {name: a, zone: eu-west-1a, type: Public}
+  - {name: b, zone: eu-west-1b, type: Public}
+";
+
+fn group(name: &str, role: &str, more: &str) -> String {
+    format!(
+        "---\napiVersion: kops/v1alpha2\nkind: InstanceGroup\nmetadata:\n  name: {name}\nspec:\n  role: {role}\n  subnets: [a]\n{more}"
+    )
+}
+
+fn imported(text: &str) -> Result<Imported, String> {
+    let options = Options { public_key: "~/.ssh/id.pub".into(), private_key: None, state_is_bucket: true };
+    import(&[("k.yaml".into(), text.into())], &options).map_err(|refusal| format!("{refusal:?}"))
+}
+
+/// With one more line in the Cluster, and one more in the group of workers. They are lines 15 and 32.
+fn with(of_cluster: &str, of_group: &str) -> Imported {
+    imported(&format!(
+        "{CLUSTER}  {of_cluster}\n{}{}",
+        group("master-a", "Master", ""),
+        group("nodes", "Node", &format!("  {of_group}\n"))
+    ))
+    .unwrap()
+}
+
+fn placed(imported: &Imported) -> Vec<(Kind, u64, &str)> {
+    imported.notes.iter().filter_map(|note| Some((note.kind, note.line?, note.field.as_str()))).collect()
+}
+
+#[test]
+fn fields_are_carried_over_into_a_spec_that_loads() {
+    let statement = json!([{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": "arn:aws:s3:::a/${aws:username}"}]);
+    for (of_cluster, of_group, pointer, value) in [
+        ("", "", "/ssh/access", json!(["198.51.100.0/24"])),
+        ("", "", "/network/pods", json!("100.96.0.0/11")),
+        ("", "", "/etcd/snapshot_every", json!("15m")),
+        ("", "", "/instance_group/1/zones", json!(["eu-west-1a"])),
+        ("iam: {allowContainerRegistry: true, legacy: false}", "", "/features/ecr", json!(true)),
+        (&format!("additionalPolicies: {{node: '{statement}'}}"), "", "/iam/node_statements", statement.clone()),
+        ("api: {loadBalancer: {type: Internal, class: Network}}", "", "/api/load_balancer", json!("internal")),
+        ("kubeAPIServer: {oidcIssuerURL: 'https://a'}", "", "/api_server/extra_args/oidc-issuer-url", json!("https://a")),
+        ("kubeAPIServer: {auditLogMaxAge: 7}", "", "/api_server/extra_args/audit-log-maxage", json!("7")),
+        (
+            "kubelet: {evictionHard: 'memory.available<1Gi', anonymousAuth: false}",
+            "",
+            "/kubelet/evictionHard",
+            json!({"memory.available": "1Gi"}),
+        ),
+        ("cloudLabels: {Team: 7, kubernetes.io/cluster/shop: owned}", "", "/tags", json!({"Team": "7"})),
+        ("containerd: {registryMirrors: {docker.io: ['https://m.example.com']}}", "", "/registries/0/name", json!("docker.io")),
+        ("clusterAutoscaler: {enabled: false, expander: random}", "minSize: 4", "/instance_group/1/count", json!(4)),
+        ("", "nodeLabels: {on: no}", "/instance_group/1/labels", json!({"on": "no"})),
+        ("", "iam: {profile: 'arn:aws:iam::1:instance-profile/own'}", "/instance_group/1/instance_profile", json!("own")),
+        (
+            "",
+            "image: 099720109477/ubuntu/images/hvm-ssd/ubuntu-jammy-22.04-amd64-server-1",
+            "/instance_group/1/image",
+            json!("ubuntu-22.04"),
+        ),
+    ] {
+        let imported = with(of_cluster, of_group);
+        let spec: Value = toml::from_str(&imported.spec).unwrap();
+        assert_eq!(
+            (spec.pointer(pointer), placed(&imported)),
+            (Some(&value), vec![]),
+            "{of_cluster}{of_group}\n{:?}",
+            imported.notes
+        );
+    }
+}
+
+#[test]
+fn every_other_field_is_named_with_its_line() {
+    for (of_cluster, of_group, kind, field) in [
+        ("clusterAutoscaler: {enabled: true}", "", Kind::Missing, "clusterAutoscaler"),
+        ("kubeProxy: {enabled: false}", "", Kind::Differs, "kubeProxy.enabled"),
+        ("kubelet: {anonymousAuth: true}", "", Kind::Differs, "kubelet.anonymousAuth"),
+        ("authorization: {alwaysAllow: {}}", "", Kind::Differs, "authorization.alwaysAllow"),
+        ("kubeAPIServer: {auditPolicyFile: /srv/policy.yaml}", "", Kind::Differs, "kubeAPIServer.auditPolicyFile"),
+        ("kubeAPIServer: {cpuRequest: 200m}", "", Kind::Differs, "kubeAPIServer.cpuRequest"),
+        ("iam: {allowContainerRegistry: true, surprise: 1}", "", Kind::Missing, "iam.surprise"),
+        ("addtionalPolicies: {node: x}", "", Kind::Missing, "addtionalPolicies"),
+        ("additionalPolicies: {node: not JSON}", "", Kind::Missing, "additionalPolicies.node"),
+        ("nodePortAccess: ['::/0']", "", Kind::Differs, "nodePortAccess"),
+        ("", "maxPrice: '0.1'", Kind::Missing, "maxPrice"),
+        ("", "rootVolumeSize: large", Kind::Missing, "rootVolumeSize"),
+        ("", "instanceMetadata: {httpTokens: optional}", Kind::Differs, "instanceMetadata.httpTokens"),
+        ("", "image: amazon/al2023", Kind::Differs, "image"),
+    ] {
+        assert_eq!(placed(&with(of_cluster, of_group)), [(kind, if of_group.is_empty() { 15 } else { 32 }, field)]);
+    }
+    assert_eq!(placed(&with("", "taints: [nonsense]"))[0].0, Kind::Invalid);
+}
+
+#[test]
+fn the_way_a_file_was_saved_changes_nothing() {
+    let plain = format!("{CLUSTER}{}", group("m", "ControlPlane", ""));
+    let spec = imported(&plain).unwrap().spec;
+    for text in [plain.replace('\n', "\r\n"), format!("\u{feff}{plain}"), format!("---\n# ours\n---\n{plain}---\n")] {
+        assert!(is_yaml(text.as_bytes()));
+        assert_eq!(imported(&text).unwrap().spec, spec);
+    }
+    assert!(!is_yaml(spec.as_bytes()));
+}
+
+#[test]
+fn unfit_input_is_refused() {
+    let bomb: String = (1..40).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}, *a{0}, *a{0}]\n", n - 1)).collect();
+    for (text, why) in [
+        (CLUSTER.replace("shop.k8s.local", "{{ .name }}"), "k.yaml:4"),
+        (CLUSTER.replace("shop.k8s.local", "\"{{ .name }}.k8s.local\""), "template"),
+        (CLUSTER.replace("172.20.0.0/16", "${CIDR}"), "template"),
+        (format!("a0: &a0 [x]\n{bomb}"), "aliases"),
+        ("[".repeat(100_000), "cannot be imported"),
+        ("a: [".into(), "not YAML"),
+        (String::new(), "0 objects"),
+        (format!("{CLUSTER}---\n{CLUSTER}"), "2 objects"),
+    ] {
+        let refusal = imported(&text).map(drop).unwrap_err();
+        assert!(refusal.contains(why), "{why}: {refusal}");
+    }
+}
+
+#[test]
+fn a_thousand_groups_and_any_missing_line_import_without_a_panic() {
+    let groups: String = (0..1000).map(|n| group(&format!("g.{n}"), "Node", "  minSize: 1\n")).collect();
+    assert_eq!(imported(&format!("{CLUSTER}{groups}")).unwrap().spec.matches("[[instance_group]]").count(), 1001);
+    let whole = format!("{CLUSTER}{}", group("m", "Master", ""));
+    for left_out in 0..whole.lines().count() {
+        let text: String =
+            whole.lines().enumerate().filter(|(n, _)| *n != left_out).map(|(_, line)| format!("{line}\n")).collect();
+        imported(&text).iter().for_each(|imported| assert!(toml::from_str::<Value>(&imported.spec).is_ok(), "{}", imported.spec));
+    }
+}
