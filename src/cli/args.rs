@@ -12,6 +12,7 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
+pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
@@ -22,6 +23,7 @@ mod certs;
 mod change;
 mod edit;
 mod etcd;
+mod flags;
 mod machines;
 mod own;
 mod rolling;
@@ -58,7 +60,7 @@ pub struct Global {
     /// Wait this long for a lock that another run holds
     #[arg(long, global = true, value_name = "DURATION", value_parser = duration)]
     pub lock_wait: Option<Duration>,
-    /// Output format; wide is a table with more columns
+    /// Output format; wide is a table with more columns, and toml is for specs
     #[arg(short, long, global = true, value_enum, default_value_t, value_name = "FORM")]
     pub output: Output,
     /// When to use color
@@ -81,6 +83,7 @@ pub enum Output {
     Wide,
     Json,
     Yaml,
+    Toml,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -100,7 +103,7 @@ pub enum LogFormat {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    Create(CreateArgs),
+    Create(Box<CreateArgs>),
     Update(UpdateArgs),
     RollingUpdate(RollingArgs),
     Upgrade(UpgradeArgs),
@@ -132,6 +135,13 @@ pub enum Command {
         after_help = "Example:\n  kubewright export kubeconfig demo.k8s.example.com"
     )]
     Export(ExportCommand),
+    /// Print a spec from the files of another tool
+    #[command(
+        subcommand,
+        arg_required_else_help = true,
+        after_help = "Example:\n  kubewright import kops kops.yaml > cluster.toml"
+    )]
+    Import(ImportCommand),
     Render(RenderArgs),
     Recover(RecoverArgs),
     /// Show and renew certificates, and rotate the encryption key of Secrets
@@ -261,6 +271,19 @@ pub struct ValidateArgs {
     /// Start a pod on each node, and test that the pods reach each other
     #[arg(long)]
     pub network: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ImportCommand {
+    /// Print a spec from kops's YAML
+    ///
+    /// Each field that is missing or works otherwise is named on stderr with its line. It reads neither AWS nor the state store.
+    #[command(after_help = "Example:\n  kubewright import kops cluster.yaml groups.yaml > cluster.toml")]
+    Kops {
+        /// Files with one Cluster and its InstanceGroups, as `kops get -o yaml` prints them
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+    },
 }
 
 #[derive(Debug, Subcommand)]

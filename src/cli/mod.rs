@@ -14,13 +14,15 @@ pub mod progress;
 pub mod render;
 pub mod session;
 pub mod spec_files;
+mod ssh_key;
+mod starter;
 pub mod text;
 pub mod ui;
 
 use std::ffi::OsString;
 
 use clap::Parser;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 
 use args::{Cli, Color, Command, LogFormat};
 use outside::Outside;
@@ -59,6 +61,20 @@ pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Re
 /// Help is an answer; everything else is wrong usage.
 fn answer(error: &clap::Error, ui: Ui) -> u8 {
     let text = error.render();
+    let unknown = [ContextKind::InvalidArg, ContextKind::InvalidSubcommand].into_iter().find_map(|kind| error.get(kind));
+    let is_unknown = matches!(error.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand);
+    let of_kops =
+        unknown.filter(|_| is_unknown).map(ToString::to_string).and_then(|word| Some((args::instead_of_kops(&word)?, word)));
+    if let Some((way, word)) = of_kops {
+        let mut page = ui.page();
+        page.flow(
+            0,
+            7,
+            vec![text::ink(text::Ink::Bad, "error: "), format!("kops's `{word}` has no counterpart here: {way}").into()],
+        );
+        ui.status(&page);
+        return exit::USAGE;
+    }
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             ui.data(&if ui.colour_of_result() { text.ansi().to_string() } else { text.to_string() });
@@ -120,9 +136,22 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
     if session.global.own.bundles.len() > 1 && !matches!(command, Command::Upgrade(_)) {
         return Err(Refusal::Usage("--bundle is given twice; only `upgrade` takes one for each version".into()));
     }
+    let prints_spec = match &command {
+        Command::Create(args) => args.flags.dry_run,
+        Command::Get(args) => args.kind == args::Kind::Spec,
+        other => matches!(other, Command::Import(_)),
+    };
+    if session.global.output == args::Output::Toml && !prints_spec {
+        return Err(Refusal::Usage(
+            "only a spec is printed as TOML, by `create cluster --dry-run`, `get spec` and `import`".into(),
+        ));
+    }
+    if !matches!(command, Command::Schema { .. } | Command::Completion { .. } | Command::Version) {
+        session.mention_kops_store();
+    }
     // Boxed: together they would be too much for the stack of a thread.
     match command {
-        Command::Create(args) => Box::pin(command::change::create(session, args)).await,
+        Command::Create(args) => Box::pin(command::change::create(session, *args)).await,
         Command::Update(args) => Box::pin(command::change::update(session, args)).await,
         Command::RollingUpdate(args) => Box::pin(command::rolling::run(session, args)).await,
         Command::Upgrade(args) => Box::pin(command::upgrade::run(session, args)).await,
@@ -147,6 +176,7 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Certs(command) => Box::pin(command::certs::run(session, command)).await,
         Command::Etcd(command) => Box::pin(command::etcd::run(session, command)).await,
         Command::Lock(command) => Box::pin(command::lock::run(session, command)).await,
+        Command::Import(command) => command::import::run(session, command),
         Command::Bundle(command) => command::bundle::run(session, command),
         Command::Schema { of } => command::version::schema(session, of),
         Command::Completion { shell } => command::version::completion(session, shell),

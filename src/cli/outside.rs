@@ -1,5 +1,6 @@
 //! What commands take from the process that they run in; tests give another one.
 
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use tokio::sync::Mutex;
 use crate::bootstrap::SshNodes;
 use crate::clock::{Clock, Ids, RandomIds, SystemClock};
 use crate::cloud::aws::objects::{Patience, S3Objects};
-use crate::cloud::aws::{AwsCloud, connect};
+use crate::cloud::aws::{AwsCloud, checkip, connect};
 use crate::cloud::{Cloud, CloudError};
 use crate::run::{CloudConsoles, Env, Here, LockOptions, OperationError, SystemResolver};
 use crate::store::{FileObjects, Location, Objects};
@@ -25,6 +26,14 @@ pub trait Outside: Send + Sync {
     fn clock(&self) -> Arc<dyn Clock>;
     fn home(&self) -> Option<PathBuf>;
     fn variable(&self, name: &str) -> Option<String>;
+    /// Where a new spec is written.
+    fn directory(&self) -> PathBuf {
+        ".".into()
+    }
+    /// The address from which this machine reaches the internet.
+    async fn public_address(&self) -> Result<Ipv4Addr, String> {
+        Err("nothing reports it".into())
+    }
     /// Lets a person edit a file; returns when the editor has ended. It is that of kubectl or git, read as git reads it: a command of the
     /// shell, which gets the file as its last word.
     async fn edit(&self, file: &Path) -> Result<(), String> {
@@ -108,6 +117,15 @@ impl Outside for Process {
 
     fn home(&self) -> Option<PathBuf> {
         std::env::home_dir().filter(|home| !home.as_os_str().is_empty())
+    }
+
+    async fn public_address(&self) -> Result<Ipv4Addr, String> {
+        let url = match (self.variable("KUBEWRIGHT_CHECKIP_URL"), self.variable("AWS_ENDPOINT_URL")) {
+            (Some(url), _) => url,
+            (None, Some(_)) => return Err("AWS_ENDPOINT_URL is set, so AWS itself is not asked".into()),
+            (None, None) => checkip::URL.into(),
+        };
+        checkip::public_address(&url).await
     }
 
     fn variable(&self, name: &str) -> Option<String> {

@@ -83,6 +83,16 @@ impl Session<'_> {
         Ok(Env { lock, here: self.here(), ..self.outside.env(&self.global.state, &self.command).await? })
     }
 
+    /// kops's variable is not read: its bucket has another layout, and may hold a cluster of the same name.
+    pub fn mention_kops_store(&self) {
+        let is_chosen = self.typed.state.is_some() || self.outside.variable("KUBEWRIGHT_STATE").is_some();
+        if let Some(store) = self.outside.variable("KOPS_STATE_STORE").filter(|_| !is_chosen) {
+            let own = crate::shell::word(format!("{}/kubewright", store.trim_end_matches('/')));
+            self.say(&format!("KOPS_STATE_STORE is not read, so the state is in {}.", self.global.state));
+            self.next("To use that bucket:", &format!("export KUBEWRIGHT_STATE={own}"), None);
+        }
+    }
+
     /// This machine, with the files that a flag or a variable names.
     pub fn here(&self) -> Here {
         let (folder, home) = (std::env::current_dir().unwrap_or_default(), self.outside.home());
@@ -108,7 +118,11 @@ impl Session<'_> {
 
     /// The spec of a new cluster.
     pub fn spec(&self, path: &Path) -> Result<SpecFile, Refusal> {
-        let bytes = spec_files::read(path).map_err(Refusal::Spec)?;
+        self.new_spec(path, spec_files::read(path).map_err(Refusal::Spec)?)
+    }
+
+    /// The same, of a text that need not be in that file yet.
+    pub fn new_spec(&self, path: &Path, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
         let loaded = spec_files::check(path, &bytes, &OwnFiles::new(&self.here())).map_err(Refusal::Spec)?;
         self.read(path, bytes, loaded)
     }
@@ -159,14 +173,14 @@ impl Session<'_> {
     }
 
     pub fn is_for_people(&self) -> bool {
-        matches!(self.global.output, Output::Table | Output::Wide)
+        matches!(self.global.output, Output::Table | Output::Wide | Output::Toml)
     }
 
     /// Prints a value in the form that was asked for; for people, as this page.
     pub fn show(&self, value: &impl Serialize, page: impl FnOnce() -> Page) -> Result<(), Refusal> {
         let failed = |why: String| Refusal::Diagnostic(Diagnostic::new("the result cannot be written").row("why", why));
         match self.global.output {
-            Output::Table | Output::Wide => self.ui.result(&page()),
+            Output::Table | Output::Wide | Output::Toml => self.ui.result(&page()),
             Output::Json => {
                 let text = serde_json::to_string_pretty(value).map_err(|error| failed(error.to_string()))?;
                 self.ui.data(&format!("{text}\n"));

@@ -100,7 +100,18 @@ pub fn read(path: &Path) -> Result<Vec<u8>, Problems> {
 
 /// Checks the bytes of a spec that was read from there.
 pub fn check(path: &Path, bytes: &[u8], files: &dyn SpecFiles) -> Result<Loaded, Problems> {
-    spec::load(path, bytes, &folder(path)?, files)
+    spec::load(path, bytes, &folder(path)?, files).map_err(|problems| match crate::kops::is_yaml(bytes) {
+        true => {
+            let help = format!("kubewright import kops {} >cluster.toml", crate::shell::word(path.display()));
+            Problems::of_file(
+                &problems.file,
+                Code::Syntax,
+                format!("{} is kops's YAML, and a spec is TOML", problems.file),
+                Some(&help),
+            )
+        }
+        false => problems,
+    })
 }
 
 /// From where the paths in a spec start.

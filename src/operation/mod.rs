@@ -7,6 +7,7 @@ mod bundle;
 mod certs;
 mod changed;
 mod delete;
+pub mod discover;
 mod dump;
 mod etcd;
 mod history;

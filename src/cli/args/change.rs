@@ -4,20 +4,27 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-/// Create a cluster from a spec
+/// Create a cluster from a spec, or from flags
 ///
-/// Shows the plan. With --yes, stores the spec and applies it.
+/// Shows the plan. With --yes, stores the spec and applies it. Flags are those of kops; --yes writes them to the spec NAME.toml.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubewright create cluster -f clusters/ha.toml --yes")]
+#[command(
+    after_help = "Examples:\n  kubewright create cluster -f clusters/ha.toml --yes\n  kubewright create cluster dev --zones us-east-1a --yes\n  \
+                        kubewright create cluster dev --zones us-east-1a --dry-run -o toml"
+)]
 pub struct CreateArgs {
-    /// The word `cluster`, which is optional
-    #[arg(value_names = ["cluster"], num_args = 0..=1)]
+    /// The word `cluster`, and the name of a cluster that is created from flags
+    #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
     /// The spec file
-    #[arg(short, long, value_name = "FILE", required_unless_present = "plan")]
+    #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub apply: ApplyArgs,
+    #[command(flatten)]
+    pub set: super::SetArgs,
+    #[command(flatten)]
+    pub flags: super::SpecFlags,
 }
 
 /// Update a cluster to match its spec

@@ -35,7 +35,9 @@ impl Command {
             Self::Etcd(EtcdCommand::List(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Restore(args)) => return args.cluster.as_deref(),
             Self::Lock(LockCommand::Status { cluster } | LockCommand::Break { cluster, .. }) => return cluster.as_deref(),
-            Self::Create(_) | Self::Bundle(_) | Self::Schema { .. } | Self::Completion { .. } | Self::Version => return None,
+            // kops's `-v 10` leaves its number among the words.
+            Self::Create(args) => return args.words.get(1).map(String::as_str).filter(|name| name.parse::<u8>().is_err()),
+            Self::Import(_) | Self::Bundle(_) | Self::Schema { .. } | Self::Completion { .. } | Self::Version => return None,
         };
         cluster_in(words).ok().flatten()
     }

@@ -26,10 +26,14 @@ use crate::shell::word;
 use crate::task::NodeTask;
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
-    if let Some(noun) = args.words.iter().find(|word| *word != "cluster") {
-        return Err(Refusal::Usage(format!(
-            "`{noun}` cannot be created; only a `cluster` can, from a spec: create cluster -f FILE"
-        )));
+    if let Some(noun) = args.words.first().filter(|word| *word != "cluster") {
+        return Err(Refusal::Usage(format!("`{noun}` cannot be created; only a `cluster` can: create cluster -f FILE")));
+    }
+    if args.file.is_none() && args.apply.plan.is_none() {
+        return Box::pin(super::create::run(session, args)).await;
+    }
+    if args.flags != Default::default() || !args.set.edits().is_empty() {
+        return Err(Refusal::Usage("flags write a new spec, and do not go with --file or --plan; edit that file instead".into()));
     }
     if let Some(plan) = &args.apply.plan {
         let request = saved::request(session, plan, Command::Create, None, args.file.as_deref()).await?;
@@ -37,7 +41,9 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     }
     let file = args.file.unwrap_or_default();
     let command = format!("kubewright create cluster -f {}", word(file.display()));
-    let spec = Some(session.spec(&file)?);
+    let spec = session.spec(&file)?;
+    session.refuse_other(&spec, session.typed.name.as_deref())?;
+    let spec = Some(spec);
     // `KUBEWRIGHT_CLUSTER` names the cluster that other commands mean; a new one is named by its spec.
     run(session, UpdateRequest { spec, create: true, ..UpdateRequest::default() }, args.apply, &command).await
 }

@@ -3,6 +3,7 @@
 pub mod bundle;
 pub mod certs;
 pub mod change;
+mod create;
 pub mod delete;
 pub mod dump;
 pub mod edit;
@@ -10,6 +11,7 @@ pub mod etcd;
 pub mod export;
 pub mod get;
 pub mod history;
+pub mod import;
 mod interrupt;
 pub mod lock;
 pub mod power;

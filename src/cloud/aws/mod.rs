@@ -7,6 +7,7 @@ use aws_sdk_ec2::config::retry::RetryConfig;
 
 mod balancer;
 mod catalogue;
+pub mod checkip;
 pub mod classify;
 pub mod connect;
 mod dns;

@@ -1,0 +1,132 @@
+//! `create cluster NAME` with flags: they become a spec, and that is planned and applied as any other.
+
+use std::path::{Path, PathBuf};
+
+use crate::cli::args::{ApplyArgs, CreateArgs, Dns, Output, SpecFlags};
+use crate::cli::command::change;
+use crate::cli::output_file::OutputFile;
+use crate::cli::session::{Refusal, Session};
+use crate::cli::ssh_key::{self, GENERATED, Key};
+use crate::cli::starter::{self, Found};
+use crate::diagnostic::Diagnostic;
+use crate::operation::{UpdateRequest, discover, prepare_update};
+use crate::report::exit;
+use crate::run::Env;
+use crate::shell::word;
+use crate::spec::{assign, place};
+use crate::store::Location;
+
+pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
+    let usage = || Refusal::Usage("name a spec with -f FILE, or a new cluster:  create cluster NAME --zones ZONE".into());
+    let name = session
+        .typed
+        .name
+        .clone()
+        .or_else(|| session.cluster(None).filter(|_| args.flags != SpecFlags::default()))
+        .ok_or_else(usage)?;
+    starter::check(&args.flags).map_err(Refusal::Usage)?;
+    if args.apply.plan_out.is_some() {
+        return Err(Refusal::Usage("--plan-out needs a spec file; --dry-run prints one".into()));
+    }
+    let env = session.env().await?;
+    let scratch =
+        tempfile::tempdir().map_err(|error| Diagnostic::new(format!("no temporary directory can be created: {error}")))?;
+    let key = key(session, &args, scratch.path()).await?;
+    let draft =
+        starter::draft(&name, &args.flags, find(session, &env, &name, &args.flags, key).await?).map_err(Refusal::Usage)?;
+    let (bytes, _) = assign(draft.text().as_bytes(), &args.set.edits()).map_err(Refusal::Usage)?;
+    let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
+    if args.flags.dry_run {
+        match session.global.output {
+            Output::Json => session.show(&serde_json::json!({ "cluster": name, "spec": text }), || session.ui.page())?,
+            _ => session.ui.data(&text),
+        }
+        session.next("Save this TOML to a file. Then:", "kubewright create cluster -f FILE", None);
+        return Ok(exit::DONE);
+    }
+    let request = UpdateRequest { spec: Some(session.new_spec(&path, bytes)?), create: true, ..UpdateRequest::default() };
+    // A spec that is refused is not written, so that the same command can be typed again with other flags.
+    let applies = args.apply.yes && prepare_update(&env, &request).await?.plan.errors.is_empty();
+    if applies {
+        write(&session.outside.directory().join(&path), &text)?;
+        session.say(&format!("The spec is in {}. Keep it: it describes the cluster from now on.", path.display()));
+    } else if !args.apply.yes {
+        session.say(&format!("--yes writes the spec to {}; --dry-run prints it.", path.display()));
+    }
+    change::run(session, request, ApplyArgs { yes: applies, ..args.apply }, &format!("kubewright {}", session.command)).await
+}
+
+async fn key(session: &Session<'_>, args: &CreateArgs, scratch: &Path) -> Result<Key, Refusal> {
+    if let Some(given) = args.flags.ssh_public_key.clone() {
+        return Ok(Key::beside(session, given));
+    }
+    if let Some(found) = Key::found(session) {
+        session.say(&format!("SSH key: {}", found.public));
+        return Ok(found);
+    }
+    session.say(&format!("SSH key: you have none, so --yes generates {GENERATED}, without a passphrase."));
+    let for_plan = scratch.join("key").display().to_string();
+    let typed = if args.apply.yes || args.flags.dry_run { GENERATED } else { &for_plan };
+    if !args.flags.dry_run {
+        let path = place(typed, scratch, session.outside.home().as_deref());
+        ssh_key::generate(
+            &path.ok_or_else(|| Diagnostic::new("no home directory is known").next("name a key with --ssh-public-key"))?,
+        )
+        .await?;
+    }
+    Ok(Key::of(typed))
+}
+
+/// Whatever is found is shown.
+async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, key: Key) -> Result<Found, Refusal> {
+    let mut zones = if flags.zones.is_empty() { flags.control_plane_zones.clone() } else { flags.zones.clone() };
+    if zones.is_empty() {
+        zones = discover::zones(env, if flags.control_plane_count > Some(1) { 3 } else { 1 }).await?;
+        session.say(&format!("Zones: {}", zones.join(", ")));
+    }
+    let region = zones.first().map_or("", |zone| starter::region(zone));
+    let mut dns_zone =
+        flags.dns_zone.as_ref().map(|zone| zone.trim_end_matches('.').to_owned()).filter(|_| flags.dns != Some(Dns::None));
+    if dns_zone.is_none() && flags.dns != Some(Dns::None) && !name.ends_with(".k8s.local") && name.contains('.') {
+        dns_zone = discover::hosted_zone(env, region, name, flags.dns == Some(Dns::Private)).await?;
+        session.say(&format!(
+            "Hosted zone: {}",
+            dns_zone.as_deref().unwrap_or("none fits the name, so the cluster has no DNS records")
+        ));
+    }
+    let vpc = match &flags.network_id {
+        Some(id) => Some(discover::vpc(env, region, id, flags.subnets.is_empty()).await?),
+        None => None,
+    };
+    if let Some((_, Some(free))) = vpc {
+        session.say(&format!("New subnets: in {free}"));
+    }
+    let mut access = flags.admin_access.clone();
+    if access.is_empty() {
+        let address = session.outside.public_address().await.map_err(|why| {
+            Diagnostic::new("the public address of this machine is unknown")
+                .row("why", why)
+                .next("name your network with --admin-access CIDR")
+        })?;
+        session.say(&format!(
+            "Access: from {address}, the public address of this machine. Behind a proxy or a VPN, use --admin-access."
+        ));
+        access.push(format!("{address}/32"));
+    }
+    Ok(Found { zones, dns_zone, access, vpc, key, state_is_bucket: matches!(session.global.state, Location::S3 { .. }) })
+}
+
+/// An existing file may hold the user's edits.
+fn write(path: &Path, text: &str) -> Result<(), Diagnostic> {
+    let shown = path.file_name().unwrap_or_default().display();
+    match std::fs::read(path) {
+        Ok(there) if there == text.as_bytes() => Ok(()),
+        Ok(_) => Err(Diagnostic::new(format!("{shown} exists and says something else; nothing was changed"))
+            .next(format!("move it away, or use it:  kubewright create cluster -f {}", word(&shown)))),
+        Err(_) => OutputFile::reserve(path, 0o644).and_then(|file| file.write(text)).map_err(|error| {
+            let diagnostic =
+                Diagnostic::new(format!("{shown} cannot be written; nothing was changed")).row("why", error.to_string());
+            diagnostic.next("cd to a directory that you may write to, then run the same command again")
+        }),
+    }
+}

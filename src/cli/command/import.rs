@@ -1,0 +1,67 @@
+//! `import kops`.
+
+use crate::cli::args::{ImportCommand, Output};
+use crate::cli::session::{Refusal, Session};
+use crate::cli::spec_files;
+use crate::cli::ssh_key::Key;
+use crate::cli::text::{Ink, Page, ink};
+use crate::kops::{self, Kind, Note, Options};
+use crate::report::exit;
+use crate::store::Location;
+
+/// Lines that are named for one field; the rest is counted.
+const LINES: usize = 3;
+
+pub fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal> {
+    let ImportCommand::Kops { files } = command;
+    let read =
+        files.iter().map(|path| Ok((path.display().to_string(), String::from_utf8_lossy(&spec_files::read(path)?).into_owned())));
+    let files = read.collect::<Result<Vec<_>, _>>().map_err(Refusal::Spec)?;
+    let Key { public, private } = Key::found(session).unwrap_or_else(|| Key::of("~/.ssh/id_ed25519"));
+    let options = Options {
+        public_key: public,
+        private_key: private,
+        state_is_bucket: matches!(session.global.state, Location::S3 { .. }),
+    };
+    let imported = match kops::import(&files, &options) {
+        Ok(imported) => imported,
+        Err(refusal) => {
+            session.complain(&refusal.into());
+            return Ok(exit::BAD_SPEC);
+        }
+    };
+    if matches!(session.global.output, Output::Json | Output::Yaml) {
+        return session.show(&imported, || session.ui.page()).map(|()| exit::DONE);
+    }
+    session.ui.data(&imported.spec);
+    session.ui.status(&page(session, &imported.notes));
+    session.next("Save the spec to a file. Then:", "kubewright create cluster -f FILE", None);
+    Ok(exit::DONE)
+}
+
+/// A field that many groups have is explained once.
+fn page(session: &Session<'_>, notes: &[Note]) -> Page {
+    let mut alike = indexmap::IndexMap::<_, Vec<String>>::new();
+    for note in notes {
+        let place =
+            note.line.map(|line| note.file.as_ref().map_or_else(|| format!("line {line}"), |file| format!("{file}:{line}")));
+        alike.entry((note.kind, &note.field, &note.text)).or_default().extend(place);
+    }
+    let (mut page, mut last) = (session.ui.page(), None);
+    for ((kind, field, text), mut places) in alike {
+        if last.replace(kind) != Some(kind) {
+            page.line(vec![match kind {
+                Kind::Invalid => ink(Ink::Bad, "To change before the spec loads:"),
+                Kind::Missing => ink(Ink::Warn, "Missing in kubewright:"),
+                Kind::Differs => ink(Ink::Strong, "Different in kubewright:"),
+            }]);
+        }
+        if places.len() > LINES && session.global.verbose == 0 {
+            let rest = places.split_off(LINES).len();
+            places.push(format!("{rest} more that -v lists"));
+        }
+        let places = if places.is_empty() { String::new() } else { format!(" ({})", places.join(", ")) };
+        page.flow(2, 4, vec![ink(Ink::Strong, field), format!("{places}: {text}").into()]);
+    }
+    page
+}

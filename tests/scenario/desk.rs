@@ -1,0 +1,97 @@
+//! A world whose user also has a working directory, variables, a public address and prices.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use async_trait::async_trait;
+use kubewright::cli::outside::Outside;
+use kubewright::cli::ui::Streams;
+use kubewright::clock::Clock;
+use kubewright::cost::Item;
+use kubewright::run::{Env, OperationError};
+use kubewright::store::Location;
+
+use crate::world::{Ran, World};
+
+pub struct Desk {
+    pub world: World,
+    pub variables: BTreeMap<&'static str, &'static str>,
+    pub address: Option<Ipv4Addr>,
+    pub may_read_prices: bool,
+    /// How often prices were asked for.
+    pub price_calls: AtomicUsize,
+}
+
+impl Desk {
+    pub fn new() -> Self {
+        let variables = [("SSH_AUTH_SOCK", "agent")].into();
+        Self {
+            world: World::new(),
+            variables,
+            address: "198.51.100.7".parse().ok(),
+            may_read_prices: true,
+            price_calls: 0.into(),
+        }
+    }
+
+    /// Words are separated by spaces.
+    pub async fn run(&self, line: &str) -> Ran {
+        let ((streams, captured), args) = (Streams::captured(), Vec::from_iter(line.split(' ')));
+        let code = Box::pin(kubewright::cli::run(&args, streams, self)).await;
+        Ran { command: line.into(), code, out: captured.out.text(), err: captured.err.text() }
+    }
+
+    pub fn file(&self, name: &str) -> Option<String> {
+        std::fs::read_to_string(self.directory().join(name)).ok()
+    }
+}
+
+#[async_trait]
+impl Outside for Desk {
+    async fn env(&self, state: &Location, command: &str) -> Result<Env, OperationError> {
+        self.world.env(state, command).await
+    }
+
+    fn clock(&self) -> Arc<dyn Clock> {
+        self.world.clock()
+    }
+
+    fn home(&self) -> Option<PathBuf> {
+        self.world.home()
+    }
+
+    fn directory(&self) -> PathBuf {
+        self.world.home.path().to_owned()
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        self.variables.get(name).map(ToString::to_string)
+    }
+
+    async fn public_address(&self) -> Result<Ipv4Addr, String> {
+        self.address.ok_or("no answer".into())
+    }
+
+    /// Those of us-east-1.
+    async fn prices(&self, _: &str, items: &[Item]) -> Vec<Option<f64>> {
+        self.price_calls.fetch_add(1, Ordering::Relaxed);
+        let price = |item: &Item| match item.to_string().as_str() {
+            "t3.micro" => Some(0.0104),
+            "t3.medium" => Some(0.0416),
+            "t3.large" => Some(0.0832),
+            "gp3 volumes" => Some(0.08),
+            "public addresses" => Some(0.005),
+            "NAT gateways" => Some(0.045),
+            "load balancers" => Some(0.0225),
+            _ => None,
+        };
+        items.iter().map(|item| price(item).filter(|_| self.may_read_prices)).collect()
+    }
+
+    async fn interrupted(&self) {
+        self.world.interrupted().await;
+    }
+}
