@@ -24,6 +24,7 @@ pub mod cli;
 pub mod clock;
 pub mod cloud;
 pub mod cluster;
+pub mod cost;
 pub mod desired;
 pub mod diagnostic;
 pub mod digest;

@@ -15,6 +15,7 @@ pub fn environment(lab: &Lab) -> Vec<(&'static str, String)> {
     let path = std::env::var("PATH").unwrap_or_default();
     vec![
         ("AWS_ENDPOINT_URL", format!("http://{PROXY}")),
+        ("KUBEWRIGHT_CHECKIP_URL", format!("http://{PROXY}{}", crate::proxy::outside::CHECKIP)),
         ("AWS_ACCESS_KEY_ID", "AKIAIOSFODNN7EXAMPLE".into()),
         ("AWS_SECRET_ACCESS_KEY", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY".into()),
         ("AWS_REGION", REGION.into()),

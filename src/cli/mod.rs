@@ -7,6 +7,7 @@ pub mod advice;
 mod advice_tests;
 pub mod args;
 pub mod command;
+mod estimate;
 pub mod kubeconfig;
 mod output_file;
 pub mod outside;

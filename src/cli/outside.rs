@@ -13,6 +13,7 @@ use crate::clock::{Clock, Ids, RandomIds, SystemClock};
 use crate::cloud::aws::objects::{Patience, S3Objects};
 use crate::cloud::aws::{AwsCloud, checkip, connect};
 use crate::cloud::{Cloud, CloudError};
+use crate::cost::Item;
 use crate::run::{CloudConsoles, Env, Here, LockOptions, OperationError, SystemResolver};
 use crate::store::{FileObjects, Location, Objects};
 
@@ -33,6 +34,10 @@ pub trait Outside: Send + Sync {
     /// The address from which this machine reaches the internet.
     async fn public_address(&self) -> Result<Ipv4Addr, String> {
         Err("nothing reports it".into())
+    }
+    /// List prices in USD, in the order of the items.
+    async fn prices(&self, _region: &str, items: &[Item]) -> Vec<Option<f64>> {
+        vec![None; items.len()]
     }
     /// Lets a person edit a file; returns when the editor has ended. It is that of kubectl or git, read as git reads it: a command of the
     /// shell, which gets the file as its last word.
@@ -126,6 +131,13 @@ impl Outside for Process {
             (None, None) => checkip::URL.into(),
         };
         checkip::public_address(&url).await
+    }
+
+    async fn prices(&self, region: &str, items: &[Item]) -> Vec<Option<f64>> {
+        match connect(Some(region)).await {
+            Ok(connection) => crate::cloud::aws::prices::prices(&connection, items).await,
+            Err(_) => vec![None; items.len()],
+        }
     }
 
     fn variable(&self, name: &str) -> Option<String> {

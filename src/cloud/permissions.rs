@@ -6,12 +6,16 @@ use super::calls::{self, CALLS, Grant, Part};
 use crate::desired::roles::{PATH, allow, document};
 use crate::desired::tags;
 
+/// For the cost below a plan. It is no call to the account, so [`CALLS`] does not list it.
+pub const PRICES: &str = "pricing:GetProducts";
+
 /// The least that kubewright needs: one hosted zone, one state bucket (`None`: the state is in a folder), and EC2 objects that
 /// carry [`tags::CLUSTER_UID`]. A group with an instance profile needs `iam:PassRole` for that profile's role besides; which
 /// role that is, only the user knows.
 pub fn iam_policy(bucket: Option<&str>, hosted_zone: &str) -> Value {
     let requested = json!({ "Null": { format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false" } });
     let mut statements = vec![allow("Everywhere", names(|grant| matches!(grant, Grant::Everywhere(_))), json!("*"), None)];
+    statements.push(allow("Prices", vec![PRICES.into()], json!("*"), None));
     let mut creating = Vec::new();
     for call in CALLS {
         let Grant::Creates { made, from } = call.grant else { continue };
@@ -133,7 +137,7 @@ mod tests {
             let sid = statement["Sid"].as_str().unwrap();
             assert!(sids.insert(sid) && sid.chars().all(|c| c.is_ascii_alphanumeric()), "{sid}");
             let unlimited = statement["Resource"] == "*" && statement.get("Condition").is_none();
-            for action in statement["Action"].as_array().unwrap() {
+            for action in statement["Action"].as_array().unwrap().iter().filter(|action| *action != PRICES) {
                 let action = action.as_str().unwrap().to_owned();
                 let call = CALLS.iter().find(|call| call.name() == action).unwrap();
                 assert!(!unlimited || matches!(call.grant, Grant::Everywhere(_)), "{action} has no limit");

@@ -11,6 +11,7 @@ mod by_hand;
 mod cases;
 mod codes;
 mod colleague;
+mod cost;
 mod damage;
 mod dead;
 mod desk;

@@ -6,6 +6,7 @@ pub mod errors;
 pub mod faults;
 pub mod log;
 pub mod name;
+pub mod outside;
 mod peer;
 mod tokens;
 
@@ -94,6 +95,9 @@ async fn handle(hub: &Arc<Hub>, peer: SocketAddr, request: Request<Incoming>) ->
     let start = Instant::now();
     let (parts, body) = request.into_parts();
     let body = body.collect().await.map_err(|_| Cut)?.to_bytes();
+    if let Some(answer) = outside::answer(&parts, &body) {
+        return Ok(answer);
+    }
     let name = name::name(&parts, &body);
     let mut call = Call { seq: hub.proxy.log.number(), ..Call::new(&name) };
     let fault = hub.proxy.faults.hit(&name);

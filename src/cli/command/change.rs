@@ -10,6 +10,7 @@ use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
 use crate::cli::command::{rolling, saved, set};
+use crate::cli::estimate::estimate;
 use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
@@ -133,9 +134,12 @@ async fn dry_run(
             session.ui.result(&page(session, &prepared));
             // After the plan, which waits for no machine.
             let mut below = Page::new(session.ui.width());
-            available_updates(env, &prepared)
-                .await
-                .iter()
+            let changes = !plan.is_empty() || prepared.new_revision;
+            let cost = estimate(session, &prepared.cluster, prepared.applied(), changes && plan.errors.is_empty());
+            let (cost, updates) = futures::join!(cost, available_updates(env, &prepared));
+            cost.iter()
+                .filter(|_| plan.errors.is_empty())
+                .chain(&updates)
                 .for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
             session.ui.result(&below);
         }

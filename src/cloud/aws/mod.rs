@@ -18,6 +18,7 @@ mod machines;
 mod network;
 pub mod objects;
 mod pages;
+pub mod prices;
 mod publishers;
 mod roles;
 mod routing;

@@ -63,6 +63,11 @@ pub struct Prepared {
 }
 
 impl Prepared {
+    /// The spec that was last applied to its end.
+    pub fn applied(&self) -> Option<&Cluster> {
+        self.state.applied_model.as_ref()
+    }
+
     /// The plan as a document: what is printed as JSON, saved, and compared.
     pub fn document(&self) -> Result<Document, OperationError> {
         let plan = self.without_uid.as_ref().unwrap_or(&self.plan);

@@ -1,0 +1,43 @@
+//! Stand-ins for two services that moto lacks: checkip.amazonaws.com, and the Price List Query API with a few prices of us-east-1.
+//!
+//! They are not calls to the account, so they are neither logged nor given faults.
+
+use hyper::StatusCode;
+use hyper::http::request::Parts;
+use serde_json::{Value, json};
+
+use crate::http::{self, Answer};
+use crate::hub::OPERATOR;
+
+pub const CHECKIP: &str = "/-/checkip";
+
+/// Service, a filter that the product needs, usage type, USD.
+const PRICES: [(&str, &str, &str, &str); 9] = [
+    ("AmazonEC2", "t3.micro", "BoxUsage:t3.micro", "0.0104"),
+    ("AmazonEC2", "t3.small", "BoxUsage:t3.small", "0.0208"),
+    ("AmazonEC2", "t3.medium", "BoxUsage:t3.medium", "0.0416"),
+    ("AmazonEC2", "t3.large", "BoxUsage:t3.large", "0.0832"),
+    ("AmazonEC2", "t3.xlarge", "BoxUsage:t3.xlarge", "0.1664"),
+    ("AmazonEC2", "gp3", "EBS:VolumeUsage.gp3", "0.08"),
+    ("AmazonEC2", "NAT Gateway", "NatGateway-Hours", "0.045"),
+    ("AmazonVPC", "us-east-1", "USE1-PublicIPv4:InUseAddress", "0.005"),
+    ("AWSELB", "Load Balancer-Network", "LoadBalancerUsage", "0.0225"),
+];
+
+pub fn answer(parts: &Parts, body: &[u8]) -> Option<Answer> {
+    if parts.uri.path() == CHECKIP {
+        return Some(http::answer(StatusCode::OK, "text/plain", format!("{OPERATOR}\n")));
+    }
+    parts.headers.get("x-amz-target").filter(|target| *target == "AWSPriceListService.GetProducts")?;
+    let asked: Value = serde_json::from_slice(body).ok()?;
+    let has =
+        |value: &str| asked["Filters"].as_array().is_some_and(|filters| filters.iter().any(|filter| filter["Value"] == value));
+    let fitting =
+        PRICES.iter().filter(|(service, filter, ..)| asked["ServiceCode"] == *service && has(filter) && has("us-east-1"));
+    let products = fitting.map(|(.., usage, usd)| {
+        let terms = json!({"OnDemand": {"SKU.TERM": {"priceDimensions": {"SKU.TERM.RATE": {"pricePerUnit": {"USD": usd}}}}}});
+        json!({"product": {"attributes": {"usagetype": usage}}, "terms": terms}).to_string()
+    });
+    let list = json!({"FormatVersion": "aws_v1", "PriceList": products.collect::<Vec<_>>()});
+    Some(http::answer(StatusCode::OK, "application/x-amz-json-1.1", list.to_string()))
+}

@@ -1,0 +1,68 @@
+//! The monthly cost below a plan, from prices that are cached in the user's cache directory.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::cli::output_file::OutputFile;
+use crate::cli::session::Session;
+use crate::cluster::Cluster;
+use crate::cost::{Item, monthly, usage};
+
+/// How long a price is used, and how long a missing one is not asked for again.
+const KNOWN: SignedDuration = SignedDuration::from_hours(30 * 24);
+const UNKNOWN: SignedDuration = SignedDuration::from_hours(1);
+
+#[derive(Serialize, Deserialize)]
+struct Cached {
+    usd: Option<f64>,
+    at: Timestamp,
+}
+
+/// `before`: the applied spec. Without `may_ask`, only the cache is read. `None`: no price is known.
+pub async fn estimate(session: &Session<'_>, cluster: &Cluster, before: Option<&Cluster>, may_ask: bool) -> Option<String> {
+    let (now, before) = (usage(cluster), before.map(usage));
+    let mut items: Vec<Item> = now.keys().chain(before.iter().flat_map(BTreeMap::keys)).cloned().collect();
+    items.sort();
+    items.dedup();
+    let prices = prices(session, cluster.region(), items, may_ask).await;
+    let total = match monthly(&now, &prices) {
+        _ if prices.is_empty() => return None,
+        Ok(total) => total,
+        Err(unknown) => {
+            let unknown: Vec<String> = unknown.iter().map(ToString::to_string).collect();
+            return may_ask.then(|| format!("Cost: unknown; there is no price for {}.", unknown.join(", ")));
+        }
+    };
+    let change = before.and_then(|before| monthly(&before, &prices).ok()).map(|before| total.round() - before.round());
+    let change = change.filter(|change| change.abs() >= 1.0).map(|change| format!(" ({change:+.0})")).unwrap_or_default();
+    Some(format!("Cost: about {:.0} USD a month{change}, at list prices and without traffic.", total.round()))
+}
+
+async fn prices(session: &Session<'_>, region: &str, items: Vec<Item>, may_ask: bool) -> BTreeMap<Item, f64> {
+    let now = session.outside.clock().now();
+    let file =
+        cache_directory(session).filter(|_| !items.is_empty()).map(|directory| directory.join(format!("prices-{region}.json")));
+    let read = file.as_ref().and_then(|file| serde_json::from_slice(&std::fs::read(file).ok()?).ok());
+    let mut cache: BTreeMap<String, Cached> = read.unwrap_or_default();
+    let is_fresh = |cached: &Cached| now.duration_since(cached.at).abs() < if cached.usd.is_some() { KNOWN } else { UNKNOWN };
+    let stale: Vec<Item> = items.iter().filter(|item| !cache.get(&item.to_string()).is_some_and(is_fresh)).cloned().collect();
+    if may_ask && !stale.is_empty() {
+        let answers = session.outside.prices(region, &stale).await;
+        cache.extend(stale.iter().zip(answers).map(|(item, usd)| (item.to_string(), Cached { usd, at: now })));
+        // A cache that cannot be written only costs the calls again.
+        let write = |file: &PathBuf| {
+            std::fs::create_dir_all(file.parent()?).ok()?;
+            OutputFile::reserve(file, 0o644).ok()?.write(&serde_json::to_string(&cache).ok()?).ok()
+        };
+        file.as_ref().filter(|_| cache.values().any(|cached| cached.usd.is_some())).and_then(write);
+    }
+    items.into_iter().filter_map(|item| cache.get(&item.to_string())?.usd.map(|usd| (item, usd))).collect()
+}
+
+fn cache_directory(session: &Session<'_>) -> Option<PathBuf> {
+    let base = session.outside.variable("XDG_CACHE_HOME").map(PathBuf::from).filter(|base| base.is_absolute());
+    Some(base.or_else(|| Some(session.outside.home()?.join(".cache")))?.join("kubewright"))
+}
