@@ -12,6 +12,7 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
+pub use export::{CredentialArgs, ExportCommand, HolderArgs, ImportCommand, KubeconfigArgs, TerraformArgs};
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
@@ -23,6 +24,7 @@ mod certs;
 mod change;
 mod edit;
 mod etcd;
+mod export;
 mod flags;
 mod machines;
 mod own;
@@ -128,7 +130,7 @@ pub enum Command {
     Logs(LogsArgs),
     Proxy(ProxyArgs),
     Dump(DumpArgs),
-    /// Export a kubeconfig
+    /// Export a kubeconfig, or the network as a Terraform module
     #[command(
         subcommand,
         arg_required_else_help = true,
@@ -172,10 +174,16 @@ pub enum Command {
         of: SchemaOf,
     },
     /// Print a shell completion script
+    ///
+    /// In bash, zsh and fish it also completes names of clusters, instance groups and machines, from the state store.
     #[command(after_help = "Example:\n  kubewright completion bash > /etc/bash_completion.d/kubewright")]
     Completion {
         /// The shell to print it for
         shell: clap_complete::Shell,
+        #[arg(long, hide = true)]
+        names: bool,
+        #[arg(last = true, hide = true)]
+        words: Vec<String>,
     },
     /// Print the version
     #[command(after_help = "Example:\n  kubewright version -o json")]
@@ -271,49 +279,6 @@ pub struct ValidateArgs {
     /// Start a pod on each node, and test that the pods reach each other
     #[arg(long)]
     pub network: bool,
-}
-
-#[derive(Debug, Subcommand)]
-pub enum ImportCommand {
-    /// Print a spec from kops's YAML
-    ///
-    /// Each field that is missing or works otherwise is named on stderr with its line. It reads neither AWS nor the state store.
-    #[command(after_help = "Example:\n  kubewright import kops cluster.yaml groups.yaml > cluster.toml")]
-    Kops {
-        /// Files with one Cluster and its InstanceGroups, as `kops get -o yaml` prints them
-        #[arg(value_name = "FILE", required = true)]
-        files: Vec<PathBuf>,
-    },
-}
-
-#[derive(Debug, Subcommand)]
-pub enum ExportCommand {
-    Kubeconfig(KubeconfigArgs),
-}
-
-/// Write credentials for a cluster to a kubeconfig
-///
-/// Replaces the cluster's own entries and keeps all others. The file gets mode 0600. The default is the file in KUBECONFIG, or
-/// ~/.kube/config.
-#[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  kubewright export kubeconfig demo.k8s.example.com && kubectl get nodes\n  \
-                  kubewright export kubeconfig --user alice --group developers --valid 12h --kubeconfig alice.yaml")]
-pub struct KubeconfigArgs {
-    /// Name of the cluster
-    #[arg(value_name = "NAME")]
-    pub cluster: Option<String>,
-    /// The file to merge into
-    #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
-    /// Issue credentials for this user instead of an administrator; grant rights with RoleBindings
-    #[arg(long, value_name = "USER")]
-    pub user: Option<String>,
-    /// The group of that user
-    #[arg(long, value_name = "GROUP", requires = "user")]
-    pub group: Option<String>,
-    /// How long the certificate is valid; it cannot be revoked. The default is 7 days
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    pub valid: Option<Duration>,
 }
 
 /// Write each node's configuration files to a directory, and change nothing else

@@ -5,11 +5,14 @@ use std::path::{Path, PathBuf};
 use serde_json::{Map, Value, json};
 
 use super::output_file::OutputFile;
+use crate::secret::Secret;
 
 /// Lists of named entries, with the field that holds what an entry says.
 const LISTS: [(&str, &str); 3] = [("clusters", "cluster"), ("users", "user"), ("contexts", "context")];
 /// Other ways to trust a server, and to log in: kubectl would refuse them beside ours, or take them instead.
-const RIVALS: [&str; 10] = [
+const RIVALS: [&str; 12] = [
+    "client-certificate-data",
+    "client-key-data",
     "certificate-authority",
     "insecure-skip-tls-verify",
     "client-certificate",
@@ -72,6 +75,13 @@ pub fn merge(existing: &str, new: &str) -> Result<String, String> {
         merged.insert("current-context".into(), current.clone());
     }
     serde_saphyr::to_string(&Value::Object(merged)).map_err(|error| error.to_string())
+}
+
+/// The same kubeconfig, whose user runs a credential plugin instead of holding a certificate.
+pub fn with_plugin(config: &Secret, exec: Value) -> Result<Secret, String> {
+    let mut config = Value::Object(object(config.expose())?);
+    *config.pointer_mut("/users/0/user").ok_or("the kubeconfig has no user")? = json!({"exec": exec});
+    serde_saphyr::to_string(&config).map(Secret::new).map_err(|error| error.to_string())
 }
 
 /// Gives an entry what a new one of its name says.

@@ -107,7 +107,7 @@ impl Parsed {
 
     /// Whether the command is answered from the program alone, without a runtime: its threads take longer to start than the answer.
     pub fn needs_no_world(&self) -> bool {
-        matches!(self.cli.command, Command::Schema { .. } | Command::Completion { .. } | Command::Version)
+        matches!(self.cli.command, Command::Schema { .. } | Command::Completion { names: false, .. } | Command::Version)
     }
 
     /// Runs the command and returns the exit code.
@@ -180,7 +180,8 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Import(command) => command::import::run(session, command),
         Command::Bundle(command) => command::bundle::run(session, command),
         Command::Schema { of } => command::version::schema(session, of),
-        Command::Completion { shell } => command::version::completion(session, shell),
+        Command::Completion { names: true, words, .. } => Box::pin(command::completion::names(session, &words)).await,
+        Command::Completion { shell, .. } => command::completion::script(session, shell),
         Command::Version => command::version::version(session),
     }
 }

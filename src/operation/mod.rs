@@ -38,7 +38,10 @@ pub use etcd::{
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use planning::{Prepared, available_updates};
 pub use power::{Switched, apply_power, prepare_power};
-pub use read::{ADMIN_VALIDITY, Access, ClusterSummary, InstanceRow, Registered, clusters, instances, kubeconfig, registered};
+pub use read::{
+    ADMIN_VALIDITY, Access, ClusterSummary, Credential, InstanceRow, Registered, clusters, credential, instances, kubeconfig,
+    registered,
+};
 pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 pub use render::render_files;
 pub use request::UpdateRequest;

@@ -170,6 +170,7 @@ pub async fn registered(env: &Env, name: Option<&str>, revision: Option<u32>) ->
 /// A way into a cluster.
 pub struct Access {
     pub cluster: String,
+    pub uid: String,
     pub kubeconfig: Secret,
     /// The last moment at which its certificate is valid.
     pub until: Timestamp,
@@ -201,13 +202,40 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     };
     let server = pki::Server { name: &api, port, address: instead.as_ref().map(|(_, address)| address.as_str()) };
     let now = env.clock.now();
-    let failed = |error: String| OperationError::Failed(format!("the client certificate: {error}"));
-    let (until, last) = (now.checked_add(holder.validity).unwrap_or(Timestamp::MAX), pki::expiry(&keys.ca_cert).map_err(failed)?);
+    let until = valid_until(&keys, now, holder)?;
+    let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(unsigned)?;
+    Ok(Access { uid: held.state.uid.clone(), has_zone: model.has_zone(), cluster: name, kubeconfig, until, instead })
+}
+
+/// A client certificate, its key, and the last moment at which it is valid.
+pub struct Credential {
+    pub certificate: String,
+    pub key: Secret,
+    pub until: Timestamp,
+}
+
+/// Reads only the store's keys, and takes no lock.
+pub async fn credential(env: &Env, name: Option<&str>, holder: &Holder) -> Result<Credential, OperationError> {
+    let name = env.name(name).await?;
+    let Some(keys) = stored_pki(&env.store(&name)?).await? else {
+        return Err(env.held(&name).await.err().unwrap_or(OperationError::NoKeys { cluster: name }));
+    };
+    let now = env.clock.now();
+    let (until, (certificate, key)) = (valid_until(&keys, now, holder)?, pki::client_pair(&keys, now, holder).map_err(unsigned)?);
+    Ok(Credential { certificate, key, until })
+}
+
+fn valid_until(keys: &Pki, now: Timestamp, holder: &Holder) -> Result<Timestamp, OperationError> {
+    let (until, last) =
+        (now.checked_add(holder.validity).unwrap_or(Timestamp::MAX), pki::expiry(&keys.ca_cert).map_err(unsigned)?);
     if until > last {
-        return Err(failed(format!("the CA that signs it is valid until {}, and it cannot outlive that", last.strftime("%F"))));
+        return Err(unsigned(format!("the CA that signs it is valid until {}, and it cannot outlive that", last.strftime("%F"))));
     }
-    let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(failed)?;
-    Ok(Access { has_zone: model.has_zone(), cluster: name, kubeconfig, until, instead })
+    Ok(until)
+}
+
+fn unsigned(why: String) -> OperationError {
+    OperationError::Failed(format!("the client certificate: {why}"))
 }
 
 /// The load balancer, or else a control-plane node that runs: its public address changes when it is stopped.

@@ -30,6 +30,7 @@ pub mod steps;
 pub(crate) mod system;
 mod task;
 pub(crate) mod template;
+pub mod terraform;
 mod timers;
 pub mod upgrade;
 mod user_data;

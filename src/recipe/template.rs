@@ -1,6 +1,7 @@
 //! Templates, escaped by file type: what a value becomes depends on where it lands, never on who wrote the template.
 //!
 //! `*.yaml.j2` and `*.toml.j2`: JSON (a JSON string is a YAML and a TOML string). `*.sh.j2`: one quoted shell word.
+//! `*.tf.j2`: JSON without what HCL would interpolate.
 //! Anything else is refused, as is an undefined value. Pure: the templates are part of the program.
 
 use std::fmt::Write as _;
@@ -43,6 +44,7 @@ embedded!(
     "containerd/v2.toml.j2",
     "containerd/v3.toml.j2",
     "ecr-credentials.sh.j2",
+    "network.tf.j2",
     "kubeadm/cluster.yaml.j2",
     "kubeadm/fields.yaml.j2",
     "kubeadm/init.yaml.j2",
@@ -226,6 +228,7 @@ fn kind_of(name: &str) -> &'static str {
     match name.strip_suffix(".j2").and_then(|name| name.rsplit_once('.')) {
         Some((_, "yaml" | "toml")) => "json",
         Some((_, "sh")) => "sh",
+        Some((_, "tf")) => "hcl",
         _ => "refused",
     }
 }
@@ -239,9 +242,10 @@ fn write_escaped(out: &mut Output<'_>, state: &mut State<'_, '_>, value: &Value)
         return out.write_str(&value.to_string()).map_err(Into::into);
     }
     match state.auto_escape() {
-        AutoEscape::Custom(kind) if kind == "json" => {
+        AutoEscape::Custom(kind) if kind == "json" || kind == "hcl" => {
             let json =
                 serde_json::to_string(value).map_err(|error| Error::new(ErrorKind::BadSerialization, error.to_string()))?;
+            let json = if kind == "hcl" { json.replace("${", "$${").replace("%{", "%%{") } else { json };
             out.write_str(&ascii_json(&json)).map_err(Into::into)
         }
         AutoEscape::Custom(kind) if kind == "sh" => match value.kind() {

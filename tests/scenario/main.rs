@@ -33,6 +33,7 @@ mod output;
 mod paste;
 mod person;
 mod plans;
+mod plugin;
 mod power;
 mod racks;
 mod rejoin;

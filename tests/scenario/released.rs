@@ -217,6 +217,9 @@ fn every_command_is_among_those_that_are_tried() {
     // It reads neither a store nor an account.
     all.remove("bundle create");
     all.remove("import kops");
+    all.remove("export terraform");
+    // It prints a key; `plugin` tries it on these clusters.
+    all.remove("export credential");
     // Their exit codes depend on the platform; `power` tries them on these clusters.
     all.retain(|name| !["stop", "start"].contains(&name.as_str()));
     all.retain(|name| !COMMANDS.iter().any(|(args, _)| format!("{} ", args.join(" ")).starts_with(&format!("{name} "))));

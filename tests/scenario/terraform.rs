@@ -1,7 +1,7 @@
 //! Hosts from Terraform's outputs, and the module that `export terraform` writes.
 
 use crate::racks::rack;
-use crate::world::{World, write};
+use crate::world::{PRIVATE, SMALL, World, edit, write};
 
 const GROUP: &str = "[[instance_group]]\nname = 'nodes'\nrole = 'node'\nhosts_from = 'outputs.json#workers'\n";
 
@@ -40,4 +40,19 @@ async fn a_wrong_output_is_refused_at_its_key() {
     ] {
         let _ = create(&World::new(), &text).await.expect(3).says(&[says, "hosts_from"]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_module_has_the_subnets_of_the_spec_and_is_never_overwritten() {
+    let world = World::new();
+    let out = world.home.path().join("network");
+    let export =
+        async |spec: &str| world.run(&["export", "terraform", "-f", &world.spec(spec), "--out", out.to_str().unwrap()]).await;
+    let lines = export(PRIVATE).await.expect(0).out;
+    let module = std::fs::read_to_string(out.join("main.tf")).unwrap();
+    assert_eq!((module.matches("\"cidr\":").count(), module.contains("{\"team\":\"blue\"}")), (4, true), "{module}");
+    let _ = export(PRIVATE).await.expect(0);
+    let _ = export(SMALL).await.expect(1).says(&["says something else"]);
+    let using = edit(PRIVATE, "nat = \"per-zone\"", &Vec::from_iter(lines.lines()).join(", "));
+    let _ = export(&using).await.expect(1).says(&["a VPC that exists"]);
 }

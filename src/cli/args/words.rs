@@ -27,6 +27,8 @@ impl Command {
             Self::Get(args) => return args.cluster.as_deref(),
             Self::Render(args) => return args.cluster.as_deref(),
             Self::Export(ExportCommand::Kubeconfig(args)) => return args.cluster.as_deref(),
+            Self::Export(ExportCommand::Credential(args)) => return args.cluster.as_deref(),
+            Self::Export(ExportCommand::Terraform(_)) => return None,
             Self::Certs(CertsCommand::Status(args)) => return args.cluster.as_deref(),
             Self::Certs(CertsCommand::Renew(args)) => return args.cluster.as_deref(),
             Self::Certs(CertsCommand::Rotate(args)) => return args.cluster.as_deref(),

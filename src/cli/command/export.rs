@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cli::args::{ExportCommand, KubeconfigArgs};
-use crate::cli::kubeconfig::{merge_into, target};
+use crate::cli::args::{ExportCommand, HolderArgs, KubeconfigArgs};
+use crate::cli::kubeconfig::{merge_into, target, with_plugin};
 use crate::cli::output_file::Destination;
 use crate::cli::session::{Refusal, Session};
 use crate::desired::Slot;
@@ -21,7 +21,19 @@ const LEAST: Duration = Duration::from_secs(60);
 pub async fn run(session: &Session<'_>, command: ExportCommand) -> Result<u8, Refusal> {
     match command {
         ExportCommand::Kubeconfig(args) => export(session, args).await,
+        ExportCommand::Credential(args) => super::credential::run(session, args).await,
+        ExportCommand::Terraform(args) => super::terraform::run(session, &args),
     }
+}
+
+pub(super) fn holder(args: &HolderArgs, default: Duration) -> Result<Holder, Refusal> {
+    let validity = args.valid.unwrap_or(default);
+    if validity < LEAST {
+        return Err(Refusal::Usage("--valid is shorter than a minute".into()));
+    }
+    let Some(user) = args.user.clone() else { return Ok(Holder::administrator(validity)) };
+    args.group.iter().chain([&user]).try_for_each(|name| subject(name)).map_err(Refusal::Usage)?;
+    Ok(Holder { user, group: args.group.clone(), validity })
 }
 
 async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refusal> {
@@ -29,19 +41,13 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
     let variable = session.outside.variable("KUBECONFIG");
     let path = target(args.kubeconfig.as_deref(), variable.as_deref(), session.outside.home().as_deref()).map_err(failed)?;
     let env = session.env().await?;
-    let validity = args.valid.unwrap_or(ADMIN_VALIDITY);
-    if validity < LEAST {
-        return Err(Refusal::Usage("--valid is shorter than a minute".into()));
-    }
-    let holder = match args.user.clone() {
-        Some(user) => {
-            args.group.iter().chain([&user]).try_for_each(|name| subject(name)).map_err(Refusal::Usage)?;
-            Holder { user, group: args.group, validity }
-        }
-        None => Holder::administrator(validity),
-    };
+    let holder = holder(&args.holder, if args.auth_plugin { super::credential::VALIDITY } else { ADMIN_VALIDITY })?;
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
-    let Access { cluster, kubeconfig, until, instead, has_zone } = access;
+    let Access { cluster, uid, mut kubeconfig, until, instead, has_zone } = access;
+    if args.auth_plugin {
+        let exec = super::credential::entry(session, &cluster, &uid, &args.holder)?;
+        kubeconfig = with_plugin(&kubeconfig, exec).map_err(Diagnostic::new)?;
+    }
     match Destination::of(&path) {
         Destination::File(_) => {}
         Destination::Stdout => {
@@ -64,13 +70,16 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
     let written = merge_into(&path, kubeconfig.expose()).map_err(failed)?;
     if !session.is_for_people() {
         let machine = instead.as_ref().map(|(slot, address)| json!({ "name": slot, "address": address }));
-        let value = json!({ "cluster": cluster, "kubeconfig": written, "until": until.to_string(), "instead_of_api": machine });
+        let value = json!({ "cluster": cluster, "kubeconfig": written, "until": (!args.auth_plugin).then(|| until.to_string()), "instead_of_api": machine });
         session.show(&value, || session.ui.page())?;
     }
-    let context = args.user.as_ref().map_or_else(|| cluster.clone(), |user| format!("{user}@{cluster}"));
+    let context = args.holder.user.as_ref().map_or_else(|| cluster.clone(), |user| format!("{user}@{cluster}"));
     session.say(&format!("{}: context {context} is written and current; mode 0600.", written.display()));
     let until = until.strftime("%F %H:%M UTC");
-    session.say(&format!("Its certificate is valid until {until}; the same command issues a new one."));
+    session.say(&match args.auth_plugin {
+        true => "kubectl renews its certificate by itself, as long as you may read the state store.".to_owned(),
+        false => format!("Its certificate is valid until {until}; the same command issues a new one."),
+    });
     if let Some((slot, address)) = instead.as_ref().filter(|(slot, _)| Slot::is_host(slot)) {
         session
             .say(&format!("The kubeconfig points to {address}, which is {slot}; with api.endpoint it would outlive that host."));
@@ -89,7 +98,7 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
         ));
     }
     // Whoever is no administrator has the rights that somebody gives him.
-    let asks = if args.user.is_some() { "auth can-i --list" } else { "get nodes" };
+    let asks = if args.holder.user.is_some() { "auth can-i --list" } else { "get nodes" };
     let command = match args.kubeconfig {
         Some(file) => format!("kubectl --kubeconfig {} {asks}", word(file.display())),
         None => format!("kubectl {asks}"),

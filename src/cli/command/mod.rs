@@ -3,7 +3,9 @@
 pub mod bundle;
 pub mod certs;
 pub mod change;
+pub mod completion;
 mod create;
+mod credential;
 pub mod delete;
 pub mod dump;
 pub mod edit;
@@ -23,6 +25,7 @@ pub mod saved;
 pub mod set;
 pub mod ssh;
 pub mod status;
+mod terraform;
 pub mod upgrade;
 pub mod validate;
 pub mod version;

@@ -1,9 +1,8 @@
-//! `version`, `schema`, `completion`: what needs no world.
+//! `version`, `schema`: what needs no world.
 
-use clap::CommandFactory;
 use serde_json::json;
 
-use crate::cli::args::{Cli, SchemaOf};
+use crate::cli::args::SchemaOf;
 use crate::cli::session::{Refusal, Session};
 use crate::report::exit;
 use crate::{plan, spec};
@@ -25,12 +24,5 @@ pub fn schema(session: &Session<'_>, of: SchemaOf) -> Result<u8, Refusal> {
         SchemaOf::Plan => plan::document::schema(),
     };
     session.ui.data(&format!("{schema:#}\n"));
-    Ok(exit::DONE)
-}
-
-pub fn completion(session: &Session<'_>, shell: clap_complete::Shell) -> Result<u8, Refusal> {
-    let mut script = vec![];
-    clap_complete::generate(shell, &mut Cli::command(), "kubewright", &mut script);
-    session.ui.data(&String::from_utf8_lossy(&script));
     Ok(exit::DONE)
 }

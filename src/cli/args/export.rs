@@ -1,0 +1,92 @@
+//! The arguments of `export` and `import`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use super::duration;
+
+#[derive(Debug, Subcommand)]
+pub enum ImportCommand {
+    /// Print a spec from kops's YAML
+    ///
+    /// Each field that is missing or works otherwise is named on stderr with its line. It reads neither AWS nor the state store.
+    #[command(after_help = "Example:\n  kubewright import kops cluster.yaml groups.yaml > cluster.toml")]
+    Kops {
+        /// Files with one Cluster and its InstanceGroups, as `kops get -o yaml` prints them
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ExportCommand {
+    Kubeconfig(KubeconfigArgs),
+    Credential(CredentialArgs),
+    Terraform(TerraformArgs),
+}
+
+/// Write credentials for a cluster to a kubeconfig
+///
+/// Replaces the cluster's own entries and keeps all others. The file gets mode 0600. The default is the file in KUBECONFIG, or
+/// ~/.kube/config.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  kubewright export kubeconfig demo.k8s.example.com && kubectl get nodes\n  \
+                  kubewright export kubeconfig --user alice --group developers --valid 12h --kubeconfig alice.yaml")]
+pub struct KubeconfigArgs {
+    /// Name of the cluster
+    #[arg(value_name = "NAME")]
+    pub cluster: Option<String>,
+    /// The file to merge into
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+    #[command(flatten)]
+    pub holder: HolderArgs,
+    /// Let kubectl run kubewright for a fresh certificate when it needs one; that reads the CA's key from the state store
+    #[arg(long)]
+    pub auth_plugin: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct HolderArgs {
+    /// Issue credentials for this user instead of an administrator; grant rights with RoleBindings
+    #[arg(long, value_name = "USER")]
+    pub user: Option<String>,
+    /// The group of that user
+    #[arg(long, value_name = "GROUP", requires = "user")]
+    pub group: Option<String>,
+    /// How long the certificate is valid; it cannot be revoked. The default is 7 days, and 1 hour for the plugin
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub valid: Option<Duration>,
+}
+
+/// Print a client certificate and its key as an ExecCredential
+///
+/// kubectl runs this for a kubeconfig that was exported with --auth-plugin.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright export credential demo.k8s.example.com")]
+pub struct CredentialArgs {
+    /// Name of the cluster
+    #[arg(value_name = "NAME")]
+    pub cluster: Option<String>,
+    #[command(flatten)]
+    pub holder: HolderArgs,
+    /// Cache the certificate in ~/.kube/cache for the cluster with this uid
+    #[arg(long, value_name = "UID")]
+    pub uid: Option<String>,
+}
+
+/// Write the network of a spec and a state bucket as a Terraform module, and print the spec lines that use it
+///
+/// Use it before the cluster is created. It reads neither AWS nor the state store.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright export terraform -f clusters/ha.toml --out network")]
+pub struct TerraformArgs {
+    /// The spec file
+    #[arg(short, long, value_name = "FILE")]
+    pub file: PathBuf,
+    /// The directory for main.tf
+    #[arg(long, value_name = "DIR")]
+    pub out: PathBuf,
+}

@@ -1,0 +1,68 @@
+//! What other programs run: kubectl's credential plugin, and the shell's completion of names.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::desk::Desk;
+use crate::released::{CLUSTERS, released};
+use crate::world::{NAME, SMALL};
+
+fn user(desk: &Desk) -> Value {
+    serde_saphyr::from_str::<Value>(&desk.file(".kube/config").unwrap()).unwrap()["users"][0]["user"].take()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kubeconfig_renews_its_certificate_shortly_before_that_expires() {
+    for of in CLUSTERS {
+        let desk = Desk { world: released(of).await, ..Desk::new() };
+        let _ = desk.run("export kubeconfig").await.expect(0);
+        let _ = desk.run("export kubeconfig --auth-plugin").await.expect(0);
+        let user_with_plugin = user(&desk);
+        assert_eq!(Vec::from_iter(user_with_plugin.as_object().unwrap().keys()), ["exec"]);
+        let args: Vec<&str> =
+            user_with_plugin["exec"]["args"].as_array().unwrap().iter().map(|arg| arg.as_str().unwrap()).collect();
+        assert!(args.iter().any(|arg| arg.starts_with("--state=file:///")), "{args:?}");
+        let stored = desk.world.dump().await;
+        let mut answers = vec![];
+        for minutes in [0, 50, 5] {
+            tokio::time::sleep(Duration::from_secs(60 * minutes)).await;
+            answers.push(serde_json::from_str::<Value>(&desk.run(&args.join(" ")).await.expect(0).out).unwrap());
+        }
+        assert!(answers[0] == answers[1] && answers[1] != answers[2] && answers[2]["kind"] == "ExecCredential");
+        assert_eq!(desk.world.dump().await, stored);
+        let _ = desk.run("export kubeconfig").await.expect(0);
+        assert!(user(&desk).get("exec").is_none());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn names_are_completed_where_they_can_stand() {
+    let desk = Desk::new();
+    let _ = desk.run("completion bash --names -- ssh").await.expect(0);
+    desk.world.create(SMALL).await;
+    let machines = ["control-plane-us-east-1a-1", "nodes-us-east-1a-1"]
+        .map(|slot| format!("{slot} {}", desk.world.instance(slot)))
+        .join(" ");
+    let groups = "control-plane nodes";
+    for (words, names) in [
+        ("update", NAME),
+        ("update cluster", NAME),
+        ("-o json get instances", NAME),
+        ("etcd snapshot --name", NAME),
+        ("delete cluster", NAME),
+        ("scale nodes", NAME),
+        ("scale", groups),
+        ("edit ig", groups),
+        ("rolling-update --ig", groups),
+        ("delete instance", &machines),
+        ("ssh --name demo.k8s.example.com", &format!("{groups} {machines}")),
+        ("update -f", ""),
+        ("update demo.k8s.example.com", ""),
+        ("create cluster", ""),
+        ("ssh nodes --", ""),
+    ] {
+        let said = desk.run(&format!("completion bash --names -- {words}")).await.expect(0).out;
+        assert_eq!(Vec::from_iter(said.lines()).join(" "), names, "{words}");
+    }
+}
