@@ -61,6 +61,7 @@ mod tests {
                 cloud_controller: true,
                 volumes: true,
                 volume_snapshots,
+                ecr: true,
                 metrics_server: true,
                 images: Default::default(),
             };

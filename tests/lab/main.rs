@@ -11,6 +11,7 @@ mod certificates;
 mod cilium;
 mod cluster;
 mod crash;
+mod daily;
 mod dead;
 mod debian;
 mod etcd;
@@ -56,6 +57,7 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),
+    ("slow::a_cluster_from_flags_is_reached_by_ssh_logs_and_proxy_through_its_bastion", daily::private),
     ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
     ("slow::hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
@@ -72,6 +74,8 @@ const REAL: &[(&str, Test)] = &[
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
     ("etcd_on_its_own_machines_grows_and_is_replaced_restored_and_upgraded", members::live),
+    ("a_cluster_from_flags_without_a_zone_is_dumped_rolled_restored_parked_and_gets_a_zone", daily::live),
+    ("opentofu_finds_no_change_in_its_network_after_create_roll_and_delete", daily::terraform),
     ("a_shop_keeps_its_data_and_its_balancer_through_a_roll_and_a_restore", workloads::rolled),
     ("a_shop_keeps_them_through_an_upgrade", workloads::upgraded),
     ("the_api_gets_a_load_balancer_and_a_roll_behind_it_loses_no_request", balancer::loses_no_request),
