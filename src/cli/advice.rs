@@ -3,6 +3,8 @@
 //! Whoever writes such a text knows neither what was typed, such as `--state`, nor at times which cluster it is about. What a command takes is
 //! asked of the definition of the command line itself.
 
+use std::sync::LazyLock;
+
 use clap::{Arg, Command, CommandFactory};
 
 use crate::cli::args::Cli;
@@ -83,12 +85,16 @@ struct Typed {
 /// Commands that open no store.
 const WITHOUT_STORE: [&str; 3] = ["completion", "schema", "version"];
 
+static GRAMMAR: LazyLock<Command> = LazyLock::new(|| {
+    let mut command = Cli::command();
+    command.build();
+    command
+});
+
 impl Typed {
     /// `None`: these words are no command, but a sentence.
     fn read(text: &str, cluster: Option<&str>) -> Option<Self> {
-        let mut command = Cli::command();
-        command.build();
-        let mut command = &command;
+        let mut command = &*GRAMMAR;
         let (mut end, mut name_at, mut names, mut options) = (0, 0, 0, vec![]);
         let mut words = Words { text, at: 0 }.peekable();
         let mut first = None;
@@ -110,7 +116,7 @@ impl Typed {
             } else if is_value(command, typed) {
                 names += usize::from(typed.contains('.'));
                 (end, name_at) = (to, to);
-            } else if command.get_positionals().next().is_some() && is_plain_name(typed, text.get(to..)?, cluster) {
+            } else if is_plain_name(command, typed, text.get(to..)?, cluster) {
                 names += usize::from(cluster == Some(typed));
                 (end, name_at) = (to, to);
             } else {
@@ -161,9 +167,11 @@ fn is_value(command: &Command, word: &str) -> bool {
 }
 
 /// Whether a word without dots names a cluster or a group: it is the cluster that is meant, or no sentence continues after it.
-fn is_plain_name(word: &str, rest: &str, cluster: Option<&str>) -> bool {
-    let next = rest.strip_prefix(' ').and_then(|rest| rest.split(' ').next());
-    cluster == Some(word) || rest.is_empty() || next.is_some_and(|next| next.starts_with('-') || cluster == Some(next))
+fn is_plain_name(command: &Command, word: &str, rest: &str, cluster: Option<&str>) -> bool {
+    let positionals = command.get_positionals().count();
+    let mut next = rest.strip_prefix(' ').unwrap_or_default().split(' ').take(positionals);
+    positionals > 0
+        && (cluster == Some(word) || rest.is_empty() || next.any(|next| next.starts_with('-') || cluster == Some(next)))
 }
 
 /// Words that one space divides, with the end of each, and whether a sentence goes on behind it. Quotes hold a word together.

@@ -21,12 +21,13 @@ fn texts(directory: &Path, found: &mut Vec<(String, String)>) {
     }
 }
 
-/// A placeholder that stands alone becomes a word that is both a name and a version. One at the end of a word holds optional flags.
+/// A placeholder that stands alone becomes a number, or a word that is both a name and a version. One at the end of a word holds optional flags.
 fn filled(literal: &str) -> String {
     let mut parts = literal.split('{');
     let mut text = parts.next().unwrap().to_owned();
     for part in parts {
-        text += if text.ends_with(' ') { "1.34.2" } else { "" };
+        let is_number = text.ends_with("--count ") || text.contains("rollback") && text.ends_with("--to ");
+        text += [(is_number, "2"), (text.ends_with(' '), "1.34.2")].iter().find(|(is, _)| *is).map_or("", |(_, word)| word);
         text += part.split_once('}').map_or(part, |(_, rest)| rest);
     }
     text.replace("\\n", "\n")

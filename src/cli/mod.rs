@@ -133,6 +133,11 @@ impl Parsed {
     }
 }
 
+/// Builds a command on the heap. A debug build would otherwise keep room for every command in the stack frame of `dispatch`.
+fn boxed<F: Future>(command: impl FnOnce() -> F) -> std::pin::Pin<Box<F>> {
+    Box::pin(command())
+}
+
 async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal> {
     if session.global.own.bundles.len() > 1 && !matches!(command, Command::Upgrade(_)) {
         return Err(Refusal::Usage("--bundle is given twice; only `upgrade` takes one for each version".into()));
@@ -150,37 +155,36 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
     if !matches!(command, Command::Schema { .. } | Command::Completion { .. } | Command::Version) {
         session.mention_kops_store();
     }
-    // Boxed: together they would be too much for the stack of a thread.
     match command {
-        Command::Create(args) => Box::pin(command::change::create(session, *args)).await,
-        Command::Update(args) => Box::pin(command::change::update(session, args)).await,
-        Command::RollingUpdate(args) => Box::pin(command::rolling::run(session, args)).await,
-        Command::Upgrade(args) => Box::pin(command::upgrade::run(session, args)).await,
-        Command::Delete(args) => Box::pin(command::delete::run(session, args)).await,
-        Command::Edit(args) => Box::pin(command::edit::run(session, args)).await,
-        Command::Scale(args) => Box::pin(command::set::scale(session, args)).await,
-        Command::History(args) => Box::pin(command::history::list(session, args)).await,
-        Command::Diff(args) => Box::pin(command::history::diff(session, args)).await,
-        Command::Rollback(args) => Box::pin(command::history::rollback(session, args)).await,
-        Command::Stop(args) => Box::pin(command::power::run(session, args, false)).await,
-        Command::Start(args) => Box::pin(command::power::run(session, args, true)).await,
-        Command::Ssh(args) => Box::pin(command::ssh::ssh(session, args)).await,
-        Command::Logs(args) => Box::pin(command::ssh::logs(session, args)).await,
-        Command::Proxy(args) => Box::pin(command::ssh::proxy(session, args)).await,
-        Command::Dump(args) => Box::pin(command::dump::run(session, args)).await,
-        Command::Get(args) => Box::pin(command::get::run(session, args)).await,
-        Command::Validate(args) => Box::pin(command::validate::run(session, args)).await,
-        Command::Status(args) => Box::pin(command::status::run(session, args)).await,
-        Command::Export(command) => Box::pin(command::export::run(session, command)).await,
-        Command::Render(args) => Box::pin(command::render::run(session, args)).await,
-        Command::Recover(args) => Box::pin(command::recover::run(session, args)).await,
-        Command::Certs(command) => Box::pin(command::certs::run(session, command)).await,
-        Command::Etcd(command) => Box::pin(command::etcd::run(session, command)).await,
-        Command::Lock(command) => Box::pin(command::lock::run(session, command)).await,
+        Command::Create(args) => boxed(|| command::change::create(session, *args)).await,
+        Command::Update(args) => boxed(|| command::change::update(session, args)).await,
+        Command::RollingUpdate(args) => boxed(|| command::rolling::run(session, args)).await,
+        Command::Upgrade(args) => boxed(|| command::upgrade::run(session, args)).await,
+        Command::Delete(args) => boxed(|| command::delete::run(session, args)).await,
+        Command::Edit(args) => boxed(|| command::edit::run(session, args)).await,
+        Command::Scale(args) => boxed(|| command::set::scale(session, args)).await,
+        Command::History(args) => boxed(|| command::history::list(session, args)).await,
+        Command::Diff(args) => boxed(|| command::history::diff(session, args)).await,
+        Command::Rollback(args) => boxed(|| command::history::rollback(session, args)).await,
+        Command::Stop(args) => boxed(|| command::power::run(session, args, false)).await,
+        Command::Start(args) => boxed(|| command::power::run(session, args, true)).await,
+        Command::Ssh(args) => boxed(|| command::ssh::ssh(session, args)).await,
+        Command::Logs(args) => boxed(|| command::ssh::logs(session, args)).await,
+        Command::Proxy(args) => boxed(|| command::ssh::proxy(session, args)).await,
+        Command::Dump(args) => boxed(|| command::dump::run(session, args)).await,
+        Command::Get(args) => boxed(|| command::get::run(session, args)).await,
+        Command::Validate(args) => boxed(|| command::validate::run(session, args)).await,
+        Command::Status(args) => boxed(|| command::status::run(session, args)).await,
+        Command::Export(command) => boxed(|| command::export::run(session, command)).await,
+        Command::Render(args) => boxed(|| command::render::run(session, args)).await,
+        Command::Recover(args) => boxed(|| command::recover::run(session, args)).await,
+        Command::Certs(command) => boxed(|| command::certs::run(session, command)).await,
+        Command::Etcd(command) => boxed(|| command::etcd::run(session, command)).await,
+        Command::Lock(command) => boxed(|| command::lock::run(session, command)).await,
         Command::Import(command) => command::import::run(session, command),
         Command::Bundle(command) => command::bundle::run(session, command),
         Command::Schema { of } => command::version::schema(session, of),
-        Command::Completion { names: true, words, .. } => Box::pin(command::completion::names(session, &words)).await,
+        Command::Completion { names: true, words, .. } => boxed(|| command::completion::names(session, &words)).await,
         Command::Completion { shell, .. } => command::completion::script(session, shell),
         Command::Version => command::version::version(session),
     }
