@@ -34,7 +34,7 @@ const CLUSTER: &[Rule] = &[
     ("containerRuntime", differs("the runtime is containerd")),
     ("kubeProxy.enabled networking.cilium.enableNodePort", differs("kube-proxy runs, also beside Cilium")),
     ("networking.flannel.backend", differs("Flannel uses VXLAN")),
-    ("sshKeyName", differs("kubewright logs in itself: name that key in ssh.public_key and ssh.private_key")),
+    ("sshKeyName", differs("kubewright needs SSH: name that key in ssh.public_key and ssh.private_key")),
     ("certManager nodeProblemDetector addons", differs("name the project's manifest in [[addons]]")),
     ("assets", differs("name mirrors in [[registries]] and packages.mirror")),
     ("etcdClusters.version etcdClusters.image", differs("kubeadm chooses the release of etcd")),
@@ -57,7 +57,7 @@ const CLUSTER: &[Rule] = &[
     ("rollingUpdate", differs("set rolling_update of each group")),
     ("masterKubelet controlPlaneKubelet", differs("set `kubelet` of the control-plane groups")),
     ("cloudControllerManager cloudConfig", differs("the cloud controller and the EBS CSI driver have fixed settings")),
-    ("target", differs("`kubewright export terraform` writes the network as a module, and no instances")),
+    ("target", differs("`export terraform` writes the network as a module, and no instances")),
     ("clusterAutoscaler karpenter warmPool", missing("there is no autoscaling")),
     ("nodeTerminationHandler", missing("there are no Spot Instances")),
     (

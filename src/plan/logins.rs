@@ -43,7 +43,7 @@ fn differences(builder: &Builder<'_>) -> Vec<String> {
     let (was, is) = (&builder.applied_or_begun().ssh, &builder.input.cluster.ssh);
     let mut lines = vec![];
     if was.key().public != is.key().public && manages_login_key(builder) {
-        lines.push(format!("+ key {}; kubewright logs in with it before it removes the old one", short(&is.public_key)));
+        lines.push(format!("+ key {}; the old one is removed after a login with it", short(&is.public_key)));
         lines.push(format!("- key {}", short(&was.public_key)));
     }
     for (sign, these, those) in [('+', is, was), ('-', was, is)] {

@@ -100,6 +100,9 @@ fn apply(
         return Ok(write(table, name, value.map(|text| typed(text, schema)), &above));
     }
     if let (Some(entries), Some((entry, rest))) = (schema.get("items"), rest.split_first()) {
+        if rest.is_empty() {
+            return Err(format!("it names no key of `{entry}`"));
+        }
         let found = entry_of(table.get_mut(name), entry).ok_or_else(|| format!("`{name}` has no entry named `{entry}`"))?;
         return apply(found, entries, rest, value, Vec::new()).map(|what| format!("in {name} \"{entry}\": {what}"));
     }

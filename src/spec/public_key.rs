@@ -99,7 +99,7 @@ fn check_kind(kind: &str, fields: &[&[u8]], ground: Ground) -> Result<(), String
         ("ssh-ed25519" | "ssh-rsa", _) => Err("the key is truncated".into()),
         ("ssh-dss", _) => Err("DSA keys are too weak; sshd no longer takes them".into()),
         _ if ground == Ground::Hosts => {
-            Err(format!("libssh2, with which kubewright logs in, cannot use a key of the type {}", quoted(kind)))
+            Err(format!("libssh2, kubewright's SSH library, cannot use a key of the type {}", quoted(kind)))
         }
         _ => Err(format!("EC2 imports ed25519 and RSA keys only, not {}", quoted(kind))),
     }

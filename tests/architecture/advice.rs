@@ -47,7 +47,8 @@ const ASKS: [&str; 17] = [
 ];
 
 /// Pipelines that lose the exit code of such a program, and why an empty output does no harm there.
-const HARMLESS: [(&str, &str, &str); 21] = [
+const HARMLESS: [(&str, &str, &str); 22] = [
+    ("dump.sh.j2", "timeout 10", "the error is part of the archive"),
     ("ctr.sh.j2", "sandboxes ls", "the tasks are listed again, and that listing must succeed"),
     ("addons.sh.j2", "create configmap", "the apply fails without input"),
     ("addons.sh.j2", "get daemonset", "it is waited for"),

@@ -160,7 +160,7 @@ pub fn cases() -> Vec<Case> {
             THIS,
             OTHER,
             Does(&["replace key-pair", "authorize "]),
-            &["ssh.public_key changed", "logs in with it before it removes the old one"],
+            &["ssh.public_key changed", "the old one is removed after a login with it"],
         ),
         ("ssh.public_key", "demo@example", "somebody@else", Registers, &["ssh.public_key"]),
         ("ssh.private_key", "private_key = \"~/.ssh/id_ed25519\"\n", "", Registers, &["ssh.auth"]),

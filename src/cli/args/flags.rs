@@ -115,7 +115,7 @@ pub enum Dns {
 
 /// Flags and commands of kops that kubewright lacks, separated by spaces, and the nearest way.
 const OF_KOPS: [(&str, &str); 14] = [
-    ("--target --out", "kubewright creates the instances itself; `kubewright export terraform` writes the network as a module"),
+    ("--target --out", "kubewright creates the instances itself; `export terraform` writes the network as a module"),
     ("--discovery-store", "there are no IAM roles for pods (IRSA); --set iam.node_policies=ARN gives all workers a policy"),
     ("--encrypt-etcd-storage --etcd-storage-type --etcd-clusters", "etcd uses the root volume, which is always encrypted"),
     ("--api-loadbalancer-class", "the load balancer is always a Network Load Balancer; remove the flag"),

@@ -34,7 +34,9 @@ pub struct SshArgs {
 
 /// Print a log of a machine, also if the API is down
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  kubewright logs nodes-us-east-1a-1 --follow\n  kubewright logs control-plane etcd")]
+#[command(
+    after_help = "Examples:\n  kubewright logs nodes-us-east-1a-1 --follow\n  kubewright logs control-plane etcd --lines 50"
+)]
 pub struct LogsArgs {
     /// A name from `get instances`, an instance id, a Node, or an instance group
     #[arg(value_name = "NODE")]

@@ -9,6 +9,7 @@ use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::operation::machine::find;
 use crate::recorded::{Replacing, State};
+use crate::remedy::{self, Fact};
 use crate::run::OperationError;
 
 impl Rollout {
@@ -54,13 +55,13 @@ impl Rollout {
             None => find(state, typed).map(|(slot, node)| (slot.clone(), node.instance.clone()))?,
         };
         let group = Slot::read(&slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
-        let Some(group) = group.filter(|group| group.role != Role::Bastion) else {
-            let terminate = format!("aws ec2 terminate-instances --region {} --instance-ids {instance}", state.region);
-            return refuse(
-                format!("{slot} is not a Kubernetes node"),
-                format!("{terminate}; then:  kubewright update {cluster} --yes"),
-            );
+        let Some(group) = group else {
+            return refuse(format!("the spec has no group for {slot}"), format!("kubewright update {cluster}"));
         };
+        if let Some(terminate) = remedy::terminate(&instance, &Fact::Known(group.role != Role::Bastion)) {
+            let next = format!("{terminate} --region {}; then:  kubewright update {cluster} --yes", state.region);
+            return refuse(format!("{slot} is not a Kubernetes node"), next);
+        }
         self.request.groups = vec![group.name.clone()];
         self.behind = [(instance.clone(), vec!["requested with delete instance".into()])].into();
         self.deleting = Some(crate::recorded::Deleting { slot, instance });

@@ -13,7 +13,8 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         Fault::new(Code::Existing, message).help(help)
     }
     let of_groups = spec.instance_group.iter().flat_map(|groups| groups.value.values()).flat_map(|keys| &keys.subnets);
-    for list in of_groups.filter(|_| network.subnets.is_none()) {
+    // An entry that was refused has its own error.
+    for list in of_groups.filter(|list| network.subnets.is_none() && list.value.values().count() == list.value.written) {
         findings.error(&list.span, fault("subnets of a group need `network.subnets`", "remove this"));
     }
     let Some(vpc) = &network.vpc else {

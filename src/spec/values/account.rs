@@ -14,6 +14,11 @@ fn selector(text: &str, prefix: &str) -> Result<Selector, Fault> {
     match text.strip_prefix("tag:").and_then(|tag| tag.split_once('=')) {
         Some((key, value)) if !key.is_empty() => Ok(Selector::Tag(key.into(), value.into())),
         _ if is_id => Ok(Selector::Id(text.into())),
+        // kops names its subnets after their zones.
+        _ if super::net::Zone::parse(text).is_ok() => {
+            Err(Fault::new(Code::Existing, format!("{} is an availability zone", quoted(text)))
+                .help("zones belong in `zones`; this key takes ids or tags"))
+        }
         _ => Err(Fault::new(Code::Existing, format!("{} is neither an id nor a tag", quoted(text)))
             .help(format!("`{prefix}` and 17 (older ones: 8) of the characters 0-9 and a-f, or `tag:KEY=VALUE`"))),
     }

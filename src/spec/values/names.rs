@@ -52,7 +52,7 @@ impl Text for ClusterName {
             return Err(dns_fault(Code::Name, text));
         }
         if text == "cluster" {
-            return Err(Fault::new(Code::Name, "commands take `cluster` for a keyword, not a name").help("write \"my-cluster\""));
+            return Err(Fault::new(Code::Name, "commands take `cluster` for a keyword, not a name").help("choose another name"));
         }
         if text.len() > LONGEST_CLUSTER {
             let message = format!("the name has {} characters; the limit is {LONGEST_CLUSTER}", text.len());

@@ -108,6 +108,8 @@ async fn one_of_everything(fake: &FakeCloud, zone: &str) -> Vec<(Step, String)> 
         run(Change::RunInstance { token: "i1".into(), request }, &|instance| Some(Change::TerminateInstance { instance })).await;
     let check = |value| Change::ModifySourceDestCheck { instance: known(&instance), value };
     run(check(false), &|_| Some(check(true))).await;
+    let power = |running| Change::SetPower { instance: known(&instance), running };
+    run(power(false), &|_| Some(power(true))).await;
     let extra = Tags::from([("extra".to_owned(), "1".to_owned())]);
     let keys = vec!["extra".to_owned()];
     for id in [&vpc, &subnet, &igw, &eip, &nat, &nodes, &instance] {
