@@ -27,6 +27,7 @@ pub fn lives() -> impl Iterator<Item = Life> {
         .chain(["create-tenant", "add-features", "change-roles", "all-addons", "delete-features", "delete-tenant"])
         .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
         .chain(["create-hosts", "swap-hosts", "roll-hosts", "delete-hosts"])
+        .chain(["stop", "start"])
         .map(Life::named)
 }
 

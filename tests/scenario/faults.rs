@@ -128,9 +128,9 @@ async fn a_refused_call_of_any_kind_is_named_and_costs_nothing_but_another_run()
         assert_eq!(life.world.cloud.snapshot(), *empty, "{}", call.action);
         hit.extend(life.hit);
     }
-    // Only nodes ask for a console.
+    // Only nodes ask for a console. `power.rs` refuses the calls of `stop` and `start`.
     let mut all: BTreeSet<String> = in_account.iter().map(|call| call.name()).collect();
-    assert!(all.remove("ec2:GetConsoleOutput"));
+    assert!(["ec2:GetConsoleOutput", "ec2:StartInstances", "ec2:StopInstances"].iter().all(|call| all.remove(*call)));
     assert_eq!(all, hit, "a call that this test does not reach");
 }
 

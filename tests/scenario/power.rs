@@ -24,7 +24,19 @@ async fn a_stopped_cluster_keeps_its_machines_and_works_after_start() {
         assert_eq!(world.cloud.snapshot().matches(" stopped ").count(), before.len());
         tokio::time::sleep(Duration::from_secs(8 * 3600)).await;
         let account = world.cloud.snapshot();
-        for command in ["update --yes", "rolling-update --all --yes", "upgrade --to 1.34.9 --yes", "validate", "etcd snapshot"] {
+        for command in [
+            "update --yes",
+            "rolling-update --all --yes",
+            "upgrade --to 1.34.9",
+            "upgrade --to 1.34.9 --yes",
+            "validate",
+            "etcd snapshot",
+            "etcd restore latest --yes",
+            "certs renew --yes",
+            "certs rotate encryption-key --yes",
+            "dump",
+            &format!("delete instance {} --yes", before[before.len() - 1]),
+        ] {
             let _ =
                 world.run(&Vec::from_iter(command.split(' '))).await.expect(5).says(&["has been stopped", "kubewright start"]);
         }
@@ -40,8 +52,13 @@ async fn a_stopped_cluster_keeps_its_machines_and_works_after_start() {
 #[tokio::test(start_paused = true)]
 async fn a_cluster_stays_stopped_until_every_instance_has_started() {
     let world = World::of(LARGE).await;
+    let refuse = |action| {
+        world.cloud.fail_with(move |call| (call.action == action).then(|| Fault::refused("UnauthorizedOperation", "no")))
+    };
+    refuse("ec2:StopInstances");
+    let _ = world.run(&["stop", "--yes"]).await.expect(1).says(&["ec2:StopInstances", "kubewright stop"]);
+    refuse("ec2:StartInstances");
     let _ = world.run(&["stop", "--yes"]).await.expect(0);
-    world.cloud.fail_with(|call| (call.action == "ec2:StartInstances").then(|| Fault::refused("UnauthorizedOperation", "no")));
     let _ = world.run(&["start", "--yes"]).await.expect(1).says(&["kubewright start"]);
     let _ = world.run(&["update", "--yes"]).await.expect(5);
     assert!(!changes(&world.cloud.log()).contains(&"ec2:TerminateInstances".into()));

@@ -227,6 +227,9 @@ async fn way(
     observed: &Observed,
     state: &State,
 ) -> Result<Way, OperationError> {
+    if let Some(stopped) = crate::plan::power::refusal(state) {
+        return Err(OperationError::Refused(vec![stopped]));
+    }
     let cluster = &state.model;
     let Some(applied) = &state.applied_model else {
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
