@@ -53,6 +53,8 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
     };
     let shared = one_in_each_zone(&|subnet| subnet.is_private == is_private && !subnet.is_utility);
     let (vpc, range) = (spec.take("networkID", Node::text), spec.take("networkCIDR", Node::text));
+    ranges(import, cluster, range.as_ref().and_then(|range| range.parse().ok()));
+    let draft = &mut import.draft;
     match vpc {
         None => draft.set("network.cidr", range),
         Some(vpc) if shared.is_empty() => {
@@ -74,15 +76,15 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
             draft.set("network.utility_subnets", one_in_each_zone(&|subnet| is_private && !subnet.is_private));
         }
     }
-    ranges(import, cluster);
     cni(import, cluster);
     Layout { subnets, zones, is_private, shared }
 }
 
 /// kops gives pods the second half of `nonMasqueradeCIDR`, and Services its first eighth.
-fn ranges(import: &mut Import, cluster: Object<'_>) {
-    let whole =
-        cluster.spec.take("nonMasqueradeCIDR", |node| node.text()?.parse::<Ipv4Net>().ok()).or("100.64.0.0/10".parse().ok());
+fn ranges(import: &mut Import, cluster: Object<'_>, vpc: Option<Ipv4Net>) {
+    let whole = cluster.spec.take("nonMasqueradeCIDR", |node| node.text()?.parse::<Ipv4Net>().ok());
+    // With the VPC CNI it is the VPC's own range, which an overlay network cannot share.
+    let whole = whole.filter(|whole| Some(*whole) != vpc).or("100.64.0.0/10".parse().ok());
     let part = |bits: u8, nth| Some(whole?.subnets(whole?.prefix_len() + bits).ok()?.nth(nth)?.to_string());
     let given = |field| cluster.spec.take(field, |node| node.text().filter(|text| text.parse::<Ipv4Net>().is_ok()));
     import.draft.set("network.pods", given("podCIDR").or_else(|| part(1, 1)));

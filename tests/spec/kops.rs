@@ -50,6 +50,7 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
     for (of_cluster, of_group, pointer, value) in [
         ("", "", "/ssh/access", json!(["198.51.100.0/24"])),
         ("", "", "/network/pods", json!("100.96.0.0/11")),
+        ("nonMasqueradeCIDR: 172.20.0.0/16", "", "/network/pods", json!("100.96.0.0/11")),
         ("", "", "/etcd/snapshot_every", json!("15m")),
         ("", "", "/instance_group/1/zones", json!(["eu-west-1a"])),
         ("iam: {allowContainerRegistry: true, legacy: false}", "", "/features/ecr", json!(true)),
