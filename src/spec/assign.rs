@@ -94,7 +94,7 @@ fn apply(
         (None, None) => (key, FREE),
     };
     let Some((name, rest)) = key.split_first() else { return Err("it names no key".into()) };
-    let is_top = above.is_empty() && schema.get("properties").is_some() && table.contains_key("schema");
+    let is_top = above.is_empty() && table.contains_key("schema");
     above.push(name.clone());
     if rest.is_empty() {
         return Ok(write(table, name, value.map(|text| typed(text, schema)), &above));

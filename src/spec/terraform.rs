@@ -20,7 +20,7 @@ pub(super) fn read(tree: &DeTable, around: &Surroundings, findings: &mut Finding
             (_, Some(_)) => Err("the group also has `hosts`".to_owned()),
             (source, None) => hosts(source, around),
         };
-        let fault = |why: String| Fault::new(Code::Host, format!("`hosts_from` cannot be used: {why}"));
+        let fault = |why: String| Fault::new(Code::Host, why);
         Some(read.map(|text| (index, at.span(), text)).map_err(|why| findings.error(&at.span(), fault(why))).ok())
     });
     each.collect::<Vec<_>>().into_iter().collect()

@@ -23,7 +23,11 @@ async fn no_secret_that_a_machine_logs_is_in_the_archive() {
     let _ = world.run(&["certs", "rotate", "encryption-key", "--yes"]).await.expect(0);
     let stored = serde_json::from_slice(&world.dump().await[&format!("{NAME}/secrets/pki.json")]).unwrap();
     let is_secret = |text: &String| text.contains("PRIVATE KEY") || text.len() == 44;
-    let mut secrets: Vec<String> = texts(&stored).into_iter().filter(is_secret).collect();
+    let lines = texts(&stored).into_iter().flat_map(|text| match text.contains("-----") {
+        true => vec![text],
+        false => text.split_whitespace().map(String::from).collect(),
+    });
+    let mut secrets: Vec<String> = lines.filter(is_secret).collect();
     assert!(secrets.len() >= 6, "four private keys, and two generations of the key of Secrets");
     secrets.extend(secrets.clone().iter().map(|secret| base64::engine::general_purpose::STANDARD.encode(secret)));
     secrets.extend(["abcdef.0123456789abcdef", "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJzYSJ9.c2lnbmF0dXJl"].map(String::from));

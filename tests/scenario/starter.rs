@@ -56,7 +56,7 @@ async fn what_cannot_work_is_refused_by_name_and_leaves_no_file() {
     let mut desk = Desk::new();
     for (flags, code, says) in [
         ("--zones us-east-1", 64, "such as us-east-1a"),
-        ("--target terraform", 64, "kubewright export terraform"),
+        ("--target terraform", 64, "`export terraform`"),
         ("--discovery-store s3://a", 64, "IRSA"),
         ("--networking weave", 64, "use cilium"),
         ("--kubernetes-version 1.8.7", 64, "1.29 to"),
