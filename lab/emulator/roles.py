@@ -60,6 +60,8 @@ def refusal(environ):
         path = environ["PATH_INFO"].strip("/")
         action = environ["REQUEST_METHOD"].title() + "Object" if "/" in path else "ListBucket"
         resource = f"arn:aws:s3:::{path}"
+    elif "HTTP_X_AMZ_TARGET" in environ:
+        action, resource = environ["HTTP_X_AMZ_TARGET"].rsplit(".", 1)[-1], None
     else:
         action, resource = parse_qs(body.decode())["Action"][0], None
     wanted, given = signatures.expected(environ, body, secret)

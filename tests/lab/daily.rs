@@ -31,9 +31,9 @@ fn create(cluster: &Cluster<'_>, more: &[&str]) {
     done(cluster, &words, &[]).says(&["2 of 2 nodes joined"]);
 }
 
-/// `ssh`, `logs` and `proxy`, with OpenSSH's client.
-fn is_reached(cluster: &Cluster<'_>) {
-    let (worker, plane) = (machine(cluster.lab, WORKER), machine(cluster.lab, "control-plane-us-east-1a-1"));
+/// `ssh`, `logs` and `proxy`, with OpenSSH's client. `client` is a shell command that succeeds through the tunnel.
+fn is_reached(cluster: &Cluster<'_>, client: &str) {
+    let worker = machine(cluster.lab, WORKER);
     let said = cluster.run(&["ssh", &worker.instance, "--", "id -un;", "hostname;", "exit 3"]).expect(3).out;
     assert_eq!(said, format!("admin\n{}\n", worker.instance));
     assert_eq!(cluster.ok(&["ssh", "nodes", "--", "printf 'a\\033[2Jb'"]).out, format!("{WORKER}: ab\n"));
@@ -43,14 +43,7 @@ fn is_reached(cluster: &Cluster<'_>) {
 
     cluster.kubeconfig();
     let tunnel = cluster.start(&["proxy", "--port", "18443"]);
-    let name = format!("api.{}", cluster.name);
-    let through = ["--server", "https://127.0.0.1:18443", "--tls-server-name", &name, "get", "nodes"];
-    let kubectl =
-        format!("{} --kubeconfig {} \"$@\"", cluster.bundle().join("operator/kubectl").display(), cluster.path("kubeconfig"));
-    until("the tunnel", Duration::from_secs(60), || {
-        let said = cluster.lab.exec(&[&["sh", "-c", &kubectl, "sh"], through.as_slice()].concat()).stdout;
-        String::from_utf8_lossy(&said).contains(&plane.instance)
-    });
+    until("the tunnel", Duration::from_secs(60), || cluster.lab.exec(&["sh", "-c", client]).status.success());
     finish(std::process::Command::new("kill").arg(tunnel.id().to_string()));
     until("the end of the tunnel", Duration::from_secs(30), || !cluster.lab.reaches("127.0.0.1", 18443));
 }
@@ -61,7 +54,8 @@ pub fn private(lab: &Lab) {
     let mut cluster = Cluster::new(lab, "dev", false);
     cluster.name = "dev".into();
     create(&cluster, &["--topology", "private", "--unset", "api.load_balancer"]);
-    is_reached(&cluster);
+    // The stand-in kubectl has no --server.
+    is_reached(&cluster, "curl --silent --insecure --max-time 5 https://127.0.0.1:18443/readyz");
     let worker = machine(lab, WORKER);
     worker.sh("rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh");
     cluster.run(&["ssh", WORKER, "--", "true"]).expect(255).says(&["Host key verification failed"]);
@@ -74,7 +68,8 @@ pub fn live(lab: &Lab) {
     let cluster = Cluster::real(lab, "daily", false);
     create(&cluster, &["--dns", "none", "--set", "features.ecr=true"]);
     cluster.assert_ready(2);
-    is_reached(&cluster);
+    let kubectl = format!("{} --kubeconfig {}", cluster.bundle().join("operator/kubectl").display(), cluster.path("kubeconfig"));
+    is_reached(&cluster, &format!("{kubectl} --server https://127.0.0.1:18443 --tls-server-name api.{} get nodes", cluster.name));
     cluster.ok(&["logs", "control-plane", "etcd"]).says(&["\"level\":"]);
     cluster.ok(&["export", "kubeconfig", "--auth-plugin", "--kubeconfig", &cluster.path("kubeconfig")]);
     assert!(cluster.kubectl(&["auth", "whoami"]).contains("kubernetes-admin"));
