@@ -133,6 +133,9 @@ pub fn terraform(lab: &Lab) {
         let mut install = std::process::Command::new("micromamba");
         install.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"]).arg(&prefix);
         Done::of(finish(install.args(["opentofu", "terraform-provider-aws"]))).expect(0);
+        // conda-forge files the provider under Terraform's registry.
+        std::fs::rename(prefix.join("plugins/registry.terraform.io"), prefix.join("plugins/registry.opentofu.org"))
+            .expect("a provider");
     }
     let mut cluster = Cluster::new(lab, "tofu", false);
     cluster.state = "s3://tofu-state".into();
@@ -145,11 +148,16 @@ pub fn terraform(lab: &Lab) {
     let lines = cluster.ok(&["export", "terraform", "-f", &cluster.write("own.toml", &spec), "--out", "network"]).out;
     let (program, directory) = (prefix.join("bin/tofu").display().to_string(), format!("-chdir={}", cluster.path("network")));
     let tofu = |words: &[&str]| {
-        let environment = ["env", "TF_VAR_state_bucket=tofu-state", &program, &directory];
+        // S3 Control puts the account id before its host name, so the emulator is also the proxy.
+        let script = "TF_VAR_state_bucket=tofu-state HTTP_PROXY=$AWS_ENDPOINT_URL \
+                      AWS_ENDPOINT_URL_S3_CONTROL=http://s3-control.us-east-1.amazonaws.com exec \"$@\"";
+        let environment = ["sh", "-c", script, "sh", &program, &directory];
         Done::of(lab.exec(&[environment.as_slice(), words].concat())).expect(0)
     };
     tofu(&["init", &format!("-plugin-dir={}", prefix.join("plugins").display())]);
     tofu(&["apply", "-auto-approve"]);
+    // The emulator ignores the tags of CreateBucket.
+    tofu(&["apply", "-auto-approve", "-target=aws_s3_bucket.state"]);
 
     let kept: Vec<&str> = spec.0.lines().filter(|line| !line.starts_with("cidr =") && !line.starts_with("nat =")).collect();
     let using = crate::cluster::Spec(kept.join("\n").replace("[network]\n", &format!("[network]\n{lines}")));
