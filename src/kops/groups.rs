@@ -125,7 +125,7 @@ fn count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u
     let (least, most) = (object.spec.take("minSize", Node::number), object.spec.take("maxSize", Node::number));
     let count = least.or(most).unwrap_or(default);
     if most.is_some_and(|most| most != count) {
-        import.note(Kind::Missing, object, "maxSize", format!("there is no autoscaling; the group has {count} machines"));
+        import.note(Kind::Missing, object, "maxSize", format!("there is no autoscaling; the count is fixed at {count}"));
     }
     if count == 0 && role == "control-plane" {
         import.note(Kind::Differs, object, "minSize", "the group has 1 machine; `kubewright stop` parks a cluster");

@@ -11,14 +11,13 @@ use crate::run::OperationError;
 
 const BASH: &str = r#"
 _kubewright_names() {
-    _kubewright "$@"
-    [[ $2 == -* ]] && return
     local words name
+    COMPREPLY=()
     read -ra words <<<"${COMP_LINE:0:COMP_POINT-${#2}}"
-    while read -r name; do
+    [[ $2 == -* ]] || while read -r name; do
         [[ $name == "$2"* ]] && COMPREPLY+=("$name")
     done < <(kubewright completion bash --names -- "${words[@]:1}" 2>/dev/null)
-    return 0
+    ((${#COMPREPLY[@]})) || _kubewright "$@"
 }
 complete -F _kubewright_names -o bashdefault -o default kubewright
 "#;
