@@ -198,6 +198,9 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
+    scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
+    scripts += &render("queries/dump.sh.j2", json!({"mark": node, "runtime": "containerd"}))?;
+    scripts += &render("steps/resolved.sh.j2", json!({"name": place.cluster.api_internal_name()}))?;
     scripts += &steps::etcd("strays", json!({"addresses": address}))?;
     scripts += steps::init_files(place, &discovery.token)?.expose();
     scripts += steps::join_files(place, &discovery, place.machine)?.expose();
@@ -222,7 +225,8 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
             check(&what, Place { cluster: &cluster, group, machine: &machine(&group.name) });
         }
     }
-    let cluster: Cluster = serde_json::from_value(cluster()).unwrap();
+    let mut cluster: Cluster = serde_json::from_value(cluster()).unwrap();
+    cluster.features.ecr = true;
     for group in &cluster.groups {
         for machine in hostile_machines(&group.name) {
             check(&format!("{machine:?}"), Place { cluster: &cluster, group, machine: &machine });
