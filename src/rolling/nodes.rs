@@ -177,12 +177,14 @@ impl<'a> Crew<'a> {
         self.group.zones.iter().map(of).collect()
     }
 
-    fn order(&self, machine: &Machine, counts: &[usize]) -> (bool, Reverse<usize>, Reverse<u32>) {
+    fn order(&self, machine: &Machine, counts: &[usize]) -> (bool, Reverse<usize>, Reverse<u32>, bool) {
         let zone = self.group.zones.iter().position(|zone| *zone == machine.slot.zone);
         // A zone that the group no longer has is left first.
         let in_zone = zone.and_then(|zone| counts.get(zone).copied()).unwrap_or(usize::MAX);
         let surplus_first = if self.view.is_old(machine) { u32::MAX - machine.slot.n } else { machine.slot.n };
-        (!machine.is_dead(self.view.now), Reverse(in_zone), Reverse(surplus_first))
+        // Where the count does not divide evenly, the first zones have one more machine, and keep it.
+        let has_extra = zone.is_some_and(|zone| zone < self.count() % counts.len());
+        (!machine.is_dead(self.view.now), Reverse(in_zone), Reverse(surplus_first), has_extra)
     }
 
     /// The next machine to take away, if that leaves enough.

@@ -174,3 +174,12 @@ fn a_control_plane_too_many_goes_out_of_the_fullest_zone() {
     let Decision::Do(step) = next_step(&view) else { panic!("{:?}", next_step(&view)) };
     assert_eq!(step.slot.zone, ZONES[1]);
 }
+
+/// Four nodes in three zones. The second zone has just got its new machine, so it is as full as the first.
+#[test]
+fn the_zone_with_one_machine_more_keeps_it() {
+    let mut view = view(1, 4);
+    (1..=3).for_each(|old| view.machines[old].behind = vec!["image".into()]);
+    add(&mut view, 1, 1, 2);
+    assert_eq!(step(&view).slot, view.machines[2].slot);
+}

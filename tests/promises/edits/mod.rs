@@ -233,7 +233,10 @@ async fn ends_as_new(watched: &Watched, point: &Point, to: &Cluster, said: &str)
     };
     let [is, wanted] = [&watched.world, &fresh.world].map(|world| account(world, said));
     if is != wanted {
-        let only = |these: &[String], those: &[String]| Vec::from_iter(these.iter().filter(|one| !those.contains(one)).cloned());
+        let times = |all: &[String], one: &String| all.iter().filter(|other| *other == one).count();
+        let only = |these: &[String], those: &[String]| {
+            Vec::from_iter(these.iter().filter(|one| times(these, one) > times(those, one)).cloned())
+        };
         return Err(format!("the account has {:#?}\nand a new one {:#?}", only(&is, &wanted), only(&wanted, &is)));
     }
     let [is, wanted] = [watched, &fresh].map(|watched| {
