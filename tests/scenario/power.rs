@@ -66,6 +66,17 @@ async fn a_cluster_stays_stopped_until_every_instance_has_started() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn start_replaces_an_instance_that_was_terminated_meanwhile() {
+    for slot in ["nodes-us-east-1a-1", "control-plane-us-east-1a-1"] {
+        let world = World::of(LARGE).await;
+        let _ = world.run(&["stop", "--yes"]).await.expect(0);
+        world.lose(slot, crate::world::Loss::Terminated);
+        let _ = world.run(&["start", "--yes"]).await.expect(0).says(&["6 nodes Ready"]);
+        let _ = world.settled().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn hosts_are_not_switched() {
     let world = World::of(&rack("", &[], &[1], &[2])).await;
     for verb in ["stop", "start"] {
