@@ -121,6 +121,15 @@ async fn an_edited_spec_is_planned_and_applied_and_a_wrong_one_is_kept() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_editor_gets_one_instance_group() {
+    let world = World::of(LARGE).await;
+    let _ = edit_with(&world, "true", &["edit", "ig", "control-plane"]).await.expect(0).says(&["Nothing was edited"]);
+    let ran = edit_with(&world, "sed -i 's/^count = 3/count = 4/'", &["edit", "ig", "nodes", "--yes"]).await.expect(0);
+    let (head, tail) = LARGE.rsplit_once("count = 3").unwrap();
+    assert_eq!(world.run(&["get", "spec"]).await.expect(0).out, format!("{head}count = 4{tail}"), "{ran}");
+}
+
 /// The key of whoever asks is missing: the cluster works, and nothing may be advised that harms it.
 #[tokio::test(start_paused = true)]
 async fn what_only_concerns_the_person_at_the_keyboard_is_told_as_that() {

@@ -11,6 +11,7 @@ use crate::operation::{Registered, UpdateRequest, registered};
 use crate::plan::images::newer::Images;
 use crate::report::exit;
 use crate::shell::word;
+use crate::spec::group_lines;
 
 pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
     let (group, given) = match args.group() {
@@ -30,8 +31,11 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
         return set::run(session, stored, &edits, UpdateRequest::default(), apply, &command).await;
     }
     let Registered { cluster, spec: before, revision } = stored;
-    let file = draft(&cluster, &before)?;
-    edit(session, &file, &before).await?;
+    let lines = group.and_then(|group| group_lines(&before, group)).unwrap_or(0..before.len());
+    let part = |range| before.get(range).unwrap_or_default();
+    let file = draft(&cluster, part(lines.clone()))?;
+    edit(session, &file, part(lines.clone())).await?;
+    surround(&file, part(0..lines.start), part(lines.end..before.len()))?;
     let again = format!("kubewright update {cluster} -f {}", word(file.display()));
     let spec = match session.next_spec(&file).await {
         Ok(spec) if spec.bytes == before => {
@@ -68,6 +72,18 @@ fn draft(cluster: &str, text: &[u8]) -> Result<PathBuf, Refusal> {
     file.write_all(text).map_err(failed)?;
     let (_, path) = file.keep().map_err(|error| failed(error.error))?;
     Ok(path.file_name().map_or(path.clone(), PathBuf::from))
+}
+
+/// Makes a whole spec of an edited instance group.
+fn surround(file: &Path, head: &[u8], tail: &[u8]) -> Result<(), Diagnostic> {
+    let write = |group: Vec<u8>| {
+        let newline = if group.ends_with(b"\n") || tail.is_empty() { "" } else { "\n" };
+        std::fs::write(file, [head, &group, newline.as_bytes(), tail].concat())
+    };
+    std::fs::read(file).and_then(write).map_err(|error| {
+        let diagnostic = Diagnostic::new(format!("{} cannot be completed", file.display())).row("why", error.to_string());
+        diagnostic.next("run the same command again")
+    })
 }
 
 /// An interrupt is for the editor: whoever types it there does not mean kubewright.
