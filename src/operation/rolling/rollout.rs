@@ -25,11 +25,11 @@ pub(super) struct Rollout {
     pub then: Option<KubernetesVersion>,
     /// What etcd's members need before it.
     pub etcd: Option<EtcdVersion>,
-    /// By instance, why a machine is behind: a new one may live in the same slot.
+    /// By instance, why a machine needs an update. A new machine may have the same slot.
     pub behind: BTreeMap<String, Vec<String>>,
     /// Instances that were stopped when this began: somebody may start them meanwhile.
     pub stopped: BTreeSet<String>,
-    /// Bastions that are behind: nothing of a roll is for them.
+    /// Bastions that need an update. A rolling update does not replace them.
     pub bastions: Vec<String>,
     /// The machine of [`RollRequest::instance`].
     pub deleting: Option<Deleting>,
@@ -99,7 +99,7 @@ impl Rollout {
     }
 
     pub async fn add_outdated(&mut self, env: &Env, state: &State) -> Result<(), OperationError> {
-        // A host that wants a reboot is behind anyway, and its containerd is its owner's.
+        // A host that needs a reboot is refreshed anyway, and its owner maintains its containerd.
         if self.request.outdated && !self.refreshes() {
             for (instance, reasons) in outdated(env, state, &self.observed).await? {
                 self.behind.entry(instance).or_default().extend(reasons);
