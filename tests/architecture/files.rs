@@ -54,6 +54,14 @@ fn no_file_is_longer_than_one_can_read() {
     none(findings, "files have 80 to 250 lines; above 400 with a reason in LONG, above 600 never");
 }
 
+/// `go build` in a module's directory leaves its program there.
+#[test]
+fn no_built_program_is_among_the_sources() {
+    let all = ["src", "templates", "tests", "lab/base", "lab/components", "lab/stand-ins"].into_iter().flat_map(files);
+    let large = all.filter(|path| root().join(path).metadata().is_ok_and(|file| file.len() > 1 << 20));
+    none(large.map(|path| path.display().to_string()).collect(), "no source file has more than 1 MiB");
+}
+
 #[test]
 fn every_file_says_what_it_is_for() {
     let silent =
