@@ -57,6 +57,8 @@ enum Command {
     },
     /// Make Debian 13 and containerd 2, once: from then on new nodes whose image says so have them
     Debian,
+    /// Serve a few of Debian's packages to the nodes, and print the line for their sources.list
+    Packages,
     /// Make the image of virtual machines, once: from then on instances of acme/debian-13-vm boot in QEMU
     Vm,
     /// Whether the lab is up, and its nodes
@@ -121,6 +123,9 @@ enum Command {
         /// In `bundle-cilium-VERSION`, with Cilium and Helm
         #[arg(long, conflicts_with_all = ["stand_ins", "beside", "addons"])]
         cilium: bool,
+        /// In `bundle-company-VERSION`, with Helm and local-path-provisioner
+        #[arg(long, conflicts_with_all = ["stand_ins", "beside", "addons", "cilium"])]
+        company: bool,
     },
     /// Fetch Kubernetes' programs, or build them from source, and print where they are
     Components {
@@ -188,6 +193,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,
         Command::Debian => debian::make(&lab, &servers)?,
+        Command::Packages => println!("{}", crate::packages::debian::provide(&lab)?),
         Command::Vm => vm::make(&lab)?,
         Command::Status { output } => return status::run(&lab, output),
         Command::Reset => up::reset(&lab)?,
@@ -205,12 +211,13 @@ pub fn run() -> Result<ExitCode> {
         Command::Fault(command) => fault::run(&lab, command)?,
         Command::Limits(limits) => limits::run(&lab, &limits)?,
         Command::Iam(command) => iam::run(&lab, command)?,
-        Command::Bundle { kubernetes, stand_ins, beside, addons, cilium } => {
+        Command::Bundle { kubernetes, stand_ins, beside, addons, cilium, company } => {
             let kind = match (stand_ins, beside) {
                 (true, _) => bundle::Kind::StandIns,
                 (_, true) => bundle::Kind::Beside,
                 _ if addons => bundle::Kind::Addons,
                 _ if cilium => bundle::Kind::Cilium,
+                _ if company => bundle::Kind::Company,
                 _ => bundle::Kind::Real,
             };
             bundle::run(&lab, &servers, &kubernetes, kind)?;

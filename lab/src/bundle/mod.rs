@@ -2,6 +2,7 @@
 
 mod addons;
 mod cilium;
+mod company;
 mod stand_ins;
 
 use std::fs;
@@ -32,6 +33,8 @@ pub enum Kind {
     Addons,
     /// The same with Cilium and Helm.
     Cilium,
+    /// The same with Helm and local-path-provisioner.
+    Company,
     StandIns,
 }
 
@@ -50,6 +53,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
             Kind::Beside => lab.bundle_of(version),
             Kind::Addons => lab.bundle_of(&format!("addons-{version}")),
             Kind::Cilium => lab.bundle_of(&format!("cilium-{version}")),
+            Kind::Company => lab.bundle_of(&format!("company-{version}")),
             _ => lab.bundle(),
         };
         let dir = empty(&dir)?;
@@ -57,6 +61,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
         match kind {
             Kind::Addons => addons::fill(lab, servers, &dir, version)?,
             Kind::Cilium => cilium::fill(lab, servers, &dir)?,
+            Kind::Company => company::fill(lab, servers, &dir)?,
             Kind::Real | Kind::Beside | Kind::StandIns => {}
         }
         (dir, "bundle of")

@@ -301,6 +301,18 @@ pub const HELM: Module = Module {
     release: None,
 };
 
+/// The release that kubewright pins.
+pub const LOCAL_PATH: Module = Module {
+    name: "local-path",
+    version: "0.0.37",
+    files: files!("local-path": "go.mod" "go.sum"),
+    programs: &[("github.com/rancher/local-path-provisioner", "local-path-provisioner")],
+    stamp: "-X main.VERSION=vVERSION",
+    c: false,
+    with: &[],
+    release: None,
+};
+
 /// What every Kubernetes version of the lab shares.
 pub const SHARED: &[&Module] = &[&FLANNEL, &FLANNEL_CNI, &TOOLBOX];
 

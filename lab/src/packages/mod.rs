@@ -2,6 +2,7 @@
 //! apt's own checks. Served over https under a name of the lab, with a certificate that nodes trust.
 
 mod deb;
+pub mod debian;
 mod server;
 mod sign;
 

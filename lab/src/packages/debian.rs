@@ -1,0 +1,55 @@
+//! A few of Debian's own packages in a repository beside those of Kubernetes, since nodes reach no mirror.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::{deb, mirror};
+use crate::cache::PRIVATE_MOUNTS;
+use crate::run;
+use crate::state::Lab;
+
+/// A proxy, a registry, what a virtual IP needs, and a small package that nothing else needs.
+const PACKAGES: &str = "tinyproxy,docker-registry,keepalived,tree";
+
+/// Downloads them once, with all that they depend on, and returns the line of `sources.list`. The repository is not signed.
+pub fn provide(lab: &Lab) -> Result<String> {
+    let cache = lab.cache().join(format!("debian-packages-{:.8}", crate::digest::of(PACKAGES.as_bytes())));
+    if !cache.exists() {
+        let part = cache.with_extension("part");
+        let mut download = Command::new("unshare");
+        download.args(PRIVATE_MOUNTS).args([
+            "debootstrap",
+            "--download-only",
+            "--variant=minbase",
+            &format!("--include={PACKAGES}"),
+        ]);
+        run::step(
+            "debootstrap bookworm",
+            download.arg("bookworm").arg(&part),
+            &cache.with_extension("log"),
+            Duration::from_secs(900),
+        )?;
+        let archives = part.join("var/cache/apt/archives");
+        let mut list = String::new();
+        for (number, entry) in fs::read_dir(&archives)?.collect::<Result<Vec<_>, _>>()?.into_iter().enumerate() {
+            if entry.path().extension().is_some_and(|kind| kind == "deb") {
+                // The names of packages with an epoch have a `%` in them.
+                let name = format!("{number}.deb");
+                fs::rename(entry.path(), archives.join(&name))?;
+                list += &deb::entry(&archives.join(&name), &name)?;
+            }
+        }
+        fs::write(archives.join("Packages"), list)?;
+        fs::rename(archives, &cache)?;
+        fs::remove_dir_all(part)?;
+    }
+    let served = lab.packages().join("debian");
+    if !served.exists() {
+        fs::create_dir_all(lab.packages())?;
+        std::os::unix::fs::symlink(&cache, served)?;
+    }
+    Ok(format!("deb [trusted=yes] {}/debian ./", mirror()))
+}
