@@ -67,11 +67,7 @@ pub fn last_lines(bytes: &[u8], count: usize, secrets: &[Secret]) -> Vec<String>
 
 /// A whole log without the secrets, private keys of any origin, bootstrap tokens and service-account tokens.
 pub fn redacted(text: &str, secrets: &[Secret]) -> String {
-    let mut text = scrub(text, secrets);
-    // Passwords are shorter than the keys that `scrub` looks for.
-    for short in secrets.iter().map(Secret::expose).filter(|secret| (4..16).contains(&secret.len())) {
-        text = text.replace(short, "[secret]");
-    }
+    let text = scrub(text, secrets);
     // Every second part is between the lines that begin and end a key. A log that was cut may begin with an end.
     let mut parts = text.split("PRIVATE KEY-----").peekable();
     let mut kept = String::with_capacity(text.len());
@@ -95,6 +91,10 @@ fn scrub(text: &str, secrets: &[Secret]) -> String {
                 text = text.replace(part, "[secret]");
             }
         }
+    }
+    // Passwords are shorter than keys.
+    for short in secrets.iter().map(Secret::expose).filter(|secret| (4..16).contains(&secret.len())) {
+        text = text.replace(short, "[secret]");
     }
     let words: Vec<&str> =
         text.split_inclusive(|character: char| character.is_whitespace() || "\"',;=()".contains(character)).collect();

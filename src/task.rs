@@ -13,6 +13,12 @@ pub enum NodeTask {
     Prepare,
     /// Mirrors and credentials of image registries, on a machine that has joined.
     Registries,
+    /// The proxy, files, scripts, packages and sysctls that have changed, on a machine that has joined.
+    Customize,
+    /// The files and scripts of `before-leave`, on a machine that is drained.
+    BeforeLeave,
+    /// Starts keepalived on a control-plane node, gives it other peers, or stops it.
+    VirtualIp,
     /// Starts the first member of etcd on a machine of its own.
     InitEtcd,
     /// Adds another one as a learner, and promotes it.
@@ -97,8 +103,21 @@ pub fn upkeep(role: Role) -> u32 {
     (1..).zip(UPKEEP).filter(|(_, (_, is_for))| is_for(role)).map(|(count, _)| count).max().unwrap_or_default()
 }
 
+/// What a secret of the operator's environment is needed for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Needs {
+    Registries,
+    Customization,
+    Leaving,
+    Addons,
+    Cilium,
+}
+
 impl NodeTask {
-    pub const ALL: [Self; 36] = [
+    pub const ALL: [Self; 39] = [
+        Self::Customize,
+        Self::BeforeLeave,
+        Self::VirtualIp,
         Self::Authorize,
         Self::Prepare,
         Self::Init,
@@ -169,6 +188,9 @@ impl NodeTask {
             Self::Upgrade => "upgrade",
             Self::UpgradeFirst => "upgrade-first",
             Self::Registries => "registries",
+            Self::Customize => "customize",
+            Self::BeforeLeave => "before-leave",
+            Self::VirtualIp => "virtual-ip",
             Self::InitEtcd => "init-etcd",
             Self::JoinEtcd => "join-etcd",
             Self::Point => "point",
@@ -192,7 +214,24 @@ impl NodeTask {
             self,
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
+            || self == Self::VirtualIp
             || self.applies_addons()
+    }
+
+    /// Whether its steps hold such secrets.
+    pub fn needs(self, secrets: Needs) -> bool {
+        match secrets {
+            Needs::Registries => matches!(self, Self::Prepare | Self::Registries),
+            Needs::Customization => matches!(self, Self::Prepare | Self::Customize) || self.ends_join(),
+            Needs::Leaving => self == Self::BeforeLeave,
+            Needs::Addons => self.applies_addons(),
+            Needs::Cilium => matches!(self, Self::Init | Self::Network),
+        }
+    }
+
+    /// Whether it is the last task of a new machine.
+    pub fn ends_join(self) -> bool {
+        matches!(self, Self::JoinWorker | Self::Ready | Self::InitEtcd | Self::JoinEtcd)
     }
 
     /// Whether it makes a machine part of the cluster.
@@ -229,7 +268,7 @@ impl NodeTask {
         match self {
             Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
-            Self::Point | Self::Divert | Self::Authorize => true,
+            Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
@@ -254,7 +293,7 @@ impl NodeTask {
 
     /// Whether the machine has all of [`UPKEEP`] afterwards.
     pub fn maintains(self) -> bool {
-        matches!(self, Self::JoinWorker | Self::Ready | Self::Maintain | Self::InitEtcd | Self::JoinEtcd)
+        self.ends_join() || self == Self::Maintain
     }
 
     /// Whether the machine is afterwards what it was before.

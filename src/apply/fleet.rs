@@ -15,6 +15,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
     let mut machines = BTreeMap::new();
     let mut ready_control_planes = vec![];
     let peers = BTreeMap::from([Role::ControlPlane, Role::Node].map(|role| (role, state.peers(&inputs.cluster, role))));
+    let virtual_ip = state.virtual_ip(&inputs.cluster);
     for (resource, record) in &state.resources {
         let ResourceId::Instance(name) = resource else { continue };
         let Some((group, zone)) = place(&inputs.cluster, name) else { continue };
@@ -35,6 +36,10 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
             private_address: private.or_else(|| record.private_address.clone()).unwrap_or_default(),
             public_address: public.or_else(|| record.public_address.clone()),
             login: state.login(node, group),
+            is_customized: node.is_some_and(|node| node.customized.is_some()),
+            virtual_ip: virtual_ip
+                .clone()
+                .filter(|_| group.role.serves_api() && node.is_some_and(|node| node.phase != NodePhase::Leaving)),
             host_keys: node.map(|node| node.host_keys.clone()).unwrap_or_default(),
             marks: node.and_then(|node| node.given(state.applied_model.as_ref(), &group.name)).unwrap_or_default(),
         };

@@ -11,6 +11,7 @@ use crate::bootstrap::{NodeError, NodeEvent};
 use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::desired::addons::digests;
+use crate::desired::customization::{cilium_values, customized};
 use crate::desired::settings::{Told, registries, told};
 use crate::recipe::Fleet;
 use crate::recorded::{Node, NodePhase, State};
@@ -47,7 +48,14 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     let key = fleet.cluster.ssh.key();
     let (peers, registries) =
         (machine.as_ref().map(|machine| machine.peers.clone()).unwrap_or_default(), registries(&fleet.cluster));
-    if task.points() || matches!(task, NodeTask::Configure | NodeTask::Registries) {
+    let customization = group.and_then(|group| customized(&fleet.cluster, group));
+    let (virtual_ip, cilium) = (machine.as_ref().and_then(|machine| machine.virtual_ip.clone()), cilium_values(&fleet.cluster));
+    let is_customizing = task == NodeTask::Customize || task == NodeTask::Prepare && customization.is_some();
+    let has_other_values = task == NodeTask::Network && cilium != world.record.state().cilium_values;
+    if has_other_values {
+        world.record.update(Box::new(|state| state.cilium_values = Some(String::new()))).await.map_err(Failure::Record)?;
+    }
+    if task.points() || is_customizing || matches!(task, NodeTask::Configure | NodeTask::Registries | NodeTask::VirtualIp) {
         // Until it is done nobody knows what the machine has.
         let (slot, begun) = (slot.to_owned(), told.clone().map(|told| Told { live: String::new(), ..told }));
         let edit = move |state: &mut State| {
@@ -55,6 +63,8 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
                 match task {
                     NodeTask::Configure => node.settings = begun,
                     NodeTask::Registries => node.registries = Some(String::new()),
+                    NodeTask::Prepare | NodeTask::Customize => node.customized = Some(String::new()),
+                    NodeTask::VirtualIp => node.virtual_ip = Some(Default::default()),
                     _ => node.unpointed = true,
                 }
             }
@@ -137,13 +147,21 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         // A worker that is down holds no control plane up.
         return Ok(Performed::PutOff(error.cause.clone()));
     }
+    if let (NodeTask::BeforeLeave, Err(error @ NodeError { retryable: true, .. })) = (task, &done) {
+        // A machine that is down must not keep costing money.
+        let event = NodeEvent::Warning(format!("its scripts of before-leave are skipped: {}", error.cause));
+        (world.events)(Event::Node { slot: slot.to_owned(), event });
+        return Ok(Performed::Done(None));
+    }
     done.map_err(|error| Failure::Node(Box::new(error)))?;
     if let Some(applied) = addons {
         world.record.update(Box::new(move |state| state.addons = applied)).await.map_err(Failure::Record)?;
     }
     let phase = NodePhase::after(task);
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
-        || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize);
+        || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
+        || matches!(task, NodeTask::Customize | NodeTask::VirtualIp)
+        || has_other_values;
     if phase.is_none() && !is_recorded {
         return Ok(Performed::Done(None));
     }
@@ -160,6 +178,9 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         }
         if task == NodeTask::Init {
             state.addons.clear();
+        }
+        if matches!(task, NodeTask::Init | NodeTask::Network) {
+            state.cilium_values = cilium;
         }
         if matches!(task, NodeTask::Snapshot | NodeTask::Configure) {
             // The last one counts, and two may be of the same moment.
@@ -182,6 +203,12 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             let joins = task.joins();
             if joins || task.points() {
                 (node.peers, node.unpointed) = (peers, false);
+            }
+            if joins || task == NodeTask::Customize {
+                node.customized = customization;
+            }
+            if task == NodeTask::VirtualIp {
+                node.virtual_ip = virtual_ip;
             }
             if joins || task == NodeTask::Registries {
                 node.registries = registries;

@@ -6,7 +6,7 @@ use crate::task::NodeTask;
 /// Why a task stopped; what only the caller knows is added by [`Failure::into_error`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Failure {
-    pub step: &'static str,
+    pub step: Box<str>,
     pub command: Option<&'static str>,
     pub exit: Option<i32>,
     pub stderr: Vec<String>,
@@ -22,8 +22,12 @@ impl Failure {
         Self::at("plan", cause)
     }
 
-    pub fn at(step: &'static str, cause: String) -> Self {
-        Self { step, cause, ..Self::default() }
+    pub fn at(step: &str, cause: String) -> Self {
+        Self { step: step.into(), cause, ..Self::default() }
+    }
+
+    pub fn within(self, step: &str) -> Self {
+        Self { step: step.into(), ..self }
     }
 
     pub fn into_error(self, task: NodeTask, slot: &str, address: String, seconds: u64) -> NodeError {
@@ -34,6 +38,11 @@ impl Failure {
             NodeTask::InitEtcd | NodeTask::JoinEtcd => "the machine is up; its etcd member may still be a learner",
             NodeTask::Point | NodeTask::Divert => "it has the old addresses or the new ones; no member has been removed yet",
             NodeTask::Registries => "the node keeps running; it may still use the old registry settings",
+            NodeTask::Customize => {
+                "the node keeps running with the steps before this one; machines that wait for it are unchanged"
+            }
+            NodeTask::BeforeLeave => "the machine is drained and still runs; the same command continues with it",
+            NodeTask::VirtualIp => "the cluster runs, since its nodes do not use the virtual IP",
             NodeTask::Refresh => "the host stays out of service; the same command continues with it",
             NodeTask::Reset => "the host is out of the cluster and partly reset; the same command continues with it",
             NodeTask::Ready => "it serves the API and is an etcd member; its Node is not Ready",

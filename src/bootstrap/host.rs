@@ -28,7 +28,7 @@ impl Run<'_> {
             };
             if self.clock.now() > deadline {
                 return Err(Failure::at(
-                    step.name,
+                    &step.name,
                     format!("it is not back after {} minutes: {what}", step.limit.as_secs() / 60),
                 ));
             }

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use super::{EtcdWork, Stage};
-use crate::cluster::{Cluster, Role};
+use crate::cluster::{Cluster, Role, VirtualIp};
 use crate::pki::Pki;
 use crate::recipe::kubeadm::{self, Discovery, Place};
 use crate::recipe::steps;
@@ -41,12 +41,20 @@ pub(super) fn cluster() -> Value {
         ],
         "tags": {"cost": "center"},
         "packages": {"apt": {"mirror": "https://mirror.example.com"}},
-        "prevent_destroy": false
+        "prevent_destroy": false,
+        "proxy": {"host": "proxy", "port": 3128, "no_proxy": ["direct"], "credentials_env": null, "ca": null},
+        "extra_packages": ["nfs-common"], "sysctls": {"vm.swappiness": "1"},
+        "hooks": [
+            {"when": "before-join", "groups": [], "action": {"file": {"path": "/etc/a", "mode": "0644", "content": {"text": "a"}}}},
+            {"when": "before-leave", "groups": [], "action": {"script": {"name": "a", "text": "true", "timeout": 9, "env": []}}}
+        ]
     })
 }
 
 pub(super) fn machine(group: &str) -> Machine {
     Machine {
+        is_customized: false,
+        virtual_ip: None,
         login: Default::default(),
         host: Default::default(),
         peers: Default::default(),
@@ -110,6 +118,9 @@ fn hostile_machines(group: &str) -> Vec<Machine> {
         change(|machine, text| machine.peers.planes = vec![text]),
         change(|machine, text| machine.peers.etcd = vec![text]),
         change(|machine, text| machine.peers.loopback = Some(text)),
+        change(|machine, text| {
+            machine.virtual_ip = Some(VirtualIp { address: text.clone(), holders: [text, "a".into()].into() })
+        }),
     ]
     .concat()
 }
@@ -164,7 +175,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::Rekey,
                 NodeTask::Encrypt,
             ])
-            .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize])
+            .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
         for step in crate::recipe::node::steps(task, place, pki, None)? {

@@ -264,7 +264,9 @@ impl SshNodes {
         let line = async {
             match task {
                 _ if task.is_about_machine() => Ok(None),
-                _ if task == NodeTask::Maintain || task.points() => self.near(fleet, machine, events).await.map(Some),
+                _ if matches!(task, NodeTask::Maintain | NodeTask::BeforeLeave) || task.points() => {
+                    self.near(fleet, machine, events).await.map(Some)
+                }
                 _ => self.line(fleet, machine, events).await.map(Some),
             }
         };

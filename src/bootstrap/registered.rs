@@ -60,7 +60,7 @@ impl Run<'_> {
                         crash.map(|crash| crash.what).or(missing).or_else(|| look.cause().map(|Diagnostic { what, .. }| what));
                     let cause = found.or_else(|| cause::guess(&log)).unwrap_or(state.why);
                     let after = if late { format!(" after {} minutes", wait.minutes(self.clock.now())) } else { String::new() };
-                    return Err(Failure { log, ..Failure::at(step.name, format!("{what}{after}: {cause}")) });
+                    return Err(Failure { log, ..Failure::at(&step.name, format!("{what}{after}: {cause}")) });
                 }
                 next_look = self.after(BETWEEN_LOOKS);
             }

@@ -59,12 +59,13 @@ impl<'a> Run<'a> {
         };
         let spoilt = |facts: &Facts| match task {
             NodeTask::Prepare => spoilt(facts, &steps, self.place, self.bundle).map_err(Failure::plain),
-            _ if task.looks_itself() => Ok(steps.iter().map(|step| step.name).collect()),
+            _ if task.looks_itself() => Ok(steps.iter().map(|step| step.name.as_str()).collect()),
             _ => Ok(BTreeSet::new()),
         };
         let mut again = spoilt(&facts)?;
-        let is_done =
-            |facts: &Facts, again: &BTreeSet<&str>, step: &Step| step.is_in(&facts.journal) && !again.contains(step.name);
+        let is_done = |facts: &Facts, again: &BTreeSet<&str>, step: &Step| {
+            step.is_in(&facts.journal) && !again.contains(step.name.as_str())
+        };
         // These may make certificates.
         if matches!(task, NodeTask::Renew | NodeTask::Identify)
             || (task == NodeTask::Configure && self.place.group.role.serves_api())
@@ -100,13 +101,13 @@ impl<'a> Run<'a> {
         let mut index = 0;
         while let Some(step) = steps.get(index) {
             if is_done(&facts, &again, step) {
-                (self.events)(NodeEvent::StepDone { step: step.name.into(), skipped: true });
+                (self.events)(NodeEvent::StepDone { step: step.name.clone(), skipped: true });
                 index += 1;
                 continue;
             }
-            (self.events)(NodeEvent::StepStarted { step: step.name.into(), index, total });
+            (self.events)(NodeEvent::StepStarted { step: step.name.clone(), index, total });
             if let Work::Upload { wanted, .. } = &step.work {
-                self.upload(step, wanted, &facts).await.map_err(|failure| Failure { step: step.name, ..failure })?;
+                self.upload(step, wanted, &facts).await.map_err(|failure| failure.within(&step.name))?;
             }
             let open = steps.iter().skip(index).take_while(|step| !is_done(&facts, &again, step)).enumerate();
             let short: Vec<(&Step, &str)> =
@@ -114,11 +115,11 @@ impl<'a> Run<'a> {
             let last = match short.last() {
                 Some((last, _)) => {
                     self.short(&short, (index, total)).await?;
-                    last.name
+                    &last.name
                 }
                 None => {
-                    self.step(step).await.map_err(|failure| Failure { step: step.name, ..failure })?;
-                    step.name
+                    self.step(step).await.map_err(|failure| failure.within(&step.name))?;
+                    &step.name
                 }
             };
             (self.events)(NodeEvent::StepDone { step: last.into(), skipped: false });
@@ -257,7 +258,7 @@ impl<'a> Run<'a> {
         let output = line.script(ROOT, &script, step.limit.clamp(2 * SHORT, 3 * SHORT), &self.waiting()).await?;
         match output.status {
             Some(0) => Ok(output.stdout),
-            _ => Err(self.explain(step.name, step.command, &output, Vec::new())),
+            _ => Err(self.explain(&step.name, step.command, &output, Vec::new())),
         }
     }
 
@@ -266,7 +267,7 @@ impl<'a> Run<'a> {
         let (Work::Upload { wanted, .. }, Some(bundle)) = (&step.work, self.bundle) else { return Ok(()) };
         let (bundle, wanted, have) = (bundle.clone(), wanted.clone(), had(facts, bundle, wanted));
         let checked = tokio::task::spawn_blocking(move || bundle.check(&wanted, &have)).await;
-        checked.map_err(|error| error.to_string()).and_then(|fine| fine).map_err(|error| Failure::at(step.name, error))
+        checked.map_err(|error| error.to_string()).and_then(|fine| fine).map_err(|error| Failure::at(&step.name, error))
     }
 
     async fn upload(&self, step: &Step, wanted: &[String], facts: &Facts) -> Result<(), Failure> {
@@ -280,7 +281,7 @@ impl<'a> Run<'a> {
             let call = Call { command: UNPACK, stdin: Stdin::Stream(stream), limit: step.limit, heard: None };
             match line.call(call, &self.waiting()).await {
                 Ok(output) if output.status == Some(0) => return Ok(()),
-                Ok(output) => return Err(self.explain(step.name, None, &output, Vec::new())),
+                Ok(output) => return Err(self.explain(&step.name, None, &output, Vec::new())),
                 Err(SshError::Lost { .. }) if attempt < UPLOADS => {}
                 Err(error) => return Err(error.into()),
             }
@@ -312,7 +313,7 @@ impl<'a> Run<'a> {
             return Ok(());
         }
         let log = self.logs(line, step).await;
-        Err(self.explain(step.name, step.command, output, log))
+        Err(self.explain(&step.name, step.command, output, log))
     }
 
     /// Telling lines of the node's logs; nothing if they cannot be had.
@@ -320,21 +321,23 @@ impl<'a> Run<'a> {
         // These have nothing to do with the kubelet or containerd, whose old messages would mislead.
         let is_apart =
             ["claim", "cloud-init", "hostname", "hosts", "time", "defaults", "kernel", "swap", "packages", "authorized-keys"];
-        let Ok(script) = self.question("diagnose", json!({"logs": !is_apart.contains(&step.name)})) else { return Vec::new() };
+        let is_own = step.name.contains(':') || ["proxy", "sysctls", "cleanup", "extra-packages"].contains(&step.name.as_str());
+        let Ok(script) = self.question("diagnose", json!({"logs": !is_own && !is_apart.contains(&step.name.as_str())})) else {
+            return Vec::new();
+        };
         match line.script(ROOT, &script, SHORT, &self.waiting()).await {
-            Ok(output) => clean::last_lines(&output.stdout, 6, &self.pki.secrets()),
+            Ok(output) => clean::last_lines(&output.stdout, 6, &self.secrets()),
             Err(_) => Vec::new(),
         }
     }
 
-    pub(super) fn explain(
-        &self,
-        step: &'static str,
-        command: Option<&'static str>,
-        output: &Output,
-        mut log: Vec<String>,
-    ) -> Failure {
-        let secrets = self.pki.secrets();
+    /// What no output of a machine may show.
+    pub(super) fn secrets(&self) -> Vec<Secret> {
+        self.pki.secrets().into_iter().chain(crate::recipe::secrets::hidden(self.place.cluster)).collect()
+    }
+
+    pub(super) fn explain(&self, step: &str, command: Option<&'static str>, output: &Output, mut log: Vec<String>) -> Failure {
+        let secrets = self.secrets();
         let mut stderr = clean::last_lines(&output.stderr, LINES_SHOWN, &secrets);
         if stderr.is_empty() {
             stderr = clean::last_lines(&output.stdout, LINES_SHOWN, &secrets);
@@ -353,7 +356,7 @@ impl<'a> Run<'a> {
             Some(status) => format!("it exited with {status} and printed nothing"),
             None => "it was killed".into(),
         });
-        Failure { step, command, exit: output.status, stderr, log, cause, retryable: false, here: false }
+        Failure { step: step.into(), command, exit: output.status, stderr, log, cause, retryable: false, here: false }
     }
 
     pub(super) fn waiting(&self) -> impl Fn(String) + Send + Sync + use<> {

@@ -33,7 +33,7 @@ impl Run<'_> {
         let output = line.told_script(ROOT, &script, limit, &self.waiting(), Some(heard)).await?;
         let step = steps.get(at.load(Ordering::Relaxed)).map_or(*first, |(step, _)| *step);
         let output = Output { stderr: since_mark(&output.stderr).to_vec(), ..output };
-        self.judge_output(line, step, &output).await.map_err(|failure| Failure { step: step.name, ..failure })?;
+        self.judge_output(line, step, &output).await.map_err(|failure| failure.within(&step.name))?;
         self.take = false;
         Ok(())
     }
@@ -47,7 +47,7 @@ impl Run<'_> {
             let have = had(facts, bundle, &wanted);
             wanted.iter().any(|line| line.contains("  images/") && !have.contains(line))
         };
-        match (&step.work, step.name) {
+        match (&step.work, step.name.as_str()) {
             (Work::Now(body), _) => Some(body),
             (Work::Upload { body, .. }, _) if first => Some(body),
             (Work::Unit(body), "cloud-init") if ["absent", "done"].contains(&facts.cloud_init.as_str()) => Some(body),
@@ -59,7 +59,7 @@ impl Run<'_> {
 
     /// Tells of each step that begins, but for the first, once.
     fn follow(&self, steps: &[(&Step, &str)], (index, total): (usize, usize), at: Arc<AtomicUsize>) -> Heard {
-        let names: Vec<&'static str> = steps.iter().map(|(step, _)| step.name).collect();
+        let names: Vec<String> = steps.iter().map(|(step, _)| step.name.clone()).collect();
         let (events, rest) = (self.events.clone(), Mutex::new(Vec::new()));
         Arc::new(move |bytes| {
             let mut rest = rest.lock().unwrap_or_else(PoisonError::into_inner);
@@ -70,8 +70,8 @@ impl Run<'_> {
                 let (Some(before), Some(next)) = (names.get(now), names.get(now + 1)) else { continue };
                 if line.strip_prefix(MARK.as_bytes()).is_some_and(|name| name.trim_ascii() == next.as_bytes()) {
                     at.store(now + 1, Ordering::Relaxed);
-                    events(NodeEvent::StepDone { step: (*before).into(), skipped: false });
-                    events(NodeEvent::StepStarted { step: (*next).into(), index: index + now + 1, total });
+                    events(NodeEvent::StepDone { step: before.clone(), skipped: false });
+                    events(NodeEvent::StepStarted { step: next.clone(), index: index + now + 1, total });
                 }
             }
         })

@@ -46,7 +46,7 @@ impl Run<'_> {
                     }
                     ("running", _) => self.tell_progress(rest),
                     ("gone", _) => break,
-                    _ => return Err(self.explain(step.name, step.command, &output, Vec::new())),
+                    _ => return Err(self.explain(&step.name, step.command, &output, Vec::new())),
                 }
                 if wait.is_over(rest, self.clock.now()) {
                     let minutes = wait.minutes(self.clock.now());
@@ -55,7 +55,7 @@ impl Run<'_> {
                     let cause = format!(
                         "not done after {minutes} minutes{cause}; it still runs on the node as unit {unit}; `timeout_factor` in the spec raises the timeout"
                     );
-                    return Err(Failure { log, command: step.command, ..Failure::at(step.name, cause) });
+                    return Err(Failure { log, command: step.command, ..Failure::at(&step.name, cause) });
                 }
                 output = line.script(ROOT, &poll, SHORT, &self.waiting()).await?;
             }
@@ -65,13 +65,13 @@ impl Run<'_> {
             )));
         }
         Err(Failure::at(
-            step.name,
+            &step.name,
             format!("unit {unit} vanished from the node {} times: does the machine reboot?", RESTARTS + 1),
         ))
     }
 
     fn tell_progress(&self, said: &str) {
-        if let Some(line) = clean::last_lines(said.as_bytes(), 1, &[]).pop() {
+        if let Some(line) = clean::last_lines(said.as_bytes(), 1, &self.secrets()).pop() {
             (self.events)(NodeEvent::Waiting(line));
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::store::Location;
-pub use etcd::{EtcdCommand, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
+pub use etcd::{EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
 
 pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};

@@ -13,6 +13,9 @@ pub struct Features {
     /// The kubelet gets a credential provider for ECR.
     #[serde(default, skip_serializing_if = "super::is_default")]
     pub ecr: bool,
+    /// The directory of each host below which the default StorageClass creates volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub local_volumes: Option<String>,
     /// Images that take the place of pinned ones, by the last part of the pinned name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub images: std::collections::BTreeMap<String, String>,
@@ -25,7 +28,7 @@ pub const ECR_CONFIG: &str = "/opt/kubewright/credential-providers.json";
 pub const ECR_FLAGS: [(&str, &str); 2] =
     [("image-credential-provider-bin-dir", ECR_DIRECTORY), ("image-credential-provider-config", ECR_CONFIG)];
 
-/// A manifest of the user's own.
+/// A manifest or a chart of the user's own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Addon {
     pub name: String,
@@ -41,6 +44,7 @@ pub enum Manifest {
         url: String,
         sha256: String,
     },
+    Chart(Box<super::Chart>),
 }
 
 /// The IAM roles of machines, beyond what features need. Policies are ARNs of managed ones.
@@ -62,6 +66,25 @@ pub struct Schedule {
     pub every: u32,
     /// The state store, which no spec names: a command fills it in. `None`: it is no bucket.
     pub bucket: Option<Bucket>,
+    /// Where hosts put them. Instances use the state's bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<Destination>,
+}
+
+/// A place with the layout of a state store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Destination {
+    /// On each control-plane node.
+    Directory(String),
+    S3 {
+        bucket: Bucket,
+        /// `None`: Amazon S3.
+        endpoint: Option<String>,
+        region: String,
+        /// The environment variable that holds `ACCESS_KEY_ID:SECRET_ACCESS_KEY`.
+        credentials_env: String,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +106,15 @@ impl Schedule {
     /// How the ids of a cluster's scheduled snapshots end. Other ids end in hexadecimal digits alone, so a policy can tell them apart.
     pub fn mark(uid: &str) -> String {
         format!("-t{}", uid.get(uid.len().saturating_sub(7)..).unwrap_or(uid))
+    }
+
+    /// Whether its snapshots arrive in the state store.
+    pub fn fills_store(&self) -> bool {
+        match (&self.to, &self.bucket) {
+            (None, _) => true,
+            (Some(Destination::S3 { bucket: to, .. }), Some(store)) => (&to.name, &to.prefix) == (&store.name, &store.prefix),
+            (Some(_), _) => false,
+        }
     }
 
     pub fn took(snapshot: &str) -> bool {

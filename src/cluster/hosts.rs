@@ -58,6 +58,15 @@ pub struct Endpoint {
     pub port: u16,
     /// Each control plane has the address on its loopback interface.
     pub on_loopback: bool,
+    /// keepalived keeps the address on one of the control-plane nodes.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub is_virtual: bool,
+}
+
+impl super::Cluster {
+    pub fn virtual_ip(&self) -> Option<&str> {
+        self.api.endpoint.as_ref().filter(|endpoint| endpoint.is_virtual).map(|endpoint| endpoint.address.as_str())
+    }
 }
 
 /// The network between hosts.

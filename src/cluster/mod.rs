@@ -9,9 +9,11 @@ use ipnet::Ipv4Net;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+mod charts;
 pub mod components;
 mod existing;
 mod features;
+pub mod hooks;
 mod hosts;
 mod image;
 mod login;
@@ -20,6 +22,7 @@ mod peers;
 mod platform;
 pub mod policy;
 pub mod ports;
+mod proxy;
 mod quorum;
 pub mod ranges;
 mod role;
@@ -28,17 +31,20 @@ pub mod serving;
 pub mod size;
 mod stored;
 pub mod version;
+pub use charts::{Chart, ChartSource, Values};
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};
 pub use existing::{Existing, Selector};
-pub use features::{Addon, Bucket, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule};
+pub use features::{Addon, Bucket, Destination, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule};
+pub use hooks::{Content, Extras, Hook, HookAction, MachineFile, Script, When};
 pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
 pub use marks::{Marks, Taint, TaintEffect};
-pub use peers::{Peers, Registry};
+pub use peers::{Peers, Registry, VirtualIp};
 pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};
 pub use ports::Ports;
+pub use proxy::Proxy;
 pub use quorum::Quorum;
 pub use role::Role;
 pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
@@ -84,6 +90,16 @@ pub struct Cluster {
     /// Multiplies every time limit of work on machines.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub timeout_factor: u32,
+    /// Files and scripts, in the order of the spec.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<Hook>,
+    #[serde(flatten)]
+    pub extras: Box<Extras>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<Box<Proxy>>,
+    /// The spec's values for Cilium's chart.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cilium: Box<Values>,
 }
 
 fn one() -> u32 {
@@ -240,6 +256,7 @@ pub struct InstanceGroup {
     pub run_workloads: bool,
     pub rolling_update: RollingUpdate,
     pub settings: NodeSettings,
+    pub extras: Extras,
 }
 
 /// Where kubeadm, kubelet, kubectl, crictl and the CNI plugins come from.
@@ -271,6 +288,10 @@ impl Cluster {
         Self {
             registries: Default::default(),
             timeout_factor: 1,
+            hooks: vec![],
+            extras: Box::default(),
+            proxy: None,
+            cilium: Box::default(),
             name: name.to_owned(),
             kubernetes: KubernetesVersion { major: 0, minor: 0, patch: 0 },
             platform: Platform::Ec2(Aws::default()),

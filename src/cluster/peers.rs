@@ -22,3 +22,11 @@ pub struct Registry {
     /// The environment variable that holds `USER:PASSWORD` of the mirrors, or of the registry where it has none.
     pub credentials_env: Option<String>,
 }
+
+/// The address of the API that keepalived moves between control-plane nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VirtualIp {
+    pub address: String,
+    /// The private addresses of all that may hold it.
+    pub holders: std::collections::BTreeSet<String>,
+}

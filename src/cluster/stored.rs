@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{
-    Aws, Cluster, Host, Image, ImageAlias, InstanceGroup, Launch, Machines, NodeSettings, Platform, Role, RollingUpdate,
+    Aws, Cluster, Extras, Host, Image, ImageAlias, InstanceGroup, Launch, Machines, NodeSettings, Platform, Role, RollingUpdate,
     Selector, Taint, Volume, is_default,
 };
 
@@ -68,6 +68,8 @@ pub(super) struct Group {
     hosts: Vec<Host>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     subnets: Vec<Selector>,
+    #[serde(flatten)]
+    extras: Extras,
 }
 
 impl From<Group> for InstanceGroup {
@@ -88,15 +90,26 @@ impl From<Group> for InstanceGroup {
             Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets };
         let machines =
             if launch.machine_type.is_empty() { Machines::Hosts(stored.hosts) } else { Machines::Instances(Box::new(launch)) };
-        let Group { name, role, count, ssh_user, labels, taints, run_workloads, rolling_update, settings, .. } = stored;
-        Self { name, role, count, machines, ssh_user, labels, taints, run_workloads, rolling_update, settings }
+        let Group { name, role, count, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras, .. } = stored;
+        Self { name, role, count, machines, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras }
     }
 }
 
 impl From<InstanceGroup> for Group {
     fn from(group: InstanceGroup) -> Self {
-        let InstanceGroup { name, role, count, machines, ssh_user, labels, taints, run_workloads, rolling_update, settings } =
-            group;
+        let InstanceGroup {
+            name,
+            role,
+            count,
+            machines,
+            ssh_user,
+            labels,
+            taints,
+            run_workloads,
+            rolling_update,
+            settings,
+            extras,
+        } = group;
         let (launch, hosts) = match machines {
             Machines::Instances(launch) => (*launch, vec![]),
             Machines::Hosts(hosts) => (placeholder(role), hosts),
@@ -123,6 +136,7 @@ impl From<InstanceGroup> for Group {
             security_groups,
             subnets,
             hosts,
+            extras,
         }
     }
 }

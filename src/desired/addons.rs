@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Manifest, Schedule};
+use crate::cluster::{Bucket, Cluster, Destination, Manifest, Schedule};
+use crate::desired::customization::proxy_digest;
 use crate::desired::machines::digest;
 use crate::desired::tags;
 
 /// Built-in add-ons are called like their keys in the spec. No name of a user's has a dot.
 pub const CLOUD_CONTROLLER: &str = "features.cloud_controller";
 pub const VOLUMES: &str = "features.volumes";
+pub const LOCAL_VOLUMES: &str = "features.local_volumes";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
@@ -30,14 +32,16 @@ pub struct Wanted {
 const CONTROLLERS: [u32; 9] = [10, 10, 9, 8, 4, 3, 2, 1, 0];
 
 /// The keys of `features.images`.
-pub const IMAGES: [&str; 9] = [
+pub const IMAGES: [&str; 11] = [
     "aws-ebs-csi-driver",
+    "busybox",
     "cloud-controller-manager",
     "csi-attacher",
     "csi-node-driver-registrar",
     "csi-provisioner",
     "csi-resizer",
     "csi-snapshotter",
+    "local-path-provisioner",
     "metrics-server",
     "snapshot-controller",
 ];
@@ -55,7 +59,8 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     let instead = |pinned: &str| features.images.get(pinned.rsplit('/').next()?.split(':').next()?);
     let own = |name: &str, template, values: Value, images: &[(&'static str, &str)]| {
         let chosen: String = images.iter().filter_map(|(_, image)| instead(image)).map(|image| format!(" {image}")).collect();
-        let image = |pinned: &str| instead(pinned).cloned().unwrap_or_else(|| format!("registry.k8s.io/{pinned}"));
+        let registry = |pinned: &str| if pinned.starts_with("docker.io/") { "" } else { "registry.k8s.io/" };
+        let image = |pinned: &str| instead(pinned).cloned().unwrap_or_else(|| format!("{}{pinned}", registry(pinned)));
         Wanted {
             name: name.to_owned(),
             digest: digest(&format!("{minor} {values}{chosen}")),
@@ -65,19 +70,14 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
         }
     };
     let mut all = vec![];
-    if let Some(Schedule { every, bucket: Some(bucket) }) = &cluster.schedule {
-        let settings = json!({
-            "every": every.to_string(), "kept": cluster.snapshots_kept.to_string(), "cluster": cluster.name, "uid": uid,
-            "mark": Schedule::mark(uid), "region": cluster.region(), "bucket": bucket.name, "folder": bucket.snapshots(&cluster.name),
-            "key": bucket.kms_key.as_deref().unwrap_or_default(),
-        });
+    if let Some(settings) = schedule(cluster, uid) {
         all.push(own("etcd.snapshot_every", "schedule", json!({"settings": settings}), &[]));
     }
     if features.cloud_controller {
         let patch = (29..).zip(CONTROLLERS).find(|(of, _)| *of == minor).map_or(0, |(_, patch)| patch);
         let image = format!("provider-aws/cloud-controller-manager:v1.{minor}.{patch}");
         let values = json!({"cluster": cluster.name, "region": cluster.region(), "balancers_have_groups": minor >= 35});
-        all.push(own(CLOUD_CONTROLLER, "cloud-controller", values, &[("controller", &image)]));
+        all.push(own(CLOUD_CONTROLLER, "cloud-controller", with_proxy(cluster, values), &[("controller", &image)]));
     }
     if features.volume_snapshots {
         let definition = |(kind, sum): (&str, &str)| Manifest::Url {
@@ -100,7 +100,13 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
         let values = json!({
             "cluster": cluster.name, "region": cluster.region(), "tags": volume_tags(cluster, uid), "snapshots": features.volume_snapshots,
         });
-        all.push(own(VOLUMES, "volumes", values, &images));
+        all.push(own(VOLUMES, "volumes", with_proxy(cluster, values), &images));
+    }
+    if let Some(path) = &features.local_volumes {
+        let config = json!({"nodePathMap": [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": [path]}]});
+        let images =
+            [("provisioner", "docker.io/rancher/local-path-provisioner:v0.0.37"), ("helper", "docker.io/library/busybox:1.37.0")];
+        all.push(own(LOCAL_VOLUMES, "local-volumes", json!({"config": config.to_string()}), &images));
     }
     if features.metrics_server {
         let version = match minor {
@@ -112,11 +118,52 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
         all.push(own("features.metrics_server", "metrics-server", json!({}), &[("server", &image)]));
     }
     all.extend(cluster.addons.iter().map(|addon| {
-        let (Manifest::Text(content) | Manifest::Url { sha256: content, .. }) = &addon.manifest;
+        let digest = match &addon.manifest {
+            Manifest::Text(content) | Manifest::Url { sha256: content, .. } => digest(content),
+            Manifest::Chart(chart) => digest(&json!([chart.sha256, chart.namespace, chart.values]).to_string()),
+        };
         let manifests = vec![addon.manifest.clone()];
-        Wanted { name: addon.name.clone(), digest: digest(content), manifests, template: None, images: BTreeMap::new() }
+        Wanted { name: addon.name.clone(), digest, manifests, template: None, images: BTreeMap::new() }
     }));
     all
+}
+
+/// What the timer of scheduled snapshots reads.
+fn schedule(cluster: &Cluster, uid: &str) -> Option<Value> {
+    let Schedule { every, bucket, to } = cluster.schedule.as_ref()?;
+    let in_bucket = |bucket: &Bucket, region: &str| {
+        let key = bucket.kms_key.clone().unwrap_or_default();
+        vec![
+            ("region", region.to_owned()),
+            ("bucket", bucket.name.clone()),
+            ("folder", bucket.snapshots(&cluster.name)),
+            ("key", key),
+        ]
+    };
+    let place = match to {
+        None => in_bucket(bucket.as_ref()?, cluster.region()),
+        Some(Destination::Directory(path)) => vec![("directory", format!("{path}/{}/etcd", cluster.name))],
+        Some(Destination::S3 { bucket, endpoint, region, .. }) => {
+            in_bucket(bucket, region).into_iter().chain(endpoint.clone().map(|url| ("endpoint", url))).collect()
+        }
+    };
+    let general = [
+        ("every", every.to_string()),
+        ("kept", cluster.snapshots_kept.to_string()),
+        ("cluster", cluster.name.clone()),
+        ("uid", uid.to_owned()),
+        ("mark", Schedule::mark(uid)),
+    ];
+    Some(general.into_iter().chain(place).collect())
+}
+
+/// For a controller that calls AWS.
+fn with_proxy(cluster: &Cluster, mut values: Value) -> Value {
+    if let (Some(proxy), Some(values)) = (&cluster.proxy, values.as_object_mut()) {
+        let digest = digest(&format!("{} {:?}", proxy_digest(cluster), proxy.ca));
+        values.insert("proxy".into(), json!({"no_proxy": cluster.no_proxy().join(","), "digest": digest}));
+    }
+    values
 }
 
 /// What the state records once they are applied.

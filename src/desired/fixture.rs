@@ -52,6 +52,10 @@ pub fn cluster() -> Cluster {
         features: Default::default(),
         addons: vec![],
         iam: Default::default(),
+        hooks: vec![],
+        extras: Default::default(),
+        proxy: None,
+        cilium: Default::default(),
     }
 }
 
@@ -77,5 +81,6 @@ pub fn group(name: &str, role: Role, count: u32, machine_type: &str, zones: &[St
         run_workloads: false,
         rolling_update: Default::default(),
         settings: Default::default(),
+        extras: Default::default(),
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod addons;
 pub mod balancer;
+pub mod customization;
 pub mod dns;
 pub mod firewall;
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::clean;
-use crate::cluster::Cluster;
+use crate::cluster::{Chart, Cluster};
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::recipe::bundle::DIRECTORIES;
@@ -106,6 +106,9 @@ impl Work<'_> {
             self.install(&self.fetch(&download)?, &download.install)?;
         }
         let own_arch = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+        for chart in downloads::pulled_charts(cluster) {
+            self.install(&self.pull_chart(chart, own_arch)?, &downloads::chart_file(chart))?;
+        }
         let kubeadm = self.fetch(&downloads::kubernetes(cluster, own_arch, "kubeadm"))?;
         let version = format!("v{}", cluster.kubernetes);
         let listed =
@@ -143,11 +146,7 @@ impl Work<'_> {
                 }
             };
             curl(&url, &["--output".as_ref(), part.as_os_str()])?;
-            let found = sum_of(part)?;
-            if found != expected {
-                let what = format!("{url} does not match its checksum");
-                return Err(Diagnostic::new(what).row("expected", clean::line(&expected)).row("found", found).next(AGAIN));
-            }
+            verify(&url, &expected, part)?;
             fs::set_permissions(part, fs::Permissions::from_mode(0o755)).map_err(|error| unwritable(part, &error))
         })
     }
@@ -161,6 +160,33 @@ impl Work<'_> {
             let mut skopeo = Command::new("skopeo");
             skopeo.current_dir(&self.cache).args(["--override-os", "linux", "--override-arch", arch, "copy", "--quiet"]);
             output(&format!("{image} cannot be pulled"), skopeo.args([format!("docker://{image}"), target])).map(drop)
+        })
+    }
+
+    /// With the pinned Helm, and with the logins of the user's own.
+    fn pull_chart(&self, chart: &Chart, own_arch: &str) -> Result<PathBuf, Diagnostic> {
+        let helm = downloads::helm(own_arch).ok_or_else(|| Diagnostic::new(format!("there is no Helm for {own_arch}")))?;
+        let (archive, words) = (self.fetch(&helm)?, chart.source.pull());
+        let name = words.first().cloned().unwrap_or_default();
+        self.cached(&chart.sha256, &name, |part| {
+            let directory = tempfile::tempdir_in(&self.cache).map_err(|error| unwritable(&self.cache, &error))?;
+            let unpack = [
+                OsStr::new("--strip-components=1"),
+                "-xzf".as_ref(),
+                archive.as_os_str(),
+                "-C".as_ref(),
+                directory.path().as_os_str(),
+            ];
+            run("an archive cannot be unpacked", "tar", unpack)?;
+            let mut pull = Command::new(directory.path().join("helm"));
+            output(
+                &format!("the chart {name} cannot be downloaded"),
+                pull.current_dir(directory.path()).arg("pull").args(&words),
+            )?;
+            let entries = fs::read_dir(directory.path()).into_iter().flatten().flatten().map(|entry| entry.path());
+            let file = entries.filter(|path| path.extension() == Some("tgz".as_ref())).last().unwrap_or_default();
+            verify(&name, &chart.sha256, &file)?;
+            fs::rename(&file, part).map_err(|error| unwritable(part, &error))
         })
     }
 
@@ -213,6 +239,15 @@ impl Work<'_> {
         write("SHA256SUMS", &lines.collect::<Result<String, Diagnostic>>()?)?;
         Ok(files)
     }
+}
+
+fn verify(name: &str, expected: &str, file: &Path) -> Result<(), Diagnostic> {
+    let found = sum_of(file)?;
+    if found == expected {
+        return Ok(());
+    }
+    let what = format!("{name} does not match its checksum");
+    Err(Diagnostic::new(what).row("expected", clean::line(expected)).row("found", found).next(AGAIN))
 }
 
 fn sum_of(path: &Path) -> Result<String, Diagnostic> {

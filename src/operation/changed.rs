@@ -18,7 +18,9 @@ fn compare(path: &str, before: &Value, now: &Value, keys: &mut Vec<String>) {
     let below = |key: &str| match (path, key) {
         ("", "region" | "zones") => format!("aws.{key}"),
         ("", "schedule") => "etcd.snapshot_every".to_owned(),
-        ("etcd.snapshot_every", _) | ("network", "existing") | (_, "tuning") => path.to_owned(),
+        ("etcd.snapshot_every", _) | ("network", "existing") | ("cilium", _) | (_, "tuning") => path.to_owned(),
+        ("", "extra_packages") => "packages.extra".to_owned(),
+        ("", "hooks") => "files or scripts".to_owned(),
         ("", "node_ports") => "node_ports.access".to_owned(),
         // The spec has these without a table around them.
         ("", "components") => String::new(),

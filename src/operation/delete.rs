@@ -1,6 +1,7 @@
 //! Delete: from the recorded state, or from tags alone, with a proof at the end.
 
 mod hosts;
+mod scripts;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -188,10 +189,12 @@ pub async fn prepare_delete(env: &Env, name: &str, also: Also) -> Result<DeleteP
 }
 
 async fn make_plan(env: &Env, opened: &Opened, state: &State, also: Also) -> Result<(DeletePrepared, Observed), OperationError> {
-    match state.model.platform {
-        Platform::Ec2(_) => plan_on_ec2(env, opened, state, also).await,
-        Platform::Hosts => Box::pin(hosts::plan(env, opened, state, also)).await,
-    }
+    let (mut prepared, observed) = match state.model.platform {
+        Platform::Ec2(_) => plan_on_ec2(env, opened, state, also).await?,
+        Platform::Hosts => Box::pin(hosts::plan(env, opened, state, also)).await?,
+    };
+    scripts::add(&mut prepared.plan, state, &observed);
+    Ok((prepared, observed))
 }
 
 async fn plan_on_ec2(
@@ -315,6 +318,7 @@ async fn locked(
     adopt(&world, &observed).await.map_err(OperationError::Unsettled)?;
     (run.events)(Event::Phase("delete"));
     let before = world.record.state();
+    let ran = Box::pin(scripts::run(&run, &opened.store, &world, scripts::take(&mut prepared.plan), &observed)).await;
     let mut outcome = Outcome::default();
     let features = &before.model.features;
     if features.cloud_controller || features.volumes || !prepared.leftovers.is_empty() {
@@ -331,6 +335,7 @@ async fn locked(
             // With the record as it was, so that copies of the machines are still known not to be the cluster's.
             let known = State { leftovers: prepared.leftovers, ..State::clone(&before) };
             (prepared, observed) = unless_stopped(run.stop, make_plan(env, &opened, &known, also)).await?;
+            scripts::take(&mut prepared.plan);
         }
     }
     if outcome.is_complete() && !outcome.stopped {
@@ -338,6 +343,8 @@ async fn locked(
         let rest = run.watched(apply::run(&prepared.plan, Arc::clone(&world), inputs, &observed)).await;
         outcome = Outcome { done: outcome.done.into_iter().chain(rest.done).collect(), ..rest };
     }
+
+    outcome.done.splice(0..0, ran);
 
     (run.events)(Event::Phase("verify"));
     // Everything is listed by tag, but roles and the API's balancer, which are read by name.

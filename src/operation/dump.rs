@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::clean;
 use crate::inspect::{DUMP_MARK, Query};
 use crate::operation::etcd::LiveCluster;
-use crate::recipe::credentials;
+use crate::recipe::secrets::hidden;
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 
@@ -67,8 +67,6 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
 
 /// Each as it is, and in base64, as kubeconfigs and HTTP headers have it.
 fn secrets(live: &LiveCluster) -> Vec<Secret> {
-    let logins = live.state.model.registries.iter().filter_map(|registry| credentials(registry).ok().flatten());
-    let passwords = |login: Secret| [login.expose().split_once(':').map(|(_, password)| Secret::new(password)), Some(login)];
-    let plain = live.fleet.pki.secrets().into_iter().chain(logins.flat_map(passwords).flatten());
+    let plain = live.fleet.pki.secrets().into_iter().chain(hidden(&live.state.model));
     plain.flat_map(|secret| [Secret::new(STANDARD.encode(secret.expose())), secret]).collect()
 }

@@ -32,8 +32,8 @@ pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, cer
 pub use delete::{Also, DeletePrepared, DeleteReport, apply_delete, prepare_delete};
 pub use dump::{Dumped, dump};
 pub use etcd::{
-    EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_restore, etcd_snapshot, etcd_snapshots,
-    etcd_status, prepare_restore,
+    EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_restore, etcd_import, etcd_snapshot,
+    etcd_snapshots, etcd_status, prepare_restore,
 };
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use planning::{Prepared, available_updates};

@@ -46,6 +46,8 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
             let unknown = Peers { etcd: vec!["<address of each member>".into()], ..Peers::default() };
             Machine {
                 host: host.cloned(),
+                is_customized: false,
+                virtual_ip: None,
                 peers: state.map_or(unknown, |state| state.peers(cluster, machine.role)),
                 node: record
                     .map(|record| node_name(&record.id))

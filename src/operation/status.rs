@@ -150,7 +150,7 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
 /// The first one is due when the timers of new machines have started.
 fn is_overdue(state: &State, newest: Option<&Newest>, now: Timestamp) -> bool {
     let Some(schedule) = state.applied_model.as_ref().and_then(|model| model.schedule.as_ref()) else { return false };
-    if state.stopped.is_some() {
+    if state.stopped.is_some() || !schedule.fills_store() {
         return false;
     }
     let is_older = |time: Timestamp, seconds: u32| now.duration_since(time).as_secs() > i64::from(seconds);

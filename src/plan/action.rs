@@ -257,6 +257,7 @@ impl Action {
             (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control-plane node",
             (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control-plane node",
             (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize, .. }, _) => "settings",
+            (Work::Node { task: NodeTask::Customize | NodeTask::VirtualIp, .. }, _) => "settings",
             (Work::Node { task: NodeTask::JoinWorker, .. }, _) => "join nodes",
             (Work::Node { task: NodeTask::Label, .. }, _) => "labels",
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",

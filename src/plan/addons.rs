@@ -27,14 +27,8 @@ pub fn follow(builder: &mut Builder<'_>) {
         return;
     }
     let is_applied = || wanted(cluster, builder.input.uid).iter().any(|addon| have.get(&addon.name) != Some(&addon.digest));
-    if matches!(cluster.packages, Packages::Bundle(_)) && is_applied() {
-        for machine in &builder.desired.machines {
-            if builder.phase(machine).serves() && !builder.is_dead(&machine.name) {
-                let before = [NodeTask::Configure, NodeTask::Ready, NodeTask::Label, NodeTask::Maintain];
-                let fetch = task(NodeTask::Fetch, &machine.name, before.map(|before| task_id(before, &machine.name)).into());
-                builder.add(Action { reasons: vec!["images of add-ons are in the bundle".into()], ..fetch });
-            }
-        }
+    if is_applied() {
+        fetch_all(builder, "images of add-ons are in the bundle");
     }
     let is_before = |action: &&Action| {
         matches!(action.work, Work::Node { .. })
@@ -43,6 +37,21 @@ pub fn follow(builder: &mut Builder<'_>) {
     let after = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
     let reasons = Vec::from_iter((!is_new).then(|| "the add-ons of the spec differ from those of the cluster".to_owned()));
     builder.add(Action { details, reasons, ..task(NodeTask::Addons, &plane.name, after) });
+}
+
+/// Machines that have joined get what the bundle has gained since.
+pub(super) fn fetch_all(builder: &mut Builder<'_>, why: &str) {
+    if builder.input.cluster.has_apt() {
+        return;
+    }
+    for machine in &builder.desired.machines {
+        let slot = &machine.name;
+        if builder.phase(machine).serves() && !builder.is_dead(slot) && !builder.has(&task_id(NodeTask::Fetch, slot)) {
+            let before = [NodeTask::Configure, NodeTask::Ready, NodeTask::Label, NodeTask::Maintain];
+            let fetch = task(NodeTask::Fetch, slot, before.map(|before| task_id(before, slot)).into());
+            builder.add(Action { reasons: vec![why.into()], ..fetch });
+        }
+    }
 }
 
 fn differences(cluster: &Cluster, uid: &str, have: &BTreeMap<String, String>) -> Vec<String> {
@@ -55,7 +64,7 @@ fn differences(cluster: &Cluster, uid: &str, have: &BTreeMap<String, String>) ->
 
 fn refuse(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
-    if cluster.schedule.as_ref().is_some_and(|schedule| schedule.bucket.is_none()) {
+    if cluster.schedule.as_ref().is_some_and(|schedule| schedule.bucket.is_none() && schedule.to.is_none()) {
         let what = "etcd.snapshot_every needs the state in a bucket: control-plane nodes do not reach this directory";
         builder.error_at("etcd.snapshot_every", what, "remove it, or keep the state in S3: --state s3://BUCKET");
     }

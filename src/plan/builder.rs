@@ -14,6 +14,7 @@ use crate::plan::drift::Drift;
 use crate::plan::found::Found;
 use crate::plan::request::{Findings, Options};
 use crate::recorded::State;
+use crate::task::NodeTask;
 
 /// All that a plan is made from.
 #[derive(Clone, Copy)]
@@ -70,6 +71,8 @@ pub struct Builder<'a> {
     pub members: Vec<String>,
     /// What opens the way to the machines: work on them waits for it.
     pub way_in: Vec<String>,
+    /// Groups whose files and scripts the plan already lists for a new machine.
+    pub described: BTreeSet<String>,
     pub plan: Plan,
 }
 
@@ -98,6 +101,7 @@ impl<'a> Builder<'a> {
             revoked: vec![],
             members: vec![],
             way_in: vec![],
+            described: BTreeSet::new(),
             borrowed: BTreeMap::new(),
             their_groups: BTreeMap::new(),
             group_subnets: BTreeMap::new(),
@@ -128,6 +132,10 @@ impl<'a> Builder<'a> {
     pub fn add(&mut self, mut action: Action) {
         if action.verb == Verb::Node {
             action.after.extend(self.way_in.iter().cloned());
+        }
+        // Settings may name a new file, and a long script holds the machine's lock.
+        if let Work::Node { slot, .. } = &action.work {
+            action.after.push(super::nodes::task_id(NodeTask::Customize, slot));
         }
         action.after = self.planned(action.after);
         self.push(action);

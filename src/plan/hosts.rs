@@ -111,6 +111,7 @@ pub(super) fn let_go(builder: &mut Builder<'_>) {
         builder.hosts().any(|(slot, role, phase)| role.serves_api() && (phase < NodePhase::Serving || !builder.is_wanted(slot)));
     peers::point(builder, &mut last, Role::Node, changes);
     peers::point(builder, &mut last, Role::ControlPlane, false);
+    super::virtual_ip::follow(builder, &mut last);
     for (slot, role, phase) in going {
         // One that is only prepared may be in the middle of its join.
         if phase >= NodePhase::Prepared && role.joins() {

@@ -36,6 +36,10 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         iam: _,
         registries: _,
         timeout_factor: _,
+        hooks: _,
+        extras: _,
+        proxy: _,
+        cilium: _,
     } = previous;
     let crate::cluster::Network { cidr, pods, services, cni, ports: _, topology, existing, underlay } = network;
     let kind = |topology: &crate::cluster::Topology| match topology {

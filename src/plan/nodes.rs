@@ -183,7 +183,8 @@ pub(super) fn prepare(builder: &mut Builder<'_>, is_for: fn(Role) -> bool) {
             let mut after = vec![create_id(&machine.id), await_id(&machine.id)];
             // Its way out.
             after.extend(builder.desired.network.nat_zones.iter().map(|zone| await_id(&ResourceId::NatGateway(zone.clone()))));
-            builder.add(task(NodeTask::Prepare, &machine.name, after));
+            let details = super::customization::of_new(builder, machine);
+            builder.add(Action { details, ..task(NodeTask::Prepare, &machine.name, after) });
         }
     }
 }

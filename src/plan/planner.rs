@@ -9,8 +9,9 @@ use crate::plan::builder::{Builder, Input, Slots};
 use crate::plan::dead::Lost;
 use crate::plan::found::Found;
 use crate::plan::{
-    addons, balancer, balancer_subnets, dead, deletion, departures, dns, existing, failed_launches, firewall, hosts, images,
-    immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, settings, versions, zone,
+    addons, balancer, balancer_subnets, customization, dead, deletion, departures, dns, existing, failed_launches, firewall,
+    hosts, images, immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, settings,
+    versions, zone,
 };
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
@@ -40,6 +41,7 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
         Platform::Ec2(_) => on_ec2(&mut builder, &lost),
         Platform::Hosts => on_hosts(&mut builder),
     }
+    customization::before_leave(&mut builder);
     pod_network::move_to_new_release(&mut builder);
     addons::apply_all(&mut builder);
     failed_launches::refuse(&mut builder);
@@ -58,6 +60,7 @@ fn on_hosts(builder: &mut Builder<'_>) {
 fn kubernetes(builder: &mut Builder<'_>) -> bool {
     versions::check(builder);
     nodes::way_in(builder);
+    customization::follow(builder);
     members::follow(builder);
     settings::tell(builder);
     let publishing = nodes::bootstrap(builder);
@@ -65,6 +68,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     nodes::labels(builder);
     nodes::upkeep(builder);
     peers::registries(builder);
+    pod_network::follow_values(builder);
     addons::follow(builder);
     publishing
 }

@@ -1,10 +1,12 @@
 //! What the planner is given besides spec, state and account: the command's flags, and what was found on the operator's machine.
 
+use std::collections::BTreeSet;
+
 use crate::diagnostic::Diagnostic;
 use crate::plan::action::Work;
 use crate::plan::addons;
 use crate::plan::builder::Builder;
-use crate::task::NodeTask;
+use crate::task::{Needs, NodeTask};
 
 /// The flags of `update` that change a plan. The default asks for nothing extra and refuses nothing extra.
 #[derive(Clone, Copy, Default)]
@@ -30,8 +32,8 @@ pub struct Findings {
     pub host_errors: Vec<Diagnostic>,
     /// Why the bundle cannot be read. It matters if a machine joins.
     pub unreadable_bundle: Option<String>,
-    /// Registry credentials that are not in the environment. They matter if they would be sent.
-    pub unset_credentials: Vec<String>,
+    /// Secrets that are not in the environment. They matter if they would be sent.
+    pub unset_variables: Vec<(Needs, String)>,
     /// What add-ons need and the bundle lacks. It matters if add-ons are applied.
     pub unbundled_addons: Option<String>,
     /// Why the operator cannot log in to the machines.
@@ -39,22 +41,25 @@ pub struct Findings {
     pub warnings: Vec<String>,
 }
 
+pub fn unset_variable(what: &str) -> Diagnostic {
+    Diagnostic::new(what).next("export it, then run the same command again")
+}
+
 /// Adds the findings that matter. This is the planner's last step, because it looks at the actions.
 pub(super) fn add_findings(builder: &mut Builder<'_>) {
     let (findings, plan) = (builder.input.findings, &mut builder.plan);
-    let has = |wanted: fn(NodeTask) -> bool| {
+    let has = |wanted: &dyn Fn(NodeTask) -> bool| {
         plan.actions.iter().any(|action| matches!(action.work, Work::Node { task, .. } if wanted(task)))
     };
-    let joins = has(NodeTask::joins);
-    let sends_credentials = has(|task| matches!(task, NodeTask::Prepare | NodeTask::Registries));
+    let joins = has(&NodeTask::joins);
+    let unset = findings.unset_variables.iter().filter(|(secrets, _)| has(&|task| task.needs(*secrets)));
+    let unset: BTreeSet<&String> = unset.map(|(_, what)| what).collect();
 
     plan.errors.splice(0..0, findings.host_errors.iter().cloned());
     if let Some(why) = findings.unreadable_bundle.as_ref().filter(|_| joins) {
         plan.errors.push(Diagnostic::new(format!("no machine can be set up: {why}")).next("give its path: --bundle DIR"));
     }
-    for what in findings.unset_credentials.iter().filter(|_| sends_credentials) {
-        plan.errors.push(Diagnostic::new(what).next("export it, then run the same command again"));
-    }
+    plan.errors.extend(unset.into_iter().map(|what| unset_variable(what)));
     plan.errors.extend(findings.login_error.clone());
     if !addons::ids(plan).is_empty() {
         plan.warnings.extend(findings.unbundled_addons.clone());

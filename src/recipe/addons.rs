@@ -2,41 +2,90 @@
 
 use serde_json::{Value, json};
 
+use super::cni::release::{HELM, HELM_BUNDLED};
+use super::secrets::Secrets;
 use super::steps::{List, MINUTE, Step, Work, body};
 use super::template::render;
-use super::{Bundle, Fleet};
-use crate::cluster::{Cluster, Cni, Manifest, Packages};
-use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES, Wanted, wanted};
+use super::{Bundle, Fleet, helm};
+use crate::cluster::{ChartSource, Cluster, Cni, Manifest, Packages};
+use crate::desired::addons::{CLOUD_CONTROLLER, LOCAL_VOLUMES, VOLUMES, Wanted, wanted};
 
 pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
-    let one = |addon: &Wanted| Ok(json!({"name": addon.name, "digest": addon.digest, "manifests": manifests(addon)?}));
-    let addons = wanted(&fleet.cluster, &fleet.uid).iter().map(one).collect::<Result<Vec<Value>, String>>()?;
+    let (cluster, addons) = (&fleet.cluster, wanted(&fleet.cluster, &fleet.uid));
     let limit = (12 * MINUTE).saturating_mul(u32::try_from(addons.len() + 1).unwrap_or(u32::MAX));
-    // Without a pod network no pod starts until some add-on, or somebody, brings one.
-    let waits = fleet.cluster.network.cni != Cni::None;
-    let values = json!({"addons": addons, "all": all, "waits": waits, "controller": CLOUD_CONTROLLER, "driver": VOLUMES});
+    let script = |secrets| {
+        // A secret that is not set matters only if its add-on has changed, which the cluster's ledger decides.
+        let unusable = |addon: &Wanted, why| json!({"name": addon.name, "digest": addon.digest, "unusable": why});
+        let addons: Vec<Value> =
+            addons.iter().map(|addon| described(cluster, addon, secrets).unwrap_or_else(|why| unusable(addon, why))).collect();
+        let values = json!({
+            "addons": addons, "all": all, "controller": CLOUD_CONTROLLER, "driver": VOLUMES, "provisioner": LOCAL_VOLUMES,
+            // Without a pod network no pod starts until some add-on, or somebody, brings one.
+            "waits": cluster.network.cni != Cni::None,
+            "helm": helm::program(cluster, &HELM),
+        });
+        body("addons", values)
+    };
     let mut list = List(vec![]);
-    list.named("add-ons", limit, "kubectl apply --server-side", Work::Unit(body("addons", values)?));
+    list.named("add-ons", limit, "kubectl apply --server-side", Work::Unit(script(Secrets::Read)?));
+    list.known_by(&script(Secrets::Redacted)?);
     Ok(list.0)
 }
 
-pub(super) fn manifests(addon: &Wanted) -> Result<Vec<Manifest>, String> {
+fn described(cluster: &Cluster, addon: &Wanted, secrets: Secrets) -> Result<Value, String> {
+    let Wanted { name, digest, .. } = addon;
+    Ok(match addon.manifests.as_slice() {
+        [Manifest::Chart(chart)] => {
+            let texts = helm::values(&chart.values, secrets, &format!("add-on {name}"))?;
+            json!({"name": name, "digest": digest, "chart": chart, "pull": chart.source.pull(), "texts": texts})
+        }
+        _ => json!({"name": name, "digest": digest, "manifests": manifests(cluster, addon, secrets)?}),
+    })
+}
+
+fn manifests(cluster: &Cluster, addon: &Wanted, secrets: Secrets) -> Result<Vec<Manifest>, String> {
     let mut all = addon.manifests.clone();
     if let Some((name, values)) = &addon.template {
-        all.push(Manifest::Text(render(&format!("addons/{name}.yaml.j2"), json!({"of": values, "images": addon.images}))?));
+        let proxy = cluster.proxy.as_deref().filter(|_| values.get("proxy").is_some());
+        let url = proxy.map(|proxy| secrets.proxy_url(proxy)).transpose()?;
+        let values = json!({"of": values, "images": addon.images, "proxy_url": url.as_ref().map(|url| url.expose())});
+        all.push(Manifest::Text(render(&format!("addons/{name}.yaml.j2"), values)?));
     }
     Ok(all)
+}
+
+/// For `render`: manifests and the values of charts by file name, without secrets.
+pub(super) fn rendered(cluster: &Cluster) -> Result<Vec<(String, String)>, String> {
+    let mut files = vec![];
+    let numbered = |name: &str, texts: Vec<String>| -> Vec<(String, String)> {
+        (1..).zip(texts).map(|(number, text)| (format!("{name}.values-{number}.yaml"), text)).collect()
+    };
+    files.extend(numbered("cilium", super::cni::cilium_values(cluster, Secrets::Redacted)?));
+    for addon in wanted(cluster, "<uid>") {
+        match manifests(cluster, &addon, Secrets::Redacted)?.pop() {
+            Some(Manifest::Text(text)) => files.push((format!("{}.yaml", addon.name), text)),
+            Some(Manifest::Chart(chart)) => {
+                files.extend(numbered(&addon.name, helm::values(&chart.values, Secrets::Redacted, "")?))
+            }
+            Some(Manifest::Url { .. }) | None => {}
+        }
+    }
+    Ok(files)
 }
 
 /// What add-ons need and the cluster's bundle lacks, as one sentence: machines have to fetch it themselves.
 pub(crate) fn unbundled(cluster: &Cluster) -> Option<String> {
     let Packages::Bundle(folder) = &cluster.packages else { return None };
     let (images, sums) = (Bundle::images(folder)?, Bundle::manifests(folder)?);
-    let mut lacking = vec![];
+    let mut lacking = Vec::from_iter((cluster.has_charts() && !Bundle::has(folder, HELM_BUNDLED)?).then(|| "Helm".to_owned()));
     for addon in wanted(cluster, "") {
         lacking.extend(addon.images.into_values().filter(|image| !images.contains(image)));
         lacking.extend(addon.manifests.into_iter().filter_map(|manifest| match manifest {
             Manifest::Url { url, sha256 } if !sums.contains(&sha256) => Some(url),
+            Manifest::Chart(chart) if !sums.contains(&chart.sha256) => match chart.source {
+                ChartSource::Url(name) | ChartSource::Pulled { reference: name, .. } => Some(name),
+                ChartSource::Archive(_) => None,
+            },
             _ => None,
         }));
     }
@@ -47,17 +96,20 @@ pub(crate) fn unbundled(cluster: &Cluster) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Bucket, Features, Schedule};
+    use crate::cluster::{Addon, Bucket, Chart, Features, Proxy, Schedule, Values};
 
     #[test]
     fn every_feature_of_every_minor_is_objects_that_run_its_images_and_hold_any_value_as_it_is() {
         let mut cluster = crate::desired::fixture::cluster();
         let odd = "a\": {b}\n---\n";
-        cluster.schedule =
-            Some(Schedule { every: 300, bucket: Some(Bucket { name: odd.into(), prefix: String::new(), kms_key: None }) });
+        let bucket = Some(Bucket { name: odd.into(), prefix: String::new(), kms_key: None });
+        cluster.schedule = Some(Schedule { every: 300, bucket, to: None });
+        let proxy = Proxy { host: odd.into(), port: 3128, no_proxy: vec![odd.into()], credentials_env: None, ca: None };
         for (minor, volume_snapshots) in (29..=37).flat_map(|minor| [(minor, false), (minor, true)]) {
             cluster.kubernetes.minor = minor;
+            cluster.proxy = volume_snapshots.then(|| Box::new(proxy.clone()));
             cluster.features = Features {
+                local_volumes: Some(odd.into()),
                 cloud_controller: true,
                 volumes: true,
                 volume_snapshots,
@@ -66,16 +118,50 @@ mod tests {
                 images: Default::default(),
             };
             for addon in wanted(&cluster, "0123456789") {
-                let Some(Manifest::Text(text)) = manifests(&addon).unwrap().pop() else { panic!("{}", addon.name) };
+                let Some(Manifest::Text(text)) = manifests(&cluster, &addon, Secrets::Read).unwrap().pop() else {
+                    panic!("{}", addon.name)
+                };
                 let objects: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
                 assert!(objects.iter().all(|one| one["kind"].is_string() && one["metadata"]["name"].is_string()), "{text}");
                 let containers =
                     objects.iter().filter_map(|one| one["spec"]["template"]["spec"]["containers"].as_array()).flatten();
                 let run: std::collections::BTreeSet<&str> = containers.map(|one| one["image"].as_str().unwrap()).collect();
-                assert_eq!(run, addon.images.values().map(String::as_str).collect());
+                let own = addon.images.iter().filter(|(name, _)| **name != "helper").map(|(_, image)| image.as_str());
+                assert_eq!(run, own.collect());
+                let calls_aws = [CLOUD_CONTROLLER, VOLUMES].contains(&addon.name.as_str());
+                let secret = objects.iter().find(|one| one["kind"] == "Secret").map(|one| one["stringData"]["url"].clone());
+                assert_eq!(secret, (calls_aws && volume_snapshots).then(|| format!("http://{odd}:3128").into()), "{text}");
+                assert_eq!(text.contains("HTTPS_PROXY"), secret.is_some(), "{text}");
                 assert!(!addon.images.is_empty() || objects[0]["data"]["bucket"] == odd, "{text}");
             }
         }
+    }
+
+    #[test]
+    fn every_source_of_a_chart_gives_a_script_and_a_secret_that_is_not_set_fails_only_its_add_on() {
+        let odd = "'; $(false) \"\n".to_owned();
+        let pulled = ChartSource::Pulled { reference: odd.clone(), repository: Some(odd.clone()), version: odd.clone() };
+        let sources = [ChartSource::Archive(odd.clone()), ChartSource::Url(odd.clone()), pulled];
+        let addons = sources.into_iter().zip(["PATH", "PATH", "NOT_SET_ANYWHERE"]).map(|(source, variable)| {
+            let values = Values { file: Some(odd.clone()), env: [("a.b".into(), variable.into())].into(), ..Values::default() };
+            Addon {
+                name: odd.clone(),
+                manifest: Manifest::Chart(Box::new(Chart { source, sha256: odd.clone(), namespace: odd.clone(), values })),
+            }
+        });
+        let cluster = Cluster { addons: addons.collect(), ..crate::desired::fixture::cluster() };
+        let pki = crate::pki::Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
+        let fleet = Fleet {
+            uid: "0".into(),
+            cluster,
+            pki,
+            machines: Default::default(),
+            ready_control_planes: vec![],
+            etcd_machines: vec![],
+        };
+        let Work::Unit(script) = steps(&fleet, false).unwrap().remove(0).work else { panic!("no unit") };
+        assert_eq!(script.matches("NOT_SET_ANYWHERE is not set").count(), 1);
+        assert!(std::process::Command::new("sh").args(["-nc", &script]).status().unwrap().success());
     }
 
     #[test]
@@ -84,6 +170,7 @@ mod tests {
         let features = &mut cluster.features;
         (features.cloud_controller, features.volumes, features.volume_snapshots, features.metrics_server) =
             (true, true, true, true);
+        features.local_volumes = Some("/srv".into());
         let pinned = wanted(&cluster, "0123456789");
         let mut replaced = std::collections::BTreeSet::new();
         for name in crate::desired::addons::IMAGES {

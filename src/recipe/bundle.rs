@@ -73,6 +73,11 @@ impl Bundle {
         Some(sums.lines().filter_map(parse).filter(|file| file.path.starts_with("manifests/")).map(|file| file.sum).collect())
     }
 
+    /// Whether a bundle names this file; `None`: it cannot be read.
+    pub fn has(root: &Path, path: &str) -> Option<bool> {
+        Some(std::fs::read_to_string(root.join("SHA256SUMS")).ok()?.lines().filter_map(parse).any(|file| file.path == path))
+    }
+
     /// Tag of the newest etcd that it holds and with which a member may go to its next minor.
     pub fn etcd(&self, least: EtcdVersion) -> Option<&str> {
         let names = self.images.values().flatten().flat_map(|image| &image.names);

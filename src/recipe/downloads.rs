@@ -1,7 +1,7 @@
 //! What an air-gapped bundle for a cluster consists of, and where each part is published.
 
 use super::cni::release::{HELM, HELM_BUNDLED, release};
-use crate::cluster::{Cluster, Cni, Manifest};
+use crate::cluster::{Chart, ChartSource, Cluster, Cni, Manifest};
 use crate::desired::addons::wanted;
 
 /// The release of the CNI plugins that the community's `kubernetes-cni` package holds for Kubernetes 1.34.
@@ -55,19 +55,40 @@ pub fn files(cluster: &Cluster, arch: &str) -> Vec<Download> {
     if let Some(network) = release(cluster.network.cni, cluster.kubernetes.minor) {
         add(network.url.into(), Some(network.sha256), Install::File(network.bundled.into()));
     }
-    for helm in HELM.iter().filter(|helm| cluster.network.cni == Cni::Cilium && helm.folder.ends_with(arch)) {
-        add(
-            helm.url.into(),
-            Some(helm.sha256),
-            Install::Member { name: format!("{}/helm", helm.folder), path: HELM_BUNDLED.into() },
-        );
+    if let Some(helm) = helm(arch).filter(|_| cluster.network.cni == Cni::Cilium || cluster.has_charts()) {
+        add(helm.url, helm.sha256.as_deref(), helm.install);
     }
     for manifest in wanted(cluster, "").into_iter().flat_map(|addon| addon.manifests) {
-        if let Manifest::Url { url, sha256 } = manifest {
-            add(url, Some(&sha256), Install::File(format!("manifests/{sha256:.12}.yaml")));
+        match manifest {
+            Manifest::Url { url, sha256 } => add(url, Some(&sha256), Install::File(format!("manifests/{sha256:.12}.yaml"))),
+            Manifest::Chart(chart) => {
+                if let ChartSource::Url(url) = &chart.source {
+                    add(url.clone(), Some(&chart.sha256), chart_file(&chart));
+                }
+            }
+            Manifest::Text(_) => {}
         }
     }
     all
+}
+
+pub fn chart_file(chart: &Chart) -> Install {
+    Install::File(format!("manifests/{:.12}.tgz", chart.sha256))
+}
+
+/// The charts that only `helm pull` finds.
+pub fn pulled_charts(cluster: &Cluster) -> impl Iterator<Item = &Chart> {
+    cluster.addons.iter().filter_map(|addon| match &addon.manifest {
+        Manifest::Chart(chart) if matches!(chart.source, ChartSource::Pulled { .. }) => Some(&**chart),
+        _ => None,
+    })
+}
+
+/// The pinned Helm for a machine of this kind, and the program's path in that archive.
+pub fn helm(arch: &str) -> Option<Download> {
+    let helm = HELM.iter().find(|helm| helm.folder.ends_with(arch))?;
+    let install = Install::Member { name: format!("{}/helm", helm.folder), path: HELM_BUNDLED.into() };
+    Some(Download { url: helm.url.into(), sha256: Some(helm.sha256.into()), install })
 }
 
 /// The images of the pod network and of the features. Only kubeadm of the cluster's version can list its own.

@@ -39,7 +39,7 @@ pub(super) fn claim(list: &mut List, fleet: &Fleet, place: Place<'_>, bundle: Op
         _ => None,
     };
     let bundled = bundle.into_iter().flat_map(|bundle| bundle.wanted(place.group.role)).filter_map(installed);
-    let paths: BTreeSet<String> = PATHS.split(' ').map(str::to_owned).chain(bundled).collect();
+    let paths: BTreeSet<String> = PATHS.split(' ').chain(super::customization::PATHS).map(str::to_owned).chain(bundled).collect();
     let values = json!({
         "identity": identity(place.cluster, &fleet.pki)?, "uid": fleet.uid, "node": place.machine.node, "paths": paths,
         "sysctls": Vec::from_iter(SYSCTLS.split(' ')), "reset": reset_program(place.cluster)?,
@@ -56,6 +56,7 @@ pub(super) fn reset(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), 
 }
 
 pub(super) fn refresh(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    super::virtual_ip::hand_over(list, place)?;
     list.0.extend(system(place.cluster, place.group)?);
     list.add("checkpoints", MINUTE, Work::Now(body("checkpoints", json!({}))?));
     configure(list, place)?;

@@ -5,12 +5,14 @@ mod archive;
 pub mod bundle;
 pub(crate) mod certificates;
 pub mod cni;
+mod customization;
 #[cfg(test)]
 mod dns_tests;
 pub mod downloads;
 #[cfg(test)]
 mod drain_tests;
 mod ecr;
+mod helm;
 pub(crate) mod hosts;
 pub mod kubeadm;
 mod logins;
@@ -23,6 +25,7 @@ mod registries;
 mod render;
 #[cfg(test)]
 mod scripts_tests;
+pub mod secrets;
 mod settings;
 #[cfg(test)]
 mod settings_tests;
@@ -34,10 +37,10 @@ pub mod terraform;
 mod timers;
 pub mod upgrade;
 mod user_data;
+mod virtual_ip;
 
 pub(crate) use archive::copy_summed;
 pub use bundle::Bundle;
-pub use registries::credentials;
 pub use render::{render, render_fleet};
 pub(crate) use task::steps_of;
 pub use user_data::user_data;
@@ -68,6 +71,10 @@ pub struct Machine {
     pub peers: Peers,
     /// The user and the keys that it is known to let in. The spec may say others by now.
     pub login: crate::cluster::Login,
+    /// It may have a proxy, files or sysctls of an earlier spec.
+    pub is_customized: bool,
+    /// `None`: it is not to run keepalived.
+    pub virtual_ip: Option<crate::cluster::VirtualIp>,
 }
 
 /// All that a task may use beside its machine.

@@ -5,12 +5,13 @@ use serde_json::json;
 use super::bundle::Bundle;
 use super::certificates::{encrypt, identify, rekey, renew, serving};
 use super::kubeadm::{self, CRI_SOCKET, Discovery, Place};
+use super::secrets::Secrets;
 use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
-use super::{cni, hosts, peers, prepare, registries};
-use crate::cluster::{Cni, Marks, Role, Taint};
+use super::{cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::{self, Pki};
 use crate::task::NodeTask;
 
@@ -27,8 +28,9 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             });
             list.mix(init_files(place, &redacted())?.expose());
             list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
-            if let Some((command, script)) = cni::step(cluster, bundle)? {
+            if let Some((command, script)) = cni::step(cluster, bundle, Secrets::Read)? {
                 list.named("cni", 10 * MINUTE, command, Work::Unit(script));
+                list.known_by(&cni::step(cluster, bundle, Secrets::Redacted)?.unwrap_or_default().1);
                 // Not every network is told the CIDR; each of them lives by it.
                 list.mix(&cluster.network.pods.to_string());
             }
@@ -61,6 +63,9 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         }
         NodeTask::Ready => settled(&mut list, place)?,
         NodeTask::Maintain => maintain(&mut list, place)?,
+        NodeTask::Customize => customization::all(&mut list, place)?,
+        NodeTask::BeforeLeave => customization::at(&mut list, place, When::BeforeLeave)?,
+        NodeTask::VirtualIp => virtual_ip::steps(&mut list, place)?,
         NodeTask::Authorize => super::logins::authorize(&mut list, place)?,
         NodeTask::Point => peers::point(&mut list, place)?,
         NodeTask::Divert => peers::planes(&mut list, place, false)?,

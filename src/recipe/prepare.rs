@@ -23,6 +23,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         Machines::Hosts(_) => {}
     }
     list.add("hosts", MINUTE, Work::Now(body("hosts", json!({"lines": own_name(place.machine)}))?));
+    super::customization::before_packages(list, place)?;
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
     // Before containerd restarts.
     list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults()?));
@@ -55,7 +56,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     if !patches.is_empty() {
         list.add("patches", MINUTE, Work::Now(files(Some(&format!("{FOLDER}/patches")), patches)?));
     }
-    Ok(())
+    super::customization::before_join(list, place)
 }
 
 /// A machine of etcd gets etcd's authority alone.

@@ -6,17 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 
+use super::secrets::credentials;
 use super::steps::{List, MINUTE, Work, body};
 use super::template::render;
-use crate::cluster::{Cluster, Registry};
-use crate::secret::Secret;
-
-/// `USER:PASSWORD`, out of the environment: it is stored nowhere but on the machines.
-pub fn credentials(registry: &Registry) -> Result<Option<Secret>, String> {
-    let Some(name) = &registry.credentials_env else { return Ok(None) };
-    let found = std::env::var(name).ok().filter(|text| text.contains(':')).map(Secret::new);
-    found.map(Some).ok_or_else(|| format!("the variable {name} does not hold USER:PASSWORD of registry {}", registry.name))
-}
+use crate::cluster::Cluster;
 
 pub(super) fn write(list: &mut List, step: &'static str, cluster: &Cluster) -> Result<(), String> {
     let (mut files, mut logins) = (vec![], BTreeMap::new());

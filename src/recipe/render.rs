@@ -7,8 +7,7 @@ use super::kubeadm::{self, Discovery, Place};
 use super::packages;
 use super::steps;
 use super::{Fleet, Machine, addons};
-use crate::cluster::{Cluster, Machines, Manifest, Packages};
-use crate::desired::addons::wanted;
+use crate::cluster::{Cluster, Machines, Packages};
 use crate::pki;
 use crate::secret::Secret;
 
@@ -31,10 +30,8 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
         if control_plane && first {
             first = false;
             put("etc/kubernetes/kubewright/init.yaml", kubeadm::init_file(place, &steps::redacted())?.expose());
-            for addon in wanted(cluster, "<uid>") {
-                if let Some(Manifest::Text(text)) = addons::manifests(&addon)?.pop() {
-                    put(&format!("var/lib/kubewright/addons/{}.yaml", addon.name), &text);
-                }
+            for (name, text) in addons::rendered(cluster)? {
+                put(&format!("var/lib/kubewright/addons/{name}"), &text);
             }
             for (name, text) in cni::files(cluster)? {
                 put(&format!("{}/{name}", cni::FOLDER.trim_start_matches('/')), &text);
@@ -57,6 +54,9 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
         put("etc/systemd/system/kubelet.service.d/20-kubewright.conf", steps::KUBELET_ORDER);
         put("etc/modules-load.d/kubewright.conf", steps::MODULES);
         put("etc/sysctl.d/99-kubewright.conf", steps::SYSCTLS);
+        for (path, text) in super::customization::rendered(place)? {
+            put(path.trim_start_matches('/'), &text);
+        }
         let mut hosts = steps::own_name(machine) + "\n";
         for file in kubeadm::patch_files(place)? {
             put(file.path.trim_start_matches('/'), file.text.expose());

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::certificates::serving;
 use super::kubeadm::{self, FOLDER, Place};
+use super::secrets::Secrets;
 use super::steps::{List, MINUTE, WATCH, Work, body, etcd, files, kubelet};
 use super::upgrade::has_others;
 use super::{Bundle, cni, members};
@@ -47,7 +48,7 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
 /// The pod network's release that a new cluster gets, for one that has an older one.
 pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle>) -> Result<(), String> {
     const UNSUPPORTED: &str = "kubewright upgrades only Flannel and Cilium";
-    let (command, install) = cni::step(cluster, bundle)?.ok_or(UNSUPPORTED)?;
+    let (command, install) = cni::step(cluster, bundle, Secrets::Read)?.ok_or(UNSUPPORTED)?;
     let (name, namespace, daemon_set, release) = match cluster.network.cni {
         Cni::Flannel => ("Flannel", "kube-flannel", "kube-flannel-ds", &cni::release::FLANNEL),
         Cni::Cilium => ("Cilium", "kube-system", "cilium", &cni::release::CILIUM),
@@ -57,10 +58,11 @@ pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle
         "name": name, "namespace": namespace, "daemon_set": daemon_set, "patience": rollout(cluster).as_secs(),
         "version": format!("v{}", release.version.trim_start_matches('v')),
         // Another minor of Cilium needs its preflight check and `upgradeCompatibility`.
-        "patches_only": cluster.network.cni == Cni::Cilium,
+        "chart": cluster.network.cni == Cni::Cilium,
     });
-    let script = install.replacen("main()", "release()", 1) + &body("network", values)?;
+    let script = install.replacen("main()", "apply_release()", 1) + &body("network", values)?;
     list.named("network", 10 * MINUTE + rollout(cluster), command, Work::Unit(script));
+    list.known_by(&cni::step(cluster, bundle, Secrets::Redacted)?.unwrap_or_default().1);
     Ok(())
 }
 

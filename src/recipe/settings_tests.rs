@@ -192,6 +192,8 @@ impl Plane {
         let cluster = crate::desired::fixture::cluster();
         let group = &crate::cluster::InstanceGroup { role, ..cluster.groups_of(Role::ControlPlane).next().unwrap().clone() };
         let machine = Machine {
+            is_customized: false,
+            virtual_ip: None,
             login: Default::default(),
             host: Default::default(),
             peers: Default::default(),

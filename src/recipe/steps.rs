@@ -23,7 +23,7 @@ use crate::secret::Secret;
 /// One idempotent thing done on one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
-    pub name: &'static str,
+    pub name: String,
     /// Hash of everything that the step's result depends on. A journal line with the same hash means: done.
     pub hash: String,
     /// Hashes that released versions wrote for the same result.
@@ -37,7 +37,7 @@ pub(crate) struct Step {
 impl Step {
     /// Whether a machine's journal says that it is done.
     pub fn is_in(&self, journal: &BTreeMap<String, String>) -> bool {
-        journal.get(self.name).is_some_and(|hash| *hash == self.hash || self.released.contains(hash))
+        journal.get(&self.name).is_some_and(|hash| *hash == self.hash || self.released.contains(hash))
     }
 }
 
@@ -83,7 +83,7 @@ pub(crate) const WATCH: Duration = Duration::from_secs(30);
 pub(crate) struct List(pub Vec<Step>);
 
 impl List {
-    pub(crate) fn add(&mut self, name: &'static str, limit: Duration, work: Work) {
+    pub(crate) fn add(&mut self, name: impl Into<String>, limit: Duration, work: Work) {
         let hash = match &work {
             Work::Now(body)
             | Work::Unit(body)
@@ -99,13 +99,20 @@ impl List {
             Work::Registered { ready, version: None } => digest(&format!("ready {ready}")),
             Work::Registered { ready, version: Some(version) } => digest(&format!("ready {ready} {version}")),
         };
-        self.0.push(Step { name, hash, released: vec![], limit, command: None, work });
+        self.0.push(Step { name: name.into(), hash, released: vec![], limit, command: None, work });
     }
 
     pub(crate) fn named(&mut self, name: &'static str, limit: Duration, command: &'static str, work: Work) {
         self.add(name, limit, work);
         if let Some(step) = self.0.last_mut() {
             step.command = Some(command);
+        }
+    }
+
+    /// Makes the last step depend on this instead of its text. A text with a secret must not be hashed: unit names and messages show the hash.
+    pub(crate) fn known_by(&mut self, text: &str) {
+        if let Some(step) = self.0.last_mut() {
+            step.hash = digest(text);
         }
     }
 

@@ -91,7 +91,7 @@ mod tests {
         let steps = system(&cluster, &cluster.groups[0]).unwrap();
         assert_eq!(steps.len(), pinned.len(), "a new step here drains every host");
         for (step, (name, hash, released)) in steps.iter().zip(pinned) {
-            assert_eq!((step.name, step.hash.as_str()), (name, hash));
+            assert_eq!((step.name.as_str(), step.hash.as_str()), (name, hash));
             assert!(step.is_in(&[(name.into(), released.into())].into()), "{name}");
             assert!(!step.is_in(&[(name.into(), "other".into())].into()), "{name}");
         }

@@ -3,8 +3,8 @@
 use super::kubeadm::Place;
 use super::node::steps;
 use super::steps::{List, Step};
-use super::{Bundle, Fleet, addons, hosts, members, peers, registries};
-use crate::cluster::Machines;
+use super::{Bundle, Fleet, addons, customization, hosts, members, peers, registries};
+use crate::cluster::{Machines, When};
 use crate::task::NodeTask;
 
 pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
@@ -15,7 +15,10 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         // A later bundle may bring further programs.
         (Machines::Hosts(_), NodeTask::Prepare | NodeTask::Fetch) => hosts::claim(&mut list, fleet, place, bundle)?,
         // The reset of an earlier version does not know what this one adds.
-        (Machines::Hosts(_), NodeTask::Maintain) => hosts::claim(&mut list, fleet, place, None)?,
+        (Machines::Hosts(_), NodeTask::Maintain | NodeTask::Customize) => hosts::claim(&mut list, fleet, place, None)?,
+        (Machines::Hosts(_), NodeTask::VirtualIp) if place.machine.virtual_ip.is_some() => {
+            hosts::claim(&mut list, fleet, place, None)?
+        }
         (_, NodeTask::JoinWorker) if !cluster.has_zone() => peers::planes(&mut list, place, false)?,
         (Machines::Hosts(_) | Machines::Instances(_), _) => {}
     }
@@ -36,6 +39,9 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     // A join that is tried again empties the kubelet's folder.
     if task.joins() && has_registries && group.role.joins() {
         registries::write(&mut list, "registries", cluster)?;
+    }
+    if task.ends_join() {
+        customization::at(&mut list, place, When::AfterJoin)?;
     }
     Ok(list.0)
 }

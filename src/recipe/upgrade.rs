@@ -115,6 +115,8 @@ mod tests {
     fn steps(cluster: &Cluster, role: Role, first: bool, bundle: Option<&Bundle>) -> Vec<Step> {
         let group = cluster.groups_of(role).next().unwrap();
         let machine = Machine {
+            is_customized: false,
+            virtual_ip: None,
             login: Default::default(),
             host: Default::default(),
             peers: Default::default(),
@@ -149,11 +151,11 @@ mod tests {
     fn the_kubelet_comes_last_and_another_version_is_another_step() {
         for (role, first) in [(Role::ControlPlane, true), (Role::ControlPlane, false), (Role::Node, false)] {
             let [old, new] = ["1.34.2", "1.35.4"].map(|version| steps(&cluster(version), role, first, None));
-            let names: Vec<&str> = new.iter().map(|step| step.name).collect();
+            let names: Vec<&str> = new.iter().map(|step| step.name.as_str()).collect();
             let order = ["packages", "kubelet", "upgrade", "programs", "ready"].map(|name| names.iter().position(|n| *n == name));
             assert!(order.iter().all(Option::is_some) && order.is_sorted(), "{names:?}");
             assert_eq!(names.contains(&"api"), role == Role::ControlPlane, "{names:?}");
-            for (old, new) in old.iter().zip(&new).filter(|(old, _)| !["cri", "container-runtime"].contains(&old.name)) {
+            for (old, new) in old.iter().zip(&new).filter(|(old, _)| !["cri", "container-runtime"].contains(&old.name.as_str())) {
                 assert_ne!(old.hash, new.hash, "{} is taken for done", new.name);
             }
             for step in &new {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Node, NodePhase, Recorded, State};
-use crate::cluster::{Cluster, Host, InstanceGroup, Peers, Role};
+use crate::cluster::{Cluster, Host, InstanceGroup, Peers, Role, VirtualIp};
 use crate::desired::{ResourceId, Slot};
 
 /// A host with its keys and its private address filled in. It is still reached after it has left the spec.
@@ -83,6 +83,13 @@ impl State {
                     self.resources.get(&ResourceId::Instance(slot.clone())).filter(|record| record.id == node.instance)?,
                 ))
             })
+    }
+
+    /// The virtual IP, among the control-plane nodes that have served and are not leaving.
+    pub fn virtual_ip(&self, cluster: &Cluster) -> Option<VirtualIp> {
+        let address = cluster.virtual_ip()?.to_owned();
+        let staying = self.served(cluster, Role::ControlPlane).filter(|(_, node, _)| node.phase != NodePhase::Leaving);
+        Some(VirtualIp { address, holders: staying.filter_map(|(.., record)| record.private_address.clone()).collect() })
     }
 
     /// Whom a machine of this role is to be pointed at now.

@@ -17,7 +17,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Changed};
-use crate::cluster::{Cluster, InstanceGroup, Marks, Peers, is_default};
+use crate::cluster::{Cluster, InstanceGroup, Marks, Peers, VirtualIp, is_default};
 use crate::desired::ResourceId;
 use crate::desired::settings::Told;
 use crate::task::NodeTask;
@@ -54,6 +54,9 @@ pub struct State {
     /// Digests of the add-ons that were applied, by name. An empty one: nobody knows how far it came.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub addons: BTreeMap<String, String>,
+    /// The digest of the spec's values that Cilium has. An empty one: nobody knows how far that came.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cilium_values: Option<String>,
     /// What a delete has found to be made by the cluster. It is written before the machines end: as targets they are the proof.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub leftovers: BTreeSet<String>,
@@ -101,6 +104,7 @@ impl State {
             nodes: BTreeMap::new(),
             last_run: None,
             addons: BTreeMap::new(),
+            cilium_values: None,
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],
@@ -185,6 +189,12 @@ pub struct Node {
     /// The digest of the registries that it has. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registries: Option<String>,
+    /// The same of its proxy, files, scripts, packages and sysctls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub customized: Option<String>,
+    /// What its keepalived was last told. An empty one: nobody knows how far that came.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub virtual_ip: Option<VirtualIp>,
     /// `None`: it has the user and the keys of the registered spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<RecordedLogin>,
@@ -216,6 +226,8 @@ impl Node {
             peers: Peers::default(),
             unpointed: false,
             registries: None,
+            customized: None,
+            virtual_ip: None,
             login: None,
             moved_from: None,
         }
@@ -277,6 +289,7 @@ impl NodePhase {
             NodeTask::Evict | NodeTask::DeletePods => Some(Self::Drained),
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
+            NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp => None,
             NodeTask::Drain => Some(Self::Leaving),
             NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,
             NodeTask::Configure

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::{Bucket, Cluster, Manifest, Packages, SshAuth};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::cluster::{Bucket, ChartSource, Cluster, Content, HookAction, MachineFile, Manifest, Packages, SshAuth};
 use crate::recorded::State;
 use crate::run::{Env, OperationError};
 use crate::spec::Typed;
@@ -157,14 +160,33 @@ pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<Strin
     for (paths, component) in typed.files.into_iter().zip(components) {
         files.extend(paths.into_iter().filter_map(|(name, path)| Some((path, component.files.get(&name)?.clone()))));
     }
+    files.extend(typed.proxy_ca.zip(model.proxy.as_ref().and_then(|proxy| proxy.ca.clone())));
+    files.extend(typed.cilium_values.zip(model.cilium.file.clone()));
+    for hook in &model.hooks {
+        let (name, text) = match &hook.action {
+            HookAction::File(MachineFile { path, content: Content::Text(text), .. }) => (path, text),
+            HookAction::Script(script) => (&script.name, &script.text),
+            HookAction::File(_) => continue,
+        };
+        files.extend(typed.hooks.get(name).map(|source| (source.clone(), text.clone())));
+    }
+    let mut archives = vec![];
     for addon in &model.addons {
-        if let (Some(path), Manifest::Text(text)) = (typed.addons.get(&addon.name), &addon.manifest) {
-            files.insert(path.clone(), text.clone());
+        let path = typed.addons.get(&addon.name).cloned();
+        match &addon.manifest {
+            Manifest::Text(text) => files.extend(path.zip(Some(text.clone()))),
+            Manifest::Chart(chart) => {
+                files.extend(typed.values.get(&addon.name).cloned().zip(chart.values.file.clone()));
+                if let ChartSource::Archive(encoded) = &chart.source {
+                    archives.extend(path.zip(STANDARD.decode(encoded).ok()));
+                }
+            }
+            Manifest::Url { .. } => {}
         }
     }
     for group in &model.groups {
         let names = typed.group_patches.get(&group.name).into_iter().flatten().cloned();
         files.extend(names.zip(group.settings.patches.iter().map(|patch| patch.text.clone())));
     }
-    Ok(files.into_iter().map(|(name, text)| (name, text.into_bytes())).collect())
+    Ok(files.into_iter().map(|(name, text)| (name, text.into_bytes())).chain(archives).collect())
 }

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+mod charts;
 mod components;
 mod features;
+mod hooks;
 mod hosts;
 mod lost_nodes;
 
@@ -21,7 +23,7 @@ use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
     Api, Aws, Cluster, Components, Existing, InstanceGroup, Launch, Machines, Nat, Network, NodeSettings, Packages, Platform,
-    Role, RollingUpdate, Schedule, Ssh, SshAddress, SshAuth, Topology, Tuning, Volume,
+    Role, RollingUpdate, Ssh, SshAddress, SshAuth, Topology, Tuning, Volume,
 };
 
 /// What a spec is read in.
@@ -40,6 +42,8 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let mut components = components::of(spec, around, findings);
     lost_nodes::spell_out(spec, components.as_mut().unwrap_or(&mut Components::default()), findings);
     let addons = features::addons(spec, around, findings);
+    let (all_hooks, proxy) = (hooks::all(spec, around, findings), hooks::proxy(spec, around, findings));
+    let cilium = charts::cilium(spec, around, findings);
     let settings: Vec<_> = spec
         .instance_group
         .iter()
@@ -107,7 +111,11 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         prevent_destroy: value(&spec.prevent_destroy)?,
         timeout_factor: value(&spec.timeout_factor)?.0,
         snapshots_kept: value(&spec.etcd.as_ref()?.value.snapshots_kept)?.0,
-        schedule: value(&spec.etcd.as_ref()?.value.snapshot_every).map(|every| Schedule { every: every.0, bucket: None }),
+        schedule: features::schedule(&spec.etcd.as_ref()?.value),
+        hooks: all_hooks?,
+        extras: Box::new(hooks::extras(&spec.packages.as_ref()?.value.extra, &spec.sysctls)),
+        proxy: proxy?,
+        cilium: Box::new(cilium?),
         features,
         addons: addons?,
         iam: features::iam(&spec.iam.as_ref()?.value),
@@ -154,6 +162,7 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
             upgrade: value(&rolling.upgrade)?,
         },
         settings,
+        extras: hooks::extras(&keys.extra_packages, &keys.sysctls),
     })
 }
 

@@ -3,6 +3,9 @@
 //! To add a key, add a line here, carry it into [`crate::cluster`] in [`super::build`], and run
 //! `kubewright schema > clusters/kubewright.schema.json`.
 
+mod additions;
+
+pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
 use toml::de::DeTable;
 
 use super::nearest;
@@ -10,10 +13,11 @@ use super::problem::{Code, Fault, Findings};
 use super::public_key::AuthorizedKey;
 use super::read::{Fields, Int, List, Map};
 use super::table::{Ground, Key, Shape, table};
-use super::values::account::{AddonName, KmsKey, PolicyArn, SecurityGroupName, Sha256, SubnetName, VpcName};
+use super::values::account::{KmsKey, PolicyArn, SecurityGroupName, SubnetName, VpcName};
 use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
+use super::values::hooks::{FilePath, PackageName, SnapshotPlace, SysctlName, SysctlValue};
 use super::values::hosts::{HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts};
 use super::values::images::{FeatureImage, ImageName};
 use super::values::kube::{LabelKey, LabelValue, Period};
@@ -75,12 +79,22 @@ table! {
         ignore_preflight_errors: List<PreflightCheck> = default([]);
         /// Built-in add-ons.
         features: FeatureKeys = default({});
-        /// Manifests of your own, applied in this order after the features.
+        /// Values for Cilium's chart; they override kubewright's.
+        cilium: CiliumKeys = optional;
+        /// Manifests and Helm charts of your own, applied in this order after the features.
         addons: List<AddonKeys> = default([]);
         /// IAM roles of the machines. A role is created only if a feature or a policy needs it.
         iam: IamKeys = default({}) on Ec2;
         /// Mirrors and credentials of image registries.
         registries: List<RegistryKeys> = default([]);
+        /// The HTTP proxy for packages, downloads, images and the features' controllers.
+        proxy: ProxyKeys = optional;
+        /// Kernel settings of every machine, such as `"vm.max_map_count" = 262144`.
+        sysctls: Map<SysctlName, SysctlValue> = default({});
+        /// Files of your own on the machines. Files and scripts of the same `when` follow the order of the spec.
+        files: List<FileKeys> = default([]);
+        /// Scripts of your own, which run as root on the machines.
+        scripts: List<ScriptKeys> = default([]);
         /// Groups of identical machines. At least one has the role `control-plane`.
         instance_group: List<GroupKeys> = required;
     }
@@ -145,6 +159,8 @@ table! {
         endpoint: Socket = optional on Hosts;
         /// Each control-plane node gets the address of `endpoint` on its loopback interface; you route it to them.
         loopback: bool = default(false) on Hosts;
+        /// The address of `endpoint` is a virtual IP, which keepalived keeps on a control-plane node that is ready.
+        virtual_ip: bool = default(false) on Hosts;
         /// CIDRs that may reach the API (tcp 6443). Empty: nobody outside the cluster.
         access: List<Cidr> = default([]) on Ec2;
         /// A Network Load Balancer (NLB) in front of the control-plane nodes, internet-facing or internal.
@@ -198,6 +214,8 @@ table! {
         signing_key_file: PathText = optional;
         /// With `bundle`: the directory, relative to this file.
         bundle: PathText = optional;
+        /// Extra packages for every machine, from its own apt sources.
+        extra: List<PackageName> = default([]);
     }
 }
 
@@ -249,6 +267,10 @@ table! {
         kubelet_args: Map<FlagName, FlagValue> = default({});
         /// Fields of containerd's config.toml for this group; they override the cluster's.
         containerd: FreeFields = default({});
+        /// Extra packages for this group, in addition to `packages.extra`.
+        extra_packages: List<PackageName> = default([]);
+        /// Kernel settings for this group; they override the cluster's.
+        sysctls: Map<SysctlName, SysctlValue> = default({});
         /// kubeadm's patches for this group's machines.
         patches: List<PatchKeys> = default([]);
         /// kubeadm preflight checks whose errors are ignored on this group's machines, by name; `all` is refused.
@@ -280,8 +302,17 @@ table! {
         extra_envs: Map<EnvName, FlagValue> = default({});
         /// How many snapshots of each kind the state store keeps: manual, before a rolling update or upgrade, and scheduled.
         snapshots_kept: Int<1, 1000> = default(10);
-        /// Control-plane nodes back up etcd to the state bucket this often, from "5m" to "24h". Default: never.
-        snapshot_every: Period = optional on Ec2;
+        /// Control-plane nodes back up etcd this often, from "5m" to "24h": on EC2 to the state bucket, on hosts to
+        /// `snapshot_to`. Default: never.
+        snapshot_every: Period = optional;
+        /// With `snapshot_every`: a directory of the control-plane nodes, or `s3://BUCKET/PREFIX`.
+        snapshot_to: SnapshotPlace = optional on Hosts;
+        /// With a bucket: the URL of an S3-compatible store. Default: Amazon S3.
+        snapshot_endpoint: RegistryUrl = optional on Hosts;
+        /// With a bucket: its region. Default: what the store reports, or us-east-1.
+        snapshot_region: FileName = optional on Hosts;
+        /// With a bucket: environment variable that holds `ACCESS_KEY_ID:SECRET_ACCESS_KEY`.
+        snapshot_credentials_env: EnvName = optional on Hosts;
     }
 }
 
@@ -366,26 +397,16 @@ table! {
         volumes: bool = default(false) on Ec2;
         /// With `volumes`: the snapshot controller and the default class `ebs` for VolumeSnapshots.
         volume_snapshots: bool = default(false) on Ec2;
+        /// local-path-provisioner and the default StorageClass `local-path`: PVCs get a directory on their pod's host.
+        local_volumes: bool = default(false) on Hosts;
+        /// With `local_volumes`: the directory of each host that holds the volumes.
+        local_volumes_path: FilePath = default("/opt/local-path-provisioner") on Hosts;
         /// metrics-server, for `kubectl top` and autoscalers.
         metrics_server: bool = default(false);
         /// Nodes pull private images from Amazon ECR with their IAM role, through a credential provider of the kubelet.
         ecr: bool = default(false) on Ec2;
         /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
-    }
-}
-
-table! {
-    /// A manifest of your own.
-    AddonKeys {
-        /// Name, for plans and messages.
-        name: AddonName = required;
-        /// The manifest, relative to this file. Its text is kept in the state: at most 256 KiB, and no Secret with data.
-        file: PathText = optional;
-        /// Instead of `file`: the https URL from which a control-plane node downloads it.
-        url: MirrorUrl = optional;
-        /// With `url`: its checksum.
-        sha256: Sha256 = optional;
     }
 }
 

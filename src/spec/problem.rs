@@ -80,6 +80,8 @@ codes! {
     Addon = "addon",
     Host = "host",
     Registry = "registry",
+    Hook = "hook",
+    Proxy = "proxy",
     // Warnings.
     OpenToAll = "open-to-all",
     NobodyMayReach = "nobody-may-reach",

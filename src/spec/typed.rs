@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::file::{PatchKeys, SpecFile};
+use super::file::{AddonKeys, PatchKeys, SpecFile};
 use super::place::{At, value};
 use super::problem::Findings;
 use super::read::List;
@@ -29,8 +29,14 @@ pub struct Typed {
     pub group_patches: BTreeMap<String, Vec<String>>,
     /// Those of API server, controller manager and scheduler, by their names in the pod.
     pub files: [BTreeMap<String, String>; 3],
-    /// Manifests, by add-on.
+    /// Manifests and packaged charts, by add-on.
     pub addons: BTreeMap<String, String>,
+    /// Values files, by add-on.
+    pub values: BTreeMap<String, String>,
+    pub cilium_values: Option<String>,
+    /// The sources of files by their paths, and those of scripts by their names.
+    pub hooks: BTreeMap<String, String>,
+    pub proxy_ca: Option<String>,
 }
 
 impl Typed {
@@ -42,7 +48,11 @@ impl Typed {
             source::parse(&text, &mut findings, |tree, whole, findings| whole.then(|| SpecFile::read_root(tree, findings)))?;
         let ssh = &spec.ssh.as_ref()?.value;
         let groups = spec.instance_group.iter().flat_map(|groups| groups.value.values());
-        let addons = spec.addons.iter().flat_map(|addons| addons.value.values());
+        let addons = || spec.addons.iter().flat_map(|addons| addons.value.values());
+        let source = |keys: &AddonKeys| value(&keys.file).map(|path| path.0).or_else(|| Some(value(&keys.chart)?.0));
+        let own_files = spec.files.iter().flat_map(|list| list.value.values());
+        let own_files = own_files.filter_map(|keys| Some((value(&keys.path)?.0, value(&keys.source)?.0)));
+        let scripts = spec.scripts.iter().flat_map(|list| list.value.values());
         Some(Self {
             cluster: spec.name.as_ref().map(|name| name.value.0.clone()),
             is_on_hosts: findings.ground == Ground::Hosts,
@@ -58,7 +68,11 @@ impl Typed {
             }),
             signing_key: spec.packages.as_ref().and_then(|keys| value(&keys.value.signing_key_file)).map(|path| path.0),
             patches: files(&spec.patches),
-            addons: addons.filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.file)?.0))).collect(),
+            addons: addons().filter_map(|keys| Some((value(&keys.name)?.0, source(keys)?))).collect(),
+            values: addons().filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.values_file)?.0))).collect(),
+            cilium_values: spec.cilium.as_ref().and_then(|keys| value(&keys.value.values_file)).map(|path| path.0),
+            hooks: own_files.chain(scripts.filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.file)?.0)))).collect(),
+            proxy_ca: spec.proxy.as_ref().and_then(|keys| value(&keys.value.ca)).map(|path| path.0),
             group_patches: groups.filter_map(|keys| Some((keys.name.as_ref()?.value.0.clone(), files(&keys.patches)))).collect(),
         })
     }
@@ -102,16 +116,13 @@ file = "kubelet.yaml"
         assert_eq!(
             typed,
             Typed {
-                signing_key: None,
-                is_on_hosts: Default::default(),
-                addons: Default::default(),
-                files: Default::default(),
                 cluster: Some("demo.k8s.example.com".into()),
                 public_key: Some("~/.ssh/id.pub".into()),
                 private_key: Some("~/.ssh/id".into()),
                 bundle: Some("../b".into()),
                 patches: vec!["etcd.yaml".into()],
                 group_patches: [("nodes".to_owned(), vec!["kubelet.yaml".to_owned()])].into(),
+                ..Typed::default()
             }
         );
         assert_eq!(Typed::of(b"ssh = 1"), None);

@@ -9,7 +9,7 @@ use crate::none;
 const PURE: &[(&str, &[&str])] = &[
     ("diagnostic.rs", &[]),
     ("cluster", &["diagnostic"]),
-    ("spec", &["cluster", "desired", "clean"]),
+    ("spec", &["cluster", "desired", "clean", "digest"]),
     ("kops", &["cluster", "spec", "clean", "diagnostic"]),
     ("desired", &["cluster", "digest"]),
     ("cost.rs", &["cluster", "desired"]),
@@ -191,7 +191,7 @@ fn the_world_enters_where_it_is_said_to() {
                 "src/cloud/aws",
                 "src/bootstrap/nodes.rs",
                 "src/bootstrap/nodes/logins.rs",
-                "src/recipe/registries.rs",
+                "src/recipe/secrets.rs",
             ],
         ),
     ];

@@ -66,7 +66,7 @@ fn messages_and_help_have_no_retired_word() {
                 check(&source.place(pair[0]), &text, &mut findings);
             }
         }
-        if source.is_in(&["src/cli/args", "src/cli/args.rs", "src/spec/file.rs"]) {
+        if source.is_in(&["src/cli/args", "src/cli/args.rs", "src/spec/file.rs", "src/spec/file"]) {
             for at in positions(&source.text, "/// ") {
                 check(&source.place(at), source.text[at..].lines().next().unwrap_or_default(), &mut findings);
             }

@@ -14,6 +14,7 @@ use kubewright::recipe::{Fleet, Machine};
 
 pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
     InstanceGroup {
+        extras: Default::default(),
         name: name.into(),
         role,
         count,
@@ -39,6 +40,10 @@ pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
 
 pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
     Cluster {
+        hooks: vec![],
+        extras: Default::default(),
+        proxy: None,
+        cilium: Default::default(),
         registries: Default::default(),
         timeout_factor: 1,
         schedule: None,
@@ -81,6 +86,8 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
 
 pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machine {
     Machine {
+        is_customized: false,
+        virtual_ip: None,
         login: Default::default(),
         host: Default::default(),
         peers: Default::default(),

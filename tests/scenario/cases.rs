@@ -450,6 +450,10 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         registries: _,
         // `tests/promises/edits` changes it, and every key that has no case here.
         timeout_factor: _,
+        hooks: _,
+        extras: _,
+        proxy: _,
+        cilium: _,
     } = cluster;
     let Components {
         containerd: _,
@@ -480,6 +484,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             taints: _,
             rolling_update,
             settings,
+            extras: _,
         } = group;
         // `hosts.rs` changes hosts, their network and their endpoint.
         let Machines::Instances(launch) = machines else { continue };

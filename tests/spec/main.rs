@@ -1,5 +1,6 @@
 //! The spec as a user meets it: what is accepted, what is refused, and how that reads.
 
+mod additions;
 mod chaos;
 mod disk;
 mod examples;

@@ -43,8 +43,14 @@ zone = "cellar"
 labels.disk = "ssd"
 "#;
 
+/// Those of what users add, on hosts.
+const ADDITIONS: &str = include_str!("additions.toml");
+
 /// These exclude keys of `FULL`.
-const APART: [&str; 9] = [
+const APART: [&str; 12] = [
+    "files.source",
+    "files.content_env",
+    "scripts.file",
     "instance_group.subnets",
     "instance_group.hosts_from",
     "packages.signing_key_file",
@@ -98,7 +104,7 @@ fn all_keys() -> Vec<(String, String, Json)> {
 
 /// `FULL` with one key set to a raw value, and the line where it stands; `HOSTS` where `FULL` lacks the key.
 fn set(table: &str, key: &str, value: &str) -> Option<(String, usize)> {
-    [FULL, HOSTS].into_iter().find_map(|spec| set_in(spec, table, key, value))
+    [FULL, HOSTS, ADDITIONS].into_iter().find_map(|spec| set_in(spec, table, key, value))
 }
 
 fn set_in(spec: &str, table: &str, key: &str, value: &str) -> Option<(String, usize)> {
@@ -136,6 +142,7 @@ fn set_in(spec: &str, table: &str, key: &str, value: &str) -> Option<(String, us
 #[test]
 fn the_full_spec_loads_and_has_every_key() {
     load(FULL).unwrap_or_else(|problems| panic!("{}", problems.render(120, false)));
+    load(ADDITIONS).unwrap_or_else(|problems| panic!("{}", problems.render(120, false)));
     let json: Json = toml::from_str(FULL).unwrap();
     assert_eq!(fits(&spec::schema(), &json, ""), Ok(()));
     for (table, key, _) in all_keys() {
@@ -191,7 +198,7 @@ fn loader_and_schema_know_the_same_keys_at_every_level() {
             tables.push((full(&table, &key), inner));
         }
     }
-    assert_eq!(tables.len(), 25);
+    assert_eq!(tables.len(), 29);
     for (table, schema) in tables {
         let anchor = schema["properties"].as_object().unwrap().keys().find(|key| set(&table, key, "0").is_some()).unwrap();
         let (text, line) = set(&table, anchor, "0").unwrap();

@@ -11,7 +11,8 @@ pub const ED25519: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKC
 pub const MINIMAL: &str = include_str!("../../clusters/minimal.toml");
 pub const PRIVATE: &str = include_str!("../../clusters/private-bastion.toml");
 /// The specs that are shipped.
-pub const EXAMPLES: [(&str, &str); 8] = [
+pub const EXAMPLES: [(&str, &str); 9] = [
+    ("company", include_str!("../../clusters/company.toml")),
     ("minimal", MINIMAL),
     ("ha", include_str!("../../clusters/ha.toml")),
     ("private-bastion", PRIVATE),
@@ -43,6 +44,7 @@ impl Default for Files {
         empty
             .with("/home/demo/.ssh/id_ed25519.pub", ED25519)
             .with("/specs/clusters/../.lab/bundle/VERSION", "1")
+            .with("/specs/clusters/company-ca.crt", "-----BEGIN CERTIFICATE-----\n")
             .with("/home/demo/.ssh/patch.yaml", "maxPods: 60\n")
     }
 }

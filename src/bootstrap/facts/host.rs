@@ -69,6 +69,14 @@ impl HostFacts {
         .map_err(|what| format!("{what}; it has {}", if has.is_empty() { "none" } else { &has }))
     }
 
+    /// Why a control-plane node with its private address on this link cannot hold the virtual IP.
+    pub fn virtual_ip(&self, cluster: &Cluster, link: &Link) -> Option<Diagnostic> {
+        let (address, links) = (cluster.virtual_ip()?, self.said("virtual_ip_links"));
+        let what = format!("the virtual IP {address} is not in the subnet of {}, which has its private address", link.interface);
+        let is_elsewhere = !links.is_empty() && links.split(' ').all(|name| name != link.interface);
+        is_elsewhere.then(|| Diagnostic::new(what).next("write a free address of that subnet into api.endpoint"))
+    }
+
     /// Whether it got as far as a Node, or a member of etcd.
     pub fn has_joined(&self) -> bool {
         ["init", "join", "member"].iter().any(|step| self.facts.journal.contains_key(*step))
@@ -169,10 +177,9 @@ impl HostFacts {
         let name = &self.facts.hostname;
         let unresolved = (self.said("resolves") == "no")
             .then(|| format!("its hostname {name} does not resolve, which slows sudo; add it to /etc/hosts there"));
-        let proxy = (self.facts.source == "proxy").then(|| {
-"it reaches the package source only through apt's proxy; containerd pulls no image through that, so it needs a proxy of \
-             its own or a mirror in [[registries]]".to_owned()
-});
+        let proxy = (self.facts.source == "proxy" && cluster.proxy.is_none()).then(|| {
+            "it reaches the package source only through apt's proxy, which containerd does not use; name it in [proxy]".to_owned()
+        });
         // The audit log alone takes up to 1.1 GB.
         let wanted = if group.role.serves_api() { 1500 } else { 400 };
         let logs = self.said("log_kib").parse::<u64>().ok().map(|kib| kib / 1024).filter(|mib| *mib < wanted).map(|mib| {
@@ -193,8 +200,9 @@ impl HostFacts {
             Cni::Cilium => ", 8472/udp, 4240/tcp",
             Cni::None => "",
         };
+        let vrrp = if cluster.virtual_ip().is_some() { ", VRRP (IP protocol 112)" } else { "" };
         Some(format!(
-            "the firewall {names} is on; it must allow 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel} from the other hosts, \
+            "the firewall {names} is on; it must allow 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel}{vrrp} from the other hosts, \
                 and accept and forward all traffic from {}",
             cluster.network.pods
         ))
@@ -217,12 +225,12 @@ impl HostFacts {
         // Other settings of the spec need no drain.
         let is_written = !containerd_config.is_empty() && self.said("containerd_written") == containerd_config;
         let is_edited = !is_written && !containerd_sums(cluster, &Default::default())?.contains(containerd_config);
-        let is_undone = |step| match step {
+        let is_undone = |step: &str| match step {
             "container-runtime" => is_edited,
             "swap" => *swap > 0 && matches!(container.as_str(), "" | "none"),
             _ => false,
         };
-        let steps = system(cluster, group)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name));
+        let steps = system(cluster, group)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name.as_str()));
         Ok(steps
             .map(|step| format!("step {}", step.name))
             .chain((self.said("reboot") == "yes").then(|| "a reboot is required".into()))

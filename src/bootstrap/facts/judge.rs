@@ -147,13 +147,23 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     match &cluster.packages {
         Packages::Apt { .. } => {
             add(!facts.apt, "apt-get is missing".into(), &system_with(cluster, "Debian or Ubuntu"));
-            let fix = format!("allow outbound traffic ({way}), or use a mirror or a bundle (packages)");
-            add(facts.source == "no", "the package source cannot be reached".into(), &fix);
-            add(
-                facts.source == "environment",
-                "the package source cannot be reached without the proxy of its environment, which steps do not use".into(),
-                "give apt that proxy (Acquire::https::Proxy in /etc/apt/apt.conf.d), or use a mirror or a bundle (packages)",
-            );
+            let fix = format!("allow outbound traffic ({way}), name a [proxy], or use a mirror or a bundle (packages)");
+            match super::script::way_out(cluster) {
+                Some(proxy) => add(
+                    ["no", "proxy", "environment"].contains(&facts.source.as_str()),
+                    format!("the proxy {}:{} cannot be reached", proxy.host, proxy.port),
+                    "correct proxy.url, or allow that traffic",
+                ),
+                None => {
+                    add(facts.source == "no", "the package source cannot be reached".into(), &fix);
+                    add(
+                        facts.source == "environment",
+                        "the package source cannot be reached without the proxy of its environment, which steps do not use"
+                            .into(),
+                        "name that proxy in [proxy] of the spec, or use a mirror or a bundle (packages)",
+                    );
+                }
+            }
             let is_debian_13 = facts.os_id == "debian" && facts.os_version.parse().is_ok_and(|version: u32| version >= 13);
             add(
                 is_debian_13 && has_old_signatures(cluster),

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::cluster::{Cluster, Packages};
+use crate::cluster::{Cluster, Packages, Proxy};
 use crate::recipe::packages::repository;
 use crate::recipe::template::render;
 
@@ -12,11 +12,19 @@ pub fn script(cluster: &Cluster, host: Option<(&crate::cluster::InstanceGroup, &
         Packages::Apt { mirror, .. } => (source_of(&repository(cluster, mirror.as_deref())), "no"),
         Packages::Bundle(_) => (Default::default(), "yes"),
     };
+    let (source, port) = way_out(cluster).map_or((source, port), |proxy| (proxy.host.clone(), proxy.port.to_string()));
     let configs =
         host.map(|(group, _)| crate::recipe::steps::containerd_configs(cluster, &cluster.containerd(group))).transpose()?;
-    let host = host.map(|(_, other)| json!({"other": other, "after": cluster.network.underlay.after}));
+    let host = host
+        .map(|(_, other)| json!({"other": other, "after": cluster.network.underlay.after, "virtual_ip": cluster.virtual_ip()}));
     let values = json!({"source_host": source, "source_port": port, "bundle": bundle, "host": host, "configs": configs});
     render("queries/facts.sh.j2", values)
+}
+
+/// The spec's proxy, if packages come through it.
+pub(super) fn way_out(cluster: &Cluster) -> Option<&Proxy> {
+    let Packages::Apt { mirror, .. } = &cluster.packages else { return None };
+    cluster.proxy.as_deref().filter(|proxy| !proxy.bypasses(&source_of(&repository(cluster, mirror.as_deref())).0))
 }
 
 /// Host and port of a URL, for the question whether it can be reached.

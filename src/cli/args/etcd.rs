@@ -7,7 +7,25 @@ pub enum EtcdCommand {
     Status(EtcdStatusArgs),
     Snapshot(SnapshotArgs),
     List(EtcdListArgs),
+    Import(EtcdImportArgs),
     Restore(RestoreArgs),
+}
+
+/// Copy a scheduled snapshot of hosts into the state store, to restore it
+///
+/// The snapshot is verified first. A bucket is read with your own AWS credentials and AWS_ENDPOINT_URL.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright etcd import file:///mnt/backup lab.home.arpa")]
+pub struct EtcdImportArgs {
+    /// The place that etcd.snapshot_to names, or a copy of it: file://DIR or s3://BUCKET/PREFIX
+    #[arg(value_name = "FROM")]
+    pub from: crate::store::Location,
+    /// Name of the cluster
+    #[arg(value_name = "NAME")]
+    pub cluster: Option<String>,
+    /// The snapshot's id. The default is the newest
+    #[arg(long, value_name = "ID")]
+    pub snapshot: Option<String>,
 }
 
 /// Show etcd's members, leader, database sizes, alarms and failure tolerance

@@ -34,6 +34,7 @@ impl Command {
             Self::Certs(CertsCommand::Rotate(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Status(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Snapshot(args)) => return args.cluster.as_deref(),
+            Self::Etcd(EtcdCommand::Import(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::List(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Restore(args)) => return args.cluster.as_deref(),
             Self::Lock(LockCommand::Status { cluster } | LockCommand::Break { cluster, .. }) => return cluster.as_deref(),

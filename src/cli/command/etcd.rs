@@ -1,14 +1,14 @@
-//! `etcd status`, `etcd snapshot`, `etcd list`, `etcd restore`.
+//! `etcd status`, `etcd snapshot`, `etcd list`, `etcd import`, `etcd restore`.
 
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::args::{EtcdCommand, EtcdListArgs, EtcdStatusArgs, Output, RestoreArgs, SnapshotArgs};
+use crate::cli::args::{EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, Output, RestoreArgs, SnapshotArgs};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
-use crate::operation::{apply_restore, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
+use crate::operation::{apply_restore, etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
 use crate::remedy::{self, Fact};
 use crate::report::exit;
 use crate::run::Env;
@@ -18,6 +18,7 @@ pub async fn run(session: &Session<'_>, command: EtcdCommand) -> Result<u8, Refu
         EtcdCommand::Status(args) => status(session, args).await,
         EtcdCommand::Snapshot(args) => snapshot(session, args).await,
         EtcdCommand::List(args) => list(session, args).await,
+        EtcdCommand::Import(args) => import(session, args).await,
         EtcdCommand::Restore(args) => restore(session, args).await,
     }
 }
@@ -92,6 +93,26 @@ async fn list(session: &Session<'_>, args: EtcdListArgs) -> Result<u8, Refusal> 
     if let Some(last) = last {
         session.next("Next:", &format!("kubewright etcd restore {} {name}", last.id), Some("shows what that would do"));
     }
+    Ok(exit::DONE)
+}
+
+async fn import(session: &Session<'_>, args: EtcdImportArgs) -> Result<u8, Refusal> {
+    let (env, from) = (session.env().await?, session.outside.env(&args.from, &session.command).await?);
+    let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
+    let chosen = args.snapshot.as_ref().map(|id| format!(" --snapshot {}", crate::shell::word(id))).unwrap_or_default();
+    let again = format!("kubewright etcd import {} {name}{chosen}", crate::shell::word(&args.from));
+    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
+    let work = etcd_import(&env, &from, &name, args.snapshot.as_deref(), progress.sink(), stop.clone());
+    let done = session.interruptible(&progress, &stop, work).await;
+    progress.end();
+    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
+    let snapshot = done?;
+    session.show(&snapshot, || {
+        let mut page = session.ui.page();
+        page.flow(0, 2, vec![format!("Imported snapshot {}.", snapshot.id).into()]);
+        page
+    })?;
+    session.next("Next:", &format!("kubewright etcd restore {} {name}", snapshot.id), Some("shows what that would do"));
     Ok(exit::DONE)
 }
 

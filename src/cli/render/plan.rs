@@ -235,7 +235,7 @@ impl PlanView<'_> {
                 by_task.entry(*task).or_default().push(slot);
                 let lines = inside.entry(*task).or_default();
                 let said = action.reasons.iter().filter(|_| *task == NodeTask::Label).chain(&action.details);
-                let tells = matches!(task, NodeTask::Label | NodeTask::Configure | NodeTask::Network);
+                let tells = matches!(task, NodeTask::Label | NodeTask::Configure | NodeTask::Network | NodeTask::Customize);
                 for line in said.chain(action.disruptive.iter().filter(|_| tells)) {
                     if !lines.contains(&line.as_str()) {
                         lines.push(line);
@@ -345,6 +345,7 @@ fn remark(task: NodeTask) -> Option<&'static str> {
         NodeTask::JoinControlPlane | NodeTask::JoinEtcd => Some("one at a time"),
         NodeTask::Reset => Some("pods and their local data are deleted"),
         NodeTask::Configure => Some("in place"),
+        NodeTask::Customize => Some("one machine of each group first"),
         NodeTask::Drain => Some("their pods move to other nodes"),
         _ => None,
     }

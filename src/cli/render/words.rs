@@ -100,6 +100,13 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::Registries, .. }, _) => {
             of("configuring registries on", "configured registries on", "given its registries")
         }
+        (Work::Node { task: NodeTask::Customize, .. }, _) => of("customizing", "customized", "customized"),
+        (Work::Node { task: NodeTask::BeforeLeave, .. }, _) => {
+            of("running scripts on", "ran scripts on", "given its last scripts")
+        }
+        (Work::Node { task: NodeTask::VirtualIp, .. }, _) => {
+            of("configuring keepalived on", "configured keepalived on", "given its virtual IP settings")
+        }
         (Work::Node { task: NodeTask::Refresh, .. }, _) => of("refreshing", "refreshed", "refreshed"),
         (Work::Node { task: NodeTask::Reset, .. }, _) => of("resetting", "reset", "reset"),
         (Work::Calls(calls), Verb::Create) if *calls == [Call::Complete] => of("adding", "added", "added"),

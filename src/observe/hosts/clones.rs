@@ -56,6 +56,16 @@ pub(super) fn find(survey: &mut HostReport, cluster: &Cluster, state: &State, tw
         }
     }
     survey.errors.dedup();
+    if let Some(address) = cluster.virtual_ip() {
+        let holders: Vec<&str> =
+            survey.facts.iter().filter(|(_, facts)| facts.has_address(address)).map(|(slot, _)| slot.as_str()).collect();
+        if holders.len() > 1 {
+            let holders = holders.join(", ");
+            survey
+                .warnings
+                .push(format!("hosts {holders} all have the virtual IP {address}; allow VRRP (IP protocol 112) between them"));
+        }
+    }
     if let (Some(least), Some(used)) = (mtus.first(), cluster.network.underlay.mtu.as_ref().or(mtus.last()))
         && least < used
         && state.hosts.keys().any(|slot| is_new(&slot.as_str()))

@@ -102,7 +102,12 @@ impl HostReport {
             return Ok(seen);
         }
         match said.link(cluster, host) {
-            Ok(link) => host.private_address = Some(link.address.clone()),
+            Ok(link) => {
+                host.private_address = Some(link.address.clone());
+                if let Some(problem) = said.virtual_ip(cluster, link).filter(|_| group.role.serves_api()) {
+                    self.refuse(asked, &problem.what, problem.advice());
+                }
+            }
             Err(_) if seen.dead.is_some() => {}
             Err(what) if asked.has_joined() => {
                 self.refuse(asked, what, format!("give it that address again{}", asked.or_rejoin(host)))

@@ -1,6 +1,7 @@
 //! etcd: how it is, snapshots of it in the store, and putting one back.
 
 mod before;
+mod import;
 mod restore;
 mod save;
 
@@ -29,6 +30,7 @@ use crate::store::{ClusterStore, Listed, Restore, Snapshot};
 use crate::task::NodeTask;
 
 pub(in crate::operation) use before::{Next, saving_nodes};
+pub use import::etcd_import;
 pub use restore::{RestorePlan, RestoreReport, apply_restore, prepare_restore};
 pub use save::{SnapshotReport, etcd_snapshot};
 

@@ -8,7 +8,7 @@ use crate::operation::login::Obstacle;
 use crate::plan::Findings;
 use crate::recipe::Bundle;
 use crate::recipe::addons::unbundled;
-use crate::recipe::credentials;
+use crate::recipe::secrets::unset;
 use crate::recorded::State;
 use crate::run::opened::Opened;
 use crate::run::{Env, OperationError};
@@ -37,7 +37,7 @@ pub(super) async fn gather(
             Packages::Bundle(directory) => Bundle::version(directory).err().map(|error| error.to_string()),
             Packages::Apt { .. } => None,
         },
-        unset_credentials: cluster.registries.iter().filter_map(|registry| credentials(registry).err()).collect(),
+        unset_variables: unset(cluster),
         unbundled_addons: if cluster.features == Default::default() && cluster.addons.is_empty() {
             None
         } else {

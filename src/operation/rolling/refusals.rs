@@ -2,13 +2,23 @@
 
 use super::RollRequest;
 use crate::cluster::{Cluster, InstanceGroup};
-use crate::plan::Plan;
+use crate::plan::{Plan, unset_variable};
 use crate::recorded::{NodePhase, State};
 use crate::run::OperationError;
+use crate::task::Needs;
 
 /// What the survey has found.
 pub(super) fn refuse_hosts(plan: &Plan) -> Result<(), OperationError> {
     if plan.on_hosts && !plan.errors.is_empty() { Err(OperationError::Refused(plan.errors.clone())) } else { Ok(()) }
+}
+
+/// A machine must not be launched, or drained, for steps that then cannot be sent.
+pub(super) fn refuse_unset(cluster: &Cluster) -> Result<(), OperationError> {
+    let unset = crate::recipe::secrets::unset(cluster)
+        .into_iter()
+        .filter(|(needs, _)| matches!(needs, Needs::Customization | Needs::Leaving));
+    let errors: Vec<_> = unset.map(|(_, what)| unset_variable(&what)).collect();
+    if errors.is_empty() { Ok(()) } else { Err(OperationError::Refused(errors)) }
 }
 
 /// No control plane has served yet: there is no etcd that could say who may go.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::RollRequest;
-use super::refusals::check;
+use super::refusals::{check, refuse_unset};
 use crate::cluster::policy::EtcdVersion;
 use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
 use crate::desired::{ResourceId, Slot};
@@ -78,6 +78,10 @@ impl Rollout {
         let behind = behind.filter_map(|behind| Some((id(&behind.slot)?, behind.reasons.clone())));
         let dead = plan.dead.iter().map(|dead| (dead.instance.clone(), vec![dead.why.clone()]));
         let behind = behind.chain(dead).collect();
+        let replaces = !plan.behind.is_empty() || !plan.dead.is_empty() || request.all || request.instance.is_some();
+        if replaces && !request.abort && !rollout.refreshes() {
+            refuse_unset(cluster)?;
+        }
         let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
         let bastions = plan.behind.iter().filter(|behind| of_bastions(&behind.group)).map(|behind| behind.slot.clone()).collect();
         let stopped = rollout.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();

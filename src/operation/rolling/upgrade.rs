@@ -198,6 +198,9 @@ pub(super) fn rollout(
     (to, then): (KubernetesVersion, Option<KubernetesVersion>),
     observed: Observed,
 ) -> Result<Rollout, OperationError> {
+    if replaces(cluster) {
+        super::refusals::refuse_unset(cluster)?;
+    }
     Ok(Rollout {
         cluster: cluster.clone(),
         request: RollRequest { name: request.name.clone(), force: request.force, ..RollRequest::default() },

@@ -11,9 +11,11 @@ use serde_json::json;
 
 use crate::cluster::{Cluster, Cni, Packages};
 use crate::recipe::bundle::Bundle;
+use crate::recipe::helm;
 use crate::recipe::kubeadm::document;
+use crate::recipe::secrets::Secrets;
 use crate::recipe::template::render;
-use release::{HELM, HELM_BUNDLED, Helm, Release};
+use release::{HELM, Helm, Release};
 
 /// Where the release and what belongs to it lie on the first control plane.
 pub(crate) const FOLDER: &str = "/etc/kubernetes/kubewright/cni";
@@ -42,7 +44,11 @@ pub(crate) fn files(cluster: &Cluster) -> Result<Vec<(&'static str, String)>, St
 }
 
 /// The step's command, as a user would recognise it, and its script; nothing where the user installs a network.
-pub(crate) fn step(cluster: &Cluster, bundle: Option<&Bundle>) -> Result<Option<(&'static str, String)>, String> {
+pub(crate) fn step(
+    cluster: &Cluster,
+    bundle: Option<&Bundle>,
+    secrets: Secrets,
+) -> Result<Option<(&'static str, String)>, String> {
     let Some(release) = release::release(cluster.network.cni, cluster.kubernetes.minor) else { return Ok(None) };
     let source = match (&cluster.packages, bundle) {
         (Packages::Apt { .. }, _) => Source::Download { release, helm: &HELM },
@@ -56,7 +62,7 @@ pub(crate) fn step(cluster: &Cluster, bundle: Option<&Bundle>) -> Result<Option<
         Cni::Cilium => "helm upgrade --install cilium",
         Cni::Calico | Cni::Flannel | Cni::None => "kubectl apply -k /etc/kubernetes/kubewright/cni",
     };
-    Ok(Some((command, script(cluster, source, FOLDER)?)))
+    Ok(Some((command, script(cluster, source, FOLDER, secrets)?)))
 }
 
 /// Where the release comes from.
@@ -73,18 +79,15 @@ enum Source<'a> {
     },
 }
 
-fn script(cluster: &Cluster, source: Source<'_>, folder: &str) -> Result<String, String> {
+fn script(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets) -> Result<String, String> {
     let chart = cluster.network.cni == Cni::Cilium;
     let (url, path, sum) = match source {
         Source::Download { release, .. } => (release.url, "", release.sha256),
         Source::Bundle { path, sum } => ("", path, sum),
     };
-    let programs: Vec<_> = match source {
-        Source::Download { helm, .. } => helm
-            .iter()
-            .map(|helm| json!({"machine": helm.machine, "folder": helm.folder, "url": helm.url, "sum": helm.sha256}))
-            .collect(),
-        Source::Bundle { .. } => vec![],
+    let downloads = match source {
+        Source::Download { helm, .. } => helm,
+        Source::Bundle { .. } => &HELM,
     };
     let files: Vec<_> = files(cluster)?.into_iter().map(|(name, text)| json!({"name": name, "text": text})).collect();
     let values = json!({
@@ -95,8 +98,15 @@ fn script(cluster: &Cluster, source: Source<'_>, folder: &str) -> Result<String,
         "sum": sum,
         "files": files,
         "chart": chart,
-        "programs": programs,
-        "program": HELM_BUNDLED.replace("bin/", "/usr/bin/"),
+        "helm": helm::program(cluster, downloads),
+        "values": cilium_values(cluster, secrets)?,
     });
     render("steps/cni.sh.j2", values)
+}
+
+/// The spec's values. Most of them end up in a ConfigMap, which agents read only when they start.
+pub(super) fn cilium_values(cluster: &Cluster, secrets: Secrets) -> Result<Vec<String>, String> {
+    let own = helm::values(&cluster.cilium, secrets, "Cilium")?;
+    let restarts = json!({"rollOutCiliumPods": true, "operator": {"rollOutPods": true}, "envoy": {"rollOutPods": true}});
+    Ok((!own.is_empty()).then(|| format!("{restarts:#}\n")).into_iter().chain(own).collect())
 }

@@ -107,6 +107,8 @@ fn the_step_is_another_one_when_pods_or_release_change() {
     let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
     let hash = |cluster: &Cluster| {
         let machine = Machine {
+            is_customized: false,
+            virtual_ip: None,
             login: Default::default(),
             host: Default::default(),
             peers: Default::default(),
@@ -133,11 +135,12 @@ fn the_step_is_another_one_when_pods_or_release_change() {
         assert!(cni == Cni::None || before != hash(&cluster), "{cni:?}");
     }
     let flannel = cluster(Cni::Flannel);
-    let text = |release: &Release| script(&flannel, Source::Download { release, helm: &HELM }, FOLDER).unwrap();
+    let text = |release: &Release| script(&flannel, Source::Download { release, helm: &HELM }, FOLDER, Secrets::Read).unwrap();
     for other in [Release { url: "https://example.com/v2", ..FLANNEL }, Release { sha256: CILIUM.sha256, ..FLANNEL }] {
         assert_ne!(text(&FLANNEL), text(&other));
     }
-    let text = |sum: &str| script(&flannel, Source::Bundle { path: "manifests/flannel.yml", sum }, FOLDER).unwrap();
+    let text =
+        |sum: &str| script(&flannel, Source::Bundle { path: "manifests/flannel.yml", sum }, FOLDER, Secrets::Read).unwrap();
     assert_ne!(text(FLANNEL.sha256), text(CILIUM.sha256));
 }
 
@@ -168,7 +171,7 @@ impl Site {
     fn run(&self, cluster: &Cluster, source: Source<'_>) -> (bool, String) {
         let prelude = json!({"step": "cni", "hash": "h", "run": "r", "take": "no", "factor": 1});
         let prelude = render("lib/prelude.sh.j2", prelude).unwrap();
-        let body = script(cluster, source, &self.path("cni")).unwrap();
+        let body = script(cluster, source, &self.path("cni"), Secrets::Read).unwrap();
         let kube = format!("kube() {{ printf '%s\\n' \"$*\" >>{}; }}", self.path("calls"));
         let text = format!("{prelude}\nDIR={}\n{kube}\n{body}\nmain </dev/null", self.path("state"));
         let mut child = Command::new("/bin/sh")
@@ -264,11 +267,13 @@ fn a_chart_is_installed_by_the_pinned_helm_and_by_no_other() {
     let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &[helm] });
     assert!(ok, "{said}");
     let (folder, admin) = (site.path("cni"), "/etc/kubernetes/admin.conf");
-    let wanted = format!(
-        "--kubeconfig {admin} upgrade --install cilium {folder}/chart.tgz --namespace kube-system --values {folder}/values.yaml\n"
+    let calls = site.calls();
+    assert!(
+        calls.contains(&format!("--kubeconfig {admin} upgrade --install cilium {folder}/chart.tgz --namespace kube-system ")),
+        "{calls}"
     );
-    assert_eq!(site.calls(), wanted);
-    assert!(!site.has("cni/helm") && !site.has("cni/helm.tar.gz"), "a program that nobody updates does not stay");
+    assert!(calls.ends_with(&format!(" --values={folder}/values.yaml\n")), "{calls}");
+    assert!(!site.has("state/helm"), "a program that nobody updates does not stay");
 
     let other = Helm { sha256: FLANNEL.sha256, ..helm };
     let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &[other] });

@@ -77,7 +77,7 @@ fn envs(map: &Option<At<Map<EnvName, FlagValue>>>) -> Option<BTreeMap<String, St
     Some(map.as_ref()?.value.0.iter().map(|(name, value)| (name.value.0.clone(), value.value.0.clone())).collect())
 }
 
-fn fields(free: &Option<At<FreeFields>>) -> Option<Fields> {
+pub(super) fn fields(free: &Option<At<FreeFields>>) -> Option<Fields> {
     Some(free.as_ref()?.value.0.iter().map(|(name, value)| (name.value.clone(), value.clone())).collect())
 }
 

@@ -4,15 +4,16 @@ use serde_json::Value;
 
 use super::components::text;
 use super::{Surroundings, resolve, sorted, value};
-use crate::cluster::{Addon, Features, Iam, Manifest};
-use crate::spec::file::{AddonKeys, FeatureKeys, IamKeys, SpecFile};
+use crate::cluster::{Addon, Destination, Features, Iam, Manifest, Schedule};
+use crate::spec::file::{AddonKeys, EtcdKeys, FeatureKeys, IamKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::List;
 use crate::spec::values::components::FreeFields;
+use crate::spec::values::hooks::SnapshotPlace;
 
 /// The text is in every write of the state.
-const LONGEST: usize = 256 * 1024;
+pub(super) const LONGEST: usize = 256 * 1024;
 
 pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
     Some(Features {
@@ -21,8 +22,22 @@ pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
         volume_snapshots: value(&keys.volume_snapshots)?,
         metrics_server: value(&keys.metrics_server)?,
         ecr: value(&keys.ecr)?,
+        local_volumes: value(&keys.local_volumes)?.then_some(value(&keys.local_volumes_path)?.0),
         images: keys.images.as_ref()?.value.0.iter().map(|(name, image)| (name.value.0.clone(), image.value.0.clone())).collect(),
     })
+}
+
+pub(super) fn schedule(keys: &EtcdKeys) -> Option<Schedule> {
+    let to = value(&keys.snapshot_to).and_then(|place| match place {
+        SnapshotPlace::Directory(path) => Some(Destination::Directory(path)),
+        SnapshotPlace::Bucket(bucket) => Some(Destination::S3 {
+            bucket,
+            endpoint: value(&keys.snapshot_endpoint).map(|url| url.0.trim_end_matches('/').to_owned()),
+            region: value(&keys.snapshot_region).map_or_else(|| "us-east-1".into(), |region| region.0),
+            credentials_env: value(&keys.snapshot_credentials_env)?.0,
+        }),
+    });
+    Some(Schedule { every: value(&keys.snapshot_every)?.0, bucket: None, to })
 }
 
 pub(super) fn iam(keys: &IamKeys) -> Iam {
@@ -49,6 +64,9 @@ pub(super) fn addons(spec: &SpecFile, around: &Surroundings, findings: &mut Find
 }
 
 fn manifest(keys: &AddonKeys, around: &Surroundings, findings: &mut Findings) -> Option<Manifest> {
+    if keys.chart.is_some() {
+        return super::charts::chart(keys, around, findings).map(|chart| Manifest::Chart(Box::new(chart)));
+    }
     let Some(at) = &keys.file else { return Some(Manifest::Url { url: value(&keys.url)?.0, sha256: value(&keys.sha256)?.0 }) };
     let read = text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around).and_then(|text| {
         let documents = super::components::yaml(&text)?;

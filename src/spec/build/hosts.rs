@@ -35,7 +35,12 @@ pub(super) fn host(keys: &MachineKeys, group: &GroupKeys, ssh: &SshKeys) -> Opti
 
 pub(super) fn endpoint(api: &ApiKeys) -> Option<Endpoint> {
     let socket = value(&api.endpoint)?;
-    Some(Endpoint { address: socket.address, port: socket.port.unwrap_or(API_PORT), on_loopback: value(&api.loopback)? })
+    Some(Endpoint {
+        address: socket.address,
+        port: socket.port.unwrap_or(API_PORT),
+        on_loopback: value(&api.loopback)?,
+        is_virtual: value(&api.virtual_ip)?,
+    })
 }
 
 pub(super) fn underlay(network: &NetworkKeys) -> Option<Underlay> {

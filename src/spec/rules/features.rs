@@ -11,8 +11,6 @@ use crate::spec::values::components::FreeFields;
 
 /// IAM allows a role 10,240 characters of inline policies, and the features need the rest.
 const LONGEST_STATEMENTS: usize = 6000;
-/// Seconds.
-const SHORTEST_SCHEDULE: u32 = 300;
 
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     if let Some(keys) = &spec.features {
@@ -26,11 +24,9 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
             findings
                 .error(&name.span, fault(&format!("a second add-on is called `{}`", name.value.0), "each needs a unique name"));
         }
-        source(addon, findings);
-    }
-    let every = spec.etcd.as_ref().and_then(|etcd| etcd.value.snapshot_every.as_ref());
-    if let Some(every) = every.filter(|every| every.value.0 < SHORTEST_SCHEDULE) {
-        findings.error(&every.span, Fault::new(Code::Period, "snapshots are at least 5 minutes apart").help("write \"5m\""));
+        if addon.value.chart.is_none() {
+            source(addon, findings);
+        }
     }
 }
 
@@ -87,6 +83,6 @@ fn source(addon: &At<AddonKeys>, findings: &mut Findings) {
             let help = format!("`curl -fsSL {} | sha256sum` prints it", url.value.0);
             findings.error(&url.span, fault("a download needs its checksum in `sha256`", &help));
         }
-        _ => findings.error(&addon.span, fault("an add-on has one source", "write `file`, or `url` with `sha256`")),
+        _ => findings.error(&addon.span, fault("an add-on has one source", "write `file`, `url` with `sha256`, or `chart`")),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{API_PORT, Role};
-use crate::spec::file::{ApiKeys, SpecFile};
+use crate::spec::file::{ApiKeys, MachineKeys, SpecFile};
 use crate::spec::place::value;
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::values::hosts::is_unicast;
@@ -47,13 +47,29 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
             }
         }
     }
-    spec.api.iter().for_each(|api| loopback(&api.value, findings));
+    spec.api.iter().for_each(|api| endpoint(spec, &api.value, findings));
 }
 
-fn loopback(api: &ApiKeys, findings: &mut Findings) {
-    let fits = value(&api.endpoint).is_some_and(|at| is_unicast(&at.address) && at.port.is_none_or(|port| port == API_PORT));
-    if let Some(loopback) = api.loopback.as_ref().filter(|loopback| loopback.value && !fits) {
-        findings.error(&loopback.span, fault("`loopback` needs an IPv4 address in `endpoint`, without another port than 6443"));
+fn endpoint(spec: &SpecFile, api: &ApiKeys, findings: &mut Findings) {
+    let address = value(&api.endpoint).filter(|at| is_unicast(&at.address) && at.port.is_none_or(|port| port == API_PORT));
+    let [loopback, virtual_ip] = [&api.loopback, &api.virtual_ip].map(|key| key.as_ref().filter(|at| at.value));
+    for (name, key) in [("loopback", loopback), ("virtual_ip", virtual_ip)] {
+        if let (Some(key), None) = (key, &address) {
+            findings
+                .error(&key.span, fault(format!("`{name}` needs an IPv4 address in `endpoint`, without another port than 6443")));
+        }
+    }
+    let (Some(key), Some(endpoint)) = (virtual_ip, address) else { return };
+    let groups = spec.instance_group.iter().flat_map(|groups| groups.value.values());
+    let mut hosts = groups.flat_map(|group| &group.hosts).flat_map(|hosts| hosts.value.values());
+    let has_it = |host: &MachineKeys| {
+        [value(&host.address).map(|at| at.0), value(&host.private_address).map(|at| at.0)]
+            .contains(&Some(endpoint.address.clone()))
+    };
+    if loopback.is_some() {
+        findings.error(&key.span, fault("`virtual_ip` and `loopback` exclude each other"));
+    } else if hosts.any(has_it) {
+        findings.error(&key.span, fault("a virtual IP must be a free address, and a host has that of `endpoint`"));
     }
 }
 

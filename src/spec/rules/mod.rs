@@ -5,14 +5,17 @@ use super::problem::Findings;
 use super::table::Ground;
 
 mod access;
+mod charts;
 mod components;
 mod existing;
 mod features;
 mod groups;
+mod hooks;
 mod hosts;
 mod login;
 mod network;
 mod registries;
+mod snapshots;
 mod volume;
 mod zones;
 
@@ -29,5 +32,8 @@ pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     components::check(spec, findings);
     existing::check(spec, findings);
     features::check(spec, findings);
+    charts::check(spec, findings);
+    hooks::check(spec, findings);
+    snapshots::check(spec, findings);
     volume::check(spec, findings);
 }

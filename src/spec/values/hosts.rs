@@ -6,39 +6,22 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::names::{User, is_dns_name};
-use crate::spec::problem::{Code, Fault, quoted};
+use super::{is_of, texts};
+use crate::spec::problem::{Code, Fault};
 use crate::spec::public_key::fields;
 use crate::spec::read::Text;
 
 fn not<T: Text>(text: &str) -> Fault {
-    Fault::new(Code::Host, format!("{} is not {}", quoted(text), T::WHAT))
-}
-
-macro_rules! texts {
-    ($($type:ident, $what:literal, $fits:expr;)*) => {$(
-        #[derive(Clone, Debug)]
-        pub(crate) struct $type(pub String);
-
-        impl Text for $type {
-            const WHAT: &'static str = $what;
-
-            fn parse(text: &str) -> Result<Self, Fault> {
-                if $fits(text) { Ok(Self(text.to_owned())) } else { Err(not::<Self>(text)) }
-            }
-        }
-    )*};
+    super::not::<T>(Code::Host, text)
 }
 
 texts! {
+    Code::Host;
     HostName, "a name in lower case, such as \"pi-1\"", is_dns_name;
     Unicast, "an IPv4 address that other machines reach, such as \"10.8.0.11\"", is_unicast;
     InterfaceName, "the name of an interface, such as \"wg0\"", is_interface;
     UnitName, "a unit of systemd, such as \"tailscaled.service\"", is_unit;
     RegistryUrl, "a URL without a user, such as \"https://mirror.example.com:5000\"", is_url;
-}
-
-fn is_of(text: &str, more: &str) -> bool {
-    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || more.contains(c))
 }
 
 fn is_address(text: &str) -> bool {

@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, Scheme, SshAddress, UpgradeBy};
+use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, Scheme, SshAddress, UpgradeBy, When};
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{Read, Text};
 
@@ -47,6 +47,7 @@ words! {
     HostKeys, "\"console\" or \"trust-on-first-use\"": "console" = HostKeys::Console, "trust-on-first-use" = HostKeys::TrustOnFirstUse;
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
+    When, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-leave" = When::BeforeLeave;
     Source, "\"apt\" or \"bundle\"": "apt" = Source::Apt, "bundle" = Source::Bundle;
     Role, "\"control-plane\", \"node\", \"etcd\" or \"bastion\"": "control-plane" = Role::ControlPlane, "node" = Role::Node, "etcd" = Role::Etcd, "bastion" = Role::Bastion;
 }

@@ -1,0 +1,47 @@
+//! The HTTP proxy through which machines reach what is outside of the cluster.
+
+use std::net::Ipv4Addr;
+
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+
+use super::{Cluster, Platform};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Proxy {
+    pub host: String,
+    pub port: u16,
+    /// Names, domains, addresses and CIDRs that the spec adds to [`Cluster::no_proxy`].
+    pub no_proxy: Vec<String>,
+    /// The environment variable that holds `USER:PASSWORD`.
+    pub credentials_env: Option<String>,
+    /// PEM certificates of the CA with which the proxy opens TLS.
+    pub ca: Option<String>,
+}
+
+impl Proxy {
+    /// Whether the spec lets requests to this host pass the proxy by.
+    pub fn bypasses(&self, host: &str) -> bool {
+        self.no_proxy.iter().any(|entry| match (entry.parse::<Ipv4Net>(), host.parse::<Ipv4Addr>()) {
+            (Ok(range), Ok(address)) => range.contains(&address),
+            _ => format!(".{host}").ends_with(&format!(".{}", entry.trim_start_matches('.'))),
+        })
+    }
+}
+
+impl Cluster {
+    /// `NO_PROXY`. Each machine adds its own address and subnet, so that a new host changes nothing on the others.
+    pub fn no_proxy(&self) -> Vec<String> {
+        let network = &self.network;
+        let has_cidr = match self.platform {
+            Platform::Ec2(_) => network.existing.as_ref().is_none_or(|existing| existing.subnets.is_empty()),
+            Platform::Hosts => false,
+        };
+        let ranges = has_cidr.then_some(network.cidr).into_iter().chain([network.pods, network.services]);
+        let fixed = ["localhost", "127.0.0.1", "127.0.0.0/8", "169.254.169.254", ".svc", ".cluster.local"].map(str::to_owned);
+        let api =
+            [self.api_name(), self.api_internal_name()].into_iter().chain(self.api.endpoint.iter().map(|at| at.address.clone()));
+        let own = self.proxy.iter().flat_map(|proxy| proxy.no_proxy.clone());
+        fixed.into_iter().chain(ranges.map(|range| range.to_string())).chain(api).chain(own).collect()
+    }
+}
