@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::machines::{self, Named};
 use super::network::Layout;
 use super::yaml::Node;
 use super::{Import, Kind, Object, cluster, components};
@@ -23,8 +24,9 @@ pub fn image(name: &str) -> Option<(String, Option<&'static str>)> {
     ImageAlias::ALL.into_iter().find(is_meant).map(|alias| (alias.as_str().to_owned(), None))
 }
 
-pub(super) fn carry_over(import: &mut Import, objects: &[Object<'_>], layout: &Layout) {
-    let mut groups: Vec<Value> = objects.iter().filter_map(|object| group(import, *object, layout)).collect();
+pub(super) fn carry_over<'a>(import: &mut Import, objects: &[Object<'a>], layout: &Layout) -> Vec<Named<'a>> {
+    let (mut groups, named): (Vec<Value>, Vec<Named<'a>>) =
+        objects.iter().filter_map(|object| group(import, *object, layout)).unzip();
     let zone = layout.zones.first();
     let mut add_unless_there = |role: &str, machine_type: &str, why: &str| {
         if !groups.iter().any(|group| group.get("role").is_some_and(|has| has == role)) {
@@ -45,9 +47,10 @@ pub(super) fn carry_over(import: &mut Import, objects: &[Object<'_>], layout: &L
         );
     }
     import.draft.set("instance_group", groups);
+    named
 }
 
-fn group(import: &mut Import, object: Object<'_>, layout: &Layout) -> Option<Value> {
+fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option<(Value, Named<'a>)> {
     let spec = object.spec;
     let (role, default_count, default_gib) = match spec.take("role", Node::text).unwrap_or_default().to_lowercase().as_str() {
         "master" | "controlplane" | "control-plane" => ("control-plane", 1, 64),
@@ -75,8 +78,9 @@ fn group(import: &mut Import, object: Object<'_>, layout: &Layout) -> Option<Val
     let (zones, subnets) = place(import, object, layout, role);
     let is_node = role != "bastion";
     let amount = |field| spec.take(field, |node| Some(node.json()).filter(|value| value.is_u64() || value.is_string()));
-    Some(json!({
-        "name": name(import, object),
+    let name = name(import, object);
+    let keys = json!({
+        "name": name,
         "role": role,
         "count": count(import, object, default_count, role),
         "zones": zones,
@@ -102,7 +106,10 @@ fn group(import: &mut Import, object: Object<'_>, layout: &Layout) -> Option<Val
             "max_unavailable": amount("rollingUpdate.maxUnavailable"),
         })),
         "kubelet": is_node.then(|| components::kubelet(spec)),
-    }))
+        "extra_packages": is_node.then(|| spec.take("packages", Node::texts)),
+        "sysctls": is_node.then(|| machines::sysctls(spec)),
+    });
+    Some((keys, Named { object, name, role }))
 }
 
 fn name(import: &mut Import, object: Object<'_>) -> String {

@@ -5,6 +5,7 @@
 mod cluster;
 mod components;
 mod groups;
+mod machines;
 mod network;
 mod unread;
 mod yaml;
@@ -134,7 +135,8 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     cluster::carry_over(&mut import, *cluster, options, &keys);
     let layout = network::carry_over(&mut import, *cluster, &groups);
     components::carry_over(&mut import, *cluster);
-    groups::carry_over(&mut import, &groups, &layout);
+    let named = groups::carry_over(&mut import, &groups, &layout);
+    machines::carry_over(&mut import, *cluster, &named);
     unread::report(&mut import, *cluster, &groups);
     Ok(import.finish())
 }

@@ -35,7 +35,7 @@ const CLUSTER: &[Rule] = &[
     ("kubeProxy.enabled networking.cilium.enableNodePort", differs("kube-proxy runs, also beside Cilium")),
     ("networking.flannel.backend", differs("Flannel uses VXLAN")),
     ("sshKeyName", differs("kubewright needs SSH: name that key in ssh.public_key and ssh.private_key")),
-    ("certManager nodeProblemDetector addons", differs("name the project's manifest in [[addons]]")),
+    ("certManager nodeProblemDetector addons", differs("name the project's manifest or Helm chart in [[addons]]")),
     ("assets", differs("name mirrors in [[registries]] and packages.mirror")),
     ("etcdClusters.version etcdClusters.image", differs("kubeadm chooses the release of etcd")),
     (
@@ -65,8 +65,7 @@ const CLUSTER: &[Rule] = &[
          serviceAccountIssuerDiscovery serviceOIDCProvider",
         missing("there are no IAM roles for pods (IRSA)"),
     ),
-    ("fileAssets hooks sysctlParameters egressProxy", missing(SCRIPTS)),
-    ("awsLoadBalancerController externalDns", missing("this controller is not built in; install it yourself")),
+    ("awsLoadBalancerController externalDns", missing("this controller is not built in; name its Helm chart in [[addons]]")),
     ("authentication", missing("there is no login with IAM; OIDC works by api_server.extra_args")),
     ("kubeDNS", missing("CoreDNS has kubeadm's settings, and there is no node-local DNS")),
     ("nonMasqueradeCIDR subnets.ipv6CIDR", missing("there is no IPv6")),
@@ -75,12 +74,10 @@ const CLUSTER: &[Rule] = &[
         missing("create such a VPC yourself, and name it in network.vpc"),
     ),
     ("networking.cilium.ipam", missing("pods get no VPC addresses")),
-    (
-        "networking.cilium.* networking.calico.*",
-        missing("the pod network has fixed settings; with cni = \"none\" you install your own"),
-    ),
+    ("networking.cilium.*", differs("not carried over: write the value of Cilium's chart into [cilium]")),
+    ("networking.calico.*", missing("the pod network has fixed settings; with cni = \"none\" you install your own")),
     ("api.loadBalancer.* topology.bastion.loadBalancer", missing("load balancers have no such option")),
-    ("containerd.nvidiaGPU", missing("GPU drivers are not installed; use an AMI that has them")),
+    ("containerd.nvidiaGPU", missing("GPU drivers are not built in; install them by [[scripts]], or use an AMI that has them")),
     ("containerd.*", missing("containerd is the distribution's; [containerd] sets fields of its config.toml")),
     (
         "kubeAPIServer.* kubeControllerManager.* kubeScheduler.*",
@@ -106,7 +103,10 @@ const GROUP: &[Rule] = &[
         "maxPrice mixedInstancesPolicy capacityRebalance spotDurationInMinutes",
         missing("a group has On-Demand Instances of one type"),
     ),
-    ("additionalUserData fileAssets hooks packages sysctlParameters", missing(SCRIPTS)),
+    (
+        "additionalUserData fileAssets hooks packages sysctlParameters",
+        differs("not carried over: a bastion gets none of this, and a sysctl is written NAME=VALUE"),
+    ),
     ("externalLoadBalancers", missing("machines are not registered with your load balancers; use a Service")),
     (
         "cpuCredits detailedInstanceMonitoring securityGroupOverride tenancy volumes volumeMounts",
@@ -115,7 +115,6 @@ const GROUP: &[Rule] = &[
     ("kubelet.*", differs(FIELDS)),
 ];
 
-const SCRIPTS: &str = "machines get no files, scripts, packages or proxy of yours; use an AMI that has them";
 const FIELDS: &str = "not carried over: write the field of KubeletConfiguration or KubeProxyConfiguration into the spec";
 const UNKNOWN: &str = "left out: kubewright does not know this field, or cannot read its value";
 
