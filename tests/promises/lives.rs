@@ -89,6 +89,12 @@ fn colleague() -> Option<String> {
     Some(edit(SMALL, "[ssh]\n", &format!("[ssh]\nauthorized_keys = [\"{key}\"]\n")))
 }
 
+/// A virtual IP, and scripts for machines that stay and for those that leave.
+fn customized(text: &str) -> String {
+    let scripts = format!("scripts = [{{ name = 'a', run = '{text}' }}, {{ name = 'b', run = '', when = 'before-leave' }}]");
+    format!("api = {{ endpoint = '10.1.0.100', virtual_ip = true }}\nproxy.url = 'http://{text}:3128'\n{scripts}")
+}
+
 fn hosts() -> String {
     rack("", &[5], &[1, 2], &[4])
 }
@@ -97,7 +103,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 49] = [
+pub const LIVES: [Life; 50] = [
     Life { name: "create-subnets-tenant", before: None, after: || Some(own_subnets(PRIVATE)), hand: Hand::Keeps, verb: "create" },
     Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
     Life { name: "start", before: Some(|| SMALL.into()), after: || None, hand: Hand::Parks, verb: "start" },
@@ -139,6 +145,13 @@ pub const LIVES: [Life; 49] = [
         name: "swap-hosts",
         before: Some(hosts),
         after: || Some(rack("registries = [{ name = 'ghcr.io' }]", &[6], &[1, 3], &[4])),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
+    Life {
+        name: "customize-hosts",
+        before: Some(|| rack(&customized("one"), &[], &[1, 2, 3], &[4])),
+        after: || Some(rack(&customized("two"), &[], &[1, 2, 5], &[4])),
         hand: Hand::Keeps,
         verb: "update",
     },

@@ -17,6 +17,9 @@ pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {
         NodeTask::Network,
         NodeTask::Refresh,
         NodeTask::Registries,
+        NodeTask::Customize,
+        NodeTask::BeforeLeave,
+        NodeTask::VirtualIp,
     ];
     let done =
         rig.world.nodes.inner.asked().into_iter().filter(|asked| asked.succeeded == Some(true) && unseen.contains(&asked.task));

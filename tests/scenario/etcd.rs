@@ -36,6 +36,15 @@ async fn listed(world: &World) -> Vec<Value> {
     said["snapshots"].as_array().unwrap().clone()
 }
 
+/// This world has one store whatever the location is. `tests/lab/company.rs` imports from another one.
+#[tokio::test(start_paused = true)]
+async fn an_import_can_be_repeated_and_refuses_a_snapshot_that_is_not_there() {
+    let (world, id) = saved(SMALL).await;
+    let _ = world.run(&["etcd", "import", "file:///backup"]).await.expect(0).says(&[&format!("etcd restore {id}")]);
+    let _ = world.run(&["etcd", "import", "file:///backup", "--snapshot", "other"]).await.expect(5).says(&["no such snapshot"]);
+    assert_eq!(listed(&world).await.len(), 1);
+}
+
 fn assert_restored(world: &World, what: &str) {
     assert_eq!(world.nodes.inner.etcd_violations(), Vec::<String>::new(), "{what}");
     for slot in PLANES {

@@ -23,6 +23,7 @@ mod etcd;
 mod existing;
 mod faults;
 mod flags;
+mod hooks;
 mod hosts;
 mod life;
 mod lost;

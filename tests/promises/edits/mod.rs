@@ -69,6 +69,7 @@ impl kubewright::spec::SpecFiles for Files {
             Some("patch.yaml") => Ok(b"maxPods: 60\n".into()),
             Some("Release.key") => Ok(b"-----BEGIN PGP PUBLIC KEY BLOCK-----\n".into()),
             Some("addon.yaml") => Ok(ADDON.into()),
+            Some("ca.crt") => Ok(CA.into()),
             Some("outputs.json") => Ok(OUTPUTS.into()),
             Some("VERSION") => Ok(b"v1.34.2\n".into()),
             _ => Err("no such file".into()),
@@ -81,6 +82,7 @@ impl kubewright::spec::SpecFiles for Files {
 }
 
 const OUTPUTS: &str = r#"{"workers": {"value": {"h7": "10.1.0.7", "h9": "10.1.0.9"}}}"#;
+const CA: &str = "-----BEGIN CERTIFICATE-----\n";
 const ADDON: &str = "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: own\n";
 
 fn model(spec: &Spec) -> Option<Cluster> {
@@ -133,6 +135,7 @@ async fn created(spec: &Spec) -> Option<Watched> {
         world.cloud.plant(&Change::AssociateRouteTable { table: Ref::Known(public), subnet: Ref::Known(subnet?) }).unwrap();
     }
     std::fs::write(world.home.path().join("clusters/addon.yaml"), ADDON).unwrap();
+    std::fs::write(world.home.path().join("clusters/ca.crt"), CA).unwrap();
     std::fs::write(world.home.path().join("clusters/outputs.json"), OUTPUTS).unwrap();
     let ran = run(&watched, &["create", "cluster", "-f", &world.spec(&spec.text()), "--yes"]).await;
     (ran.code == 0 && world.state_if_any().is_some()).then_some(watched)

@@ -223,6 +223,20 @@ pub const OTHERS: &[&str] = &[
     "@nodes.hosts.h7.host_key = 'OTHER_KEY'",
     "@nodes.hosts.h7.bastion = 'gate.example.com'; @nodes.hosts.h7.bastion_host_key = 'OTHER_KEY'",
     "@nodes.hosts.h7.zone = 'cellar'; @nodes.hosts.h7.labels = { disk = 'ssd' }",
+    "files = [{ path = '/etc/a', source = 'patch.yaml', mode = '0600', when = 'after-join', groups = ['nodes'] }, { path = '/etc/b', content = 'b' }]",
+    "files = [{ path = '/etc/a', content_env = 'PATH' }]; scripts = [{ name = 'a', file = 'patch.yaml', timeout = '1m', env = ['NOT_SET_ANYWHERE'] }]",
+    "scripts = [{ name = 'a', run = 'true' }, { name = 'b', run = 'true', when = 'before-leave', groups = ['nodes'] }]",
+    "packages.extra = ['nfs-common']; sysctls = { 'vm.max_map_count' = 262144 }",
+    "@nodes.extra_packages = ['nfs-common']; @nodes.sysctls = { 'vm.max_map_count' = 262144 }",
+    "proxy = { url = 'http://proxy.example.com:3128', no_proxy = ['.example.com'], ca = 'ca.crt' }",
+    "proxy = { url = 'http://proxy.example.com:3128', credentials_env = 'NOT_SET_ANYWHERE' }",
+    "addons = [{ name = 'own', chart = 'own', repository = 'https://example.com', version = '1.0.0', sha256 = 'SHA256', namespace = 'own', VALUES }]",
+    "network.cni = 'cilium'; cilium = { VALUES }",
+    "api.endpoint = '10.1.0.100'; api.virtual_ip = true",
+    "features.local_volumes = true; features.local_volumes_path = '/srv/volumes'",
+    "etcd = { snapshot_every = '1h', snapshot_to = '/srv/backup' }",
+    "etcd = { snapshot_every = '1h', snapshot_to = 's3://backup', snapshot_endpoint = 'https://s3.example.com', snapshot_region = 'home', \
+     snapshot_credentials_env = 'NOT_SET_ANYWHERE' }",
 ];
 
 /// The edit with its long values written out.
@@ -231,6 +245,7 @@ pub fn spelled(edit: &str) -> String {
     let statement = "{ Effect = 'Allow', Action = 's3:GetObject', Resource = '*' }";
     edit.replace("STATEMENT", statement)
         .replace("VOLUME", volume)
+        .replace("VALUES", "values.a = 1, values_file = 'patch.yaml', values_env.b = 'PATH'")
         .replace("SHA256", &"0".repeat(64))
         .replace("POLICY", crate::beside::SSM)
 }
