@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Spec};
 use crate::hosts::{applied, done, two_hosts};
 use crate::kubernetes::{deploy, get, pods};
 use crate::lab::{Lab, until};
@@ -50,6 +50,19 @@ pub fn on_hosts(lab: &Lab) {
     carries_packets();
 
     takes_the_pinned_release(&cluster, &hosts);
+    applied(&cluster, "update", &Spec(format!("{}[cilium]\nvalues.bpf.policyMapMax = 20000\n", spec.0)), &[]);
+    let policies = [
+        "-n",
+        "kube-system",
+        "exec",
+        "ds/cilium",
+        "-c",
+        "cilium-agent",
+        "--",
+        "cat",
+        "/tmp/cilium/config-map/bpf-policy-map-max",
+    ];
+    assert_eq!(cluster.kubectl(&policies), "20000");
     carries_packets();
 
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released"]);

@@ -41,7 +41,7 @@ pub fn two_hosts(cluster: &Cluster<'_>) -> Spec {
     Spec(without(&without(&cluster.spec(HOME_LAB), "pi-2"), "pi-3").0.replace("192.168.1.14", "192.168.1.12"))
 }
 
-fn without(spec: &Spec, name: &str) -> Spec {
+pub fn without(spec: &Spec, name: &str) -> Spec {
     Spec(spec.0.replace(&format!("{{ name = \"{name}\""), "#"))
 }
 
@@ -167,7 +167,7 @@ pub fn from_apt(lab: &Lab) {
 }
 
 /// A STAND-IN for WireGuard, which the lab's kernel lacks: a second interface with a smaller MTU, which a unit makes at each boot.
-fn overlay(host: &Machine) {
+pub fn overlay(host: &Machine) {
     let number = host.private.rsplit('.').next().expect("an address");
     host.sh(&format!(
         "cat >/usr/local/bin/overlay <<'END'\n\

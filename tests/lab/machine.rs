@@ -72,6 +72,11 @@ impl Machine {
         assert!(done.status.success(), "{}: {}: {}", self.slot, archive.display(), String::from_utf8_lossy(&done.stderr));
     }
 
+    /// Where a file of the machine is, for the one that runs the lab.
+    pub fn file(&self, path: &str) -> String {
+        format!("/proc/{}/root{path}", self.first_process())
+    }
+
     /// Finished steps, in the order in which they were done: `STEP HASH TIME`.
     pub fn journal(&self) -> Vec<String> {
         self.sh("cat /var/lib/kubewright/journal").lines().map(str::to_owned).collect()

@@ -10,12 +10,14 @@ mod bundle;
 mod certificates;
 mod cilium;
 mod cluster;
+mod company;
 mod crash;
 mod daily;
 mod dead;
 mod debian;
 mod etcd;
 mod hardening;
+mod hooks;
 mod hosts;
 mod kubernetes;
 mod lab;
@@ -41,6 +43,7 @@ mod trouble;
 mod upgrade;
 mod upgrade_replace;
 mod used;
+mod virtual_ip;
 mod vm;
 mod workloads;
 
@@ -60,6 +63,7 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::a_cluster_from_flags_is_reached_by_ssh_logs_and_proxy_through_its_bastion", daily::private),
     ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
+    ("files_and_scripts_run_once_in_their_order_and_go_with_the_reset", hooks::run_once_in_their_order),
     ("slow::hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
     ("slow::machines_that_run_get_another_ssh_key", used::another_key),
     ("slow::machines_that_fail_are_named_and_gone_on_with", trouble::machines),
@@ -72,6 +76,8 @@ const TESTS: &[(&str, Test)] = &[
 const REAL: &[(&str, Test)] = &[
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
+    ("a_company_cluster_behind_a_proxy_is_created_changed_rolled_and_deleted", company::behind_a_proxy),
+    ("a_virtual_ip_follows_a_roll_a_host_that_leaves_and_a_loss_of_power", virtual_ip::follows),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
     ("etcd_on_its_own_machines_grows_and_is_replaced_restored_and_upgraded", members::live),
     ("a_cluster_from_flags_without_a_zone_is_dumped_rolled_restored_parked_and_gets_a_zone", daily::live),

@@ -1,0 +1,65 @@
+//! Files, scripts, packages and sysctls on hosts, with stand-ins for Kubernetes.
+
+use crate::cluster::{Cluster, Spec};
+use crate::company::with_debian;
+use crate::hosts::{applied, done, two_hosts};
+use crate::lab::Lab;
+use crate::rack::{assert_as_before, inventory, rack};
+
+/// Each script notes that it ran, and what the machine had by then.
+fn script(name: &str, when: &str, more: &str) -> String {
+    let has = "$(ls -d /etc/acme/deep/a /usr/bin/tree /etc/kubernetes/kubelet.conf 2>/dev/null | xargs -rn1 basename | xargs)";
+    format!(
+        "[[scripts]]\nname = '{name}'\nwhen = '{when}'\nenv = ['TOKEN']\nrun = '''\necho \"{name} {has}\" >>/var/tmp/ran\n{more}\n'''\n"
+    )
+}
+
+pub fn run_once_in_their_order(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "home", false);
+    cluster.env.push(("TOKEN".into(), "it's $ecret".into()));
+    let hosts = rack(&mut cluster, ["pi-1", "nuc"]);
+    let [plane, worker] = &hosts;
+    with_debian(lab, &hosts);
+    // The stand-in kubelet is called like its machine.
+    hosts.iter().for_each(|host| drop(host.sh(&format!("hostname {}", host.slot))));
+    let (before, issue) = (inventory(plane), plane.sh("cat /etc/issue; sysctl -n net.core.somaxconn"));
+    let base = two_hosts(&cluster).0;
+    let files =
+        "[[files]]\npath = '/etc/acme/deep/a'\ncontent_env = 'TOKEN'\n[[files]]\npath = '/etc/issue'\ncontent = \"ours\\n\"\n";
+    let with = |files: &str, late: &str| {
+        let scripts =
+            [script("late", "after-join", late), script("leave", "before-leave", ""), script("middle", "before-join", "sleep 3")];
+        let base = base.replace("name = \"nodes\"", "name = \"nodes\"\nextra_packages = ['tree']");
+        Spec(format!("{base}{}{files}{}", script("first", "before-packages", ""), scripts.concat()))
+    };
+    let all = format!("{files}[sysctls]\n'net.core.somaxconn' = 777\n");
+    let ran = || hosts.each_ref().map(|host| host.sh("cat /var/tmp/ran; : >/var/tmp/ran"));
+
+    applied(&cluster, "create", &with(&all, ""), &["step script:middle"]).says(&["2 of 2 nodes joined"]);
+    assert_eq!(ran(), ["first \nmiddle a\nlate a kubelet.conf\n", "first \nmiddle a tree\nlate a kubelet.conf tree\n"]);
+    assert_eq!(
+        plane.sh("stat -c %a /etc/acme/deep/a; cat /etc/acme/deep/a /etc/issue; sysctl -n net.core.somaxconn"),
+        "600\nit's $ecretours\n777\n"
+    );
+    cluster.ok(&["update", "--detailed-exitcode"]);
+
+    let failing = cluster.write("spec.toml", &with(&all, "echo \"no luck with $TOKEN\"; exit 3"));
+    cluster.run(&["update", "-f", &failing, "--yes"]).expect(7).says(&["no luck with [secret]", "script late exited with 3"]);
+    assert_eq!(ran(), ["", "late a kubelet.conf tree\n"], "the worker tries it alone");
+    let slow =
+        cluster.write("spec.toml", &Spec(with(&all, "sleep 60").0.replace("name = 'late'", "name = 'late'\ntimeout = '1s'")));
+    cluster.run(&["update", "-f", &slow, "--yes"]).expect(7).says(&["script late was stopped after 1 s"]);
+    ran();
+
+    // The failed script runs again, although the journal has had this text before.
+    applied(&cluster, "update", &with("", ""), &[]).says(&["- file /etc/issue"]);
+    assert_eq!(ran(), ["", "late kubelet.conf tree\n"]);
+    assert_eq!(worker.sh("! test -e /etc/acme && cat /etc/issue; sysctl -n net.core.somaxconn"), issue);
+    applied(&cluster, "update", &with(&all, ""), &[]);
+    assert!(!lab.exec(&["grep", "-r", "s .ecret", &cluster.path("")]).status.success(), "in the state or the output");
+
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released"]);
+    assert_eq!(ran(), ["leave a kubelet.conf\n", "leave a kubelet.conf tree\n"]);
+    assert_eq!(worker.sh("! command -v tree && cat /etc/issue; sysctl -n net.core.somaxconn"), issue);
+    assert_as_before(plane, &before);
+}
