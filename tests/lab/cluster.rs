@@ -64,10 +64,10 @@ impl<'a> Cluster<'a> {
         self.lab.folder.join(self.bundle)
     }
 
-    /// An example under this cluster's name, with the lab's Kubernetes, bundle and settings.
+    /// An example under this cluster's name, with the lab's Kubernetes, bundle and settings. That bundle has Flannel.
     pub fn spec(&self, example: &str) -> Spec {
         let own = example.lines().find_map(|line| line.strip_prefix("name = \"")?.split('"').next()).expect("a name");
-        let text = example.replace(own, &self.name) + SETTINGS;
+        let text = example.replace(own, &self.name).replace("cni = \"cilium\"", "cni = \"flannel\"") + SETTINGS;
         Spec(text).set("schema", "kubernetes", &format!("{:?}", self.lab.kubernetes())).set(
             "[packages]",
             "bundle",

@@ -40,7 +40,7 @@ async fn an_older_pod_network_is_told_with_its_way_and_calico_is_not_upgraded() 
         ("calico", "calico-node", "--server-side", 5),
         ("cilium", "cilium", "--new-network", 0),
     ] {
-        let world = World::of(&edit(EXAMPLES[1].1, "cni = \"flannel\"", &format!("cni = \"{cni}\""))).await;
+        let world = World::of(&edit(EXAMPLES[1].1, "cni = \"cilium\"", &format!("cni = \"{cni}\""))).await;
         let runs = |tag: &str| {
             world.nodes.inner.answer(
                 Query::News,

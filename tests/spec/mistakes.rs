@@ -45,7 +45,7 @@ fn drain(code: Code, key: &'static str, says: &'static str) -> Case {
 }
 
 fn ports(entry: &'static str, says: &'static str) -> Case {
-    case(Code::Ports, "cni = \"flannel\"", format!("cni = \"flannel\"\nports = [\"53/tcp\", {entry}]"), says, entry)
+    case(Code::Ports, "cni = \"cilium\"", format!("cni = \"cilium\"\nports = [\"53/tcp\", {entry}]"), says, entry)
 }
 
 const COUNT_CP: &str = "count = 3\nmachine_type = \"t3.medium\"";
@@ -68,7 +68,7 @@ pub fn errors() -> Vec<Case> {
     let public = "public_key = \"~/.ssh/id_ed25519.pub\"";
     let bundle = "bundle = \"../.lab/bundle\"";
     let source = "source = \"bundle\"";
-    let cni = "cni = \"flannel\"";
+    let cni = "cni = \"cilium\"";
     let ssh = "[ssh]\n";
     let long_label = "x".repeat(64);
     let many_tags: String = (0..41).map(|n| format!("t{n} = ''\n")).collect();
@@ -149,7 +149,7 @@ pub fn errors() -> Vec<Case> {
         case(Cidr, "access = [\"203.0.113.0/24\"] ", "access = [\"203.0.113.7\"] ", "/32", "access"),
         case(Region, "region = \"us-east-1\"", "region = \"nowhere\"", "such as", "region"),
         case(WrongType, "schema = 1", "schema = true", "write schema = 1", "schema"),
-        case(Host, cni, "cni = \"flannel\"\nmtu = 1400", "is for clusters on hosts", "mtu"),
+        case(Host, cni, "cni = \"cilium\"\nmtu = 1400", "is for clusters on hosts", "mtu"),
         case(Packages, source, "source = \"bundle\"\nsigning_key_file = \"key\"", "a bundle has no signing key", "signing_key_file"),
         case(Addon, ssh, "[features]\nimages.metrics = \"a:1\"\n[ssh]\n", "no feature has an image", "images.metrics"),
         case(Addon, ssh, "[features]\nimages.metrics-server = \"a\"\n[ssh]\n", "with its tag", "images.metrics-server"),
@@ -301,7 +301,7 @@ pub fn warnings() -> Vec<Case> {
         case(OpenToAll, "[aws]\n", "[node_ports]\naccess = [\"0.0.0.0/0\"]\n[aws]\n", "may reach NodePorts", "0.0.0.0/0"),
         case(NobodyMayReach, api, "access = []", "`api.access` is empty", "access = []"),
         case(NobodyMayReach, api, "", "`api.access` is empty", "[api]"),
-        case(NoRoute, "cni = \"flannel\"", "topology = \"private\"", "needs a route into the VPC", "topology"),
+        case(NoRoute, "cni = \"cilium\"", "topology = \"private\"", "needs a route into the VPC", "topology"),
         case(NoRoute, "[ssh]\n", "[ssh]\naddress = \"private\"\n", "needs a route into the VPC", "address"),
         case(UnknownRegion, "region = \"us-east-1\"", "region = \"us-esat-1\"", "did you mean \"us-east-1\"?", "region")
             .and("zones = [\"us-east-1a\", \"us-east-1b\", \"us-east-1c\"]", "zones = [\"us-esat-1a\"]"),
@@ -365,7 +365,7 @@ fn files_that_are_no_spec_at_all() {
 
 #[test]
 fn every_wrong_port_of_a_list_is_told_at_its_place() {
-    let text = edit(HA, "cni = \"flannel\"", "cni = \"none\"\nports = [\"8472\", \"2-1/tcp\", \"1/udp\", \"x\", \"1/udp\"]");
+    let text = edit(HA, "cni = \"cilium\"", "cni = \"none\"\nports = [\"8472\", \"2-1/tcp\", \"1/udp\", \"x\", \"1/udp\"]");
     let found: Vec<(&str, usize)> = load(&text)
         .unwrap_err()
         .list
@@ -377,8 +377,7 @@ fn every_wrong_port_of_a_list_is_told_at_its_place() {
 
 #[test]
 fn ports_that_are_open_anyway_and_ranges_that_overlap_are_fine() {
-    let text =
-        edit(HA, "cni = \"flannel\"", "cni = \"flannel\"\nports = [\"8472/udp\", \"10250/tcp\", \"1-9/tcp\", \"5-12/tcp\"]");
+    let text = edit(HA, "cni = \"cilium\"", "cni = \"cilium\"\nports = [\"8472/udp\", \"10250/tcp\", \"1-9/tcp\", \"5-12/tcp\"]");
     let loaded = load(&text).unwrap();
     assert!(loaded.warnings.is_empty());
     assert_eq!(loaded.cluster.network.ports.len(), 4);
