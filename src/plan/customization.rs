@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::change::Change;
 use crate::cluster::{Cluster, InstanceGroup, Role, When};
-use crate::desired::customization::{customized, listed};
+use crate::desired::customization::{customized, hooks, listed};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::plan::action::{Action, Work};
 use crate::plan::builder::Builder;
@@ -78,9 +78,13 @@ fn differences(applied: &Cluster, cluster: &Cluster, group: &InstanceGroup) -> V
 
 /// What a plan says of a machine that is prepared. Only the first of a group has the lines, since all of them get the same.
 pub(super) fn of_new(builder: &mut Builder<'_>, machine: &Machine) -> Vec<String> {
-    let is_first = builder.described.insert(machine.group.clone());
-    let all = builder.group(machine).filter(|_| is_first).map(|group| labelled(builder.input.cluster, group));
-    all.into_iter().flatten().map(|(name, _)| format!("+ {name}")).collect()
+    let (is_first, cluster) = (builder.described.insert(machine.group.clone()), builder.input.cluster);
+    let Some(group) = builder.group(machine).filter(|_| is_first) else { return vec![] };
+    let last = hooks(cluster, group)
+        .into_iter()
+        .filter(|hook| hook.when == When::BeforeLeave)
+        .map(|hook| format!("{hook} (before-leave)"));
+    labelled(cluster, group).into_iter().map(|(name, _)| name).chain(last).map(|name| format!("+ {name}")).collect()
 }
 
 pub(super) fn before_leave(builder: &mut Builder<'_>) {

@@ -91,6 +91,28 @@ async fn keepalived_stops_on_a_host_that_leaves_before_the_others_forget_it_and_
 }
 
 #[tokio::test(start_paused = true)]
+async fn somebody_without_the_local_files_edits_the_stored_spec_and_changes_nothing_else() {
+    let world = World::new();
+    let files: [(&str, &[u8]); 5] = [
+        ("a", b"a"),
+        ("b.sh", b"b"),
+        ("ca.crt", b"-----BEGIN CERTIFICATE-----"),
+        ("c.tgz", &[0x1f, 0x8b, 0xff]),
+        ("c.yaml", b"c: 1"),
+    ];
+    let path = |name: &str| world.home.path().join("clusters").join(name);
+    files.iter().for_each(|(name, bytes)| write(&path(name), bytes));
+    let keys = "files = [{ path = '/etc/a', source = 'a' }]\nscripts = [{ name = 'b', file = 'b.sh' }]\n\
+                proxy = { url = 'http://proxy:3128', ca = 'ca.crt' }\naddons = [{ name = 'c', chart = 'c.tgz', values_file = 'c.yaml' }]";
+    world.create(&format!("{keys}\n{SMALL}")).await;
+    files.iter().for_each(|(name, _)| std::fs::remove_file(path(name)).unwrap());
+    let before = world.state().model;
+    let _ = world.run(&["scale", "nodes", "--count", "2", "--yes"]).await.expect(0).says(&["+ script b (before-join)"]);
+    let after = world.state().model;
+    assert_eq!((after.hooks, after.proxy, after.addons), (before.hooks, before.proxy, before.addons));
+}
+
+#[tokio::test(start_paused = true)]
 async fn values_of_cilium_are_applied_once_and_again_after_a_failure() {
     let with = |values: &str| rack(&format!("network.cni = 'cilium'\n{values}"), &[], &[1], &[7]);
     let world = World::of(&with("cilium.values.a = 1")).await;
