@@ -162,7 +162,8 @@ fn is_value(command: &Command, word: &str) -> bool {
             || arg.get_possible_values().iter().any(|value| value.matches(word, false))
     };
     let stands_for = word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase());
-    let is_written = word == "latest" || word.contains(|c: char| c == '.' || c.is_ascii_digit()) || stands_for;
+    let is_written =
+        word == "latest" || word.contains("://") || word.contains(|c: char| c == '.' || c.is_ascii_digit()) || stands_for;
     command.get_positionals().next().is_some() && (is_written || command.get_positionals().any(known))
 }
 

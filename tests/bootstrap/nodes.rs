@@ -328,12 +328,16 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
             true => {
                 assert!(changing > NodeTask::ALL.len() && asked.load(Ordering::Relaxed) >= changing, "{changing}: {commands}")
             }
-            // This machine is unfit for two of them, its pod network for one, it has no etcd to join or point at, and a snapshot is made of works.
+            // The spec has no scripts. This machine is unfit for two tasks, its pod network for one, it has no etcd to join or point at, and a snapshot is made of works.
             false => {
                 assert_eq!(changing, 0, "{commands}");
                 let rest: Vec<&str> =
                     NodeTask::ALL.map(NodeTask::as_str).into_iter().filter(|task| !refused.contains(task)).collect();
-                assert_eq!(rest, ["prepare", "network", "snapshot", "fetch", "join-etcd", "point"], "{refused:?}");
+                assert_eq!(
+                    rest,
+                    ["before-leave", "prepare", "network", "snapshot", "fetch", "join-etcd", "point"],
+                    "{refused:?}"
+                );
                 assert_eq!(refused.len(), NodeTask::ALL.len() - rest.len() + works.len(), "{refused:?}");
             }
         }

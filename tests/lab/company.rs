@@ -77,6 +77,12 @@ pub fn behind_a_proxy(lab: &Lab) {
     assert_eq!((text().as_str(), crd().as_str(), volume()), ("hi p'$x", "2.0.0", first.clone()));
     worker.sh("grep -aq mirror.acme.example /proc/$(systemctl show containerd -p MainPID --value)/environ");
 
+    fs::copy(gate.file("/srv/charts/shop-1.0.0.tgz"), cluster.path("shop.tgz")).expect("a copy");
+    let is_pin = |line: &&str| ["repository", "version", "sha256"].iter().any(|key| line.starts_with(key));
+    let local = Spec(spec.0.lines().filter(|line| !is_pin(line)).map(|line| format!("{line}\n")).collect());
+    applied(&cluster, "update", &local.set("[[addons]]", "chart", "\"shop.tgz\""), &[]);
+    assert_eq!(crd(), "1.0.0");
+
     worker.sh("touch /run/reboot-required");
     done(&cluster, &["rolling-update"], &[]).says(&["1 host refreshed"]);
     assert_eq!(worker.sh("sysctl -n net.core.somaxconn"), "8192\n");
@@ -86,7 +92,7 @@ pub fn behind_a_proxy(lab: &Lab) {
 
     let (head, rest) = spec.0.split_once("[[addons]]").expect("an add-on");
     applied(&cluster, "update", &Spec(format!("{head}{}", &rest[rest.find("[[instance_group]]").expect("a group")..])), &[]);
-    assert_eq!((shop(&["get", "deployments,secrets", "-o", "name"]).as_str(), crd().as_str(), volume()), ("", "2.0.0", first));
+    assert_eq!((shop(&["get", "deployments,secrets", "-o", "name"]).as_str(), crd().as_str(), volume()), ("", "1.0.0", first));
     assert!(
         !lab.exec(&["grep", "-rE", "gate-Word|open-sesame|p'.x", &cluster.path("")]).status.success(),
         "in the state or the output"

@@ -1,9 +1,10 @@
-//! Files, scripts, packages and sysctls on hosts, with stand-ins for Kubernetes.
+//! Files, scripts, packages and sysctls, with stand-ins for Kubernetes.
 
-use crate::cluster::{Cluster, Spec};
+use crate::cluster::{Cluster, MINIMAL, Spec};
 use crate::company::with_debian;
 use crate::hosts::{applied, done, two_hosts};
 use crate::lab::Lab;
+use crate::machine::machines;
 use crate::rack::{assert_as_before, inventory, rack};
 
 /// Each script notes that it ran, and what the machine had by then.
@@ -12,6 +13,27 @@ fn script(name: &str, when: &str, more: &str) -> String {
     format!(
         "[[scripts]]\nname = '{name}'\nwhen = '{when}'\nenv = ['TOKEN']\nrun = '''\necho \"{name} {has}\" >>/var/tmp/ran\n{more}\n'''\n"
     )
+}
+
+/// An instance is gone afterwards, so its last script fails to show that it ran.
+pub fn on_instances(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "hooks", false);
+    cluster.env.push(("TOKEN".into(), "sesame".into()));
+    let last = "echo \"bye from $KUBEWRIGHT_GROUP\"; exit 3";
+    let scripts = script("middle", "before-join", "") + &script("leave", "before-leave", last);
+    let spec = Spec(cluster.spec(MINIMAL).0 + &scripts);
+    applied(&cluster, "create", &spec, &[]);
+    let [_, worker] = machines(lab).try_into().expect("two machines");
+    assert_eq!(worker.sh("cat /var/tmp/ran"), "middle \n");
+    let smaller = spec.count("nodes", 0);
+    cluster
+        .run(&["update", "-f", &cluster.write("spec.toml", &smaller), "--yes"])
+        .expect(7)
+        .says(&["bye from nodes", "skip-before-leave"]);
+    worker.sh("touch /var/lib/kubewright/skip-before-leave");
+    applied(&cluster, "update", &smaller, &[]);
+    assert_eq!(machines(lab).len(), 1);
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["bye from control-plane", "0 remain"]);
 }
 
 pub fn run_once_in_their_order(lab: &Lab) {

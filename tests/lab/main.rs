@@ -64,6 +64,7 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
     ("files_and_scripts_run_once_in_their_order_and_go_with_the_reset", hooks::run_once_in_their_order),
+    ("slow::instances_run_scripts_and_a_failed_one_keeps_no_instance_of_a_deleted_cluster", hooks::on_instances),
     ("slow::hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
     ("slow::machines_that_run_get_another_ssh_key", used::another_key),
     ("slow::machines_that_fail_are_named_and_gone_on_with", trouble::machines),

@@ -89,10 +89,13 @@ fn colleague() -> Option<String> {
     Some(edit(SMALL, "[ssh]\n", &format!("[ssh]\nauthorized_keys = [\"{key}\"]\n")))
 }
 
-/// A virtual IP, and scripts for machines that stay and for those that leave.
+/// One for machines that stay, and one for those that leave.
+fn scripts(text: &str) -> String {
+    format!("scripts = [{{ name = 'a', run = '{text}' }}, {{ name = 'b', run = '', when = 'before-leave' }}]")
+}
+
 fn customized(text: &str) -> String {
-    let scripts = format!("scripts = [{{ name = 'a', run = '{text}' }}, {{ name = 'b', run = '', when = 'before-leave' }}]");
-    format!("api = {{ endpoint = '10.1.0.100', virtual_ip = true }}\nproxy.url = 'http://{text}:3128'\n{scripts}")
+    format!("api = {{ endpoint = '10.1.0.100', virtual_ip = true }}\nproxy.url = 'http://{text}:3128'\n{}", scripts(text))
 }
 
 fn hosts() -> String {
@@ -103,7 +106,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 50] = [
+pub const LIVES: [Life; 51] = [
     Life { name: "create-subnets-tenant", before: None, after: || Some(own_subnets(PRIVATE)), hand: Hand::Keeps, verb: "create" },
     Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
     Life { name: "start", before: Some(|| SMALL.into()), after: || None, hand: Hand::Parks, verb: "start" },
@@ -167,6 +170,13 @@ pub const LIVES: [Life; 50] = [
         before: Some(|| PRIVATE.into()),
         after: || Some(changed()),
         hand: Hand::Drifts("nodes-us-east-1a-1"),
+        verb: "update",
+    },
+    Life {
+        name: "customize",
+        before: Some(|| format!("{}\n{}", scripts("one"), three().unwrap())),
+        after: || Some(format!("{}\n{SMALL}", scripts("two"))),
+        hand: Hand::Keeps,
         verb: "update",
     },
     Life { name: "ssh-key", before: Some(|| SMALL.into()), after: colleague, hand: Hand::Keeps, verb: "update" },

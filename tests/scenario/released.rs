@@ -78,6 +78,7 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["rolling-update", "--yes"], 0),
     (&["upgrade", "--to", "1.34.2"], 0),
     (&["etcd", "snapshot"], 0),
+    (&["etcd", "import", "file:///backup"], 0),
     (&["etcd", "restore", "latest"], 0),
     (&["etcd", "restore", "latest", "--yes"], 0),
     (&["lock", "break", "--yes"], 0),
