@@ -1,13 +1,15 @@
 //! Carries out one task on a node, and records how far the node is.
 
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use crate::apply::call::elapsed;
 use crate::apply::event::{Event, Failure};
 use crate::apply::fleet::{fleet_of, with_gone};
 use crate::apply::wait;
 use crate::apply::work::{Performed, Shared};
-use crate::bootstrap::{NodeError, NodeEvent};
+use crate::apply::world::World;
+use crate::bootstrap::{Events, NodeError, NodeEvent};
 use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::desired::addons::digests;
@@ -110,7 +112,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         written
     };
     let begun = world.clock.now();
-    let work = async { tokio::join!(world.nodes.run(task, slot, fleet, events), pin) };
+    let work = async { tokio::join!(attempts(world, task, slot, fleet, events), pin) };
     let lost = async {
         match &machine {
             Some(machine) if task.is_on_machine() => (wait::lost(world, &shared.watch, &machine.instance).await, machine),
@@ -225,6 +227,17 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     };
     world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
     Ok(Performed::Done(None))
+}
+
+/// The scripts of `before-leave` get no later run, so one lost connection must not skip them.
+async fn attempts(world: &World, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
+    for _ in 0..if task == NodeTask::BeforeLeave { 2 } else { 0 } {
+        match world.nodes.run(task, slot, Arc::clone(&fleet), Arc::clone(&events)).await {
+            Err(error) if error.retryable => world.clock.wait(Duration::from_secs(5)).await,
+            done => return done,
+        }
+    }
+    world.nodes.run(task, slot, fleet, events).await
 }
 
 /// Before the first step of a task.

@@ -10,7 +10,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("diagnostic.rs", &[]),
     ("cluster", &["diagnostic"]),
     ("spec", &["cluster", "desired", "clean", "digest"]),
-    ("kops", &["cluster", "spec", "clean", "diagnostic"]),
+    ("kops", &["cluster", "spec", "clean", "diagnostic", "shell"]),
     ("desired", &["cluster", "digest"]),
     ("cost.rs", &["cluster", "desired"]),
     ("observed", &["desired"]),
