@@ -101,21 +101,27 @@ impl std::fmt::Display for Hook {
     }
 }
 
-/// What kubewright, kubeadm and the kubelet write. So does every path that has `kubewright` in it.
+/// What kubewright, kubeadm and the kubelet write.
 const OWNED: &str = "/etc/kubernetes/pki /etc/kubernetes/manifests /etc/kubernetes/files /etc/kubernetes/admin.conf \
     /etc/kubernetes/super-admin.conf /etc/kubernetes/kubelet.conf /etc/kubernetes/bootstrap-kubelet.conf \
-    /etc/kubernetes/controller-manager.conf /etc/kubernetes/scheduler.conf /etc/containerd/config.toml /etc/containerd/certs.d \
+    /etc/kubernetes/controller-manager.conf /etc/kubernetes/scheduler.conf /etc/containerd/config.toml \
+    /etc/kubernetes/kubewright /var/lib/kubewright /usr/local/lib/kubewright /opt/kubewright \
     /etc/crictl.yaml /etc/hosts /etc/hostname /etc/fstab /etc/apt/sources.list.d/kubernetes.list /etc/apt/keyrings/kubernetes.gpg \
     /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/10-kubeadm.conf \
     /etc/systemd/system/kubelet.service.d/25-network.conf /var/lib/etcd /var/lib/containerd /var/lib/cloud /var/lib/kubelet/pki \
     /var/lib/kubelet/pods /var/lib/kubelet/config.yaml /var/lib/kubelet/config.json /var/lib/kubelet/kubeadm-flags.env \
     /usr/bin/kubelet /usr/bin/kubeadm /usr/bin/kubectl /usr/bin/crictl /bin/kubelet /bin/kubeadm /bin/kubectl /bin/crictl";
 
+/// Directories in which kubewright writes files that have its name.
+const SHARED: &str = "/etc/systemd/system /etc/sysctl.d /etc/modules-load.d /etc/apt/apt.conf.d /etc/cloud/cloud.cfg.d /etc/ssh/sshd_config.d \
+    /usr/local/share/ca-certificates";
+
 /// Whether a file at this path would take the place of one of kubewright's, or of a directory above one.
 pub fn is_owned(path: &str) -> bool {
     let is_within =
         |inner: &str, outer: &str| inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    path.contains("kubewright")
+    SHARED.split(' ').any(|shared| is_within(shared, path) || is_within(path, shared) && path.contains("kubewright"))
+        || is_within(path, "/etc/containerd/certs.d") && path.ends_with("/hosts.toml")
         || path.ends_with("/.ssh/authorized_keys")
         || OWNED.split(' ').any(|owned| is_within(path, owned) || is_within(owned, path))
 }

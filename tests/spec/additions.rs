@@ -40,6 +40,8 @@ fn one_mistake_is_one_error_at_its_line_and_shows_no_secret() {
         ("files = [{ path = '/etc//hosts', content = '' }]", "absolute path"),
         ("files = [{ path = '/etc/a b', content = '' }]", "absolute path"),
         ("files = [{ path = '/etc/kubernetes', content = '' }]", "writes itself"),
+        ("files = [{ path = '/etc/systemd/system/kubewright-report.timer', content = '' }]", "writes itself"),
+        ("files = [{ path = '/var/lib/kubelet/seccomp/a.json', content = '' }]", "needs when = \"after-join\""),
         ("files = [{ path = '/proc/sys/a', content = '' }]", "not on a disk"),
         ("files = [{ path = '/etc/a', content = '' }, { path = '/etc/a/b', content = '' }]", "an earlier file"),
         ("files = [{ path = '/etc/a', content = '', groups = ['plane'] }]", "did you mean \"planes\""),
@@ -112,6 +114,15 @@ fn every_path_that_kubewright_renders_is_refused_and_no_secret_is_rendered() {
     for (path, text) in &files {
         assert!(is_owned(path[1..].split(' ').next().unwrap()), "{path}");
         assert!(!String::from_utf8_lossy(text).contains(&std::env::var("PATH").unwrap()), "{path}");
+    }
+    for free in [
+        "/etc/kubewright.conf",
+        "/srv/kubewright",
+        "/etc/containerd/certs.d/a/ca.crt",
+        "/etc/kubernetes/extra/a",
+        "/etc/hosts.allow",
+    ] {
+        assert!(!is_owned(free), "{free}");
     }
     let values: serde_json::Value = serde_json::from_slice(&files["a/var/lib/kubewright/addons/a.values-1.yaml"]).unwrap();
     assert_eq!(values, serde_json::json!({"db": {"word": "<$PATH>"}}));

@@ -32,6 +32,10 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         one_source(&sources, "a file needs exactly one of `source`, `content` and `content_env`", span, findings);
         named(&keys.groups, value(&keys.when), &roles, findings);
         let Some(path) = &keys.path else { continue };
+        // `kubeadm reset` empties that directory before a join is tried again.
+        if path.value.0.starts_with("/var/lib/kubelet/") && value(&keys.when).is_some_and(|when| when < When::AfterJoin) {
+            findings.error(&path.span, fault("a file in the kubelet's directory needs when = \"after-join\""));
+        }
         let mut earlier = files.iter().take(number).filter(|other| overlap(&other.value.groups, &keys.groups));
         let clashes = |other: &str| {
             [(other, path.value.0.as_str()), (&path.value.0, other)]
