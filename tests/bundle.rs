@@ -1,4 +1,5 @@
-//! `bundle create` against a mirror in a directory. skopeo and kubeadm are STAND-INS; `tests/lab/bundle.rs` has the real ones.
+//! `bundle create` against a mirror in a directory. Helm, skopeo and kubeadm are STAND-INS; `tests/lab/bundle.rs` has the real
+//! skopeo and kubeadm.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -175,4 +176,44 @@ fn any_directory_name_works_and_other_files_beside_the_downloads_stay() {
         let (code, said) = mirror.create(&["--out", name], "");
         assert!(code == 1 && said.contains("does not end with a directory's name"), "{name}: {said}");
     }
+}
+
+/// Nothing but the real archive has Helm's pinned checksum. So the stand-in is put where an earlier run leaves a verified download.
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[test]
+fn charts_of_every_source_go_into_the_bundle_only_with_their_checksum() {
+    let mirror = Mirror::new();
+    let at = |path: &str| mirror.directory.path().join(path);
+    let helm = kubewright::recipe::downloads::helm("amd64").unwrap();
+    executable(&at("linux-amd64/helm"), "#!/bin/sh\nprintf '%s' \"$*\" >chart.tgz\n");
+    let archive = at(&format!("a bundle.partial/downloads/{}", sha256(format!("{} {:?}", helm.url, helm.sha256))));
+    executable(&archive, "");
+    assert!(Command::new("tar").arg("-czf").arg(&archive).arg("linux-amd64").current_dir(at("")).status().unwrap().success());
+    executable(&at("mirror/example.com/shop.tgz"), "by its URL");
+    let charts = [
+        ("chart = 'https://example.com/shop.tgz'", "by its URL"),
+        ("chart = 'oci://example.com/shop'\nversion = '1.0.0'", "pull oci://example.com/shop --version=1.0.0"),
+        (
+            "chart = 'shop'\nversion = '2.0.0'\nrepository = 'https://example.com'",
+            "pull shop --version=2.0.0 --repo=https://example.com",
+        ),
+    ];
+    let plain = fs::read_to_string(at("spec.toml")).unwrap();
+    let create = |wrong: Option<usize>| {
+        let addons = charts.iter().enumerate().map(|(number, (keys, content))| {
+            let sum = sha256(if wrong == Some(number) { "other" } else { content });
+            format!("[[addons]]\nname = 'chart-{number}'\n{keys}\nsha256 = '{sum}'\n")
+        });
+        fs::write(at("spec.toml"), plain.clone() + &addons.collect::<String>()).unwrap();
+        mirror.create(&[], "")
+    };
+    for number in 0..charts.len() {
+        let (code, said) = create(Some(number));
+        assert!(code == 1 && said.contains("does not match its checksum") && !mirror.bundle().exists(), "{number}: {said}");
+    }
+    let (code, said) = create(None);
+    assert_eq!(code, 0, "{said}");
+    let sums = Bundle::manifests(&mirror.bundle()).unwrap();
+    assert!(charts.iter().all(|(_, content)| sums.contains(&sha256(content))), "{sums:?}");
+    assert_eq!(Bundle::has(&mirror.bundle(), "bin/helm"), Some(true));
 }
