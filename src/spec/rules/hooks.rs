@@ -34,7 +34,8 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         let Some(path) = &keys.path else { continue };
         // `kubeadm reset` empties that directory before a join is tried again.
         if path.value.0.starts_with("/var/lib/kubelet/") && value(&keys.when).is_some_and(|when| when < When::AfterJoin) {
-            findings.error(&path.span, fault("a file in the kubelet's directory needs when = \"after-join\""));
+            let message = "a file in the kubelet's directory must wait for the join";
+            findings.error(&path.span, fault(message).help("write when = \"after-join\""));
         }
         let mut earlier = files.iter().take(number).filter(|other| overlap(&other.value.groups, &keys.groups));
         let clashes = |other: &str| {
