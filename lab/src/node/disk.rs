@@ -2,33 +2,19 @@
 
 use std::fs;
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, chown};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use base64::Engine;
-use serde::Deserialize;
 
+use super::cloud_config::CloudConfig;
 use crate::hub;
 use crate::run;
 use crate::world::Instance;
 
 /// The users that the base image has, with their ids.
 const USERS: [(&str, u32); 2] = [("admin", 1000), ("ubuntu", 1001)];
-
-/// What a node does of its user data.
-#[derive(Deserialize)]
-struct CloudConfig {
-    #[serde(default)]
-    write_files: Vec<NewFile>,
-}
-
-#[derive(Deserialize)]
-struct NewFile {
-    path: String,
-    #[serde(default)]
-    content: String,
-}
 
 /// The folders of one node.
 pub struct Disk {
@@ -142,7 +128,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Where cloud-init leaves it. There is no cloud-init in a node: of what it would do, only `write_files` is done.
+    /// Where cloud-init leaves it. There is no cloud-init in a node: of what it would do, only `write_files` and `runcmd` are done.
     fn user_data(&self, instance: &Instance) -> Result<()> {
         let base = "var/lib/cloud";
         self.write(&format!("{base}/data/instance-id"), 0o644, &format!("{}\n", instance.id))?;
@@ -152,8 +138,12 @@ impl Disk {
             if bytes.starts_with(b"#cloud-config") {
                 let config: CloudConfig =
                     serde_saphyr::from_str(&String::from_utf8_lossy(&bytes)).context("reading the user data")?;
-                for file in config.write_files {
-                    self.write(file.path.trim_start_matches('/'), 0o644, &file.content)?;
+                for file in &config.write_files {
+                    self.write_bytes(file.path.trim_start_matches('/'), file.mode()?, &file.bytes()?)?;
+                }
+                if let Some(script) = config.script() {
+                    // lab-runcmd.service runs it.
+                    self.write(&format!("{base}/instances/{}/scripts/runcmd", instance.id), 0o700, &script)?;
                 }
             }
         }
@@ -182,6 +172,7 @@ impl Disk {
             fs::create_dir_all(parent)?;
         }
         let mut file = fs::OpenOptions::new().create(true).write(true).truncate(true).mode(mode).open(&path)?;
+        file.set_permissions(fs::Permissions::from_mode(mode))?;
         file.write_all(bytes)?;
         Ok(())
     }

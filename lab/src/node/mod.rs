@@ -1,5 +1,6 @@
 //! Nodes: one task per instance brings a real machine to the state that the emulator shows.
 
+mod cloud_config;
 mod disk;
 mod machine;
 pub mod network;
