@@ -67,6 +67,10 @@ def cable(instance, since=None):
     return {}
 
 
+def cut_since(instance: str) -> datetime | None:
+    return _cut.get(instance)
+
+
 def _checked(status):
     """moto says of every running instance that it is ok."""
 

@@ -149,6 +149,8 @@ def _ec2(backend):
             yield "network-interface", found.id, f"{found.subnet.id} {found.private_ip_address}"
     for found in backend.launch_templates.values():
         yield "launch-template", found.id, found.name
+    for found in list(getattr(backend, "lab_groups", {}).values()):
+        yield "auto-scaling-group", found.name, "min {MinSize} max {MaxSize} desired {DesiredCapacity}".format(**found.settings)
     for found in backend.amis.values():
         if found.owner_id == ACCOUNT:
             yield "image", found.id, found.name or ""
@@ -186,6 +188,8 @@ def _elsewhere(of):
             yield "-", "iam-role", found.name, ""
         for found in backend.instance_profiles.values():
             yield "-", "iam-instance-profile", found.name, ""
+        for found in backend.open_id_providers.values():
+            yield "-", "iam-oidc-provider", found.url, " ".join(found.client_id_list)
         for found in backend.managed_policies.values():
             if f":{ACCOUNT}:" in found.arn:
                 yield "-", "iam-policy", found.name, ""
@@ -209,6 +213,7 @@ def seed(zone, bucket, region, account=ACCOUNT):
     objects = s3_backends[account]["aws"]
     if bucket not in objects.buckets:
         objects.create_bucket(bucket, region)
+    iam_backends[account]["aws"].lab_federation = True
     ec2_backends[account][region].describe_images()  # loads the catalogue now instead of in the first call
     return {"zone": zone, "bucket": bucket}
 

@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 
 import roles
+import scaling_machines
 from listings import ACCOUNT, regions
 from moto.ec2.models import ec2_backends
 
@@ -29,7 +30,11 @@ def _answers(backend, found):
         "privateIp": found.private_ip,
         "region": backend.region_name,
     }
+    notice = scaling_machines.spot_notice(backend, found.id)
     data = {
+        "autoscaling/target-lifecycle-state": scaling_machines.target_state(backend, found),
+        "spot/instance-action": notice and json.dumps(notice),
+        "instance-life-cycle": found.lifecycle or "on-demand",
         "instance-id": found.id,
         "instance-type": found.instance_type,
         "local-ipv4": found.private_ip,
@@ -44,7 +49,7 @@ def _answers(backend, found):
     association = backend.iam_instance_profile_associations.get(found.id)
     for role in association.iam_instance_profile.roles if association else []:
         data["iam/security-credentials"] = role.name
-        data[f"iam/security-credentials/{role.name}"] = lambda: roles.credentials(ACCOUNT, found.id, role)
+        data[f"iam/security-credentials/{role.name}"] = lambda: roles.credentials(ACCOUNT, found, role)
     return {"dynamic/instance-identity/document": lambda: identity, **{f"meta-data/{path}": text for path, text in data.items()}}
 
 

@@ -1,11 +1,12 @@
 """Starts moto for the lab: strict switches are in the environment, the patches that the lab needs are here.
 
-usage: moto_server.py PORT
+usage: moto_server.py PORT CONTROL-ADDRESS
 
 Each patch lives in a file of its own and says what moto does otherwise. `/lab/...` answers questions that
 only the lab asks; AWS has no such paths.
 """
 
+import http.client
 import io
 import json
 import sys
@@ -17,13 +18,18 @@ import addresses
 import balancers
 import dependencies
 import instances
+import launch_templates
 import limits
 import listings
 import metadata
 import network_balancers
+import outbound_tokens
+import pod_roles
 import roles
 import route53_patch
 import route53_vpcs
+import scaling
+import scaling_machines
 import security_groups
 import signatures
 import volumes
@@ -40,6 +46,9 @@ OWN = {
     ("POST", "/lab/stopped"): lambda body: instances.stopped_by_itself(**body),
     ("POST", "/lab/cable"): lambda body: instances.cable(**body),
     ("POST", "/lab/limits"): lambda body: limits.set_limits(**body),
+    ("POST", "/lab/power"): lambda body: scaling_machines.power(**body),
+    ("POST", "/lab/interrupt"): lambda body: scaling_machines.interrupt(**body),
+    ("GET", "/lab/issuer"): lambda body: outbound_tokens.document(**body),
 }
 
 
@@ -81,9 +90,18 @@ class Lab:
             signatures.remember(environ, body)
 
 
+def tell_supervisor() -> None:
+    """Auto Scaling launches and terminates without a call through the proxy."""
+    connection = http.client.HTTPConnection(sys.argv[2], timeout=60)
+    connection.request("POST", "/look")
+    connection.getresponse().read()
+    connection.close()
+
+
 if __name__ == "__main__":
     for patch in (images, addresses, instances, limits, dependencies, security_groups, route53_patch, route53_vpcs, signatures):
         patch.install()
-    for patch in (roles, metadata, volumes, balancers, network_balancers):
+    for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, outbound_tokens, pod_roles):
         patch.install()
+    scaling.install(tell_supervisor)
     run_simple("127.0.0.1", int(sys.argv[1]), Lab(), threaded=True, request_handler=MotoRequestHandler)

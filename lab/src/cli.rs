@@ -167,6 +167,13 @@ enum Command {
     },
     /// Plug it in again
     Uncut { instance: String },
+    /// Give a Spot Instance its interruption notice, and terminate it when the notice expires
+    Interrupt {
+        instance: String,
+        /// How long the notice lasts
+        #[arg(long, default_value_t = 120)]
+        seconds: u64,
+    },
     /// The supervisor itself; `up` starts it
     #[command(hide = true)]
     Serve,
@@ -230,6 +237,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Boot { instance } => status::order(&lab, &instance, "boot", &Value::Null)?,
         Command::Cut { instance, since } => status::order(&lab, &instance, "cut", &json!(since.as_secs()))?,
         Command::Uncut { instance } => status::order(&lab, &instance, "uncut", &Value::Null)?,
+        Command::Interrupt { instance, seconds } => status::order(&lab, &instance, "interrupt", &json!(seconds))?,
         Command::Serve => serve::run(lab)?,
         Command::Join { .. } => {}
     }

@@ -90,6 +90,12 @@ async fn route(hub: &Hub, request: Request<Incoming>) -> Result<Value> {
             let field = |name: &str| body[name].as_str().with_context(|| format!("{name} is missing"));
             emulator::iam_user(field("name")?, field("policy")?).await?
         }
+        (&Method::POST, ["nodes", id, "interrupt"]) => {
+            let world = emulator::worlds().await?;
+            let instance = world.instances.iter().find(|instance| instance.id == *id);
+            emulator::interrupt(instance.with_context(|| format!("there is no instance {id}"))?, body.as_u64().unwrap_or(120))
+                .await?
+        }
         (&Method::POST, ["nodes", id, order]) => {
             anyhow::ensure!(hub.nodes.view(id).is_some(), "there is no node {id}");
             match *order {

@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 
 use crate::serve::Hub;
 use crate::world::{self, World, Zone};
-use crate::{hub, packages, vpn};
+use crate::{hub, issuer, packages, vpn};
 
 /// Serves UDP and TCP until the supervisor ends.
 pub async fn serve(hub: Arc<Hub>) -> Result<()> {
@@ -112,7 +112,7 @@ pub fn answer(query: &Message, from: Place<'_>, world: &World) -> Message {
             }
             return reply;
         }
-        if text.strip_suffix('.') == Some(packages::NAME) {
+        if text.strip_suffix('.').is_some_and(|host| host == packages::NAME || issuer::is_host(host)) {
             let address = hub::PACKAGES.parse().ok().filter(|_| kind == RecordType::A);
             reply.add_answers(address.map(|address| Record::from_rdata(name, 60, RData::A(A(address)))));
             return reply;

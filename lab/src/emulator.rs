@@ -12,7 +12,7 @@ use tokio::process::{Child, Command};
 
 use crate::http::{self, MOTO};
 use crate::state::Lab;
-use crate::world::World;
+use crate::world::{Instance, World};
 
 /// The zone and bucket that a user's account would hold before the first cluster.
 pub const ZONE: &str = "k8s.example.com";
@@ -22,7 +22,14 @@ pub const REGION: &str = "us-east-1";
 const ACCOUNT: &str = "123456789012";
 
 /// The launcher's files; they are part of the binary so that it runs from anywhere.
-const FILES: [(&str, &str); 17] = [
+const FILES: [(&str, &str); 24] = [
+    ("actions.py", include_str!("../emulator/actions.py")),
+    ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
+    ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),
+    ("pod_roles.py", include_str!("../emulator/pod_roles.py")),
+    ("scaling.py", include_str!("../emulator/scaling.py")),
+    ("scaling_group.py", include_str!("../emulator/scaling_group.py")),
+    ("scaling_machines.py", include_str!("../emulator/scaling_machines.py")),
     ("balancers.py", include_str!("../emulator/balancers.py")),
     ("network_balancers.py", include_str!("../emulator/network_balancers.py")),
     ("metadata.py", include_str!("../emulator/metadata.py")),
@@ -54,6 +61,7 @@ pub async fn start(lab: &Lab) -> Result<Child> {
     let mut child = Command::new(lab.cache().join("venv/bin/python"))
         .arg(dir.join("moto_server.py"))
         .arg(port)
+        .arg(http::CONTROL)
         .env("MOTO_AMIS_PATH", dir.join("images.json"))
         .env("MOTO_PORT", port)
         .envs(include_str!("../emulator/environment").lines().filter_map(|line| line.split_once('=')))
@@ -127,6 +135,18 @@ pub async fn stopped_by_itself(instance: &str, region: &str, account: &str) -> R
 pub async fn cable(instance: &str, since: Option<i64>) -> Result<()> {
     http::json(MOTO, Method::POST, "/lab/cable", &json!({"instance": instance, "since": since})).await?;
     Ok(())
+}
+
+/// Tells Auto Scaling's health check that a machine has lost power, or has it again.
+pub async fn power(instance: &str, on: bool) -> Result<()> {
+    http::json(MOTO, Method::POST, "/lab/power", &json!({"instance": instance, "on": on})).await?;
+    Ok(())
+}
+
+/// Gives a Spot Instance the notice that it is terminated in so many seconds. Returns the notice.
+pub async fn interrupt(instance: &Instance, seconds: u64) -> Result<Value> {
+    let what = json!({"instance": instance.id, "account": instance.account, "region": instance.region, "seconds": seconds});
+    http::json(MOTO, Method::POST, "/lab/interrupt", &what).await
 }
 
 /// What an account may run, until it is emptied; gives what holds now.

@@ -27,6 +27,7 @@ mod http;
 mod hub;
 mod iam;
 mod image;
+mod issuer;
 mod kernel;
 mod kubernetes;
 mod limits;

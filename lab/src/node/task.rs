@@ -30,6 +30,8 @@ pub struct Node {
     nspawn: Option<Child>,
     /// After a power loss the machine stays off until EC2 reboots or starts it.
     dead: bool,
+    /// What the emulator was last told.
+    has_power: bool,
 }
 
 impl Node {
@@ -53,6 +55,7 @@ impl Node {
             orders,
             nspawn: None,
             dead: false,
+            has_power: true,
         }
     }
 
@@ -100,6 +103,7 @@ impl Node {
     }
 
     async fn boot(&mut self, want: &Want) -> Result<()> {
+        self.report_power(true).await;
         let _slot = self.slots.clone().acquire_owned().await?;
         self.show("booting");
         let start = Instant::now();
@@ -170,11 +174,20 @@ impl Node {
                 self.unplug().await;
                 self.kill().await;
                 self.show("dead");
+                self.report_power(false).await;
             }
             Order::Reboot => {
                 self.dead = false;
                 self.kill().await;
             }
+        }
+    }
+
+    async fn report_power(&mut self, on: bool) {
+        if std::mem::replace(&mut self.has_power, on) != on
+            && let Err(error) = emulator::power(&self.id, on).await
+        {
+            tracing::error!("{}: {error:#}", self.id);
         }
     }
 

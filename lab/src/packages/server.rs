@@ -10,7 +10,7 @@ use std::task::{Context as Task, Poll};
 
 use anyhow::{Context, Result};
 use http_body_util::{Either, Full};
-use hyper::body::{Body, Bytes, Frame, SizeHint};
+use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -23,8 +23,8 @@ use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
 use super::NAME;
-use crate::hub;
 use crate::state::Lab;
+use crate::{hub, issuer};
 
 /// Begins to serve; from now on new nodes trust the lab's authority. Call it before the first node starts.
 pub async fn serve(lab: &Lab) -> Result<()> {
@@ -38,7 +38,7 @@ pub async fn serve(lab: &Lab) -> Result<()> {
             tokio::spawn(async move {
                 // a client that does not trust the authority says so itself
                 let Ok(stream) = acceptor.accept(stream).await else { return };
-                let service = service_fn(|request| std::future::ready(answer(&root, &request)));
+                let service = service_fn(|request| route(&root, request));
                 hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
             });
         }
@@ -56,7 +56,7 @@ fn credentials() -> Result<(ServerConfig, String)> {
     let authority = params.self_signed(&key)?.pem();
     let issuer = Issuer::new(params, key);
     let own = KeyPair::generate()?;
-    let mut params = CertificateParams::new([NAME.to_owned()])?;
+    let mut params = CertificateParams::new([NAME.to_owned(), format!("*.{}", issuer::DOMAIN)])?;
     params.distinguished_name.push(DnType::CommonName, NAME);
     params.use_authority_key_identifier_extension = true;
     let certificate = params.signed_by(&own, &issuer)?;
@@ -83,6 +83,15 @@ fn trust(lab: &Lab, authority: &str) -> Result<()> {
 }
 
 type Answer = Response<Either<Full<Bytes>, Chunks>>;
+
+/// The issuer of STS's tokens shares the address and the certificate.
+async fn route(root: &Path, request: Request<Incoming>) -> Result<Answer, std::convert::Infallible> {
+    let host = request.headers().get("host").and_then(|host| host.to_str().ok()).filter(|host| issuer::is_host(host));
+    let Some(host) = host else { return answer(root, &request) };
+    let document = issuer::document(host, request.uri().path()).await;
+    let status = if document.is_some() { StatusCode::OK } else { StatusCode::NOT_FOUND };
+    Ok(crate::http::answer(status, "application/json", document.unwrap_or_default()).map(Either::Left))
+}
 
 fn answer<B>(root: &Path, request: &Request<B>) -> Result<Answer, std::convert::Infallible> {
     let path = request.uri().path();

@@ -31,7 +31,7 @@ impl Name {
 }
 
 /// Fields whose value tells a person which resource a call is about, the most telling first.
-const HINTS: [&str; 16] = [
+const HINTS: [&str; 18] = [
     "InstanceId",
     "InstanceId.1",
     "ResourceId.1",
@@ -45,14 +45,17 @@ const HINTS: [&str; 16] = [
     "VpcId",
     "KeyName",
     "GroupName",
+    "AutoScalingGroupName",
     "LaunchTemplateName",
+    "LaunchTemplateId",
     "CidrBlock",
     "UserName",
 ];
 
 pub fn name(parts: &Parts, body: &[u8]) -> Name {
     let query: Vec<(String, String)> = pairs(parts.uri.query().unwrap_or_default().as_bytes());
-    let (key, region, service) = scope(parts, &query).unwrap_or((String::new(), String::new(), "s3".into()));
+    let (key, region, service) =
+        scope(parts, &query).unwrap_or_else(|| (String::new(), String::new(), unsigned(parts, body).into()));
     let (attempt, invocation) = attempt(parts);
     let path = parts.uri.path();
     let mut name = Name { service, region, key, attempt, invocation, ..Name::default() };
@@ -71,6 +74,12 @@ pub fn name(parts: &Parts, body: &[u8]) -> Name {
         }
     }
     name
+}
+
+/// The service of a request without a signature.
+fn unsigned(parts: &Parts, body: &[u8]) -> &'static str {
+    let is_by_token = |(key, value): &(String, String)| key == "Action" && value == "AssumeRoleWithWebIdentity";
+    if parts.method == Method::POST && pairs(body).iter().any(is_by_token) { "sts" } else { "s3" }
 }
 
 /// Key, region and service from the signature's credential scope, `KEY/DATE/REGION/SERVICE/aws4_request`.

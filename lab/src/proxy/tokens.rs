@@ -11,8 +11,15 @@ use super::name::Name;
 use crate::http::Answer;
 use crate::node::lock;
 
-const ACTIONS: [&str; 6] =
-    ["RunInstances", "CreateNatGateway", "CreateRouteTable", "CreateVolume", "CreateNetworkInterface", "CreateLaunchTemplate"];
+const ACTIONS: [&str; 7] = [
+    "RunInstances",
+    "CreateNatGateway",
+    "CreateRouteTable",
+    "CreateVolume",
+    "CreateNetworkInterface",
+    "CreateLaunchTemplate",
+    "CreateLaunchTemplateVersion",
+];
 
 /// What was answered to a token.
 #[derive(Clone)]
