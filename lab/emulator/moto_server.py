@@ -17,6 +17,7 @@ import images  # first: it writes the list that moto reads at import
 import addresses
 import balancers
 import dependencies
+import fleets
 import instances
 import launch_templates
 import limits
@@ -101,7 +102,7 @@ def tell_supervisor() -> None:
 if __name__ == "__main__":
     for patch in (images, addresses, instances, limits, dependencies, security_groups, route53_patch, route53_vpcs, signatures):
         patch.install()
-    for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, outbound_tokens, pod_roles):
+    for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, fleets, outbound_tokens, pod_roles):
         patch.install()
     scaling.install(tell_supervisor)
     run_simple("127.0.0.1", int(sys.argv[1]), Lab(), threaded=True, request_handler=MotoRequestHandler)

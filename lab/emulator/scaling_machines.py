@@ -12,6 +12,8 @@ from actions import Fields, Refused, moto
 from scaling_group import Condition, Group, Member, moment
 
 GROUP_TAG = "aws:autoscaling:groupName"
+# By resource type.
+Tags = dict[str, dict[str, str]]
 # Seconds without power or network after which an instance is unhealthy. AWS takes minutes.
 IMPAIRED_AFTER = 5
 # Since when each instance has had no power.
@@ -54,6 +56,20 @@ def template_of(settings: Fields) -> Fields:
     return dict(mixed["LaunchTemplate"]["LaunchTemplateSpecification"] if mixed else settings["LaunchTemplate"])
 
 
+def tags_of(request: Fields) -> Tags:
+    specifications = request.get("TagSpecifications", [])
+    return merged(*({one["ResourceType"]: {tag["Key"]: tag.get("Value", "") for tag in one["Tags"]}} for one in specifications))
+
+
+def merged(*layers: Tags) -> Tags:
+    """Of two tags with one key, the later one wins."""
+    tags: Tags = {}
+    for layer in layers:
+        for kind, of_kind in layer.items():
+            tags.setdefault(kind, {}).update(of_kind)
+    return tags
+
+
 @contextlib.contextmanager
 def _refusals() -> Iterator[None]:
     try:
@@ -88,23 +104,15 @@ class Ec2:
             if not all(group in ec2.groups.get(vpc, {}) for vpc in vpcs):
                 raise Refused("InvalidGroup.NotFound", f"The security group '{group}' does not exist in VPC '{min(vpcs)}'")
 
-    def launch(self, group: Group, subnet: str, machine_type: str | None, is_spot: bool) -> Member:
-        ec2, named = self.backend, template_of(group.settings)
-        template = launch_templates.find(ec2, {"LaunchTemplateId": named["LaunchTemplateId"]})
-        version = launch_templates.version_of(template, named["Version"])
-        content = copy.deepcopy(version.data)
+    def run(self, version: Any, overrides: Fields, subnet: str, is_spot: bool, own_tags: Tags) -> Any:
+        """Starts an instance from a template's version. `overrides` and `own_tags` win over the template's data and tags."""
+        ec2, content = self.backend, copy.deepcopy(version.data) | overrides
         self.check(content, [subnet])
-        tags = moto("ec2.utils").convert_tag_spec(content.get("TagSpecifications", []))
-        tags["instance"] = {
-            **tags.get("instance", {}),
-            **{key: tag["Value"] for key, tag in group.tags.items() if tag["PropagateAtLaunch"]},
-            GROUP_TAG: group.name,
-            "aws:ec2launchtemplate:id": template.id,
-            "aws:ec2launchtemplate:version": str(version.number),
-        }
+        origin = {"aws:ec2launchtemplate:id": version.template.id, "aws:ec2launchtemplate:version": str(version.number)}
+        tags = merged(tags_of(content), own_tags, {"instance": origin})
         interfaces = [interface | {"SubnetId": subnet} for interface in content.get("NetworkInterfaces", [])]
         request = {
-            "instance_type": machine_type or content.get("InstanceType", "m1.small"),
+            "instance_type": content.get("InstanceType", "m1.small"),
             "is_instance_type_default": False,
             "region_name": ec2.region_name,
             "subnet_id": None if interfaces else subnet,
@@ -118,6 +126,9 @@ class Ec2:
         }
         if content.get("BlockDeviceMappings"):
             request["block_device_mappings"] = content["BlockDeviceMappings"]
+            for device in content["BlockDeviceMappings"]:
+                # This is EC2's default; moto's is to keep the volume.
+                device.get("Ebs", {}).setdefault("DeleteOnTermination", True)
         with _refusals():
             [found] = ec2.run_instances(content["ImageId"], 1, content.get("UserData"), [], **request).instances
             if profile := content.get("IamInstanceProfile"):
@@ -125,6 +136,14 @@ class Ec2:
                 ec2.associate_iam_instance_profile(instance_id=found.id, **names)
         for interface in found.nics.values():
             interface.add_tags(tags.get("network-interface", {}))
+        return found
+
+    def launch(self, group: Group, subnet: str, machine_type: str | None, is_spot: bool) -> Member:
+        named = template_of(group.settings)
+        template = launch_templates.find(self.backend, {"LaunchTemplateId": named["LaunchTemplateId"]})
+        version = launch_templates.version_of(template, named["Version"])
+        tags = {key: tag["Value"] for key, tag in group.tags.items() if tag["PropagateAtLaunch"]} | {GROUP_TAG: group.name}
+        found = self.run(version, {"InstanceType": machine_type} if machine_type else {}, subnet, is_spot, {"instance": tags})
         self.launched[found.id] = found
         used = named | {"Version": str(version.number)}
         return Member(found.id, found.placement.zone, found.instance_type, used, found.lifecycle == "spot")

@@ -22,8 +22,9 @@ pub const REGION: &str = "us-east-1";
 const ACCOUNT: &str = "123456789012";
 
 /// The launcher's files; they are part of the binary so that it runs from anywhere.
-const FILES: [(&str, &str); 24] = [
+const FILES: [(&str, &str); 25] = [
     ("actions.py", include_str!("../emulator/actions.py")),
+    ("fleets.py", include_str!("../emulator/fleets.py")),
     ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
     ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),
     ("pod_roles.py", include_str!("../emulator/pod_roles.py")),

@@ -207,7 +207,8 @@ async fn carried_out(hub: &Arc<Hub>, name: &Name, call: &mut Call, parts: &Parts
     {
         return Ok(answer);
     }
-    if name.service == "ec2" && name.field("DryRun") == Some("true") && name.action != "RunInstances" {
+    let is_launch = ["RunInstances", "CreateFleet"].contains(&name.action.as_str());
+    if name.service == "ec2" && name.field("DryRun") == Some("true") && !is_launch {
         // moto creates some kinds of things in spite of the flag
         call.code = "DryRunOperation".into();
         return Ok(errors::error("ec2", 412, "DryRunOperation", "Request would have succeeded, but DryRun flag is set."));

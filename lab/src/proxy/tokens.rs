@@ -11,8 +11,9 @@ use super::name::Name;
 use crate::http::Answer;
 use crate::node::lock;
 
-const ACTIONS: [&str; 7] = [
+const ACTIONS: [&str; 8] = [
     "RunInstances",
+    "CreateFleet",
     "CreateNatGateway",
     "CreateRouteTable",
     "CreateVolume",
