@@ -11,8 +11,8 @@ use url::Url;
 
 use crate::state::Lab;
 use crate::{
-    account, bundle, calls, components, conformance, debian, down, exec, fault, iam, kubernetes, limits, requirements, serve,
-    status, tables, up, vm,
+    account, bundle, calls, components, conformance, debian, down, exec, fault, iam, karpenter, kubernetes, limits, requirements,
+    serve, status, tables, up, vm,
 };
 
 /// An emulated AWS region on one Linux machine, with real Linux nodes
@@ -145,6 +145,8 @@ enum Command {
         #[arg(long, value_name = "VERSION", default_value = "1.34.2")]
         kubernetes: String,
     },
+    /// Build Karpenter's controller, once, and print where it is and where its CRDs are
+    Karpenter,
     /// Make kubewright's tables of Kubernetes' patches, flags and feature gates anew, out of the sources of the Go module proxy
     Tables {
         /// Where the tables are
@@ -232,6 +234,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Components { kubernetes, only } => components::print(&lab, &servers, &kubernetes, &only)?,
         Command::Etcd { tag } => kubernetes::print_etcd(&lab, &servers, &tag)?,
         Command::Conformance { kubernetes } => conformance::print(&lab, &servers, &kubernetes)?,
+        Command::Karpenter => karpenter::print(&lab, &servers)?,
         Command::Tables { folder, minor } => tables::run(&lab, &servers, &folder, &minor)?,
         Command::Kill { instance } => status::order(&lab, &instance, "kill", &Value::Null)?,
         Command::Boot { instance } => status::order(&lab, &instance, "boot", &Value::Null)?,

@@ -28,6 +28,7 @@ mod hub;
 mod iam;
 mod image;
 mod issuer;
+mod karpenter;
 mod kernel;
 mod kubernetes;
 mod limits;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::catalogue::Module;
+use super::catalogue::{KARPENTER, Module};
 use crate::state::Lab;
 use crate::{digest, requirements, run};
 
@@ -30,11 +30,17 @@ pub fn key(module: &Module) -> String {
     for (name, content) in module.files.iter().chain(module.programs) {
         text.push_str(&format!("{name}\n{content}\n"));
     }
+    text.extend(shortcut(module));
     digest::of(text.as_bytes())[..12].to_owned()
 }
 
 /// No path of this machine and no state of a repository gets into a program.
 const FLAGS: [&str; 6] = ["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-tags", "netgo,osusergo"];
+
+/// Karpenter has the whole client of EC2 in it, and no test needs it to be fast: it is compiled without optimization.
+fn shortcut(module: &Module) -> Option<&'static str> {
+    (module.name == KARPENTER.name).then_some("-gcflags=all=-N -l -dwarf=false")
+}
 
 /// The first words of `go` for a program: tests become one by `go test -c`, whose convention the name is.
 fn words(program: &str) -> Vec<&'static str> {
@@ -85,6 +91,7 @@ fn build(lab: &Lab, target: &Target, place: &str) -> Result<()> {
         &format!("{place}: go {} {program} {}", words(program)[0], module.version),
         go(&sources)
             .args(words(program))
+            .args(shortcut(module))
             .arg("-ldflags")
             .arg(format!("-s -w -extldflags -static {}", stamp(module)))
             .arg("-o")

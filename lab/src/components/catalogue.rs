@@ -313,6 +313,18 @@ pub const LOCAL_PATH: Module = Module {
     release: None,
 };
 
+/// Karpenter's controller for AWS.
+pub const KARPENTER: Module = Module {
+    name: "karpenter",
+    version: "1.14.0",
+    files: files!("karpenter": "go.mod" "go.sum"),
+    programs: &[("github.com/aws/karpenter-provider-aws/cmd/controller", "karpenter")],
+    stamp: "-X sigs.k8s.io/karpenter/pkg/operator.Version=VERSION",
+    c: false,
+    with: &[],
+    release: None,
+};
+
 /// What every Kubernetes version of the lab shares.
 pub const SHARED: &[&Module] = &[&FLANNEL, &FLANNEL_CNI, &TOOLBOX];
 
@@ -327,7 +339,7 @@ mod tests {
     use super::*;
 
     fn modules() -> impl Iterator<Item = &'static Module> {
-        let single = [&CRICTL, &CONFORMANCE, &CONTAINERD, &CILIUM, &HELM];
+        let single = [&CRICTL, &CONFORMANCE, &CONTAINERD, &CILIUM, &HELM, &KARPENTER];
         KUBERNETES.iter().chain(ETCD).chain(COREDNS).chain(SHARED.iter().copied()).chain(single)
     }
 
