@@ -5,6 +5,7 @@ import base64
 import json
 
 import images
+import own_images
 from moto.ec2.models import ec2_backends
 from moto.elb.models import elb_backends
 from moto.elbv2.models import elbv2_backends
@@ -44,7 +45,7 @@ def _rules(found):
 
 def _instance(backend, account, region, found):
     subnet = next((by_zone[found.subnet_id] for by_zone in backend.subnets.values() if found.subnet_id in by_zone), None)
-    image, key = backend.amis.get(found.image_id), backend.key_pairs.get(found.key_name)
+    image, key = own_images.base_name(backend, found.image_id), backend.key_pairs.get(found.key_name)
     interface = found.nics.get(0)
     groups = {group.id for group in (interface.group_set if interface else found.security_groups)}
     return {
@@ -64,8 +65,9 @@ def _instance(backend, account, region, found):
         "public_key": key.public_key if key else None,
         "key_name": found.key_name,
         "user_data": base64.b64encode(_bytes(found.user_data)).decode() if found.user_data else None,
-        "login_user": images.login_user(image.name if image else None),
-        "image": image.name if image else found.image_id,
+        "login_user": images.login_user(image),
+        "image": image,
+        "disk": own_images.disk(backend, found.image_id),
         "machine_type": found.instance_type,
     }
 
@@ -152,10 +154,10 @@ def _ec2(backend):
     for found in list(getattr(backend, "lab_groups", {}).values()):
         yield "auto-scaling-group", found.name, "min {MinSize} max {MaxSize} desired {DesiredCapacity}".format(**found.settings)
     for found in backend.amis.values():
-        if found.owner_id == ACCOUNT:
+        if found.owner_id == backend.account_id:
             yield "image", found.id, found.name or ""
     for found in backend.snapshots.values():
-        if found.from_ami is None:
+        if found.from_ami is None or found.owner_id == backend.account_id:
             yield "snapshot", found.id, found.description or ""
 
 

@@ -25,6 +25,7 @@ import listings
 import metadata
 import network_balancers
 import outbound_tokens
+import own_images
 import pod_roles
 import roles
 import route53_patch
@@ -39,7 +40,7 @@ from moto.moto_server.werkzeug_app import DomainDispatcherApplication, MotoReque
 from werkzeug.serving import run_simple
 
 OWN = {
-    ("GET", "/lab/world"): lambda body: network_balancers.into(balancers.into(listings.world(**body))),
+    ("GET", "/lab/world"): lambda body: own_images.into(network_balancers.into(balancers.into(listings.world(**body)))),
     ("GET", "/lab/account"): lambda body: listings.account(**body),
     ("POST", "/lab/seed"): lambda body: listings.seed(**body),
     ("POST", "/lab/further"): lambda body: listings.further(**body),
@@ -49,6 +50,7 @@ OWN = {
     ("POST", "/lab/limits"): lambda body: limits.set_limits(**body),
     ("POST", "/lab/power"): lambda body: scaling_machines.power(**body),
     ("POST", "/lab/interrupt"): lambda body: scaling_machines.interrupt(**body),
+    ("POST", "/lab/captured"): lambda body: own_images.captured(**body),
     ("GET", "/lab/issuer"): lambda body: outbound_tokens.document(**body),
 }
 
@@ -104,5 +106,6 @@ if __name__ == "__main__":
         patch.install()
     for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, fleets, outbound_tokens, pod_roles):
         patch.install()
+    own_images.install(listings.ACCOUNT)
     scaling.install(tell_supervisor)
     run_simple("127.0.0.1", int(sys.argv[1]), Lab(), threaded=True, request_handler=MotoRequestHandler)

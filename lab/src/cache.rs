@@ -36,13 +36,14 @@ const MASKED: [&str; 13] = [
 ];
 
 /// What lies over the base image as a layer of its own, written at every `up`.
-const FILES: [(&str, u32, &str); 10] = [
+const FILES: [(&str, u32, &str); 11] = [
     ("lab-init", 0o755, include_str!("../base/lab-init")),
     ("usr/sbin/runc", 0o755, include_str!("../base/runc")),
     ("usr/lib/lab/host-keys-on-console", 0o755, include_str!("../base/host-keys-on-console")),
     ("etc/systemd/system/lab-host-keys.service", 0o644, include_str!("../base/lab-host-keys.service")),
     ("etc/systemd/system/lab-runcmd.service", 0o644, include_str!("../base/lab-runcmd.service")),
-    ("etc/systemd/journald.conf.d/lab.conf", 0o644, "[Journal]\nReadKMsg=no\nStorage=persistent\n"),
+    ("etc/systemd/system/lab-console.service", 0o644, include_str!("../base/lab-console.service")),
+    ("etc/systemd/journald.conf.d/lab.conf", 0o644, "[Journal]\nReadKMsg=no\nStorage=persistent\nTTYPath=/run/lab-tty\n"),
     ("etc/systemd/system.conf.d/lab.conf", 0o644, "[Manager]\nDefaultTimeoutStopSec=10s\n"),
     ("etc/dpkg/dpkg.cfg.d/lab", 0o644, "path-exclude=/usr/share/doc/*\n"),
     ("etc/resolv.conf", 0o644, ""),
@@ -165,7 +166,7 @@ pub fn write_layer(layer: &Path) -> Result<()> {
     }
     let wants = layer.join("etc/systemd/system/multi-user.target.wants");
     fs::create_dir_all(&wants)?;
-    for unit in ["lab-host-keys.service", "lab-runcmd.service"] {
+    for unit in ["lab-console.service", "lab-host-keys.service", "lab-runcmd.service"] {
         std::os::unix::fs::symlink(format!("/etc/systemd/system/{unit}"), wants.join(unit))?;
     }
     Ok(())

@@ -22,11 +22,12 @@ pub const REGION: &str = "us-east-1";
 const ACCOUNT: &str = "123456789012";
 
 /// The launcher's files; they are part of the binary so that it runs from anywhere.
-const FILES: [(&str, &str); 25] = [
+const FILES: [(&str, &str); 26] = [
     ("actions.py", include_str!("../emulator/actions.py")),
     ("fleets.py", include_str!("../emulator/fleets.py")),
     ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
     ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),
+    ("own_images.py", include_str!("../emulator/own_images.py")),
     ("pod_roles.py", include_str!("../emulator/pod_roles.py")),
     ("scaling.py", include_str!("../emulator/scaling.py")),
     ("scaling_group.py", include_str!("../emulator/scaling_group.py")),
@@ -141,6 +142,12 @@ pub async fn cable(instance: &str, since: Option<i64>) -> Result<()> {
 /// Tells Auto Scaling's health check that a machine has lost power, or has it again.
 pub async fn power(instance: &str, on: bool) -> Result<()> {
     http::json(MOTO, Method::POST, "/lab/power", &json!({"instance": instance, "on": on})).await?;
+    Ok(())
+}
+
+/// Tells EC2 that a pending image is available, or has failed.
+pub async fn captured(image: &str, ok: bool) -> Result<()> {
+    http::json(MOTO, Method::POST, "/lab/captured", &json!({"image": image, "ok": ok})).await?;
     Ok(())
 }
 

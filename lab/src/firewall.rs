@@ -277,9 +277,11 @@ mod tests {
             user_data: None,
             login_user: String::new(),
             image: String::new(),
+            disk: None,
         };
         World {
             balancers: Default::default(),
+            images: Vec::new(),
             instances: vec![
                 instance("i-b", "vpc-1", "10.20.0.5", None),
                 instance("i-a", "vpc-1", "10.20.0.4", Some("198.18.1.10")),

@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 
 use crate::firewall::Firewall;
-use crate::node::{Nodes, lock};
+use crate::node::{Nodes, image, lock};
 use crate::proxy::Proxy;
 use crate::state::Lab;
 use crate::world::World;
@@ -48,7 +48,12 @@ impl Hub {
             tracing::info!("security groups loaded, {} instances", world.instances.len());
         }
         self.nodes.reconcile(&world);
-        Ok(())
+        for image in world.images.iter().filter(|image| image.pending && self.nodes.view(&image.instance).is_none()) {
+            // there is no disk to copy
+            emulator::captured(&image.id, false).await?;
+        }
+        let lab = self.lab.clone();
+        tokio::task::spawn_blocking(move || image::keep_only(&lab, &world.images)).await?
     }
 
     async fn keep_following(self: Arc<Self>) {
@@ -70,7 +75,8 @@ impl Hub {
         emulator::reset().await?;
         self.follow().await?;
         anyhow::ensure!(self.nodes.settle(Duration::from_secs(30)).await, "nodes are still there after 30 s");
-        Ok(())
+        // a node may have finished an image meanwhile
+        self.follow().await
     }
 }
 

@@ -54,6 +54,11 @@ impl Lab {
         self.dir.join("nodes")
     }
 
+    /// The disks of images that were made from instances.
+    pub fn images(&self) -> PathBuf {
+        self.run().join("images")
+    }
+
     pub fn home(&self) -> PathBuf {
         self.dir.join("home")
     }

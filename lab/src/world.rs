@@ -11,6 +11,18 @@ pub struct World {
     pub zones: Vec<Zone>,
     #[serde(default)]
     pub balancers: Vec<Balancer>,
+    #[serde(default)]
+    pub images: Vec<Image>,
+}
+
+/// An image made from an instance, as long as its disk is needed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Image {
+    pub id: String,
+    pub instance: String,
+    /// Whether a running instance is shut down for the copy.
+    pub reboot: bool,
+    pub pending: bool,
 }
 
 /// Where the traffic of a load balancer comes from.
@@ -38,7 +50,10 @@ pub struct Instance {
     pub public_key: Option<String>,
     pub user_data: Option<String>,
     pub login_user: String,
+    /// The name of the catalogue's image that its disk began as.
     pub image: String,
+    /// The id of its image, if that was made from an instance.
+    pub disk: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt, chown};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -26,7 +26,7 @@ impl Disk {
         self.dir.join("root")
     }
 
-    fn upper(&self) -> PathBuf {
+    pub fn upper(&self) -> PathBuf {
         self.dir.join("upper")
     }
 
@@ -43,8 +43,9 @@ impl Disk {
         self.dir.join("console")
     }
 
-    /// Writes the first boot's files once; a stopped instance keeps its disk.
-    pub fn prepare(&self, instance: &Instance, images: Option<&Path>) -> Result<()> {
+    /// Writes the first boot's files once; a stopped instance keeps its disk. `captured` is the disk of its image, if that was made
+    /// from an instance.
+    pub fn prepare(&self, instance: &Instance, captured: Option<&Disk>, images: Option<&Path>) -> Result<()> {
         for dir in [self.root(), self.upper(), self.dir.join("work"), self.containerd()] {
             fs::create_dir_all(dir)?;
         }
@@ -52,11 +53,14 @@ impl Disk {
         if marker.exists() {
             return Ok(());
         }
+        if let Some(captured) = captured {
+            super::image::copy(captured, self).context("copying the image's disk")?;
+        }
         self.names(instance)?;
         self.login(instance)?;
         self.host_keys(instance)?;
         self.user_data(instance)?;
-        if let Some(images) = images {
+        if let (Some(images), None) = (images, captured) {
             fs::remove_dir_all(self.containerd())?; // what an interrupted attempt left
             crate::kubernetes::link(images, &self.containerd()).context("linking images")?;
         }
@@ -97,6 +101,10 @@ impl Disk {
         self.write("etc/resolv.conf", 0o644, &format!("nameserver {}\nsearch ec2.internal\n", hub::DNS))?;
         let endpoint = format!("[Manager]\nDefaultEnvironment=AWS_ENDPOINT_URL=http://{}\n", crate::http::INSIDE);
         self.write("etc/systemd/system.conf.d/lab-aws.conf", 0o644, &endpoint)?;
+        // cloud-init leaves it alone: all machines of an image have the same, unless it was emptied.
+        if self.read("etc/machine-id")?.trim().len() == 32 {
+            return Ok(());
+        }
         let uuid = fs::read_to_string("/proc/sys/kernel/random/uuid")?;
         self.write("etc/machine-id", 0o444, &uuid.replace('-', ""))
     }
@@ -105,21 +113,30 @@ impl Disk {
         let Some((user, id)) = USERS.iter().find(|(name, _)| *name == instance.login_user) else {
             anyhow::bail!("the base image has no user {}", instance.login_user);
         };
+        let file = format!("home/{user}/.ssh/authorized_keys");
+        // cloud-init adds to the keys that the image has.
+        let mut keys = self.read(&file)?;
+        let key = instance.public_key.as_deref().unwrap_or_default().trim();
+        if !keys.lines().any(|line| line == key) {
+            keys += &format!("{key}\n");
+        }
+        self.write(&file, 0o600, &keys)?;
         let home = self.upper().join("home").join(user);
-        fs::create_dir_all(self.upper().join("home"))?;
         for dir in [home.clone(), home.join(".ssh")] {
-            fs::DirBuilder::new().mode(0o700).recursive(true).create(&dir)?;
+            fs::set_permissions(&dir, fs::Permissions::from_mode(0o700))?;
             chown(&dir, Some(*id), Some(*id))?;
         }
-        let keys = instance.public_key.clone().unwrap_or_default();
-        self.write(&format!("home/{user}/.ssh/authorized_keys"), 0o600, &format!("{}\n", keys.trim()))?;
         chown(home.join(".ssh/authorized_keys"), Some(*id), Some(*id))?;
         self.write("etc/sudoers.d/90-cloud-init-users", 0o440, &format!("{user} ALL=(ALL) NOPASSWD:ALL\n"))
     }
 
     fn host_keys(&self, instance: &Instance) -> Result<()> {
-        let ssh = self.upper().join("etc/ssh");
-        fs::create_dir_all(&ssh)?;
+        let ssh = self.folder(Path::new("etc/ssh"))?;
+        for entry in fs::read_dir(&ssh)?.flatten() {
+            if entry.file_name().to_string_lossy().starts_with("ssh_host_") {
+                fs::remove_file(entry.path())?; // the image's
+            }
+        }
         let comment = format!("root@{}", host_name(instance));
         for kind in ["ecdsa", "ed25519"] {
             let file = ssh.join(format!("ssh_host_{kind}_key"));
@@ -147,7 +164,7 @@ impl Disk {
                 }
             }
         }
-        let link = self.upper().join(base).join("instance");
+        let link = self.place(&format!("{base}/instance"))?;
         std::os::unix::fs::symlink(format!("instances/{}", instance.id), link)?;
         Ok(())
     }
@@ -162,15 +179,40 @@ impl Disk {
             .unwrap_or(22)
     }
 
+    /// Makes a folder of the node. A link on the way is refused: here it would lead into the machine's own files.
+    fn folder(&self, path: &Path) -> Result<PathBuf> {
+        let mut dir = self.upper();
+        for part in path {
+            dir.push(part);
+            anyhow::ensure!(!dir.is_symlink(), "the lab cannot write below the link {}", dir.display());
+            if !dir.is_dir() {
+                fs::remove_file(&dir).ok(); // the overlay's mark of something deleted
+                fs::create_dir(&dir)?;
+            }
+        }
+        Ok(dir)
+    }
+
+    /// Where a file of the node can be written: a link or a mark that the image has there is removed.
+    fn place(&self, path: &str) -> Result<PathBuf> {
+        self.folder(Path::new(path).parent().unwrap_or(Path::new("")))?;
+        let path = self.upper().join(path);
+        if fs::symlink_metadata(&path).is_ok_and(|found| !found.is_file()) {
+            fs::remove_file(&path).with_context(|| format!("replacing {}", path.display()))?;
+        }
+        Ok(path)
+    }
+
+    fn read(&self, path: &str) -> Result<String> {
+        Ok(fs::read_to_string(self.place(path)?).unwrap_or_default())
+    }
+
     fn write(&self, path: &str, mode: u32, text: &str) -> Result<()> {
         self.write_bytes(path, mode, text.as_bytes())
     }
 
     fn write_bytes(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
-        let path = self.upper().join(path);
-        if let Some(parent) = path.parent() {
-            fs::create_dir_all(parent)?;
-        }
+        let path = self.place(path)?;
         let mut file = fs::OpenOptions::new().create(true).write(true).truncate(true).mode(mode).open(&path)?;
         file.set_permissions(fs::Permissions::from_mode(mode))?;
         file.write_all(bytes)?;

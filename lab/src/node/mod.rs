@@ -2,6 +2,7 @@
 
 mod cloud_config;
 mod disk;
+pub mod image;
 mod machine;
 pub mod network;
 mod task;
@@ -17,7 +18,7 @@ use serde::Serialize;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use crate::state::Lab;
-use crate::world::{Instance, World};
+use crate::world::{Image, Instance, World};
 
 /// What a node should be doing.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -58,6 +59,8 @@ pub struct View {
 pub struct Want {
     pub power: Power,
     pub instance: Instance,
+    /// Those that wait for a copy of its disk.
+    pub images: Vec<Image>,
 }
 
 struct Handle {
@@ -86,6 +89,7 @@ impl Nodes {
         let mut handles = lock(&self.handles);
         handles.retain(|_, handle| !handle.task.is_finished());
         let mut addresses = HashMap::new();
+        let pending = |id: &str| world.images.iter().filter(|image| image.pending && image.instance == id).cloned().collect();
         for instance in &world.instances {
             let power = match instance.state.as_str() {
                 "pending" | "running" => Power::On,
@@ -100,11 +104,11 @@ impl Nodes {
                 self.refuse(&instance.id, &format!("its address is that of {other}"));
                 continue;
             }
-            let want = Want { power, instance: instance.clone() };
+            let want = Want { power, instance: instance.clone(), images: pending(&instance.id) };
             match handles.get(&instance.id) {
                 Some(handle) => {
                     handle.want.send_if_modified(|now| {
-                        let differs = now.power != want.power || now.instance != want.instance;
+                        let differs = now.power != want.power || now.instance != want.instance || now.images != want.images;
                         *now = want;
                         differs
                     });
@@ -120,6 +124,7 @@ impl Nodes {
                 handle.want.send_if_modified(|now| {
                     let differs = now.power != Power::Gone;
                     now.power = Power::Gone;
+                    now.images = pending(id);
                     differs
                 });
             }

@@ -10,13 +10,14 @@ use tokio::process::Child;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::disk::Disk;
-use super::{Done, Order, Power, View, Want, lock, machine, network};
+use super::{Done, Order, Power, View, Want, image, lock, machine, network};
 use crate::cgroups;
 use crate::debian;
 use crate::emulator;
 use crate::kubernetes;
 use crate::state::Lab;
 use crate::vm;
+use crate::world::Image;
 
 pub struct Node {
     id: String,
@@ -32,6 +33,8 @@ pub struct Node {
     dead: bool,
     /// What the emulator was last told.
     has_power: bool,
+    /// The images that it has dealt with; a wish may still name them.
+    captured: Vec<String>,
 }
 
 impl Node {
@@ -56,6 +59,7 @@ impl Node {
             nspawn: None,
             dead: false,
             has_power: true,
+            captured: Vec::new(),
         }
     }
 
@@ -76,12 +80,32 @@ impl Node {
     }
 
     async fn follow(&mut self, want: &Want) -> Result<()> {
+        for image in &want.images {
+            if !self.captured.contains(&image.id) {
+                self.captured.push(image.id.clone());
+                let copied = self.capture(want, image).await;
+                let told = emulator::captured(&image.id, copied.is_ok()).await;
+                if let Err(error) = copied.and(told) {
+                    tracing::error!("{}: making {}: {error:#}", self.id, image.id);
+                }
+            }
+        }
         match want.power {
             Power::On if self.nspawn.is_none() && !self.dead => self.boot(want).await,
             Power::On => Ok(()),
             Power::Off => self.switch_off().await,
             Power::Gone => self.remove().await,
         }
+    }
+
+    /// EC2 shows an instance as stopped before its node is off, so the copy waits for that.
+    async fn capture(&mut self, want: &Want, image: &Image) -> Result<()> {
+        anyhow::ensure!(!vm::is_one(&want.instance), "the lab makes no images of virtual machines");
+        if self.nspawn.is_some() && (image.reboot || want.power != Power::On) {
+            self.switch_off().await?;
+        }
+        let (lab, disk, id) = (self.lab.clone(), Disk { dir: self.disk.dir.clone() }, image.id.clone());
+        tokio::task::spawn_blocking(move || image::capture(&lab, &disk, &id)).await?
     }
 
     /// Until something happens: another wish, an order, or the machine's own end.
@@ -124,7 +148,8 @@ impl Node {
             }
             let version = std::fs::read_to_string(lab.kubernetes()).ok();
             let images = version.map(|version| kubernetes::template(&lab, &version));
-            disk.prepare(&instance, images.as_deref()).context("preparing the disk")?;
+            let captured = instance.disk.as_ref().map(|id| image::disk(&lab, id));
+            disk.prepare(&instance, captured.as_ref(), images.as_deref()).context("preparing the disk")?;
             disk.mount(&debian::layers(&lab, &instance.image))?;
             network::up(&disk.namespace(), &instance).context("making the network")?;
             machine::start(&instance.id, &disk, &groups)
