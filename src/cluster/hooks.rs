@@ -110,6 +110,7 @@ const OWNED: &str = "/etc/kubernetes/pki /etc/kubernetes/manifests /etc/kubernet
     /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/10-kubeadm.conf \
     /etc/systemd/system/kubelet.service.d/25-network.conf /var/lib/etcd /var/lib/containerd /var/lib/cloud /var/lib/kubelet/pki \
     /var/lib/kubelet/pods /var/lib/kubelet/config.yaml /var/lib/kubelet/config.json /var/lib/kubelet/kubeadm-flags.env \
+    /lib/systemd/system/kubelet.service /usr/lib/systemd/system/kubelet.service \
     /usr/bin/kubelet /usr/bin/kubeadm /usr/bin/kubectl /usr/bin/crictl /bin/kubelet /bin/kubeadm /bin/kubectl /bin/crictl";
 
 /// Directories in which kubewright writes files that have its name.

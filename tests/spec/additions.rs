@@ -43,6 +43,8 @@ fn one_mistake_is_one_error_at_its_line_and_shows_no_secret() {
         ("files = [{ path = '/etc/systemd/system/kubewright-report.timer', content = '' }]", "writes itself"),
         ("files = [{ path = '/var/lib/kubelet/seccomp/a.json', content = '' }]", "must wait for the join"),
         ("files = [{ path = '/proc/sys/a', content = '' }]", "not on a disk"),
+        ("files = [{ path = '/var/run/a', content = '' }]", "not on a disk"),
+        ("files = [{ path = '/usr/lib/systemd/system/kubelet.service', content = '' }]", "writes itself"),
         ("files = [{ path = '/etc/a', content = '' }, { path = '/etc/a/b', content = '' }]", "an earlier file"),
         ("files = [{ path = '/etc/a', content = '', groups = ['plane'] }]", "did you mean \"planes\""),
         ("files = [{ path = '/etc/a', content = '', groups = [] }]", "is empty"),

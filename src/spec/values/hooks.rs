@@ -49,7 +49,7 @@ impl Text for FilePath {
 
     fn parse(text: &str) -> Result<Self, Fault> {
         let refusal = |why: &str| Err(Fault::new(Code::Hook, format!("{} {why}", quoted(text))));
-        match text.split('/').nth(1) {
+        match text.strip_prefix("/var").filter(|rest| rest.starts_with("/run/")).unwrap_or(text).split('/').nth(1) {
             _ if !is_plain_path(text, "._-+@:") => Err(not::<Self>(Code::Hook, text)),
             Some("proc" | "sys" | "dev" | "run") => refusal("is not on a disk, so a reboot would lose it"),
             _ if is_owned(text) => refusal("is a path that kubewright or Kubernetes writes itself"),
