@@ -1,0 +1,200 @@
+"""Runs on every control-plane node, for the Nodes of Auto Scaling groups.
+
+It labels new ones with what EC2 says of their instances, and approves their serving certificates. It deletes those whose
+instances are terminated, and reports those that stay NotReady to their group. All of it may be done twice.
+"""
+
+import base64
+import binascii
+import collections
+import contextlib
+import ipaddress
+import json
+import re
+import tempfile
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import aws
+from kube import Api, Refused
+
+# No kubelet may set labels of this prefix.
+ADDRESS = "node-restriction.kubernetes.io/kubewright-address"
+SCALED = "node-restriction.kubernetes.io/kubewright-scaled"
+ZONE = "topology.kubernetes.io/zone"
+REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
+TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
+# Seconds until a Node that is not Ready counts as lost. Kubernetes evicts its pods then, too.
+PATIENCE = 300
+
+
+@dataclass
+class Instance:
+    state: str
+    address: str
+    zone: str
+    machine_type: str
+    tags: dict[str, str]
+
+
+def instances(region: str, ids: list[str]) -> dict[str, Instance]:
+    found = {}
+    for first in range(0, len(ids), 200):
+        values = {f"Filter.1.Value.{number}": name for number, name in enumerate(ids[first : first + 200], 1)}
+        answer = aws.call(region, "ec2", "DescribeInstances", {"Filter.1.Name": "instance-id", **values})
+        for item in answer.iterfind(".//{*}instancesSet/{*}item"):
+            found[item.findtext("{*}instanceId", "")] = Instance(
+                item.findtext("{*}instanceState/{*}name", ""),
+                item.findtext("{*}privateIpAddress", ""),
+                item.findtext("{*}placement/{*}availabilityZone", ""),
+                item.findtext("{*}instanceType", ""),
+                {tag.findtext("{*}key", ""): tag.findtext("{*}value", "") for tag in item.iterfind("{*}tagSet/{*}item")},
+            )
+    return found
+
+
+def der(tag: int, *parts: bytes) -> bytes:
+    content = b"".join(parts)
+    size = len(content).to_bytes(1 if len(content) < 256 else 2, "big")
+    return bytes([tag]) + (bytes([0x80 + len(size)]) if len(content) > 127 else b"") + size + content
+
+
+def split(data: bytes) -> tuple[bytes, bytes]:
+    """The content of the first element, and what follows it."""
+    start = 2 + (data[1] & 0x7F if data[1] > 127 else 0)
+    end = start + (int.from_bytes(data[2:start], "big") if data[1] > 127 else data[1])
+    return data[start:end], data[end:]
+
+
+def is_own(request: str, node: str, address: str) -> bool:
+    """Whether a request is byte for byte what the kubelet of that Node asks for, with whatever key (RFC 2986)."""
+    form = "-----BEGIN CERTIFICATE REQUEST-----\n([A-Za-z0-9+/=\n]+)-----END CERTIFICATE REQUEST-----\n"
+    try:
+        pem = re.fullmatch(form.encode(), base64.b64decode(request))
+        info = split(split(base64.b64decode(pem[1].replace(b"\n", b""), validate=True) if pem else b"")[0])[0]
+        key = split(split(split(info)[1])[1])[0]
+    except (IndexError, binascii.Error):
+        return False
+    names = [("060355040a", "system:nodes"), ("0603550403", "system:node:" + node)]
+    subject = der(0x30, *(der(0x31, der(0x30, bytes.fromhex(kind), der(0x13, name.encode()))) for kind, name in names))
+    others = der(0x30, der(0x82, node.encode()), der(0x87, ipaddress.ip_address(address).packed))
+    extensions = der(0x30, der(0x30, bytes.fromhex("0603551d11"), der(0x04, others)))
+    attributes = der(0xA0, der(0x30, bytes.fromhex("06092a864886f70d01090e"), der(0x31, extensions)))
+    return len(info) < 4096 and info == der(0x02, b"\0") + subject + der(0x30, key) + attributes
+
+
+def approve(api: Api, addresses: dict[str, str]) -> list[str]:
+    """Approves the serving certificates of these Nodes, from one listing. Returns the Nodes that have theirs."""
+    done = []
+    for request in api.ask(REQUESTS + "?fieldSelector=spec.signerName%3Dkubernetes.io/kubelet-serving")["items"]:
+        spec, about = request["spec"], request["metadata"]
+        node = spec["username"].removeprefix("system:node:")
+        if node == spec["username"] or node not in addresses or not is_own(spec["request"], node, addresses[node]):
+            continue
+        approved = {"type": "Approved", "status": "True", "reason": "KubewrightApproved"}
+        # With the version, a request that was replaced meanwhile is not approved.
+        patch = {"metadata": {"resourceVersion": about["resourceVersion"]}, "status": {"conditions": [approved]}}
+        with contextlib.suppress(Refused):
+            if not request["status"].get("conditions"):
+                api.ask(f"{REQUESTS}/{about['name']}/approval", "PATCH", patch)
+            done.append(node)
+    return done
+
+
+def replaceable(nodes: list[Any], lost: list[str], has_network: bool) -> list[str]:
+    """Leaves out the Nodes of zones that are mostly down, by Kubernetes' own rule: new machines would not help there."""
+    zones = {node["metadata"]["name"]: node["metadata"].get("labels", {}).get(ZONE) for node in nodes}
+    ready = {
+        node["metadata"]["name"]: next((one["status"] for one in node["status"].get("conditions", []) if one["type"] == "Ready"), "")
+        for node in nodes
+    }
+    sizes, down = collections.Counter(zones.values()), collections.Counter(zones[name] for name in zones if ready[name] != "True")
+    # Without a pod network every Node says False.
+    ill = [name for name in lost if ready.get(name, "True") != "True" and (has_network or ready[name] != "False")]
+    return [name for name in ill if down[zones[name]] < 3 or down[zones[name]] < 0.55 * sizes[zones[name]]]
+
+
+def listed(api: Api, selector: str) -> dict[str, str]:
+    """The names of Nodes, with their status as kubectl shows it."""
+    rows = api.ask(f"/api/v1/nodes?resourceVersion=0&includeObject=None&labelSelector={selector}", accept=TABLE)["rows"]
+    return {row["cells"][0]: row["cells"][1] for row in rows or [] if re.fullmatch("i-[0-9a-f]+", row["cells"][0])}
+
+
+class Admission:
+    def __init__(self) -> None:
+        # By Node: its address while it waits for its certificate, and since when it waits or is not Ready.
+        self.waiting: dict[str, tuple[str, float]] = {}
+        self.down: dict[str, float] = {}
+
+    def admit(self, api: Api, of: Any) -> None:
+        for name, instance in instances(of["region"], list(listed(api, "!" + ADDRESS))).items():
+            if instance.tags.get("kubewright.io/scaled-in") != of["uid"]:
+                continue
+            group = instance.tags.get("kubewright.io/instance-group", "")
+            if instance.state == "terminated":
+                forget(api, name)
+            elif instance.address and group in of["groups"]:
+                own = {ADDRESS: instance.address, SCALED: group, ZONE: instance.zone}
+                labels = {"node.kubernetes.io/instance-type": instance.machine_type, **of["groups"][group], **own}
+                with contextlib.suppress(Refused):
+                    api.ask("/api/v1/nodes/" + name, "PATCH", {"metadata": {"labels": labels}})
+                    self.waiting[name] = (instance.address, time.monotonic())
+                    print(f"labelled {name} of group {group}")
+        # The timer of certificates approves what comes later.
+        done = approve(api, {name: address for name, (address, _) in self.waiting.items()}) if self.waiting else []
+        self.waiting = {name: at for name, at in self.waiting.items() if name not in done and time.monotonic() < at[1] + PATIENCE}
+
+    def heal(self, api: Api, of: Any) -> None:
+        now = time.monotonic()
+        self.down = {name: self.down.get(name, now) for name, status in listed(api, SCALED).items() if not status.startswith("Ready")}
+        found, lost = instances(of["region"], list(self.down)), []
+        for name, since in self.down.items():
+            # EC2 lists a terminated instance for an hour, and a new one late.
+            if found[name].state == "terminated" if name in found else now > since + 60:
+                forget(api, name)
+            elif name in found and now > since + PATIENCE and "aws:autoscaling:groupName" in found[name].tags:
+                lost.append(name)
+        for name in replaceable(api.ask("/api/v1/nodes?resourceVersion=0")["items"], lost, of["has_network"]) if lost else []:
+            print(f"{name} has not been Ready for {PATIENCE} s: its group is to replace it")
+            self.down[name] = now
+            aws.call(of["region"], "autoscaling", "SetInstanceHealth", {"InstanceId": name, "HealthStatus": "Unhealthy"})
+
+
+def forget(api: Api, node: str) -> None:
+    with contextlib.suppress(Refused):
+        api.ask("/api/v1/nodes/" + node, "DELETE")
+        print(f"deleted {node}, whose instance is terminated")
+
+
+def connect() -> Api:
+    """Reads the kubeconfig anew, since its certificate is renewed."""
+    fields = dict(re.findall(r"^ +([a-z-]+): (\S+)$", Path("/etc/kubernetes/admin.conf").read_text(), re.MULTILINE))
+    with tempfile.NamedTemporaryFile(dir="/run") as file:
+        file.write(b"".join(base64.b64decode(fields.get(f"client-{part}-data", "")) for part in ("certificate", "key")))
+        file.flush()
+        return Api(fields.get("server", "").removeprefix("https://"), "/etc/kubernetes/pki/ca.crt", file.name)
+
+
+def main() -> None:
+    admission, healed, said = Admission(), 0.0, ""
+    while True:
+        pause = 3
+        try:
+            api = connect()
+            of = json.loads(api.ask("/api/v1/namespaces/kube-system/configmaps/kubewright-auto-scaling")["data"]["settings"])
+            admission.admit(api, of)
+            if time.monotonic() > healed + 15:
+                healed = time.monotonic()
+                admission.heal(api, of)
+        except OSError as error:
+            if str(error) != said:
+                said = str(error)
+                print(said)
+            pause = 10
+        time.sleep(pause)
+
+
+if __name__ == "__main__":
+    main()

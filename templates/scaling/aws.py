@@ -1,0 +1,56 @@
+"""The metadata service, and calls of AWS's query APIs with the instance's role."""
+
+import hashlib
+import hmac
+import json
+import os
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+from xml.etree import ElementTree
+
+METADATA = "http://169.254.169.254/latest/"
+VERSIONS = {"autoscaling": "2011-01-01", "ec2": "2016-11-15", "sts": "2011-06-15"}
+
+
+def send(url: str, method: str, headers: dict[str, str], body: bytes | None = None) -> bytes:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(urllib.request.Request(url, body, headers, method=method), timeout=20) as answer:
+        return bytes(answer.read())
+
+
+def metadata(path: str) -> str:
+    """Empty if there is no such entry."""
+    token = send(METADATA + "api/token", "PUT", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}).decode()
+    try:
+        return send(METADATA + "meta-data/" + path, "GET", {"X-aws-ec2-metadata-token": token}).decode().strip()
+    except urllib.error.HTTPError as error:
+        if error.code == 404:
+            return ""
+        raise
+
+
+def call(region: str, service: str, action: str, fields: dict[str, str]) -> ElementTree.Element:
+    """Signs with signature version 4. Every failure is an OSError."""
+    keys = json.loads(metadata("iam/security-credentials/" + metadata("iam/security-credentials/")) or "{}")
+    if "Token" not in keys:
+        raise OSError("this machine has no IAM role")
+    domain = "amazonaws.com.cn" if region.startswith("cn-") else "amazonaws.com"
+    url = os.environ.get("AWS_ENDPOINT_URL") or f"https://{service}.{region}.{domain}"
+    body = urllib.parse.urlencode({"Action": action, "Version": VERSIONS[service], **fields}).encode()
+    now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    headers = {"host": urllib.parse.urlsplit(url).netloc, "x-amz-date": now, "x-amz-security-token": keys["Token"]}
+    names, lines = ";".join(headers), "".join(f"{name}:{value}\n" for name, value in headers.items())
+    request = f"POST\n/\n\n{lines}\n{names}\n{hashlib.sha256(body).hexdigest()}"
+    scope = f"{now[:8]}/{region}/{service}/aws4_request"
+    key = ("AWS4" + keys["SecretAccessKey"]).encode()
+    for text in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
+        key = hmac.digest(key, text.encode(), "sha256")
+    credential = f"Credential={keys['AccessKeyId']}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
+    try:
+        return ElementTree.fromstring(send(url + "/", "POST", {**headers, "authorization": "AWS4-HMAC-SHA256 " + credential}, body))
+    except urllib.error.HTTPError as error:
+        raise OSError(f"{service}:{action} failed with {error.code}: {error.read()[:600]!r}") from None
+    except ElementTree.ParseError:
+        raise OSError(f"the answer to {service}:{action} is not XML") from None

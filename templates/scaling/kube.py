@@ -1,0 +1,37 @@
+"""Requests to the Kubernetes API."""
+
+import http.client
+import json
+import ssl
+from typing import Any
+
+
+class Refused(OSError):
+    def __init__(self, status: int, text: str) -> None:
+        super().__init__(f"the API server answers {status}: {text}")
+        self.status = status
+
+
+class Api:
+    """One connection, with a client certificate and its key in one file, or with a token."""
+
+    def __init__(self, server: str, ca: str, certificate: str = "", token: str = "") -> None:
+        context = ssl.create_default_context(cafile=ca)
+        if certificate:
+            context.load_cert_chain(certificate)
+        self.headers = {"Authorization": "Bearer " + token} if token else {}
+        self.connection = http.client.HTTPSConnection(server, context=context, timeout=30)
+
+    def ask(self, path: str, method: str = "GET", body: Any = None, accept: str = "application/json") -> Any:
+        """Every failure is an OSError."""
+        kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        try:
+            self.connection.request(method, path, body and json.dumps(body), {**self.headers, "Content-Type": kind, "Accept": accept})
+            answer = self.connection.getresponse()
+            text = answer.read()
+            if answer.status < 300:
+                return json.loads(text)
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            self.connection.close()
+            raise OSError(f"the API server does not answer: {error}") from None
+        raise Refused(answer.status, repr(text[:400]))
