@@ -4,7 +4,6 @@
 //! what the intent stores and what a crashed run sends again, byte for byte.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use ipnet::Ipv4Net;
 use schemars::JsonSchema;
@@ -12,52 +11,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Tuning, is_default};
 use crate::desired::dns::TTL;
-use crate::desired::{Leftover, ResourceId, Rule};
+use crate::desired::{Leftover, Rule};
 
 mod elb;
 mod iam;
+mod reference;
+mod scaling;
 
 pub use elb::Elb;
 pub use iam::Iam;
+pub use reference::Ref;
+pub use scaling::{Asg, GroupRequest, TemplateRequest};
 
 pub type Tags = BTreeMap<String, String>;
-
-/// A value that may only be known once another action is done.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Ref {
-    Known(String),
-    /// The AWS id of a resource of this cluster.
-    Id(ResourceId),
-    PrivateAddress(ResourceId),
-    PublicAddress(ResourceId),
-    /// AWS's name for the API's load balancer, and the hosted zone of that name.
-    BalancerName,
-    BalancerZone,
-}
-
-impl Ref {
-    /// The value, once resolved. An unresolved reference that reaches a call is a defect; the call must refuse it.
-    pub fn known(&self) -> Option<&str> {
-        match self {
-            Self::Known(value) => Some(value),
-            Self::Id(_) | Self::PrivateAddress(_) | Self::PublicAddress(_) | Self::BalancerName | Self::BalancerZone => None,
-        }
-    }
-}
-
-impl fmt::Display for Ref {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Known(value) => f.write_str(value),
-            Self::Id(id) => write!(f, "<{id}>"),
-            Self::PrivateAddress(id) => write!(f, "<private address of {id}>"),
-            Self::PublicAddress(id) => write!(f, "<public address of {id}>"),
-            Self::BalancerName => f.write_str("<name of the load balancer>"),
-            Self::BalancerZone => f.write_str("<zone of the load balancer>"),
-        }
-    }
-}
 
 /// `RunInstances` for one machine (`MinCount` = `MaxCount` = 1).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -243,6 +209,12 @@ pub enum Change {
         instance: Ref,
         running: bool,
     },
+    /// The name is unique in the account, so a second call makes no second image.
+    CreateImage {
+        instance: Ref,
+        name: String,
+        tags: Tags,
+    },
     ModifySourceDestCheck {
         instance: Ref,
         value: bool,
@@ -271,6 +243,17 @@ pub enum Change {
     },
     Elb {
         edit: Elb,
+    },
+    /// `name`: that of the Auto Scaling group, or of the launch template.
+    Asg {
+        name: String,
+        edit: Asg,
+    },
+    /// Writes an object that anybody has to be able to read, or deletes it.
+    PublicObject {
+        bucket: String,
+        key: String,
+        text: Option<Ref>,
     },
     DeleteLeftover {
         kind: Leftover,
@@ -323,11 +306,15 @@ impl Change {
             Self::SetPower { running: true, .. } => "StartInstances",
             Self::SetPower { running: false, .. } => "StopInstances",
             Self::ModifySourceDestCheck { .. } => "ModifyInstanceAttribute",
+            Self::CreateImage { .. } => "CreateImage",
             Self::CreateTags { .. } => "CreateTags",
             Self::DeleteTags { .. } => "DeleteTags",
             Self::ChangeRecords { .. } => "ChangeResourceRecordSets",
             Self::Iam { edit, .. } => edit.action(),
             Self::Elb { edit } => edit.action(),
+            Self::Asg { edit, .. } => edit.action(),
+            Self::PublicObject { text: Some(_), .. } => "PutObject",
+            Self::PublicObject { text: None, .. } => "DeleteObject",
             Self::AssociateProfile { .. } => "AssociateIamInstanceProfile",
             Self::DeleteLeftover { kind, .. } => match kind {
                 Leftover::ClassicBalancer | Leftover::Balancer => "DeleteLoadBalancer",
@@ -377,12 +364,15 @@ impl Change {
             Self::AssociateProfile { instance, .. }
             | Self::TerminateInstance { instance }
             | Self::SetPower { instance, .. }
+            | Self::CreateImage { instance, .. }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],
             Self::CreateTags { resource, .. } | Self::DeleteTags { resource, .. } => vec![resource],
             Self::ChangeRecords { changes, .. } => {
                 changes.iter_mut().flat_map(|change| change.values.iter_mut().chain(&mut change.alias_zone)).collect()
             }
+            Self::PublicObject { text, .. } => text.iter_mut().collect(),
             Self::Elb { edit } => edit.refs_mut(),
+            Self::Asg { edit, .. } => edit.refs_mut(),
         }
     }
 }

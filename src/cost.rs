@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::cluster::{Cluster, Role, Scheme, Topology};
+use crate::cluster::{Cluster, InstanceGroup, Role, Scheme, Topology};
 use crate::desired::network::network;
 
 /// As AWS's calculator counts a month.
@@ -33,10 +33,19 @@ impl fmt::Display for Item {
 
 /// How much of each item a cluster uses in a month. Hosts use none.
 pub fn usage(cluster: &Cluster) -> BTreeMap<Item, f64> {
+    usage_at(cluster, InstanceGroup::least)
+}
+
+/// The same with every Auto Scaling group at its maximum.
+pub fn most_usage(cluster: &Cluster) -> BTreeMap<Item, f64> {
+    usage_at(cluster, InstanceGroup::most)
+}
+
+fn usage_at(cluster: &Cluster, size: fn(&InstanceGroup) -> u32) -> BTreeMap<Item, f64> {
     let mut usage = BTreeMap::new();
     let mut add = |item: Item, amount: f64| *usage.entry(item).or_default() += amount;
     for (group, launch) in cluster.launches() {
-        let count = f64::from(group.count);
+        let count = f64::from(size(group));
         add(Item::Instance(launch.machine_type.clone()), count * HOURS);
         add(Item::Volume(launch.volume.kind.clone()), count * f64::from(launch.volume.size_gib));
         if cluster.network.topology == Topology::Public || group.role == Role::Bastion {

@@ -236,6 +236,26 @@ fn public_key(cert: &str) -> Result<Vec<u8>, String> {
     Ok(cert.public_key().raw.to_vec())
 }
 
+impl Pki {
+    /// The public key of service-account tokens as a JWK set, with the id that API servers give it.
+    pub fn key_set(&self) -> Result<String, String> {
+        use base64::Engine as _;
+        use sha2::Digest as _;
+        let (key, info) = key_pair(&self.sa_key)?;
+        let text = |bytes: &[u8]| base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(bytes);
+        let point = key.public_key_raw().get(1..).filter(|point| point.len() == 64);
+        let (x, y) = point.ok_or("the key of service accounts is not one of P-256")?.split_at(32);
+        let id = text(&sha2::Sha256::digest(info));
+        Ok(json!({"keys": [{"use": "sig", "kty": "EC", "kid": id, "crv": "P-256", "alg": "ES256", "x": text(x), "y": text(y)}]})
+            .to_string())
+    }
+
+    /// The CA's signature of a text, as `openssl dgst -sha256 -verify` takes it.
+    pub fn sign(&self, text: &[u8]) -> Result<Vec<u8>, String> {
+        rcgen::SigningKey::sign(&key_pair(&self.ca_key)?.0, text).map_err(|error| error.to_string())
+    }
+}
+
 /// A private key with its SubjectPublicKeyInfo (DER).
 fn key_pair(key: &Secret) -> Result<(KeyPair, Vec<u8>), String> {
     let key = KeyPair::from_pem(key.expose()).map_err(|error| error.to_string())?;

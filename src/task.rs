@@ -37,6 +37,8 @@ pub enum NodeTask {
     Authorize,
     /// Other settings of components on a machine that has joined: what differs is restarted, watched, and set back where it does not work.
     Configure,
+    /// The same, with a new issuer accepted but not yet used. All API servers get this before the first one signs with it.
+    AcceptIssuer,
     /// New certificates for all that kubeadm has signed on a control plane, and for a kubelet whose own has ended.
     Renew,
     /// The last part of that alone, which needs nobody else.
@@ -80,6 +82,8 @@ pub enum NodeTask {
     Addons,
     /// The same of all add-ons, changed or not.
     AllAddons,
+    /// Stores in the cluster what the machines of Auto Scaling groups run to join it.
+    BootstrapData,
     /// Gives a drained host the steps and settings that it lacks, and reboots it where it wants that.
     Refresh,
     /// Makes a host what it was before it was prepared.
@@ -114,7 +118,9 @@ pub enum Needs {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 41] = [
+        Self::AcceptIssuer,
+        Self::BootstrapData,
         Self::Customize,
         Self::BeforeLeave,
         Self::VirtualIp,
@@ -167,6 +173,7 @@ impl NodeTask {
             Self::Maintain => "maintain",
             Self::Authorize => "authorize",
             Self::Configure => "configure",
+            Self::AcceptIssuer => "accept-issuer",
             Self::Renew => "renew",
             Self::Identify => "identify",
             Self::Rekey => "rekey",
@@ -174,6 +181,7 @@ impl NodeTask {
             Self::Network => "network",
             Self::Addons => "add-ons",
             Self::AllAddons => "all-add-ons",
+            Self::BootstrapData => "bootstrap-data",
             Self::Drain => "drain",
             Self::Forget => "forget",
             Self::Cordon => "cordon",
@@ -214,13 +222,14 @@ impl NodeTask {
             self,
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
-            || self == Self::VirtualIp
+            || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer)
             || self.applies_addons()
     }
 
     /// Whether its steps hold such secrets.
     pub fn needs(self, secrets: Needs) -> bool {
         match secrets {
+            Needs::Registries | Needs::Customization | Needs::Leaving if self == Self::BootstrapData => true,
             Needs::Registries => matches!(self, Self::Prepare | Self::Registries),
             Needs::Customization => matches!(self, Self::Prepare | Self::Customize) || self.ends_join(),
             Needs::Leaving => self == Self::BeforeLeave,
@@ -269,11 +278,17 @@ impl NodeTask {
             Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
             Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
+            Self::BootstrapData => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
-            Self::Upgrade | Self::UpgradeFirst | Self::Refresh => false,
+            Self::Upgrade | Self::UpgradeFirst | Self::Refresh | Self::AcceptIssuer => false,
         }
+    }
+
+    /// Whether it restarts components with other settings.
+    pub fn configures(self) -> bool {
+        matches!(self, Self::Configure | Self::AcceptIssuer)
     }
 
     /// Whether it gives a machine that has joined the addresses of its peers.

@@ -308,6 +308,7 @@ async fn a_machine_survives_lost_connections_failures_repeats_and_a_second_run()
 
     // A machine of another cluster is left alone.
     let stranger = Fleet {
+        iam_arns: String::new(),
         etcd_machines: Default::default(),
         uid: Default::default(),
         cluster: probe.fleet.cluster.clone(),

@@ -6,8 +6,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::apply::event::{Event, Failure};
+use crate::apply::nature::{Nature, nature};
+pub use crate::apply::nature::{is_create, needs_intent, stamp};
 use crate::apply::world::World;
-use crate::change::{Change, Changed, Elb, Iam, RecordVerb, Ref, Tags};
+use crate::change::{Asg, Change, Changed, Elb, Iam, RecordVerb, Ref, Tags};
 use crate::cloud::calls::{self, Grant, Part};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{CloudError, ErrorClass, NetworkInterface, SETTLE, Scope, around};
@@ -19,112 +21,6 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 /// How long a passing failure is put up with.
 const PATIENCE: Duration = Duration::from_secs(5 * 60);
-/// Which way a change goes, as far as failures are concerned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Nature {
-    /// Makes an object; the same token makes the same one.
-    CreateWithToken,
-    /// Makes an object; a second call may make a second one.
-    Create,
-    Delete,
-    /// Sets something to a value: may be repeated.
-    Set,
-}
-
-fn nature(change: &Change) -> Nature {
-    match change {
-        Change::CreateNatGateway { .. } | Change::CreateRouteTable { .. } | Change::RunInstance { .. } => Nature::CreateWithToken,
-        Change::Iam { edit, .. } => match edit {
-            Iam::CreateRole { .. } | Iam::CreateProfile { .. } => Nature::Create,
-            Iam::DeleteRole | Iam::DeleteProfile | Iam::DeletePolicy(_) | Iam::Detach(_) | Iam::RemoveRole(_) => Nature::Delete,
-            _ => Nature::Set,
-        },
-        Change::Elb { edit } => match edit {
-            Elb::CreateBalancer { .. } | Elb::CreateGroup { .. } => Nature::Create,
-            Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) | Elb::DeleteListener(_) | Elb::Deregister { .. } => Nature::Delete,
-            _ => Nature::Set,
-        },
-        Change::CreateVpc { .. }
-        | Change::CreateSubnet { .. }
-        | Change::CreateInternetGateway { .. }
-        | Change::AllocateAddress { .. }
-        | Change::CreateSecurityGroup { .. }
-        | Change::ImportKeyPair { .. } => Nature::Create,
-        Change::DeleteVpc { .. }
-        | Change::DeleteSubnet { .. }
-        | Change::DetachInternetGateway { .. }
-        | Change::DeleteInternetGateway { .. }
-        | Change::ReleaseAddress { .. }
-        | Change::DeleteNatGateway { .. }
-        | Change::DeleteRouteTable { .. }
-        | Change::DisassociateRouteTable { .. }
-        | Change::DeleteSecurityGroup { .. }
-        | Change::RevokeRules { .. }
-        | Change::DeleteKeyPair { .. }
-        | Change::DeleteLeftover { .. }
-        | Change::TerminateInstance { .. }
-        | Change::DisassociateZone { .. } => Nature::Delete,
-        Change::ModifyVpcAttribute { .. }
-        | Change::AttachInternetGateway { .. }
-        | Change::CreateRoute { .. }
-        | Change::ReplaceRoute { .. }
-        | Change::AssociateRouteTable { .. }
-        | Change::AuthorizeRules { .. }
-        | Change::AssociateProfile { .. }
-        | Change::ModifySourceDestCheck { .. }
-        | Change::SetPower { .. }
-        // "Not found" is the object, not the tag: it does not mean that the tag is gone.
-        | Change::DeleteTags { .. }
-        | Change::CreateTags { .. }
-        | Change::ChangeRecords { .. }
-        | Change::AssociateZone { .. } => Nature::Set,
-    }
-}
-
-/// Creates and deletes are announced in the state before they are sent; what merely sets a value is planned again from what is
-/// observed.
-pub fn needs_intent(change: &Change) -> bool {
-    match nature(change) {
-        Nature::CreateWithToken | Nature::Create => true,
-        Nature::Delete => !matches!(
-            change,
-            Change::RevokeRules { .. }
-                | Change::DisassociateRouteTable { .. }
-                | Change::DisassociateZone { .. }
-                | Change::Elb { edit: Elb::DeleteListener(_) | Elb::Deregister { .. } }
-        ),
-        Nature::Set => false,
-    }
-}
-
-pub fn is_create(change: &Change) -> bool {
-    matches!(nature(change), Nature::CreateWithToken | Nature::Create)
-}
-
-/// Puts the attempt into a create: as client token, where the call has one, and as tag.
-pub fn stamp(change: &mut Change, attempt: &str) {
-    match change {
-        Change::CreateNatGateway { token, tags, .. } | Change::CreateRouteTable { token, tags, .. } => {
-            attempt.clone_into(token);
-            tags.insert(tags::ATTEMPT.into(), attempt.into());
-        }
-        Change::RunInstance { token, request } => {
-            attempt.clone_into(token);
-            request.tags.insert(tags::ATTEMPT.into(), attempt.into());
-        }
-        Change::CreateVpc { tags, .. }
-        | Change::CreateSubnet { tags, .. }
-        | Change::CreateInternetGateway { tags }
-        | Change::AllocateAddress { tags }
-        | Change::CreateSecurityGroup { tags, .. }
-        | Change::Iam { edit: Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags }, .. }
-        | Change::Elb { edit: Elb::CreateBalancer { tags, .. } | Elb::CreateGroup { tags, .. } }
-        | Change::ImportKeyPair { tags, .. } => {
-            tags.insert(tags::ATTEMPT.into(), attempt.into());
-        }
-        _ => {}
-    }
-}
 
 /// Makes a change, again where the failure says that this is safe. `resumed`: the change may have been carried out by an
 /// earlier run.
@@ -172,7 +68,9 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
             (ErrorClass::NotFound, Nature::Delete) if waited < SETTLE && names_young(world, change, &error) => true,
             (ErrorClass::NotFound, Nature::Delete) => return Ok(Changed::default()),
             // EC2 learns of a new instance profile later than of its own objects.
-            (ErrorClass::NotFound, _) if error.code == "InvalidParameterValue" => waited < 2 * SETTLE,
+            (ErrorClass::NotFound, _) if error.code == "InvalidParameterValue" || matches!(change, Change::Asg { .. }) => {
+                waited < 2 * SETTLE
+            }
             // An object that this run has just made, or that a listing has just shown, is not visible everywhere yet.
             (ErrorClass::NotFound, _) => waited < SETTLE,
             // A private zone keeps its last VPC, also one that ends.
@@ -217,6 +115,9 @@ fn names_young(world: &World, change: &Change, error: &CloudError) -> bool {
 /// Whether a policy allows this change because of tags, and one of its objects is young.
 fn rests_on_a_new_tag(world: &World, change: &Change) -> bool {
     let by_tag = matches!(calls::of(change).grant, Grant::Owned | Grant::Tagging | Grant::Apart(Part::Machines | Part::Api));
+    if let (Change::Asg { name, .. }, Grant::Apart(Part::Scaling)) = (change, calls::of(change).grant) {
+        return is_young(world, name);
+    }
     let mut change = change.clone();
     by_tag && change.refs_mut().iter().any(|reference| reference.known().is_some_and(|id| is_young(world, id)))
 }
@@ -283,10 +184,13 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         Change::ImportKeyPair { tags, .. } => carrying(&cloud.key_pairs(&scope).await?, tags),
         Change::Iam { name, edit: Iam::CreateRole { tags, .. } } => carrying(cloud.role(name).await?.as_slice(), tags),
         Change::Iam { name, edit: Iam::CreateProfile { tags } } => carrying(cloud.profile(name).await?.as_slice(), tags),
+        Change::Iam { name, edit: Iam::CreateProvider { tags, .. } } => carrying(cloud.provider(name).await?.as_slice(), tags),
         Change::Elb { edit: Elb::CreateBalancer { name, tags, .. } } => {
             carrying(cloud.load_balancer(name).await?.as_slice(), tags)
         }
         Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
+        Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => carrying(&cloud.launch_templates(&scope).await?, tags),
+        Change::Asg { edit: Asg::Create { tags, .. }, .. } => carrying(&cloud.scaling_groups(&scope).await?, tags),
         Change::Iam { name, edit: Iam::Detach(arn) } => {
             cloud.role(name).await?.is_none_or(|role| !role.managed.contains(arn)).then(Changed::default)
         }

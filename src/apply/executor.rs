@@ -60,6 +60,15 @@ impl Outcome {
     pub fn is_complete(&self) -> bool {
         self.failed.is_empty() && self.skipped.is_empty()
     }
+
+    /// Adds the outcome of a later plan of the same command.
+    pub fn append(&mut self, later: Self) {
+        self.done.extend(later.done);
+        self.failed.extend(later.failed);
+        self.skipped.extend(later.skipped);
+        self.put_off.extend(later.put_off);
+        self.stopped |= later.stopped;
+    }
 }
 
 /// Runs a plan to its end, or as far as failures and interrupts let it. What does not depend on a failed action still runs,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::apply::world::{Addresses, NodeInputs};
-use crate::cluster::{Cluster, InstanceGroup, Role};
+use crate::cluster::{Cluster, Federation, InstanceGroup, Role};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot, tags};
 use crate::observed::Instance;
@@ -16,6 +16,8 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
     let mut ready_control_planes = vec![];
     let peers = BTreeMap::from([Role::ControlPlane, Role::Node].map(|role| (role, state.peers(&inputs.cluster, role))));
     let virtual_ip = state.virtual_ip(&inputs.cluster);
+    let own_vpc = || state.resources.get(&ResourceId::Vpc).map(|record| record.id.clone());
+    let federation = state.federation.clone().map(|known| Federation { vpc: known.vpc.clone().or_else(own_vpc), ..known });
     for (resource, record) in &state.resources {
         let ResourceId::Instance(name) = resource else { continue };
         let Some((group, zone)) = place(&inputs.cluster, name) else { continue };
@@ -40,6 +42,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
             virtual_ip: virtual_ip
                 .clone()
                 .filter(|_| group.role.serves_api() && node.is_some_and(|node| node.phase != NodePhase::Leaving)),
+            federation: federation.clone().filter(|_| group.role.serves_api()),
             host_keys: node.map(|node| node.host_keys.clone()).unwrap_or_default(),
             marks: node.and_then(|node| node.given(state.applied_model.as_ref(), &group.name)).unwrap_or_default(),
         };
@@ -51,6 +54,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
     let etcd_machines = apart.into_iter().map(|(slot, ..)| slot.clone()).filter(|slot| !Slot::is_former(slot)).collect();
     Fleet {
         uid: state.uid.clone(),
+        iam_arns: crate::desired::pod_roles::arns(&state.partition, &state.account),
         cluster: inputs.cluster.clone(),
         pki: inputs.pki.clone(),
         machines,
@@ -75,6 +79,25 @@ pub(super) fn with_gone(fleet: &mut Fleet, slot: &str, gone: String) {
         ..Machine::default()
     };
     fleet.machines.insert(slot.to_owned(), lost);
+}
+
+/// Adds the running machines of Auto Scaling groups. They have no slots, so each goes by its instance id.
+pub fn with_scaled(fleet: &mut Fleet, instances: &[Instance]) {
+    for instance in instances.iter().filter(|one| one.runs() && !one.tags.contains_key(tags::RESOURCE)) {
+        let Some(group) = instance.tags.get(tags::GROUP).and_then(|name| fleet.cluster.group(name)) else { continue };
+        let machine = Machine {
+            slot: instance.id.clone(),
+            group: group.name.clone(),
+            node: instance.id.clone(),
+            instance: instance.id.clone(),
+            zone: instance.zone.clone(),
+            private_address: instance.private_address.clone().unwrap_or_default(),
+            public_address: instance.public_address.clone(),
+            login: fleet.cluster.login(group),
+            ..Machine::default()
+        };
+        fleet.machines.insert(instance.id.clone(), machine);
+    }
 }
 
 /// Group and zone of a slot's text.

@@ -5,8 +5,10 @@ pub mod event;
 mod executor;
 mod fleet;
 mod graph;
+mod nature;
 pub mod record;
 pub mod resume;
+mod scaling;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -16,6 +18,6 @@ pub mod world;
 
 pub use event::{Event, Failure, Sink};
 pub use executor::{Done, Failed, Outcome, PutOff, Skipped, run};
-pub use fleet::{addresses, fleet_of};
+pub use fleet::{addresses, fleet_of, with_scaled};
 pub use record::{Edit, MemoryRecord, Record};
 pub use world::{Addresses, NodeInputs, World};

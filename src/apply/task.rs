@@ -14,6 +14,7 @@ use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::desired::addons::digests;
 use crate::desired::customization::{cilium_values, customized};
+use crate::desired::scaling::bootstrap_digest;
 use crate::desired::settings::{Told, registries, told};
 use crate::recipe::Fleet;
 use crate::recorded::{Node, NodePhase, State};
@@ -57,13 +58,13 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     if has_other_values {
         world.record.update(Box::new(|state| state.cilium_values = Some(String::new()))).await.map_err(Failure::Record)?;
     }
-    if task.points() || is_customizing || matches!(task, NodeTask::Configure | NodeTask::Registries | NodeTask::VirtualIp) {
+    if task.points() || is_customizing || task.configures() || matches!(task, NodeTask::Registries | NodeTask::VirtualIp) {
         // Until it is done nobody knows what the machine has.
         let (slot, begun) = (slot.to_owned(), told.clone().map(|told| Told { live: String::new(), ..told }));
         let edit = move |state: &mut State| {
             if let Some(node) = state.nodes.get_mut(&slot) {
                 match task {
-                    NodeTask::Configure => node.settings = begun,
+                    NodeTask::Configure | NodeTask::AcceptIssuer => node.settings = begun,
                     NodeTask::Registries => node.registries = Some(String::new()),
                     NodeTask::Prepare | NodeTask::Customize => node.customized = Some(String::new()),
                     NodeTask::VirtualIp => node.virtual_ip = Some(Default::default()),
@@ -82,6 +83,10 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             state.addons.extend(begun.into_iter().map(|name| (name, String::new())));
         };
         world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
+    }
+    let bootstrap_data = (task == NodeTask::BootstrapData).then(|| bootstrap_digest(&fleet.cluster));
+    if bootstrap_data.is_some() {
+        world.record.update(Box::new(|state| state.bootstrap_data = Some(String::new()))).await.map_err(Failure::Record)?;
     }
     let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
     let last_step = Arc::new(Mutex::new(CONNECT.to_owned()));
@@ -159,6 +164,9 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     if let Some(applied) = addons {
         world.record.update(Box::new(move |state| state.addons = applied)).await.map_err(Failure::Record)?;
     }
+    if let Some(stored) = bootstrap_data {
+        world.record.update(Box::new(move |state| state.bootstrap_data = stored)).await.map_err(Failure::Record)?;
+    }
     let phase = NodePhase::after(task);
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
         || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
@@ -180,6 +188,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         }
         if task == NodeTask::Init {
             state.addons.clear();
+            state.bootstrap_data = None;
         }
         if matches!(task, NodeTask::Init | NodeTask::Network) {
             state.cilium_values = cilium;

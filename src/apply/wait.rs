@@ -13,7 +13,7 @@ use crate::cloud::optional::if_there;
 use crate::cloud::{CloudError, ErrorClass, SETTLE, Scope};
 use crate::desired::balancer;
 use crate::observed::InstanceState;
-use crate::observed::{Instance, LoadBalancer, NatGateway};
+use crate::observed::{Instance, LoadBalancer, NatGateway, ScalingGroup};
 use crate::plan::Until;
 
 /// The shortest pause between two looks at what is waited for.
@@ -23,46 +23,58 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 /// it ends.
 const FIRST_GLANCE: Duration = Duration::from_secs(30);
 /// Instances boot within minutes; a NAT gateway takes two or three.
-const DEADLINE: Duration = Duration::from_secs(15 * 60);
+pub(super) const DEADLINE: Duration = Duration::from_secs(15 * 60);
 
 /// How long to wait before the next look: a quarter of what was waited already, so that slow machines cost few calls.
 pub fn pause(first: Duration, waited: Duration) -> Duration {
     (waited / 4).clamp(first, LONGEST_PAUSE)
 }
 
-/// The last listing, shared by all waiters.
-#[derive(Default)]
-pub struct Watch {
-    instances: Mutex<Option<(jiff::Timestamp, Arc<Vec<Instance>>)>>,
-    gateways: Mutex<Option<(jiff::Timestamp, Arc<Vec<NatGateway>>)>>,
+/// The last listing of one kind, with the time at which it began.
+pub(super) struct Listing<T>(Mutex<Option<(jiff::Timestamp, Arc<Vec<T>>)>>);
+
+impl<T> Default for Listing<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
 }
 
-impl Watch {
+impl<T> Listing<T> {
     /// A listing that began after `since`; whoever comes first reads, the others wait for the answer.
-    async fn instances(&self, world: &World, since: jiff::Timestamp) -> Result<Arc<Vec<Instance>>, CloudError> {
-        let mut last = self.instances.lock().await;
+    pub(super) async fn after(
+        &self,
+        world: &World,
+        since: jiff::Timestamp,
+        read: impl Future<Output = Result<Vec<T>, CloudError>>,
+    ) -> Result<Arc<Vec<T>>, CloudError> {
+        let mut last = self.0.lock().await;
         if let Some((at, listing)) = last.as_ref()
             && *at > since
         {
             return Ok(Arc::clone(listing));
         }
         let begun = world.clock.now();
-        let listing = Arc::new(world.cloud.instances(&Scope::Uid(world.uid.clone())).await?);
+        let listing = Arc::new(read.await?);
         *last = Some((begun, Arc::clone(&listing)));
         Ok(listing)
     }
+}
+
+/// The last listings, shared by all waiters.
+#[derive(Default)]
+pub struct Watch {
+    instances: Listing<Instance>,
+    gateways: Listing<NatGateway>,
+    pub(super) groups: Listing<ScalingGroup>,
+}
+
+impl Watch {
+    async fn instances(&self, world: &World, since: jiff::Timestamp) -> Result<Arc<Vec<Instance>>, CloudError> {
+        self.instances.after(world, since, world.cloud.instances(&Scope::Uid(world.uid.clone()))).await
+    }
 
     async fn gateways(&self, world: &World, since: jiff::Timestamp) -> Result<Arc<Vec<NatGateway>>, CloudError> {
-        let mut last = self.gateways.lock().await;
-        if let Some((at, listing)) = last.as_ref()
-            && *at > since
-        {
-            return Ok(Arc::clone(listing));
-        }
-        let begun = world.clock.now();
-        let listing = Arc::new(world.cloud.nat_gateways(&Scope::Uid(world.uid.clone())).await?);
-        *last = Some((begun, Arc::clone(&listing)));
-        Ok(listing)
+        self.gateways.after(world, since, world.cloud.nat_gateways(&Scope::Uid(world.uid.clone()))).await
     }
 }
 
@@ -146,7 +158,7 @@ where
     }
 }
 
-fn passes(error: &CloudError) -> bool {
+pub(super) fn passes(error: &CloudError) -> bool {
     matches!(error.class, ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous)
 }
 

@@ -3,14 +3,16 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use tokio::sync::RwLock;
 
 use crate::apply::call;
 use crate::apply::event::{Event, Failure};
-use crate::apply::task;
 use crate::apply::wait::{self, Watch};
 use crate::apply::world::{Addresses, NodeInputs, World};
-use crate::change::{Change, Changed, Elb, Iam, RecordVerb, Ref};
+use crate::apply::{scaling, task};
+use crate::change::{Asg, Change, Changed, Elb, Iam, RecordVerb, Ref};
 use crate::cloud::Scope;
 use crate::desired::ResourceId;
 use crate::observed::{LoadBalancer, SecurityGroup};
@@ -100,6 +102,8 @@ async fn perform_call(shared: &Shared, action: &Action, call: &Call) -> Result<O
             shared.balancer.get_or_init(|| listed);
             Ok(None)
         }
+        Call::AwaitGroup { name, until } => scaling::until(world, &shared.watch, action, name, *until).await.map(|()| None),
+        Call::Adopt(instance) => scaling::adopt(world, &action.resource, instance).await.map(|()| None),
         Call::Pause(seconds) => tokio::select! {
         () = world.clock.wait(std::time::Duration::from_secs(u64::from(*seconds))) => Ok(None),
         () = world.stop.cancelled() => Err(Failure::Stopped),
@@ -261,8 +265,9 @@ async fn record_deleted(world: &World, attempt: &str, resource: &ResourceId, cha
         | Change::DeleteNatGateway { gateway: id }
         | Change::DeleteRouteTable { table: id }
         | Change::Elb { edit: Elb::DeleteBalancer(id) | Elb::DeleteGroup(id) }
+        | Change::Asg { edit: Asg::DeleteTemplate(id), .. }
         | Change::DeleteSecurityGroup { group: id } => id.known().map(str::to_owned),
-        Change::DeleteKeyPair { .. } | Change::Iam { edit: Iam::DeleteRole | Iam::DeleteProfile, .. } => {
+        Change::DeleteKeyPair { .. } | Change::Iam { edit: Iam::DeleteRole | Iam::DeleteProfile | Iam::DeleteProvider, .. } => {
             world.record.state().resources.get(resource).map(|record| record.id.clone())
         }
         // The ownership record goes last: with it the cluster has no records any more.
@@ -287,7 +292,7 @@ async fn record_deleted(world: &World, attempt: &str, resource: &ResourceId, cha
 }
 
 /// A machine is gone for good, and its Node if `whole`; a twin's end leaves the record of the other alone.
-async fn forget(world: &World, resource: &ResourceId, id: &str, whole: bool) -> Result<(), Failure> {
+pub(super) async fn forget(world: &World, resource: &ResourceId, id: &str, whole: bool) -> Result<(), Failure> {
     let (resource, id) = (resource.clone(), id.to_owned());
     let edit = move |state: &mut State| {
         if state.resources.get(&resource).is_some_and(|record| record.id == id) {
@@ -347,6 +352,8 @@ async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
         Ref::PublicAddress(resource) => {
             shared.addresses.read().await.get(resource).and_then(|(_, public)| public.clone()).ok_or_else(missing)
         }
+        Ref::Ca => shared.inputs.as_ref().map(|inputs| STANDARD.encode(&inputs.pki.ca_cert)).ok_or_else(missing),
+        Ref::Keys => shared.inputs.as_ref().ok_or_else(missing)?.pki.key_set().map_err(Failure::Defect),
         Ref::BalancerName => shared.balancer.get().map(|one| one.dns_name.clone()).ok_or_else(missing),
         Ref::BalancerZone => shared.balancer.get().map(|one| one.dns_zone.clone()).ok_or_else(missing),
     }

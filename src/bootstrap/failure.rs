@@ -49,13 +49,16 @@ impl Failure {
             NodeTask::Label => "the node keeps running with its old labels and taints",
             NodeTask::Authorize => "the machine still accepts the old key, unless a login with the new one has succeeded",
             NodeTask::Maintain => "the machine keeps running unchanged",
-            NodeTask::Configure => "it has the last settings that worked; later machines were not touched",
+            NodeTask::Configure | NodeTask::AcceptIssuer => {
+                "it has the last settings that worked; later machines were not touched"
+            }
             NodeTask::Renew => "what was renewed works, and the old certificates are in /var/lib/kubewright/certificates",
             NodeTask::Identify => "its kubelet may still have the expired certificate",
             NodeTask::Rekey | NodeTask::Encrypt => "every Secret can be read; the same command continues with the rotation",
             NodeTask::Addons | NodeTask::AllAddons => {
                 "the cluster runs; add-ons before this one are applied, later ones are unchanged"
             }
+            NodeTask::BootstrapData => "the cluster runs; new machines of Auto Scaling groups may still get the old settings",
             NodeTask::Network => "pods keep their addresses and routes",
             NodeTask::Forget => "the Node object of a machine that is gone is still there",
             NodeTask::Cordon | NodeTask::Uncordon => "the Node is unchanged",

@@ -18,7 +18,7 @@ use crate::clock::Clock;
 use crate::cluster::policy::{etcd::bridge, etcd_version};
 use crate::cluster::{KubernetesVersion, Peers, policy};
 use crate::inspect::Query;
-use crate::recipe::Fleet;
+use crate::recipe::{Fleet, Machine};
 use crate::task::NodeTask;
 
 /// Remembers tasks, fails on demand, takes time on a clock. Clones share what they remember.
@@ -247,8 +247,17 @@ impl Nodes for FakeNodes {
         };
         let gone = [NodeTask::Drain, NodeTask::Forget];
         let marks = [NodeTask::Cordon, NodeTask::Uncordon, NodeTask::Evict, NodeTask::DeletePods];
+        // Machines of Auto Scaling groups join by themselves.
+        let scales = |machine: &&Machine| fleet.group_of(machine).is_some_and(|group| group.scaling().is_some());
+        let alone = fleet
+            .machines
+            .values()
+            .filter(scales)
+            .filter(|machine| last(&machine.instance, &[gone.as_slice(), &joins].concat()).is_none());
+        let alone: Vec<Asked> = alone.map(|machine| Asked::of(NodeTask::JoinWorker, &machine.slot, &fleet)).collect();
         let nodes: Vec<_> = joined
             .filter(|asked| last(&asked.instance, &[gone.as_slice(), &joins].concat()).is_some_and(NodeTask::joins))
+            .chain(&alone)
             .map(|asked| {
                 let ready = if inner.silent.contains(&asked.instance) { "Unknown" } else { "True" };
                 let unschedulable = last(&asked.instance, &marks).is_some_and(|task| task != NodeTask::Uncordon);

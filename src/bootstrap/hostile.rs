@@ -54,6 +54,7 @@ pub(super) fn cluster() -> Value {
 pub(super) fn machine(group: &str) -> Machine {
     Machine {
         is_customized: false,
+        federation: None,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),
@@ -170,6 +171,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
             .chain([
                 NodeTask::Maintain,
                 NodeTask::Configure,
+                NodeTask::AcceptIssuer,
                 NodeTask::Renew,
                 NodeTask::Identify,
                 NodeTask::Rekey,
@@ -199,6 +201,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         let fleet = Fleet {
             etcd_machines: Default::default(),
             uid: Default::default(),
+            iam_arns: Default::default(),
             cluster: place.cluster.clone(),
             pki: pki.clone(),
             machines,

@@ -1,4 +1,4 @@
-//! Changes of an IAM role, and of the instance profile of the same name.
+//! Changes of an IAM role, of the instance profile of the same name, and of an OIDC provider, whose name is its ARN.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -36,6 +36,13 @@ pub enum Iam {
     RemoveRole(String),
     TagProfile(Tags),
     UntagProfile(Vec<String>),
+    CreateProvider {
+        url: String,
+        tags: Tags,
+    },
+    DeleteProvider,
+    TagProvider(Tags),
+    UntagProvider(Vec<String>),
 }
 
 impl Iam {
@@ -57,6 +64,10 @@ impl Iam {
             Self::RemoveRole(_) => "RemoveRoleFromInstanceProfile",
             Self::TagProfile(_) => "TagInstanceProfile",
             Self::UntagProfile(_) => "UntagInstanceProfile",
+            Self::CreateProvider { .. } => "CreateOpenIDConnectProvider",
+            Self::DeleteProvider => "DeleteOpenIDConnectProvider",
+            Self::TagProvider(_) => "TagOpenIDConnectProvider",
+            Self::UntagProvider(_) => "UntagOpenIDConnectProvider",
         }
     }
 }

@@ -27,10 +27,15 @@ fn filled(literal: &str) -> String {
     let mut text = parts.next().unwrap().to_owned();
     for part in parts {
         let is_number = text.ends_with("--count ") || text.contains("rollback") && text.ends_with("--to ");
-        text += [(is_number, "2"), (text.ends_with("etcd import "), "file://backup"), (text.ends_with(' '), "1.34.2")]
-            .iter()
-            .find(|(is, _)| *is)
-            .map_or("", |(_, word)| word);
+        text += [
+            (is_number, "2"),
+            (text.ends_with("etcd import "), "file://backup"),
+            (text.ends_with("--set "), "a=1"),
+            (text.ends_with(' '), "1.34.2"),
+        ]
+        .iter()
+        .find(|(is, _)| *is)
+        .map_or("", |(_, word)| word);
         text += part.split_once('}').map_or(part, |(_, rest)| rest);
     }
     text.replace("\\n", "\n")

@@ -14,7 +14,7 @@ pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
 pub use export::{CredentialArgs, ExportCommand, HolderArgs, ImportCommand, KubeconfigArgs, TerraformArgs};
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
-pub use machines::{DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
+pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
 pub use words::cluster_in;
@@ -124,13 +124,14 @@ pub enum Command {
     /// Start a stopped cluster, update its records, and wait until it works
     #[command(after_help = "Example:\n  kubewright start demo.k8s.example.com --yes")]
     Start(PowerArgs),
+    Bake(BakeArgs),
     Status(StatusArgs),
     Validate(ValidateArgs),
     Ssh(SshArgs),
     Logs(LogsArgs),
     Proxy(ProxyArgs),
     Dump(DumpArgs),
-    /// Export a kubeconfig, or the network as a Terraform module
+    /// Export a kubeconfig, a Terraform module of the network, or a node class for Karpenter
     #[command(
         subcommand,
         arg_required_else_help = true,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::cli::output_file::OutputFile;
 use crate::cli::session::Session;
 use crate::cluster::Cluster;
-use crate::cost::{Item, monthly, usage};
+use crate::cost::{Item, monthly, most_usage, usage};
 
 /// How long a price is used, and how long a missing one is not asked for again.
 const KNOWN: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -24,7 +24,8 @@ struct Cached {
 /// `before`: the applied spec. Without `may_ask`, only the cache is read. `None`: no price is known.
 pub async fn estimate(session: &Session<'_>, cluster: &Cluster, before: Option<&Cluster>, may_ask: bool) -> Option<String> {
     let (now, before) = (usage(cluster), before.map(usage));
-    let mut items: Vec<Item> = now.keys().chain(before.iter().flat_map(BTreeMap::keys)).cloned().collect();
+    let most = most_usage(cluster);
+    let mut items: Vec<Item> = most.keys().chain(before.iter().flat_map(BTreeMap::keys)).cloned().collect();
     items.sort();
     items.dedup();
     let prices = prices(session, cluster.region(), items, may_ask).await;
@@ -38,7 +39,10 @@ pub async fn estimate(session: &Session<'_>, cluster: &Cluster, before: Option<&
     };
     let change = before.and_then(|before| monthly(&before, &prices).ok()).map(|before| total.round() - before.round());
     let change = change.filter(|change| change.abs() >= 1.0).map(|change| format!(" ({change:+.0})")).unwrap_or_default();
-    Some(format!("Cost: about {:.0} USD a month{change}, at list prices and without traffic.", total.round()))
+    let most = monthly(&most, &prices).ok().filter(|most| most.round() > total.round());
+    let most = most.map(|most| format!(", up to {most:.0} when scaled out")).unwrap_or_default();
+    let spot = if cluster.scaled().any(|(.., scaling)| scaling.spot) { " Spot Instances cost less." } else { "" };
+    Some(format!("Cost: about {:.0} USD a month{change}{most}, at list prices and without traffic.{spot}", total.round()))
 }
 
 async fn prices(session: &Session<'_>, region: &str, items: Vec<Item>, may_ask: bool) -> BTreeMap<Item, f64> {

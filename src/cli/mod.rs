@@ -168,6 +168,7 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Rollback(args) => boxed(|| command::history::rollback(session, args)).await,
         Command::Stop(args) => boxed(|| command::power::run(session, args, false)).await,
         Command::Start(args) => boxed(|| command::power::run(session, args, true)).await,
+        Command::Bake(args) => boxed(|| command::bake::run(session, args)).await,
         Command::Ssh(args) => boxed(|| command::ssh::ssh(session, args)).await,
         Command::Logs(args) => boxed(|| command::ssh::logs(session, args)).await,
         Command::Proxy(args) => boxed(|| command::ssh::proxy(session, args)).await,

@@ -3,12 +3,13 @@
 //! What a policy can limit each EC2 action to is from the Service Authorization Reference ("Actions, resources, and condition
 //! keys for Amazon EC2").
 
-use crate::change::{Change, Elb, Iam};
+use crate::change::{Asg, Change, Elb, Iam};
 use crate::desired::Leftover;
 use crate::observed::GuestKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Service {
+    AutoScaling,
     Ec2,
     /// Both generations of load balancers.
     Elb,
@@ -62,6 +63,12 @@ pub enum Part {
     /// What makes the API's load balancer and its target group.
     MakeApi,
     Api,
+    Provider,
+    Images,
+    ReadScaling,
+    /// What makes an Auto Scaling group or a launch template.
+    MakeScaling,
+    Scaling,
 }
 
 /// One AWS action.
@@ -77,6 +84,7 @@ impl Call {
     /// `ec2:RunInstances`, as in IAM policies and in error messages.
     pub fn name(&self) -> String {
         let service = match self.service {
+            Service::AutoScaling => "autoscaling",
             Service::Ec2 => "ec2",
             Service::Elb => "elasticloadbalancing",
             Service::Iam => "iam",
@@ -201,6 +209,11 @@ calls! {
     REMOVE_ROLE_FROM_INSTANCE_PROFILE = Iam Change "RemoveRoleFromInstanceProfile" Grant::Apart(Part::Roles);
     TAG_INSTANCE_PROFILE = Iam Change "TagInstanceProfile" Grant::Apart(Part::Roles);
     UNTAG_INSTANCE_PROFILE = Iam Change "UntagInstanceProfile" Grant::Apart(Part::Roles);
+    GET_PROVIDER = Iam Read "GetOpenIDConnectProvider" Grant::Apart(Part::Provider);
+    CREATE_PROVIDER = Iam Change "CreateOpenIDConnectProvider" Grant::Apart(Part::Provider);
+    DELETE_PROVIDER = Iam Change "DeleteOpenIDConnectProvider" Grant::Apart(Part::Provider);
+    TAG_PROVIDER = Iam Change "TagOpenIDConnectProvider" Grant::Apart(Part::Provider);
+    UNTAG_PROVIDER = Iam Change "UntagOpenIDConnectProvider" Grant::Apart(Part::Provider);
     ASSOCIATE_IAM_INSTANCE_PROFILE = Ec2 Change "AssociateIamInstanceProfile" Grant::Apart(Part::Machines);
 
     DESCRIBE_LOAD_BALANCERS = Elb Read "DescribeLoadBalancers" Grant::Apart(Part::ReadLeftovers);
@@ -228,6 +241,23 @@ calls! {
     DEREGISTER_TARGETS = Elb Change "DeregisterTargets" Grant::Apart(Part::Api);
     ADD_TAGS = Elb Change "AddTags" Grant::Apart(Part::Api);
     REMOVE_TAGS = Elb Change "RemoveTags" Grant::Apart(Part::Api);
+
+    DESCRIBE_AUTO_SCALING_GROUPS = AutoScaling Read "DescribeAutoScalingGroups" Grant::Apart(Part::ReadScaling);
+    DESCRIBE_SCALING_ACTIVITIES = AutoScaling Read "DescribeScalingActivities" Grant::Apart(Part::ReadScaling);
+    DESCRIBE_LAUNCH_TEMPLATES = Ec2 Read "DescribeLaunchTemplates" Grant::Apart(Part::ReadScaling);
+    GET_FEDERATION_INFO = Iam Read "GetOutboundWebIdentityFederationInfo" Grant::Apart(Part::ReadScaling);
+    CREATE_IMAGE = Ec2 Change "CreateImage" Grant::Apart(Part::Images);
+    CREATE_LAUNCH_TEMPLATE = Ec2 Change "CreateLaunchTemplate" Grant::Apart(Part::MakeScaling);
+    CREATE_AUTO_SCALING_GROUP = AutoScaling Change "CreateAutoScalingGroup" Grant::Apart(Part::MakeScaling);
+    DELETE_LAUNCH_TEMPLATE = Ec2 Change "DeleteLaunchTemplate" Grant::Apart(Part::Scaling);
+    UPDATE_AUTO_SCALING_GROUP = AutoScaling Change "UpdateAutoScalingGroup" Grant::Apart(Part::Scaling);
+    SET_DESIRED_CAPACITY = AutoScaling Change "SetDesiredCapacity" Grant::Apart(Part::Scaling);
+    DELETE_AUTO_SCALING_GROUP = AutoScaling Change "DeleteAutoScalingGroup" Grant::Apart(Part::Scaling);
+    SUSPEND_PROCESSES = AutoScaling Change "SuspendProcesses" Grant::Apart(Part::Scaling);
+    RESUME_PROCESSES = AutoScaling Change "ResumeProcesses" Grant::Apart(Part::Scaling);
+    DETACH_INSTANCES = AutoScaling Change "DetachInstances" Grant::Apart(Part::Scaling);
+    TAG_SCALING_GROUP = AutoScaling Change "CreateOrUpdateTags" Grant::Apart(Part::Scaling);
+    UNTAG_SCALING_GROUP = AutoScaling Change "DeleteTags" Grant::Apart(Part::Scaling);
 
     S3_LIST_BUCKET = S3 Read "ListBucket" Grant::Bucket;
     S3_GET_OBJECT = S3 Read "GetObject" Grant::Objects;
@@ -314,6 +344,19 @@ pub fn of(change: &Change) -> &'static Call {
             Leftover::Volume => &DELETE_VOLUME,
             Leftover::VolumeSnapshot => &DELETE_SNAPSHOT,
         },
+        Change::Asg { edit, .. } => match edit {
+            Asg::CreateTemplate { .. } => &CREATE_LAUNCH_TEMPLATE,
+            Asg::DeleteTemplate(_) => &DELETE_LAUNCH_TEMPLATE,
+            Asg::Create { .. } => &CREATE_AUTO_SCALING_GROUP,
+            Asg::Update(_) | Asg::Limit { .. } => &UPDATE_AUTO_SCALING_GROUP,
+            Asg::SetDesired(_) => &SET_DESIRED_CAPACITY,
+            Asg::Delete => &DELETE_AUTO_SCALING_GROUP,
+            Asg::Suspend(_) => &SUSPEND_PROCESSES,
+            Asg::Resume(_) => &RESUME_PROCESSES,
+            Asg::Detach { .. } => &DETACH_INSTANCES,
+            Asg::Tag(_) => &TAG_SCALING_GROUP,
+            Asg::Untag(_) => &UNTAG_SCALING_GROUP,
+        },
         Change::Elb { edit } => match edit {
             Elb::CreateBalancer { .. } => &CREATE_LOAD_BALANCER,
             Elb::DeleteBalancer(_) => &DELETE_LOAD_BALANCER,
@@ -330,7 +373,14 @@ pub fn of(change: &Change) -> &'static Call {
             Elb::Tag { .. } => &ADD_TAGS,
             Elb::Untag { .. } => &REMOVE_TAGS,
         },
+        Change::CreateImage { .. } => &CREATE_IMAGE,
+        Change::PublicObject { text: Some(_), .. } => &S3_PUT_OBJECT,
+        Change::PublicObject { text: None, .. } => &S3_DELETE_OBJECT,
         Change::Iam { edit, .. } => match edit {
+            Iam::CreateProvider { .. } => &CREATE_PROVIDER,
+            Iam::DeleteProvider => &DELETE_PROVIDER,
+            Iam::TagProvider(_) => &TAG_PROVIDER,
+            Iam::UntagProvider(_) => &UNTAG_PROVIDER,
             Iam::CreateRole { .. } => &CREATE_ROLE,
             Iam::DeleteRole => &DELETE_ROLE,
             Iam::SetTrust(_) => &UPDATE_ASSUME_ROLE_POLICY,

@@ -15,6 +15,8 @@ pub const CODES: &[(&str, ErrorClass)] = &[
     ("ConcurrentTagAccess", ErrorClass::Retryable),
     ("InvalidState", ErrorClass::Retryable),
     ("PriorRequestNotComplete", ErrorClass::Retryable),
+    ("ResourceContention", ErrorClass::Retryable),
+    ("ScalingActivityInProgress", ErrorClass::Retryable),
     // Too fast.
     ("BandwidthLimitExceeded", ErrorClass::Throttled),
     ("EC2ThrottledException", ErrorClass::Throttled),
@@ -169,6 +171,11 @@ pub fn class(code: &str, message: &str) -> Option<ErrorClass> {
         // Load balancers learn of a new VPC, and of its internet gateway, after EC2.
         "InvalidSubnet" if message.contains("has no internet gateway") => return Some(ErrorClass::NotFound),
         "ValidationError" if message.contains("VPC ID") && message.contains("is not found") => return Some(ErrorClass::NotFound),
+        // One code of Auto Scaling for all that is wrong with a request. It learns of new objects after EC2 and IAM.
+        "ValidationError" if UNKNOWN_TO_SCALING.iter().chain(&PROFILE_UNKNOWN).any(|text| message.contains(text)) => {
+            return Some(ErrorClass::NotFound);
+        }
+        "InvalidLaunchTemplateName.AlreadyExistsException" => return Some(ErrorClass::Exists),
         // A profile has its role already; an instance has its profile.
         "LimitExceeded" if message.contains("InstanceSessionsPerInstanceProfile") => return Some(ErrorClass::Exists),
         "IncorrectState" if message.contains("existing association") => return Some(ErrorClass::Exists),
@@ -181,6 +188,13 @@ pub fn class(code: &str, message: &str) -> Option<ErrorClass> {
     FAMILIES.iter().find(|(begins, ends, _)| code.starts_with(begins) && code.ends_with(ends)).map(|(.., class)| *class)
 }
 
+const UNKNOWN_TO_SCALING: [&str; 5] = [
+    "AutoScalingGroup name not found",
+    "is not part of Auto Scaling group",
+    "is not in InService",
+    "launch template does not exist",
+    "The subnet ID",
+];
 const PROFILE_UNKNOWN: [&str; 2] = ["Invalid IAM Instance Profile", "has no associated IAM Roles"];
 
 #[cfg(test)]

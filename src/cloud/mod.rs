@@ -22,9 +22,9 @@ pub use error::{CloudError, ErrorClass};
 use crate::change::{Change, Changed};
 pub use crate::observed::NetworkInterface;
 use crate::observed::{
-    Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
-    TargetGroup, Vpc,
+    Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
+    InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, MachineType, NatGateway, OidcProvider, RecordSet, RouteTable,
+    ScalingGroup, SecurityGroup, Subnet, Target, TargetGroup, Vpc,
 };
 pub use around::around;
 
@@ -100,6 +100,10 @@ pub trait Cloud: Send + Sync {
     /// An IAM role with its policies: up to four actions.
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError>;
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError>;
+    /// An OIDC provider by its ARN, without its issuer's documents.
+    async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>, CloudError>;
+    /// A small object of a bucket, read without credentials; `None`: it is not there, or not public.
+    async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>, CloudError>;
     /// A load balancer with its listener and tags: three actions.
     async fn load_balancer(&self, name: &str) -> Result<Option<LoadBalancer>, CloudError>;
     /// A target group with its attributes, targets and tags: four actions.
@@ -110,6 +114,14 @@ pub trait Cloud: Send + Sync {
     async fn balancers(&self, vpc: &str, cluster: &str) -> Result<Vec<Balancer>, CloudError>;
     /// Volumes of the claims of a cluster, and their snapshots: two actions.
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>, CloudError>;
+
+    /// Auto Scaling groups with their machines, by a tag.
+    async fn scaling_groups(&self, scope: &Scope) -> Result<Vec<ScalingGroup>, CloudError>;
+    async fn launch_templates(&self, scope: &Scope) -> Result<Vec<LaunchTemplate>, CloudError>;
+    /// The last activities of an Auto Scaling group, the newest first.
+    async fn activities(&self, group: &str) -> Result<Vec<Activity>, CloudError>;
+    /// The URL under which STS signs tokens for the account; `None`: outbound identity federation is off.
+    async fn token_issuer(&self) -> Result<Option<String>, CloudError>;
 
     /// Makes one change. All references must be resolved. A lost answer is [`ErrorClass::Ambiguous`].
     async fn change(&self, change: &Change) -> Result<Changed, CloudError>;

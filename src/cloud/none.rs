@@ -59,4 +59,10 @@ empty! {
     targets(_: &str) -> Vec<Target>;
     balancers(_: &str, _: &str) -> Vec<Balancer>;
     claimed(_: &str) -> Vec<Claimed>;
+    scaling_groups(_: &Scope) -> Vec<ScalingGroup>;
+    launch_templates(_: &Scope) -> Vec<LaunchTemplate>;
+    activities(_: &str) -> Vec<Activity>;
+    provider(_: &str) -> Option<crate::observed::OidcProvider>;
+    public_object(_: &str, _: &str) -> Option<String>;
+    token_issuer() -> Option<String>;
 }

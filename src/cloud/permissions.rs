@@ -95,6 +95,38 @@ pub fn balancer_policy() -> Value {
     ])
 }
 
+/// For clusters with Auto Scaling groups, besides [`roles_policy`]. AWS checks that whoever makes or changes a group could launch its machines.
+pub fn scaling_policy() -> Value {
+    let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
+    let in_create =
+        json!({"StringEquals": {"ec2:CreateAction": [calls::CREATE_LAUNCH_TEMPLATE.action, calls::CREATE_IMAGE.action]}});
+    let from_template = json!({"ArnLike": {"ec2:LaunchTemplate": "arn:*:ec2:*:*:launch-template/*"}});
+    let of_service = json!({"StringEquals": {"iam:AWSServiceName": "autoscaling.amazonaws.com"}});
+    let on_members =
+        [&calls::CREATE_TAGS, &calls::GET_CONSOLE_OUTPUT, &calls::TERMINATE_INSTANCES, &calls::DELETE_LAUNCH_TEMPLATE]
+            .map(calls::Call::name);
+    document(vec![
+        allow("Read", of(Part::ReadScaling), json!("*"), None),
+        allow("ServiceRole", vec!["iam:CreateServiceLinkedRole".into()], json!("*"), Some(of_service)),
+        allow("Make", of(Part::MakeScaling), json!("*"), Some(requested)),
+        allow("TagWhenCreating", vec![calls::CREATE_TAGS.name()], json!("*"), Some(in_create)),
+        allow("Launch", vec![calls::RUN_INSTANCES.name()], json!("*"), Some(from_template)),
+        allow("Owned", of(Part::Scaling), json!("*"), has(tags::CLUSTER_UID)),
+        allow("BakeFrom", of(Part::Images), arns(&["instance"]), has(tags::CLUSTER_UID)),
+        allow("Bake", of(Part::Images), arns(&["image", "snapshot"]), None),
+        allow("Machines", on_members.into(), json!("*"), has(tags::SCALED_IN)),
+    ])
+}
+
+/// For clusters with roles for pods, besides [`roles_policy`].
+pub fn issuer_policy(bucket: &str) -> Value {
+    let objects = [&calls::S3_PUT_OBJECT, &calls::S3_DELETE_OBJECT].map(calls::Call::name);
+    document(vec![
+        allow("Provider", of(Part::Provider), json!(format!("arn:*:iam::*:oidc-provider/{bucket}.s3.*")), None),
+        allow("Documents", objects.into(), json!(format!("arn:*:s3:::{bucket}/*")), None),
+    ])
+}
+
 fn has(tag: &str) -> Option<Value> {
     Some(json!({"Null": {format!("aws:ResourceTag/{tag}"): "false"}}))
 }
@@ -146,7 +178,9 @@ mod tests {
         }
         let all: BTreeSet<String> = CALLS.iter().map(|call| call.name()).collect();
         assert_eq!(all.len(), CALLS.len(), "an action twice");
-        let others = format!("{}{}{}", roles_policy("boundary"), leftovers_policy("cluster"), balancer_policy());
+        let others =
+            format!("{}{}{}{}", roles_policy("boundary"), leftovers_policy("cluster"), balancer_policy(), scaling_policy())
+                + &issuer_policy("bucket").to_string();
         for call in CALLS {
             let is_apart = matches!(call.grant, Grant::Apart(_));
             assert_eq!(allowed.contains(&call.name()), !is_apart, "{}", call.name());

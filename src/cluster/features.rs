@@ -13,6 +13,8 @@ pub struct Features {
     /// The kubelet gets a credential provider for ECR.
     #[serde(default, skip_serializing_if = "super::is_default")]
     pub ecr: bool,
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub cluster_autoscaler: bool,
     /// The directory of each host below which the default StorageClass creates volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local_volumes: Option<String>,
@@ -47,7 +49,7 @@ pub enum Manifest {
     Chart(Box<super::Chart>),
 }
 
-/// The IAM roles of machines, beyond what features need. Policies are ARNs of managed ones.
+/// The IAM roles of machines and pods, beyond what features need. Policies are ARNs of managed ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Iam {
     pub permissions_boundary: Option<String>,
@@ -57,6 +59,10 @@ pub struct Iam {
     pub control_plane_statements: Vec<serde_json::Value>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_statements: Vec<serde_json::Value>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub issuer: Option<super::pod_roles::Issuer>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pod_roles: Vec<super::pod_roles::PodRole>,
 }
 
 /// Snapshots of etcd that control planes take by themselves.

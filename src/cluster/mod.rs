@@ -20,6 +20,7 @@ mod login;
 mod marks;
 mod peers;
 mod platform;
+pub mod pod_roles;
 pub mod policy;
 pub mod ports;
 mod proxy;
@@ -27,6 +28,7 @@ mod quorum;
 pub mod ranges;
 mod role;
 pub mod rolling;
+pub mod scaling;
 pub mod serving;
 pub mod size;
 mod stored;
@@ -48,6 +50,7 @@ pub use proxy::Proxy;
 pub use quorum::Quorum;
 pub use role::Role;
 pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
+pub use scaling::{Federation, Scaling};
 pub use version::KubernetesVersion;
 
 /// One cluster, as the spec describes it.

@@ -28,7 +28,6 @@ pub struct Aws {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Machines {
-    /// EC2 instances that kubewright launches one by one.
     Instances(Box<Launch>),
     Hosts(Vec<Host>),
 }
@@ -50,6 +49,8 @@ pub struct Launch {
     pub security_groups: Vec<Selector>,
     /// Existing subnets in place of the cluster's; sorted.
     pub subnets: Vec<Selector>,
+    /// `None`: kubewright launches them one by one. Otherwise `machine_type` is the first of its types.
+    pub scaling: Option<super::Scaling>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,7 +137,7 @@ impl InstanceGroup {
     #[must_use]
     pub fn emptied(&self) -> Self {
         let machines = match &self.machines {
-            Machines::Instances(launch) => Machines::Instances(launch.clone()),
+            Machines::Instances(launch) => Machines::Instances(Box::new(Launch { scaling: None, ..*launch.clone() })),
             Machines::Hosts(_) => Machines::Hosts(vec![]),
         };
         Self { count: 0, machines, ..self.clone() }

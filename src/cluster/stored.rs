@@ -68,6 +68,8 @@ pub(super) struct Group {
     hosts: Vec<Host>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     subnets: Vec<Selector>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    scaling: Option<super::Scaling>,
     #[serde(flatten)]
     extras: Extras,
 }
@@ -84,10 +86,21 @@ impl From<Group> for InstanceGroup {
             metadata_hop_limit,
             security_groups,
             subnets,
+            scaling,
             ..
         } = stored;
-        let launch =
-            Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets };
+        let launch = Launch {
+            zones,
+            machine_type,
+            image,
+            volume,
+            tags,
+            instance_profile,
+            metadata_hop_limit,
+            security_groups,
+            subnets,
+            scaling,
+        };
         let machines =
             if launch.machine_type.is_empty() { Machines::Hosts(stored.hosts) } else { Machines::Instances(Box::new(launch)) };
         let Group { name, role, count, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras, .. } = stored;
@@ -114,8 +127,18 @@ impl From<InstanceGroup> for Group {
             Machines::Instances(launch) => (*launch, vec![]),
             Machines::Hosts(hosts) => (placeholder(role), hosts),
         };
-        let Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets } =
-            launch;
+        let Launch {
+            zones,
+            machine_type,
+            image,
+            volume,
+            tags,
+            instance_profile,
+            metadata_hop_limit,
+            security_groups,
+            subnets,
+            scaling,
+        } = launch;
         Self {
             name,
             role,
@@ -136,6 +159,7 @@ impl From<InstanceGroup> for Group {
             security_groups,
             subnets,
             hosts,
+            scaling,
             extras,
         }
     }
@@ -153,6 +177,7 @@ fn placeholder(role: Role) -> Launch {
         metadata_hop_limit: 1,
         security_groups: vec![],
         subnets: vec![],
+        scaling: None,
     }
 }
 

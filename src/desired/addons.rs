@@ -13,6 +13,9 @@ use crate::desired::tags;
 pub const CLOUD_CONTROLLER: &str = "features.cloud_controller";
 pub const VOLUMES: &str = "features.volumes";
 pub const LOCAL_VOLUMES: &str = "features.local_volumes";
+pub const AUTOSCALER: &str = "features.cluster_autoscaler";
+
+const NEWEST_AUTOSCALER: u32 = 35;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
@@ -32,10 +35,11 @@ pub struct Wanted {
 const CONTROLLERS: [u32; 9] = [10, 10, 9, 8, 4, 3, 2, 1, 0];
 
 /// The keys of `features.images`.
-pub const IMAGES: [&str; 11] = [
+pub const IMAGES: [&str; 12] = [
     "aws-ebs-csi-driver",
     "busybox",
     "cloud-controller-manager",
+    "cluster-autoscaler",
     "csi-attacher",
     "csi-node-driver-registrar",
     "csi-provisioner",
@@ -72,6 +76,11 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     let mut all = vec![];
     if let Some(settings) = schedule(cluster, uid) {
         all.push(own("etcd.snapshot_every", "schedule", json!({"settings": settings}), &[]));
+    }
+    // Before the others, whose pods may have roles.
+    if let Some(version) = cluster.mutation_version().filter(|_| !cluster.iam.pod_roles.is_empty()) {
+        let values = json!({"version": version, "region": cluster.region(), "roles": super::pod_roles::paths(cluster)});
+        all.push(own("iam.pod_roles", "pod-roles", values, &[]));
     }
     if features.cloud_controller {
         let patch = (29..).zip(CONTROLLERS).find(|(of, _)| *of == minor).map_or(0, |(_, patch)| patch);
@@ -116,6 +125,12 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
         };
         let image = format!("metrics-server/metrics-server:v{version}");
         all.push(own("features.metrics_server", "metrics-server", json!({}), &[("server", &image)]));
+    }
+    if features.cluster_autoscaler {
+        // Each minor of Kubernetes has its own.
+        let image = format!("autoscaling/cluster-autoscaler:v1.{}.0", minor.min(NEWEST_AUTOSCALER));
+        let values = json!({"cluster": cluster.name, "region": cluster.region()});
+        all.push(own(AUTOSCALER, "cluster-autoscaler", values, &[("autoscaler", &image)]));
     }
     all.extend(cluster.addons.iter().map(|addon| {
         let digest = match &addon.manifest {

@@ -73,6 +73,7 @@ pub fn group(name: &str, role: Role, count: u32, machine_type: &str, zones: &[St
             tags: BTreeMap::new(),
             instance_profile: None,
             metadata_hop_limit: 1,
+            scaling: None,
             security_groups: vec![],
         })),
         ssh_user: None,

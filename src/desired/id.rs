@@ -51,6 +51,14 @@ pub enum ResourceId {
     /// The IAM role of machines.
     IamRole(Role),
     InstanceProfile(Role),
+    /// The IAM role of a service account, by `NAMESPACE/NAME`.
+    PodRole(String),
+    /// IAM's trust in an issuer, with the issuer's documents; by [`crate::cluster::pod_roles::Issuer`].
+    OidcProvider(String),
+    /// By its instance group.
+    ScalingGroup(String),
+    /// By its [`super::scaling::Template`]. A template never changes: other settings get another one.
+    LaunchTemplate(String),
     /// What Kubernetes made, by its name or id. It is never recorded; `delete cluster` takes it along.
     Leftover(Leftover, String),
 }
@@ -109,6 +117,10 @@ impl ResourceId {
             Self::TargetGroup => ("api-target-group", None),
             Self::IamRole(role) => ("iam-role", Some(role.as_str())),
             Self::InstanceProfile(role) => ("instance-profile", Some(role.as_str())),
+            Self::PodRole(account) => ("pod-role", Some(account)),
+            Self::OidcProvider(issuer) => ("oidc-provider", Some(issuer)),
+            Self::ScalingGroup(group) => ("auto-scaling-group", Some(group)),
+            Self::LaunchTemplate(name) => ("launch-template", Some(name)),
             Self::Leftover(kind, name) => (kind.as_str(), Some(name)),
         }
     }
@@ -168,6 +180,10 @@ impl FromStr for ResourceId {
             ("nat-gateway", _) => Self::NatGateway(owned()),
             ("route-table", _) => Self::PrivateRouteTable(owned()),
             ("instance", _) => Self::Instance(owned()),
+            ("pod-role", _) => Self::PodRole(owned()),
+            ("oidc-provider", _) => Self::OidcProvider(owned()),
+            ("auto-scaling-group", _) => Self::ScalingGroup(owned()),
+            ("launch-template", _) => Self::LaunchTemplate(owned()),
             _ if let Some(kind) = Leftover::ALL.into_iter().find(|known| known.as_str() == kind) => Self::Leftover(kind, owned()),
             _ => return Err(format!("`{text}` is not a resource")),
         })
@@ -200,6 +216,10 @@ mod tests {
             ResourceId::DefaultSecurityGroup,
             ResourceId::KeyPair,
             ResourceId::Instance("nodes-us-east-1a-1".into()),
+            ResourceId::ScalingGroup("batch".into()),
+            ResourceId::PodRole("shop/uploader".into()),
+            ResourceId::OidcProvider("keys.s3.us-east-1.amazonaws.com/shop".into()),
+            ResourceId::LaunchTemplate("batch/1.34.3-0a1b2c3d-4e5f".into()),
             ResourceId::Records,
             ResourceId::LoadBalancer,
             ResourceId::TargetGroup,

@@ -13,6 +13,16 @@ pub const POLICY: &str = "kubewright";
 /// Bastions never have one.
 pub const ROLES: [Role; 2] = [Role::ControlPlane, Role::Node];
 
+/// Who may assume a role, and what it may do.
+#[derive(Default)]
+pub struct Permissions {
+    pub trust: Value,
+    /// The inline policy.
+    pub policy: Option<Value>,
+    /// ARNs of managed policies.
+    pub managed: Vec<String>,
+}
+
 /// The name of a role and of its instance profile. IAM has no regions, and at most 64 characters.
 pub fn name(cluster: &str, region: &str, role: Role) -> String {
     format!("{}.{cluster:.41}-{:.8}", role.as_str(), digest(&format!("{cluster} {region}")))
@@ -21,7 +31,8 @@ pub fn name(cluster: &str, region: &str, role: Role) -> String {
 /// Whether machines of a role ask something of AWS.
 pub fn asks(cluster: &Cluster, role: Role) -> bool {
     let has_policy = role.serves_api() && (cluster.features.cloud_controller || cluster.schedule.is_some());
-    has_policy || !own_statements(cluster, role).is_empty() || !managed(cluster, role, "").is_empty()
+    let scales = !super::scaling::statements(cluster, role, "").is_empty();
+    has_policy || scales || !own_statements(cluster, role).is_empty() || !managed(cluster, role, "").is_empty()
 }
 
 /// Whether a group's machines get the cluster's own instance profile.
@@ -63,6 +74,7 @@ pub fn policy(cluster: &Cluster, role: Role, uid: &str, partition: &str) -> Opti
         statements.extend(snapshots(bucket, &cluster.name, uid, partition));
     }
     statements.retain(|_| role.serves_api());
+    statements.extend(super::scaling::statements(cluster, role, uid));
     statements.extend(own_statements(cluster, role));
     (!statements.is_empty()).then(|| document(statements))
 }
@@ -90,7 +102,7 @@ pub fn allow(sid: &str, actions: Vec<String>, resource: Value, condition: Option
     statement
 }
 
-fn actions(service: &str, names: &str) -> Vec<String> {
+pub fn actions(service: &str, names: &str) -> Vec<String> {
     names.split_whitespace().map(|name| format!("{service}:{name}")).collect()
 }
 

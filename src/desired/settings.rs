@@ -79,6 +79,10 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         let components = [("api_server", api_server), ("controller_manager", controller_manager), ("scheduler", scheduler)];
         components.into_iter().for_each(|(name, of)| component(&mut said, name, of));
         fields(&mut said, "kube_proxy", kube_proxy);
+        said.extend(cluster.iam.issuer.iter().map(|issuer| ("api_server.issuer".to_owned(), issuer.url())));
+        if cluster.scales() {
+            said.insert("api_server.authentication".into(), "tokens of STS, for Auto Scaling groups".into());
+        }
     }
     said
 }

@@ -18,6 +18,9 @@ pub const MADE_FROM: &str = "kubewright.io/made-from";
 /// Name of an instance's group.
 pub const GROUP: &str = "kubewright.io/instance-group";
 
+/// The cluster's uid on the machines of Auto Scaling groups. They lack [`CLUSTER_UID`], so that no listing of a plan grows with them.
+pub const SCALED_IN: &str = "kubewright.io/scaled-in";
+
 /// The cluster's uid on what the EBS driver makes. It is a tag of its own, since these outlive the cluster.
 pub const CLAIMED_IN: &str = "kubewright.io/claimed-in";
 

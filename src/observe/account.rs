@@ -68,7 +68,9 @@ pub async fn observe(
         instances,
         names,
         (roles, profiles),
+        (of_pods, providers),
         (load_balancer, target_group),
+        (scaling_groups, launch_templates),
         borrowed,
     ) = futures::try_join!(
         cloud.vpcs(scope),
@@ -83,7 +85,9 @@ pub async fn observe(
         cloud.instances(scope),
         names,
         Box::pin(roles(cloud, cluster, recorded)),
+        Box::pin(super::pod_roles::roles_and_providers(cloud, recorded)),
         Box::pin(balancer(cloud, cluster, recorded)),
+        Box::pin(super::scaling::groups_and_templates(cloud, scope, recorded)),
         Box::pin(borrowed(cloud, recorded)),
     )?;
     let mut security_groups = security_groups;
@@ -102,10 +106,13 @@ pub async fn observe(
         instances,
         hosted_zones,
         records,
-        roles,
+        roles: [roles, of_pods].concat(),
         profiles,
+        providers,
         load_balancers: Vec::from_iter(load_balancer),
         target_groups: Vec::from_iter(target_group),
+        scaling_groups,
+        launch_templates,
         borrowed,
         hosts: BTreeMap::new(),
     };
@@ -220,8 +227,9 @@ async fn look_closer(cloud: &dyn Cloud, observed: &mut Observed, cluster: &str, 
     let kinds: BTreeSet<Kind> = unseen.iter().filter_map(|(resource, _)| kind(resource)).collect();
     for kind in kinds {
         for scope in &scopes {
-            // Addresses and key pairs are in no VPC.
-            if matches!((kind, scope), (Kind::Address | Kind::KeyPair, Scope::Vpc(_))) {
+            // These are in no VPC.
+            if matches!((kind, scope), (Kind::Address | Kind::KeyPair | Kind::ScalingGroup | Kind::LaunchTemplate, Scope::Vpc(_)))
+            {
                 continue;
             }
             match kind {
@@ -233,6 +241,8 @@ async fn look_closer(cloud: &dyn Cloud, observed: &mut Observed, cluster: &str, 
                 Kind::RouteTable => add(&mut observed.route_tables, cloud.route_tables(scope).await?, &all),
                 Kind::SecurityGroup => add(&mut observed.security_groups, cloud.security_groups(scope).await?, &all),
                 Kind::KeyPair => add(&mut observed.key_pairs, cloud.key_pairs(scope).await?, &all),
+                Kind::ScalingGroup => add(&mut observed.scaling_groups, cloud.scaling_groups(scope).await?, &all),
+                Kind::LaunchTemplate => add(&mut observed.launch_templates, cloud.launch_templates(scope).await?, &all),
                 Kind::Instance => add(&mut observed.instances, cloud.instances(scope).await?, &all),
             }
         }
@@ -251,6 +261,8 @@ enum Kind {
     SecurityGroup,
     KeyPair,
     Instance,
+    ScalingGroup,
+    LaunchTemplate,
 }
 
 fn kind(resource: &ResourceId) -> Option<Kind> {
@@ -264,9 +276,11 @@ fn kind(resource: &ResourceId) -> Option<Kind> {
         ResourceId::SecurityGroup(_) => Kind::SecurityGroup,
         ResourceId::KeyPair => Kind::KeyPair,
         ResourceId::Instance(_) => Kind::Instance,
+        ResourceId::ScalingGroup(_) => Kind::ScalingGroup,
+        ResourceId::LaunchTemplate(_) => Kind::LaunchTemplate,
         // These are read by name, whatever their tags say.
         ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::Leftover(..) => return None,
-        ResourceId::LoadBalancer | ResourceId::TargetGroup => return None,
+        ResourceId::LoadBalancer | ResourceId::TargetGroup | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => return None,
         ResourceId::DefaultSecurityGroup | ResourceId::Records | ResourceId::ZoneAssociation => return None,
     })
 }

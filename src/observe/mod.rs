@@ -3,5 +3,7 @@
 pub mod account;
 pub(crate) mod delegation;
 pub(crate) mod hosts;
+mod pod_roles;
+pub(crate) mod scaling;
 pub(crate) mod unreachable;
 pub(crate) mod updates;

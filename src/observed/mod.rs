@@ -11,10 +11,12 @@ mod around;
 mod balancer;
 mod leftovers;
 mod roles;
+mod scaling;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};
 pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
 pub use leftovers::{Balancer, Claimed, is_made_in};
-pub use roles::{IamRole, InstanceProfile};
+pub use roles::{IamRole, InstanceProfile, OidcProvider};
+pub use scaling::{Activity, LaunchTemplate, Member, ScalingGroup, failed_launch};
 
 pub type Tags = BTreeMap<String, String>;
 
@@ -50,11 +52,17 @@ pub struct Observed {
     pub roles: Vec<IamRole>,
     #[serde(default)]
     pub profiles: Vec<InstanceProfile>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub providers: Vec<OidcProvider>,
     /// At most one of each: they are read by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub load_balancers: Vec<LoadBalancer>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub target_groups: Vec<TargetGroup>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scaling_groups: Vec<ScalingGroup>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub launch_templates: Vec<LaunchTemplate>,
     /// Empty where the VPC is the cluster's own. Not stored: it is not the cluster's.
     #[serde(skip)]
     pub borrowed: Borrowed,

@@ -1,4 +1,4 @@
-//! IAM roles and instance profiles.
+//! IAM roles, instance profiles and OIDC providers.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -28,4 +28,14 @@ pub struct InstanceProfile {
     /// The name of the role in it.
     pub role: Option<String>,
     pub tags: Tags,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OidcProvider {
+    /// Its ARN.
+    pub id: String,
+    pub tags: Tags,
+    /// The issuer's documents as anybody can read them.
+    pub discovery: Option<String>,
+    pub has_keys: bool,
 }

@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 
+use crate::apply::with_scaled;
 use crate::bootstrap::ssh::Target;
+use crate::observe::scaling;
 use crate::operation::etcd::LiveCluster;
 use crate::operation::machine::find;
+use crate::recipe::Fleet;
 use crate::recipe::steps::body;
 use crate::run::{Env, OperationError};
 
@@ -36,7 +39,11 @@ pub struct Routes {
 
 pub async fn routes(env: &Env, name: Option<&str>, wanted: Wanted<'_>) -> Result<Routes, OperationError> {
     let live = LiveCluster::open(env, &env.name(name).await?).await?;
-    let (fleet, state) = (&live.fleet, &live.state);
+    let (mut fleet, state) = (Fleet::clone(&live.fleet), &live.state);
+    if state.model.scales() && matches!(wanted, Wanted::Named(typed) if find(state, typed).is_err()) {
+        with_scaled(&mut fleet, &scaling::instances(env.cloud_of(state).await?.as_ref(), state).await?);
+    }
+    let fleet = &Arc::new(fleet);
     let (slots, is_group) = match wanted {
         Wanted::Api => (fleet.ready_control_planes.clone(), true),
         Wanted::Named(typed) => match find(state, typed) {
@@ -44,6 +51,7 @@ pub async fn routes(env: &Env, name: Option<&str>, wanted: Wanted<'_>) -> Result
                 fleet.machines.values().filter(|machine| machine.group == typed).map(|machine| machine.slot.clone()).collect(),
                 true,
             ),
+            Err(_) if fleet.machines.contains_key(typed) => (vec![typed.to_owned()], false),
             found => (vec![found?.0.clone()], false),
         },
     };

@@ -1,5 +1,6 @@
 //! Delete: from the recorded state, or from tags alone, with a proof at the end.
 
+mod besides;
 mod hosts;
 mod scripts;
 
@@ -10,17 +11,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::resume::{adopt, look_up};
 use crate::apply::{self, Event, Failure, MemoryRecord, Outcome, Record, Sink};
-use crate::cloud::optional::if_allowed;
-use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, Scope, around};
+use crate::cloud::{Calls, Cloud, ErrorClass, Scope};
 use crate::cluster::Platform;
-use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
 use crate::desired::dns::owner_uid;
 use crate::desired::{ResourceId, tags};
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::{observe, observe_settled};
 use crate::observed::{Account, Observed, meant};
 use crate::plan::found::objects;
-use crate::plan::{Blocker, Plan, Verb, blockers, delete, foreign_rules, going, leftovers};
+use crate::plan::{Blocker, Plan, Verb, delete};
 use crate::recorded::State;
 use crate::run::lock::unless_stopped;
 use crate::run::locked::LockedRun;
@@ -212,7 +211,7 @@ async fn plan_on_ec2(
         observe(cloud, &scope, &opened.zone, &state.cluster, Some(state)).await?
     };
     let mut plan = delete(&state.cluster, &state.uid, &state.region, state, &observed);
-    let leftovers = Box::pin(besides(cloud, &mut plan, state, &observed, also)).await?;
+    let leftovers = Box::pin(besides::besides(cloud, &mut plan, state, &observed, also)).await?;
     if opened.only_history {
         plan.warnings.push("nothing of it is left in the account; only its entries in the state store are deleted".into());
     }
@@ -229,52 +228,6 @@ async fn plan_on_ec2(
         leftovers,
     };
     Ok((prepared, observed))
-}
-
-/// Adds what kubewright has not made to a plan: what Kubernetes made, and what of others is in the way. Gives the proofs of the first.
-async fn besides(
-    cloud: &dyn Cloud,
-    plan: &mut Plan,
-    state: &State,
-    observed: &Observed,
-    also: Also,
-) -> Result<BTreeSet<String>, CloudError> {
-    let (own_vpc, own) = going(&state.uid, state, observed);
-    let has = |feature: bool, addon: &str| feature || state.addons.contains_key(addon);
-    let has_controller = has(state.model.features.cloud_controller, CLOUD_CONTROLLER);
-    let is_unknown = state.model.is_unknown();
-    let of_groups = observed.security_groups.iter().find(|group| own.contains(&group.id)).map(|group| &group.vpc);
-    let shared = of_groups.or(observed.borrowed.vpc().map(|vpc| &vpc.id));
-    let mut proven = BTreeSet::new();
-    if let Some(vpc) = own_vpc.as_ref().or(shared) {
-        let (mut around, unknown) = around(cloud, vpc, &state.cluster).await?;
-        // People run controllers of their own, with policies that may not know of balancers: these are in the way then.
-        let may_have =
-            is_unknown || !state.leftovers.is_empty() || around.interfaces.iter().any(|one| one.description.starts_with("ELB "));
-        if let Some(balancers) = asked(has_controller, may_have, cloud.balancers(vpc, &state.cluster)).await? {
-            let site = leftovers::Premises { state, vpc, is_own: own_vpc.is_some(), own: &own, balancers: &balancers };
-            proven = leftovers::balancers(plan, &site, &mut around);
-        }
-        if own_vpc.is_some() {
-            plan.blockers = blockers(state, &own, &around, vpc);
-            plan.warnings.extend(unknown);
-        } else {
-            plan.blockers = foreign_rules(&own, &around);
-        }
-    }
-    let claimed =
-        asked(also.volumes || has(state.model.features.volumes, VOLUMES), is_unknown, cloud.claimed(&state.uid)).await?;
-    leftovers::volumes(plan, &claimed.unwrap_or_default(), also.volumes);
-    Ok(proven)
-}
-
-/// A listing that has to be made, or is made where the credentials allow it, or is not made.
-async fn asked<T>(must: bool, may: bool, listing: impl Future<Output = Result<T, CloudError>>) -> Result<Option<T>, CloudError> {
-    match (must, may) {
-        (true, _) => listing.await.map(Some),
-        (false, true) => if_allowed(listing.await),
-        (false, false) => Ok(None),
-    }
 }
 
 /// Deletes everything that carries the cluster's uid, looks again, and only when nothing is left forgets the cluster.
@@ -321,7 +274,7 @@ async fn locked(
     let ran = Box::pin(scripts::run(&run, &opened.store, &world, scripts::take(&mut prepared.plan), &observed)).await;
     let mut outcome = Outcome::default();
     let features = &before.model.features;
-    if features.cloud_controller || features.volumes || !prepared.leftovers.is_empty() {
+    if features.cloud_controller || features.volumes || before.model.scales() || !prepared.leftovers.is_empty() {
         // Controllers go on making things until the machines have ended; only then does a look show all.
         let proven = prepared.leftovers.clone();
         world
@@ -329,7 +282,9 @@ async fn locked(
             .update(Box::new(move |state| state.leftovers = proven))
             .await
             .map_err(|error| OperationError::Unsettled(Failure::Record(error)))?;
-        prepared.plan.actions.retain(|action| matches!(action.resource, ResourceId::Records | ResourceId::Instance(_)));
+        let is_first =
+            |of: &ResourceId| matches!(of, ResourceId::Records | ResourceId::Instance(_) | ResourceId::ScalingGroup(_));
+        prepared.plan.actions.retain(|action| is_first(&action.resource));
         outcome = run.watched(apply::run(&prepared.plan, Arc::clone(&world), None, &observed)).await;
         if outcome.is_complete() && !outcome.stopped {
             // With the record as it was, so that copies of the machines are still known not to be the cluster's.
@@ -353,15 +308,18 @@ async fn locked(
         matches!(
             resource,
             ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::LoadBalancer | ResourceId::TargetGroup
-        )
+        ) || matches!(resource, ResourceId::PodRole(_) | ResourceId::OidcProvider(_))
     });
+    // Auto Scaling groups are listed only for a cluster that may have some.
+    let groups = before.applied_model.iter().flat_map(|applied| &applied.groups).filter(|group| group.scaling().is_some());
+    named.model.groups.extend(groups.cloned());
     named.hosts = world.record.state().hosts.clone();
     let again = observe(opened.cloud.as_ref(), &Scope::Uid(opened.state.uid.clone()), &opened.zone, name, Some(&named)).await?;
     // With the record as it was: by it, copies of what is gone now are known not to be the cluster's.
     let mut left = delete(name, &opened.state.uid, &opened.state.region, &before, &again);
     if outcome.done.iter().any(|done| matches!(done.action.resource, ResourceId::Leftover(..))) {
         named.leftovers = prepared.leftovers;
-        Box::pin(besides(opened.cloud.as_ref(), &mut left, &named, &again, also)).await?;
+        Box::pin(besides::besides(opened.cloud.as_ref(), &mut left, &named, &again, also)).await?;
     }
     let remaining: Vec<String> = left
         .actions

@@ -3,6 +3,7 @@
 //! `planning`, `request`, `saved`, `changed` and `login` are the parts of `update` that `rolling-update` and `upgrade` share.
 
 mod access;
+mod bake;
 mod bundle;
 mod certs;
 mod changed;
@@ -11,6 +12,7 @@ pub mod discover;
 mod dump;
 mod etcd;
 mod history;
+mod launch;
 mod login;
 mod machine;
 mod planning;
@@ -27,6 +29,7 @@ mod update;
 mod validate;
 
 pub use access::{Route, Routes, Wanted, log_command, routes};
+pub use bake::{Baked, apply_bake, prepare_bake};
 pub use bundle::{BundleRequest, create_bundle};
 pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, certs_status, renew_certs};
 pub use delete::{Also, DeletePrepared, DeleteReport, apply_delete, prepare_delete};
@@ -36,17 +39,18 @@ pub use etcd::{
     etcd_snapshots, etcd_status, prepare_restore,
 };
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
+pub use launch::node_class;
 pub use planning::{Prepared, available_updates};
 pub use power::{Switched, apply_power, prepare_power};
 pub use read::{
-    ADMIN_VALIDITY, Access, ClusterSummary, Credential, InstanceRow, Registered, clusters, credential, instances, kubeconfig,
-    registered,
+    ADMIN_VALIDITY, Access, ClusterSummary, Credential, InstanceRow, Registered, capacities, clusters, credential, instances,
+    kubeconfig, registered,
 };
 pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 pub use render::render_files;
 pub use request::UpdateRequest;
 pub use rolling::{ApiUse, ApiUses, Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};
-pub use rolling::{End, RollPrepared, RollReport, RollRequest, apply_roll, prepare_roll};
+pub use rolling::{End, RollPrepared, RollReport, RollRequest, ScaledRoll, apply_roll, prepare_roll};
 pub use rotate::{Rotation, apply_rotation, prepare_rotation};
 pub use saved::SavedPlan;
 pub use status::{GroupPhases, LockSummary, OpenIntent, Pending, Status, status};

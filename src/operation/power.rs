@@ -10,6 +10,7 @@ use crate::cloud::Scope;
 use crate::cluster::Platform;
 use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
+use crate::observe::scaling;
 use crate::observed::Observed;
 use crate::plan::{Plan, power};
 use crate::recorded::State;
@@ -24,13 +25,21 @@ pub struct Switched {
     pub cluster: String,
     pub running: bool,
     pub machines: Vec<String>,
+    /// Auto Scaling groups, whose machines are terminated and launched again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
 }
 
 /// The dry run.
 pub async fn prepare_power(env: &Env, name: &str, running: bool) -> Result<Switched, OperationError> {
     let opened = look(env, name, running).await?;
-    let instances = opened.cloud.instances(&Scope::Uid(opened.state.uid.clone())).await?;
-    Ok(switched(&power::plan(&opened.state, &instances, running), running))
+    Ok(switched(&power::plan(&opened.state, &observe(&opened).await?, running), running))
+}
+
+async fn observe(Opened { cloud, state, .. }: &Opened) -> Result<Observed, OperationError> {
+    let scope = Scope::Uid(state.uid.clone());
+    let (instances, scaling_groups) = futures::try_join!(cloud.instances(&scope), scaling::groups(cloud.as_ref(), state))?;
+    Ok(Observed { instances, scaling_groups, ..Observed::default() })
 }
 
 pub async fn apply_power(
@@ -66,9 +75,8 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, running: bool) -> Result
     let Some(held) = opened.held.take() else { return Err(run.env.unknown(&opened.cluster.name).await?) };
     let recorder = Arc::new(Recorder::new(opened.store.clone(), held));
     let (world, _) = run.settled(&mut opened, &recorder).await?;
-    let observed =
-        Observed { instances: opened.cloud.instances(&Scope::Uid(opened.state.uid.clone())).await?, ..Observed::default() };
-    let plan = power::plan(&recorder.state(), &observed.instances, running);
+    let observed = observe(&opened).await?;
+    let plan = power::plan(&recorder.state(), &observed, running);
     if !running {
         let now = run.env.clock.now();
         recorder.update(move |state: &mut State| state.stopped = state.stopped.or(Some(now))).await?;
@@ -86,5 +94,9 @@ fn switched(plan: &Plan, running: bool) -> Switched {
         ResourceId::Instance(slot) => Some(slot.clone()),
         _ => None,
     });
-    Switched { cluster: plan.cluster.clone(), running, machines: machines.collect() }
+    let groups = plan.actions.iter().filter_map(|action| match &action.resource {
+        ResourceId::ScalingGroup(name) => Some(name.clone()),
+        _ => None,
+    });
+    Switched { cluster: plan.cluster.clone(), running, machines: machines.collect(), groups: groups.collect() }
 }

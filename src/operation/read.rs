@@ -8,7 +8,7 @@ use crate::apply::{Addresses, NodeInputs, addresses, fleet_of};
 use crate::cluster::{API_PORT, Platform, Role};
 use crate::desired::dns::names as names_of;
 use crate::desired::{ResourceId, balancer, tags};
-use crate::observe::account;
+use crate::observe::{account, scaling};
 use crate::pki::{self, Holder, Pki};
 use crate::recorded::{NodePhase, State};
 use crate::run::keys::stored_pki;
@@ -63,7 +63,7 @@ fn unreadable(name: String, state: &str, locked_by: Option<String>) -> ClusterSu
 }
 
 fn summary(state: &State, locked_by: Option<String>) -> ClusterSummary {
-    let count = |role| state.model.groups_of(role).map(|group| group.count).sum();
+    let count = |role| state.model.groups_of(role).map(|group| group.least()).sum();
     let interrupted = state.last_run.as_ref().is_some_and(|run| !run.finished);
     ClusterSummary {
         name: state.cluster.clone(),
@@ -108,14 +108,20 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
     let (_, held) = env.held(&name).await?;
     let state = held.state;
     let cloud = env.cloud_of(&state).await?;
-    let mut rows: Vec<InstanceRow> = account::machines(cloud.as_ref(), &state)
-        .await?
+    let cloud = cloud.as_ref();
+    let (own, scaled, groups) =
+        futures::try_join!(account::machines(cloud, &state), scaling::instances(cloud, &state), scaling::groups(cloud, &state))?;
+    let members = groups.iter().flat_map(|group| &group.members);
+    let phases: std::collections::BTreeMap<&str, &str> = members.map(|member| (member.id.as_str(), member.phase())).collect();
+    let mut rows: Vec<InstanceRow> = own
         .into_iter()
+        .chain(scaled)
         .filter(crate::observed::Instance::is_live)
         .map(|instance| {
             let resource = instance.tags.get(tags::RESOURCE).and_then(|text| text.parse().ok());
             let slot = match resource {
                 Some(ResourceId::Instance(slot)) => slot,
+                _ if instance.tags.contains_key(tags::SCALED_IN) => instance.id.clone(),
                 _ => "?".into(),
             };
             let tag = |key: &str| instance.tags.get(key).cloned().unwrap_or_default();
@@ -124,7 +130,8 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
                 group: tag(tags::GROUP),
                 role: tag("kubewright.io/role"),
                 node: match (tag("kubewright.io/role").as_str(), node.map(|node| node.phase)) {
-                    ("bastion", _) | (_, None) => "",
+                    ("bastion", _) => "",
+                    (_, None) => phases.get(instance.id.as_str()).copied().unwrap_or_default(),
                     (_, Some(NodePhase::Created)) => "created",
                     (_, Some(NodePhase::Prepared)) => "prepared",
                     (_, Some(NodePhase::Serving)) => "serving",
@@ -150,6 +157,15 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
         .collect();
     rows.sort_by(|a, b| (&a.role, &a.slot, &a.id).cmp(&(&b.role, &b.slot, &b.id)));
     Ok(rows)
+}
+
+/// By instance group, how many machines its Auto Scaling group has and wants. The account is asked only if there is one.
+pub async fn capacities(env: &Env, state: &crate::recorded::State) -> Result<Vec<(String, usize, u32)>, OperationError> {
+    if !state.model.scales() {
+        return Ok(vec![]);
+    }
+    let groups = scaling::groups(env.cloud_of(state).await?.as_ref(), state).await?;
+    Ok(groups.iter().map(|group| (group.instance_group().to_owned(), group.serving() as usize, group.desired)).collect())
 }
 
 /// The spec of a cluster, byte for byte.

@@ -206,10 +206,17 @@ async fn settled(env: &Env, cloud: &dyn Cloud, cluster: &Cluster) -> Result<Obse
     let scope = Scope::Name(cluster.name.clone());
     let zone = &cluster.api.dns_zone;
     let mut last = observe(cloud, &scope, zone, &cluster.name, None).await?;
+    // The machines of Auto Scaling groups come and go, and are not recorded.
+    let recordable = |observed: &Observed| {
+        let mut observed = observed.clone();
+        observed.instances.retain(|one| one.tags.contains_key(tags::CLUSTER_UID));
+        observed.scaling_groups.iter_mut().for_each(|group| (group.desired, group.members) = Default::default());
+        observed
+    };
     loop {
         env.clock.wait(env.settle).await;
         let again = observe(cloud, &scope, zone, &cluster.name, None).await?;
-        if again == last {
+        if recordable(&again) == recordable(&last) {
             return Ok(again);
         }
         last = again;
@@ -236,7 +243,7 @@ async fn pinned(
         let of_group = |instance: &&Instance| {
             instance.is_live()
                 && instance.tags.get(tags::GROUP) == Some(&group.name)
-                && instance.machine_type == launch.machine_type
+                && (instance.machine_type == launch.machine_type || launch.scaling.is_some())
         };
         if let Some(instance) = instances.iter().find(of_group) {
             used.insert(images::key(launch), instance.image.clone());

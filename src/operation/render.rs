@@ -48,6 +48,7 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
                 host: host.cloned(),
                 is_customized: false,
                 virtual_ip: None,
+                federation: None,
                 peers: state.map_or(unknown, |state| state.peers(cluster, machine.role)),
                 node: record
                     .map(|record| node_name(&record.id))

@@ -28,6 +28,8 @@ pub struct UpdateRequest {
     pub new_network: bool,
     /// Apply every add-on, changed or not.
     pub all_addons: bool,
+    /// The desired capacity that the Auto Scaling group of this instance group is to get.
+    pub capacity: Option<(String, u32)>,
     /// The hosts that have etcd's data are gone for good.
     pub abandon: bool,
 }

@@ -9,7 +9,8 @@ use serde::{Serialize, Serializer};
 use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::cluster::Role;
 use crate::desired::Slot;
-use crate::observed::Observed;
+use crate::observe::scaling::failed_launches;
+use crate::observed::{Observed, ScalingGroup};
 use crate::operation::etcd::newest;
 use crate::operation::validate::CertificateEnd;
 use crate::operation::validate::certificates::ends;
@@ -106,6 +107,9 @@ pub struct GroupPhases {
     pub want: u32,
     /// `created`, `prepared`, `joined`, `drained`, with how many; what is not made yet is in none.
     pub phases: BTreeMap<&'static str, usize>,
+    /// Of an Auto Scaling group that lacks machines: why its last launch failed, in AWS's words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_launch: Option<String>,
 }
 
 /// What a plan of the registered spec would do now.
@@ -134,6 +138,10 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         Err(error) => (None, Some(error)),
     };
     let mut status = of_state(&held.state, store.location(), lock, prepared.as_ref().map(pending));
+    if let Some(groups) = prepared.as_ref().map(|seen| &seen.observed.scaling_groups).filter(|groups| !groups.is_empty()) {
+        let failed = failed_launches(env.cloud_of(&held.state).await?.as_ref(), groups).await?;
+        status.machines.iter_mut().for_each(|phases| phases.add_scaled(groups, &failed));
+    }
     // Not everybody may read them.
     let keys = stored_pki(&store).await.map_err(|error| error.to_string().replace('\n', "; "));
     let (snapshots, certificates) =
@@ -243,12 +251,20 @@ fn machines(state: &State) -> Vec<GroupPhases> {
             phases: of_group(&group.name),
             group: group.name.clone(),
             role: group.role.as_str().into(),
-            want: group.count,
+            want: group.least(),
+            failed_launch: None,
         })
         .collect()
 }
 
 impl GroupPhases {
+    fn add_scaled(&mut self, groups: &[ScalingGroup], failed: &[(String, String)]) {
+        let Some(seen) = groups.iter().find(|seen| seen.instance_group() == self.group) else { return };
+        seen.members.iter().for_each(|member| *self.phases.entry(member.phase()).or_default() += 1);
+        self.want = seen.desired;
+        self.failed_launch = failed.iter().find(|(group, _)| *group == self.group).map(|(_, why)| why.clone());
+    }
+
     /// The phase in which a machine of this group is as it should be.
     pub fn last(&self) -> &'static str {
         if self.role == Role::Bastion.as_str() { "prepared" } else { "joined" }

@@ -154,6 +154,7 @@ async fn register(
     let total = u32::try_from(prepared.plan.actions.len()).unwrap_or(u32::MAX);
     let begun = run.env.begin(total);
     let (model, pinned) = (prepared.cluster.clone(), prepared.plan.images.clone());
+    let federation = prepared.plan.federation.clone();
     let surveyed = match model.platform {
         Platform::Ec2(_) => None,
         Platform::Hosts => Some(prepared.state.clone()),
@@ -168,7 +169,7 @@ async fn register(
                 (state.hosts, state.nodes, state.resources) = (surveyed.hosts, surveyed.nodes, surveyed.resources);
             }
             state.register(model);
-            state.images = pinned;
+            (state.images, state.federation) = (pinned, federation);
 
             state.last_run = Some(begun);
         })

@@ -48,6 +48,12 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// Images to be pinned when the plan is applied, as in [`crate::recorded::State::images`].
     pub images: BTreeMap<String, PinnedImage>,
+    /// To be recorded when the plan is applied, as in [`crate::recorded::State::federation`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub federation: Option<crate::cluster::Federation>,
+    /// By instance group, what an Auto Scaling group launches and into which subnets.
+    #[serde(skip)]
+    pub launches: BTreeMap<String, (crate::change::TemplateRequest, Vec<Ref>)>,
     /// Calls of an earlier run that had no answer.
     pub unanswered: u32,
 }
@@ -144,6 +150,13 @@ pub enum Call {
     },
     /// Poll until the new load balancer of the API is listed, and note its names for the alias.
     AwaitBalancer,
+    /// Poll until the Auto Scaling group of this name is so.
+    AwaitGroup {
+        name: String,
+        until: Capacity,
+    },
+    /// Record a machine of an Auto Scaling group in the action's slot. From then on it is surplus: whatever runs next drains and terminates it.
+    Adopt(String),
     /// Wait so many seconds.
     Pause(u32),
     /// Note that a resource without an AWS object of its own is there: the records of the cluster, by their hosted zone.
@@ -166,6 +179,17 @@ pub enum Until {
     NatAvailable,
     NatDeleted,
     InstanceStopped,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Capacity {
+    /// Its desired capacity is in service, but for so many machines.
+    Serving {
+        missing: u32,
+    },
+    Empty,
+    Gone,
 }
 
 /// How many resources a plan touches, each counted once.
@@ -253,16 +277,22 @@ impl Action {
     pub fn phase(&self) -> &'static str {
         match (&self.work, &self.resource) {
             (Work::Node { task: NodeTask::Prepare | NodeTask::Maintain | NodeTask::Fetch, .. }, _) => "prepare machines",
-            (Work::Node { task: NodeTask::Configure | NodeTask::Snapshot | NodeTask::Network, .. }, _) => "settings",
+            (
+                Work::Node {
+                    task: NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::Snapshot | NodeTask::Network, ..
+                },
+                _,
+            ) => "settings",
             (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control-plane node",
             (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control-plane node",
             (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize, .. }, _) => "settings",
             (Work::Node { task: NodeTask::Customize | NodeTask::VirtualIp, .. }, _) => "settings",
-            (Work::Node { task: NodeTask::JoinWorker, .. }, _) => "join nodes",
+            (Work::Node { task: NodeTask::JoinWorker | NodeTask::BootstrapData, .. }, _) => "join nodes",
             (Work::Node { task: NodeTask::Label, .. }, _) => "labels",
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",
             (Work::Node { .. }, _) => "drain nodes",
             (Work::Calls(_), ResourceId::Instance(_)) => "instances",
+            (Work::Calls(_), ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_)) => "join nodes",
             (Work::Calls(_), ResourceId::Records | ResourceId::TargetGroup) if self.verb == Verb::Update => "control-plane node",
             (Work::Calls(_), _) => "network and firewall",
         }
@@ -276,6 +306,7 @@ impl Action {
         calls.iter().filter_map(|call| match call {
             Call::Change(change) => Some(change),
             Call::Pause(_) | Call::AwaitInterfaces { .. } | Call::Wait(..) | Call::EmptyDefaultGroup(_) | Call::Record(_) => None,
+            Call::AwaitGroup { .. } | Call::Adopt(_) => None,
             Call::AwaitTarget { .. } | Call::AwaitBalancer | Call::Complete | Call::Retire | Call::Release => None,
         })
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::change::Change;
 use crate::cluster::serving::ASKS;
 use crate::cluster::{Cluster, Packages};
-use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES, digests, wanted};
+use crate::desired::addons::{AUTOSCALER, CLOUD_CONTROLLER, VOLUMES, digests, wanted};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::plan::action::{Action, Plan, Work};
@@ -32,6 +32,7 @@ pub fn follow(builder: &mut Builder<'_>) {
     }
     let is_before = |action: &&Action| {
         matches!(action.work, Work::Node { .. })
+            || matches!(action.resource, ResourceId::ScalingGroup(_))
             || action.changes().any(|change| matches!(change, Change::Iam { .. } | Change::AssociateProfile { .. }))
     };
     let after = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
@@ -77,9 +78,11 @@ fn refuse(builder: &mut Builder<'_>) {
 /// Whether a controller that calls AWS leaves, and none comes.
 pub(super) fn only_leave(builder: &Builder<'_>) -> bool {
     let (features, have) = (&builder.input.cluster.features, &builder.input.recorded.addons);
-    let moves = [(CLOUD_CONTROLLER, features.cloud_controller), (VOLUMES, features.volumes)]
-        .map(|(name, is)| (have.contains_key(name), is));
-    moves.contains(&(true, false)) && !moves.contains(&(false, true))
+    let moves =
+        [(CLOUD_CONTROLLER, features.cloud_controller), (VOLUMES, features.volumes), (AUTOSCALER, features.cluster_autoscaler)]
+            .map(|(name, is)| (have.contains_key(name), is));
+    let scaling_comes = builder.input.cluster.scales() && builder.input.recorded.bootstrap_data.is_none();
+    moves.contains(&(true, false)) && !moves.contains(&(false, true)) && !scaling_comes
 }
 
 /// The action that applies add-ons, if there is one.
@@ -123,4 +126,5 @@ pub(super) fn apply_all(builder: &mut Builder<'_>) {
         let after = plan.actions.iter().map(|action| action.id.clone()).collect();
         plan.actions.push(Action { details, ..task(NodeTask::AllAddons, plane, after) });
     }
+    plan.actions.extend(cluster.scales().then(|| task(NodeTask::BootstrapData, plane, vec![])));
 }

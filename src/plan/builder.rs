@@ -69,6 +69,8 @@ pub struct Builder<'a> {
     pub revoked: Vec<Action>,
     /// Changes of etcd's members and of the control planes: settings and joins wait for them.
     pub members: Vec<String>,
+    /// Waits for Auto Scaling groups: no worker is drained before them.
+    pub capacity: Vec<String>,
     /// What opens the way to the machines: work on them waits for it.
     pub way_in: Vec<String>,
     /// Groups whose files and scripts the plan already lists for a new machine.
@@ -101,6 +103,7 @@ impl<'a> Builder<'a> {
             revoked: vec![],
             members: vec![],
             way_in: vec![],
+            capacity: vec![],
             described: BTreeSet::new(),
             borrowed: BTreeMap::new(),
             their_groups: BTreeMap::new(),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change::{Change, Elb, Ref};
+use crate::change::{Asg, Change, Elb, Ref};
 use crate::cluster::Role;
 use crate::desired::dns::owner_value;
 use crate::desired::{Peer, ResourceId, Rule, tags};
@@ -12,7 +12,7 @@ use crate::observed::{Observed, RecordSet, SecurityGroup, interfaces_of, meant};
 use crate::plan::action::{Action, Call, Plan, Until, Verb, Work, delete_id};
 use crate::plan::found::Found;
 use crate::plan::zone::{Tie, tie};
-use crate::plan::{balancer, dns, roles};
+use crate::plan::{balancer, dns, roles, scaling};
 use crate::recorded::State;
 
 mod surplus;
@@ -41,10 +41,11 @@ impl Doomed {
     fn rank(&self) -> u8 {
         match self.resource {
             ResourceId::Records => 0,
-            ResourceId::Instance(_) | ResourceId::LoadBalancer => 1,
+            ResourceId::Instance(_) | ResourceId::LoadBalancer | ResourceId::ScalingGroup(_) => 1,
+            ResourceId::LaunchTemplate(_) => 2,
             ResourceId::NatGateway(_) | ResourceId::InstanceProfile(_) | ResourceId::TargetGroup | ResourceId::Leftover(..) => 2,
             ResourceId::NatAddress(_) | ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => 3,
-            ResourceId::KeyPair | ResourceId::IamRole(_) => 3,
+            ResourceId::KeyPair | ResourceId::IamRole(_) | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => 3,
             ResourceId::SecurityGroup(_) | ResourceId::DefaultSecurityGroup => 4,
             ResourceId::Subnet(..) | ResourceId::InternetGateway | ResourceId::ZoneAssociation => 5,
             ResourceId::Vpc => 6,
@@ -88,17 +89,21 @@ pub fn delete(cluster: &str, uid: &str, region: &str, recorded: &State, observed
 pub fn going(uid: &str, recorded: &State, observed: &Observed) -> (Option<String>, BTreeSet<String>) {
     let found = Found::new(observed, uid, recorded);
     let ending = leaving(observed, uid).into_iter().map(|doomed| doomed.id);
-    let ids = found.all().into_iter().map(|(_, id, ..)| id.to_owned()).chain(ending).collect();
+    let groups = observed.scaling_groups.iter().filter(|group| !found.strangers.contains(&group.name.as_str()));
+    let members = groups.flat_map(|group| &group.members).map(|member| member.id.clone());
+    let ids = found.all().into_iter().map(|(_, id, ..)| id.to_owned()).chain(ending).chain(members).collect();
     (found.id(&ResourceId::Vpc).map(str::to_owned), ids)
 }
 
-/// Machines and NAT gateways that are ending; both hold interfaces until they have ended.
+/// Machines, Auto Scaling groups and NAT gateways that are ending; all hold interfaces until they have ended.
 fn leaving(observed: &Observed, uid: &str) -> Vec<Doomed> {
     let instances = observed.instances.iter().filter(|instance| instance.state == InstanceState::ShuttingDown);
     let gateways = observed.nat_gateways.iter().filter(|gateway| gateway.state == "deleting");
     let all =
         instances.map(|instance| (&instance.id, &instance.tags)).chain(gateways.map(|gateway| (&gateway.id, &gateway.tags)));
-    all.filter(|(_, object_tags)| object_tags.get(tags::CLUSTER_UID).is_some_and(|of| of == uid))
+    let groups = observed.scaling_groups.iter().filter(|group| group.is_deleting).map(|group| (&group.name, &group.tags));
+    all.chain(groups)
+        .filter(|(_, object_tags)| object_tags.get(tags::CLUSTER_UID).is_some_and(|of| of == uid))
         .filter_map(|(id, object_tags)| {
             let resource = object_tags.get(tags::RESOURCE)?.parse().ok()?;
             Some(Doomed { resource, id: id.clone(), twin: false, leaving: true })
@@ -218,6 +223,8 @@ fn calls(doomed: &Doomed, found: &Found<'_>) -> Vec<Call> {
         ResourceId::NatGateway(_) => {
             vec![Call::Change(Change::DeleteNatGateway { gateway: this() }), Call::Wait(Until::NatDeleted, this())]
         }
+        ResourceId::ScalingGroup(_) => scaling::leaving::deletion(&doomed.id).into_iter().skip(doomed.leaving.into()).collect(),
+        ResourceId::LaunchTemplate(name) => vec![scaling::call(name, Asg::DeleteTemplate(this()))],
         ResourceId::NatAddress(_) => vec![Call::Change(Change::ReleaseAddress { allocation: this() })],
         ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => {
             let tables = found.route_tables.get(&doomed.resource).into_iter().flatten();
@@ -255,7 +262,10 @@ fn calls(doomed: &Doomed, found: &Found<'_>) -> Vec<Call> {
             let change = vpc.map(|vpc| Change::DisassociateZone { zone: doomed.id.clone(), vpc });
             change.map(Call::Change).into_iter().collect()
         }
-        ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => roles::deletion(&doomed.resource, found),
+        ResourceId::OidcProvider(issuer) => super::pod_roles::deletion(issuer, &doomed.id),
+        ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::PodRole(_) => {
+            roles::deletion(&doomed.resource, found)
+        }
         ResourceId::LoadBalancer => {
             let vpc = found.security_groups.values().flatten().next().map(|group| group.vpc.clone());
             let gone = vpc.map(|vpc| Call::AwaitInterfaces { vpc, description: interfaces_of(&doomed.id) });

@@ -60,7 +60,7 @@ pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Depar
     let mut drains = BTreeMap::<&str, Vec<String>>::new();
     let mut departed = Departed::new();
     for (worker, join) in leaving.iter().zip(within) {
-        let mut drain = worker.drain(builder, builder.members.clone());
+        let mut drain = worker.drain(builder, [builder.members.as_slice(), &builder.capacity].concat());
         if let Some(join) = join.or_else(|| waits(worker).then(|| others.next()).flatten()) {
             // As many at once as a rolling update of the group would drain.
             let earlier = drains.entry(&worker.slot.group).or_default();

@@ -266,11 +266,15 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
         profiles,
         load_balancers,
         target_groups,
+        scaling_groups,
+        launch_templates,
+        providers,
         borrowed: _,
         hosts: _,
     } = observed;
     let mut all = BTreeMap::new();
     each(&mut all, "VPC", vpcs);
+    each(&mut all, "OIDC provider", providers);
     each(&mut all, "subnet", subnets);
     each(&mut all, "internet gateway", internet_gateways);
     each(&mut all, "NAT gateway", nat_gateways);
@@ -285,6 +289,8 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
     each(&mut all, "instance profile", profiles);
     each(&mut all, "load balancer", load_balancers);
     each(&mut all, "target group", target_groups);
+    each(&mut all, "Auto Scaling group", scaling_groups);
+    each(&mut all, "launch template", launch_templates);
     all.extend(hosted_zones.iter().map(|zone| (format!("hosted zone {}", zone.id), short(zone))));
     let names = owned_names(cluster);
     let ours = |record: &&RecordSet| names.contains(&record.name);

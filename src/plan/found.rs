@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::desired::{ResourceId, tags};
 use crate::observed::{
-    Address, IamRole, Instance, InstanceProfile, InternetGateway, KeyPair, LoadBalancer, NatGateway, Observed, RouteTable,
-    SecurityGroup, Subnet, Tags, TargetGroup, Vpc,
+    Address, IamRole, Instance, InstanceProfile, InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, NatGateway, Observed,
+    OidcProvider, RouteTable, ScalingGroup, SecurityGroup, Subnet, Tags, TargetGroup, Vpc,
 };
 use crate::recorded::State;
 
@@ -28,7 +28,19 @@ macro_rules! tagged {
     )*};
 }
 tagged!(Vpc => id, Subnet => id, InternetGateway => id, Address => allocation, RouteTable => id, SecurityGroup => id, KeyPair => id);
-tagged!(IamRole => id, InstanceProfile => id, LoadBalancer => id, TargetGroup => id);
+tagged!(IamRole => id, InstanceProfile => id, LoadBalancer => id, TargetGroup => id, LaunchTemplate => id, OidcProvider => id);
+
+impl Tagged for ScalingGroup {
+    fn id(&self) -> &str {
+        &self.name
+    }
+    fn tags(&self) -> &Tags {
+        &self.tags
+    }
+    fn live(&self) -> bool {
+        !self.is_deleting
+    }
+}
 
 impl Tagged for NatGateway {
     fn id(&self) -> &str {
@@ -75,6 +87,9 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         profiles,
         load_balancers,
         target_groups,
+        scaling_groups,
+        providers,
+        launch_templates,
         borrowed: _,
         hosts: _,
     } = observed;
@@ -89,8 +104,11 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         .chain(each(instances))
         .chain(each(roles))
         .chain(each(profiles))
+        .chain(each(providers))
         .chain(each(load_balancers))
         .chain(each(target_groups))
+        .chain(each(scaling_groups))
+        .chain(each(launch_templates))
         .collect()
 }
 
@@ -157,8 +175,11 @@ pub struct Found<'a> {
     pub instances: BTreeMap<ResourceId, Vec<&'a Instance>>,
     pub roles: BTreeMap<ResourceId, Vec<&'a IamRole>>,
     pub profiles: BTreeMap<ResourceId, Vec<&'a InstanceProfile>>,
+    pub providers: BTreeMap<ResourceId, Vec<&'a OidcProvider>>,
     pub load_balancers: BTreeMap<ResourceId, Vec<&'a LoadBalancer>>,
     pub target_groups: BTreeMap<ResourceId, Vec<&'a TargetGroup>>,
+    pub scaling_groups: BTreeMap<ResourceId, Vec<&'a ScalingGroup>>,
+    pub launch_templates: BTreeMap<ResourceId, Vec<&'a LaunchTemplate>>,
     /// Ids of objects that have the cluster's tags and are not the cluster's.
     pub strangers: Vec<&'a str>,
 }
@@ -179,8 +200,11 @@ impl<'a> Found<'a> {
             instances: known.sort(&observed.instances, &mut strangers),
             roles: known.sort(&observed.roles, &mut strangers),
             profiles: known.sort(&observed.profiles, &mut strangers),
+            providers: known.sort(&observed.providers, &mut strangers),
             load_balancers: known.sort(&observed.load_balancers, &mut strangers),
             target_groups: known.sort(&observed.target_groups, &mut strangers),
+            scaling_groups: known.sort(&observed.scaling_groups, &mut strangers),
+            launch_templates: known.sort(&observed.launch_templates, &mut strangers),
             strangers,
         }
     }
@@ -206,6 +230,9 @@ impl<'a> Found<'a> {
             profiles,
             load_balancers,
             target_groups,
+            scaling_groups,
+            providers,
+            launch_templates,
             strangers: _,
         } = self;
         [
@@ -220,10 +247,18 @@ impl<'a> Found<'a> {
             rows(instances),
             rows(roles),
             rows(profiles),
+            rows(providers),
             rows(load_balancers),
             rows(target_groups),
+            rows(scaling_groups),
+            rows(launch_templates),
         ]
         .concat()
+    }
+
+    /// The Auto Scaling group of an instance group.
+    pub fn scaling_group(&self, group: &str) -> Option<&'a ScalingGroup> {
+        self.scaling_groups.get(&ResourceId::ScalingGroup(group.to_owned()))?.first().copied()
     }
 
     /// AWS id of a resource that exists.
@@ -241,10 +276,13 @@ impl<'a> Found<'a> {
             ResourceId::SecurityGroup(_) => first(&self.security_groups, resource),
             ResourceId::KeyPair => first(&self.key_pairs, resource),
             ResourceId::Instance(_) => first(&self.instances, resource),
-            ResourceId::IamRole(_) => first(&self.roles, resource),
+            ResourceId::IamRole(_) | ResourceId::PodRole(_) => first(&self.roles, resource),
+            ResourceId::OidcProvider(_) => first(&self.providers, resource),
             ResourceId::InstanceProfile(_) => first(&self.profiles, resource),
             ResourceId::LoadBalancer => first(&self.load_balancers, resource),
             ResourceId::TargetGroup => first(&self.target_groups, resource),
+            ResourceId::ScalingGroup(_) => first(&self.scaling_groups, resource),
+            ResourceId::LaunchTemplate(_) => first(&self.launch_templates, resource),
             ResourceId::Leftover(..) | ResourceId::DefaultSecurityGroup | ResourceId::Records | ResourceId::ZoneAssociation => {
                 None
             }

@@ -33,8 +33,8 @@ pub struct CatalogueQuery {
 pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQuery> {
     let known_zone = |zone: &String| recorded.resources.contains_key(&ResourceId::Subnet(Audience::Machines, zone.clone()));
     let zones_are_new = !cluster.zones().iter().all(known_zone);
-    let launches = cluster.launches().map(|(_, launch)| launch);
-    let unknown: Vec<&Launch> = launches.filter(|launch| zones_are_new || !recorded.images.contains_key(&key(launch))).collect();
+    let launches = cluster.launches_by_type().map(|(_, launch)| launch);
+    let unknown: Vec<Launch> = launches.filter(|launch| zones_are_new || !recorded.images.contains_key(&key(launch))).collect();
     if unknown.is_empty() {
         return None;
     }
@@ -63,8 +63,8 @@ pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQ
 pub fn resolve(builder: &mut Builder<'_>) {
     builder.plan.images = builder.input.recorded.images.clone();
     let Some(catalogue) = builder.input.catalogue else {
-        for (group, launch) in builder.input.cluster.launches() {
-            if !builder.plan.images.contains_key(&key(launch)) {
+        for (group, launch) in builder.input.cluster.launches_by_type() {
+            if !builder.plan.images.contains_key(&key(&launch)) {
                 builder
                     .error(format!("the image of instance group {} is not known", group.name), "run `kubewright update` again");
             }
@@ -77,7 +77,7 @@ pub fn resolve(builder: &mut Builder<'_>) {
             builder.error(format!("zone {zone} is not available to this account"), format!("use one of {available}"));
         }
     }
-    for (group, launch) in builder.input.cluster.launches() {
+    for (group, ref launch) in builder.input.cluster.launches_by_type() {
         let Some(machine_type) = catalogue.machine_types.iter().find(|known| known.name == launch.machine_type) else {
             if !builder.plan.images.contains_key(&key(launch)) {
                 builder.error(

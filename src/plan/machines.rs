@@ -221,7 +221,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Stri
         image: image.id.clone(),
         machine_type: launch.machine_type.clone(),
         subnet: builder.their_subnet(machine).map_or_else(|| builder.id_of(&machine.subnet), |id| Ref::Known(id.clone())),
-        security_groups: security_groups(builder, machine),
+        security_groups: security_groups(builder, &machine.group, machine.role),
         public_address: machine.public_address,
         key_name: key_name(&cluster.name, builder.input.uid),
         user_data: builder.input.user_data.get(&group.name).cloned().unwrap_or_default(),
@@ -248,13 +248,13 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Stri
     builder.push(action);
 }
 
-fn security_groups(builder: &Builder<'_>, machine: &Machine) -> Vec<Ref> {
-    let theirs = builder.their_groups.get(machine.group.as_str()).into_iter().flatten().cloned().map(Ref::Known);
-    [builder.id_of(&ResourceId::SecurityGroup(machine.role))].into_iter().chain(theirs).collect()
+pub(super) fn security_groups(builder: &Builder<'_>, group: &str, role: Role) -> Vec<Ref> {
+    let theirs = builder.their_groups.get(group).into_iter().flatten().cloned().map(Ref::Known);
+    [builder.id_of(&ResourceId::SecurityGroup(role))].into_iter().chain(theirs).collect()
 }
 
 /// What a new machine of this subnet and role waits for.
-fn before(builder: &Builder<'_>, subnet: &ResourceId, role: Role) -> Vec<String> {
+pub(super) fn before(builder: &Builder<'_>, subnet: &ResourceId, role: Role) -> Vec<String> {
     let routes = builder.desired.network.route_tables.iter().filter(|table| table.subnets.contains(subnet));
     let mut before: Vec<String> =
         routes.flat_map(|table| [create_id(&table.id), await_id(&table.default_route), format!("routes {}", table.id)]).collect();
@@ -330,7 +330,7 @@ fn mend(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
         builder.add(action);
     }
     // There is no call for it in a plan: who may reach a machine is decided when it is made.
-    let wanted = security_groups(builder, machine);
+    let wanted = security_groups(builder, &machine.group, machine.role);
     let Some(wanted) = wanted.iter().map(Ref::known).collect::<Option<BTreeSet<&str>>>() else { return };
     let by_spec =
         |tag: &String| machine.made_from.iter().flat_map(|wanted| wanted.differences(tag)).any(|(key, ..)| key == "groups");

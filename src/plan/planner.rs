@@ -10,8 +10,8 @@ use crate::plan::dead::Lost;
 use crate::plan::found::Found;
 use crate::plan::{
     addons, balancer, balancer_subnets, customization, dead, deletion, departures, dns, existing, failed_launches, firewall,
-    hosts, images, immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, settings,
-    versions, zone,
+    hosts, images, immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, scaling,
+    settings, versions, zone,
 };
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
@@ -69,6 +69,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     nodes::upkeep(builder);
     peers::registries(builder);
     pod_network::follow_values(builder);
+    scaling::follow(builder);
     addons::follow(builder);
     publishing
 }
@@ -82,6 +83,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     }
     existing::security_groups(builder);
     roles::grant(builder);
+    super::pod_roles::follow(builder);
     firewall::groups(builder);
     firewall::rules(builder);
     balancer::follow(builder);
@@ -102,6 +104,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     balancer::alias(builder);
     balancer_subnets::narrow(builder);
     dns::refresh(builder, publishing);
+    scaling::leaving::remove(builder);
     deletion::surplus(builder);
     retag::existing(builder);
     builder.strangers();

@@ -1,12 +1,14 @@
 //! `stop` and `start`: all instances of a cluster, without any change to the cluster itself.
 
-use crate::change::{Change, Ref};
+use crate::change::{Asg, Change, Ref};
 use crate::cluster::Role;
+use crate::desired::scaling::LAUNCH;
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
-use crate::observed::{Instance, InstanceState};
+use crate::observed::{InstanceState, Observed};
 use crate::plan::action::{Action, Call, Plan, Until};
 use crate::plan::builder::update;
+use crate::plan::scaling;
 use crate::recorded::State;
 
 /// Why no other plan is made for a stopped cluster: its machines would count as dead.
@@ -16,7 +18,10 @@ pub fn refusal(state: &State) -> Option<Diagnostic> {
 }
 
 /// Control-plane nodes stop first, so that nothing evicts the pods of workers that are gone. All start at once.
-pub fn plan(state: &State, instances: &[Instance], running: bool) -> Plan {
+///
+/// Spot Instances cannot be stopped, and a group replaces a stopped machine. So Auto Scaling groups launch no more, and their machines
+/// are terminated. The desired capacity stays, and comes back with the start.
+pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed, running: bool) -> Plan {
     let mut actions: Vec<(bool, Action)> = vec![];
     for (resource, record) in &state.resources {
         let ResourceId::Instance(slot) = resource else { continue };
@@ -38,5 +43,15 @@ pub fn plan(state: &State, instances: &[Instance], running: bool) -> Plan {
     let mut actions: Vec<Action> = first.into_iter().map(|(_, action)| action).collect();
     let after: Vec<String> = actions.iter().map(|action| action.id.clone()).collect();
     actions.extend(others.into_iter().map(|(_, action)| Action { after: after.clone(), ..action }));
+    let switched: Vec<String> = actions.iter().map(|action| action.id.clone()).collect();
+    for group in scaling_groups {
+        let edit = if running { Asg::Resume(LAUNCH.into()) } else { Asg::Suspend(LAUNCH.into()) };
+        let ending = group.members.iter().filter(|member| !running && (member.serves() || member.is_pending()));
+        let ends = ending.map(|member| Call::Change(Change::TerminateInstance { instance: Ref::Known(member.id.clone()) }));
+        let calls = [scaling::call(&group.name, edit)].into_iter().chain(ends).collect();
+        let resource = ResourceId::ScalingGroup(group.instance_group().to_owned());
+        let action = update(if running { "start" } else { "stop" }, resource, calls, group.name.clone());
+        actions.push(Action { after: if running { switched.clone() } else { after.clone() }, ..action });
+    }
     Plan { cluster: state.cluster.clone(), uid: state.uid.clone(), region: state.region.clone(), actions, ..Plan::default() }
 }

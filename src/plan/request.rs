@@ -19,6 +19,8 @@ pub struct Options<'a> {
     pub refuse_failed_launches: bool,
     /// Without `--abandon`: refuse to start an empty etcd while the hosts with its data do not answer. This is the command that allows it.
     pub abandon_command: Option<&'a str>,
+    /// `scale`: the desired capacity that this Auto Scaling group is to get.
+    pub capacity: Option<(&'a str, u32)>,
     /// Returns `FILE:LINE` of a key of the spec.
     pub locate_key: Option<&'a Locate<'a>>,
 }
@@ -38,6 +40,8 @@ pub struct Findings {
     pub unbundled_addons: Option<String>,
     /// Why the operator cannot log in to the machines.
     pub login_error: Option<Diagnostic>,
+    /// The URL under which STS signs the account's tokens, if that was asked. An empty one: it signs none.
+    pub token_issuer: Option<String>,
     pub warnings: Vec<String>,
 }
 

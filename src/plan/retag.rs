@@ -5,13 +5,14 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change::{Change, Elb, Iam, Ref, Tags};
+use crate::change::{Asg, Change, Elb, Iam, Ref, Tags};
 use crate::cluster::{Cluster, InstanceGroup};
+use crate::desired::scaling::AUTOSCALER;
 use crate::desired::{ResourceId, tags};
 use crate::plan::action::{Call, Verb};
 use crate::plan::builder::{Builder, update};
 use crate::plan::drift::{BY_HAND, Drift};
-use crate::plan::{firewall, network, roles};
+use crate::plan::{firewall, network, roles, scaling};
 
 pub fn existing(builder: &mut Builder<'_>) {
     let mut actions = vec![];
@@ -33,8 +34,14 @@ pub fn existing(builder: &mut Builder<'_>) {
             ResourceId::Subnet(..) => Cow::Owned(network::subnet_tags(builder, resource)),
             ResourceId::SecurityGroup(_) => Cow::Owned(firewall::group_tags(builder, resource)),
             ResourceId::Instance(slot) => builder.live_tags(slot),
-            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => Cow::Owned(tags::for_iam(&builder.shared_tags(&[]))),
+            ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => {
+                Cow::Owned(tags::for_iam(&builder.shared_tags(&[])))
+            }
             ResourceId::LoadBalancer | ResourceId::TargetGroup => Cow::Owned(tags::plain(&builder.shared_tags(&[]))),
+            ResourceId::ScalingGroup(name) => match builder.input.cluster.group(name) {
+                Some(group) => Cow::Owned(scaling::group_tags(builder, group)),
+                None => continue,
+            },
             _ => Cow::Owned(builder.shared_tags(&[])),
         };
         let own = builder.own_tags(resource);
@@ -49,6 +56,7 @@ pub fn existing(builder: &mut Builder<'_>) {
             .iter()
             .flat_map(|cluster| cluster.tags.keys())
             .chain(of_group.iter().filter_map(|group| group.launch()).flat_map(|launch| launch.tags.keys()))
+            .chain(have.keys().filter(|key| matches!(resource, ResourceId::ScalingGroup(_)) && key.starts_with(AUTOSCALER)))
             .collect();
         let surplus: Vec<String> =
             of_spec.into_iter().filter(|key| have.contains_key(*key) && !want().any(|(name, _)| name == *key)).cloned().collect();
@@ -119,14 +127,18 @@ fn unreached(builder: &mut Builder<'_>) {
 fn calls(builder: &Builder<'_>, resource: &ResourceId, id: &str, tags: Tags, keys: Vec<String>) -> Vec<Call> {
     // Removal comes first: to IAM, a key in another case is the same key.
     let needed = [!keys.is_empty(), !tags.is_empty()];
-    let iam = |role, edits: [Iam; 2]| edits.map(|edit| Change::Iam { name: roles::name(builder, role), edit });
+    let iam = |edits: [Iam; 2]| edits.map(|edit| Change::Iam { name: roles::name_of(builder, resource), edit });
     let this = || Ref::Known(id.to_owned());
     let changes = match resource {
-        ResourceId::IamRole(role) => iam(*role, [Iam::UntagRole(keys), Iam::TagRole(tags)]),
-        ResourceId::InstanceProfile(role) => iam(*role, [Iam::UntagProfile(keys), Iam::TagProfile(tags)]),
+        ResourceId::IamRole(_) | ResourceId::PodRole(_) => iam([Iam::UntagRole(keys), Iam::TagRole(tags)]),
+        ResourceId::OidcProvider(_) => {
+            [Iam::UntagProvider(keys), Iam::TagProvider(tags)].map(|edit| Change::Iam { name: id.to_owned(), edit })
+        }
+        ResourceId::InstanceProfile(_) => iam([Iam::UntagProfile(keys), Iam::TagProfile(tags)]),
         ResourceId::LoadBalancer | ResourceId::TargetGroup => {
             [Elb::Untag { resource: this(), keys }, Elb::Tag { resource: this(), tags }].map(|edit| Change::Elb { edit })
         }
+        ResourceId::ScalingGroup(_) => [Asg::Untag(keys), Asg::Tag(tags)].map(|edit| Change::Asg { name: id.to_owned(), edit }),
         _ => [Change::DeleteTags { resource: this(), keys }, Change::CreateTags { resource: this(), tags }],
     };
     changes.into_iter().zip(needed).filter(|(_, needed)| *needed).map(|(change, _)| Call::Change(change)).collect()
@@ -137,7 +149,7 @@ fn drift(builder: &Builder<'_>, resource: &ResourceId, id: &str, have: &Tags, mi
     let text = |value: Option<&String>| value.map_or_else(|| "nothing".to_owned(), Clone::clone);
     let applied = builder.applied();
     let mut all = vec![];
-    for (key, want) in missing {
+    for (key, want) in missing.iter().filter(|(key, _)| !key.starts_with(AUTOSCALER)) {
         let is = have.get(key);
         // What the spec says of this tag, in each that may have been applied; ours were always as they are.
         let was: Vec<Option<&String>> = match tags::is_reserved(key) {

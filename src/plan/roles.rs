@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::change::{Change, Iam, Ref};
 use crate::cluster::{Cluster, Role};
-use crate::desired::roles::{self, POLICY, ROLES};
-use crate::desired::{Machine, ResourceId, tags};
+use crate::desired::roles::{self, POLICY, Permissions, ROLES};
+use crate::desired::{Machine, ResourceId, pod_roles, tags};
 use crate::observed::{IamRole, Instance};
 use crate::plan::action::{Action, Call};
 use crate::plan::addons;
@@ -15,6 +15,29 @@ use crate::plan::found::Found;
 
 pub fn name(builder: &Builder<'_>, role: Role) -> String {
     roles::name(&builder.input.cluster.name, builder.input.cluster.region(), role)
+}
+
+/// The name in IAM of a role or of an instance profile.
+pub fn name_of(builder: &Builder<'_>, resource: &ResourceId) -> String {
+    match resource {
+        ResourceId::IamRole(role) | ResourceId::InstanceProfile(role) => name(builder, *role),
+        other => {
+            pod_roles::name(&builder.input.cluster.name, builder.input.cluster.region(), other.parts().1.unwrap_or_default())
+        }
+    }
+}
+
+fn permissions(builder: &Builder<'_>, cluster: &Cluster, resource: &ResourceId) -> Permissions {
+    let (partition, account) = (&builder.input.recorded.partition, &builder.input.recorded.account);
+    match resource {
+        ResourceId::IamRole(role) => Permissions {
+            trust: roles::trust(partition),
+            policy: roles::policy(cluster, *role, builder.input.uid, partition),
+            managed: roles::managed(cluster, *role, partition),
+        },
+        ResourceId::PodRole(of) => pod_roles::permissions(cluster, of, &pod_roles::arns(partition, account)).unwrap_or_default(),
+        _ => Permissions::default(),
+    }
 }
 
 fn calls(name: &str, edits: impl IntoIterator<Item = Iam>) -> Vec<Call> {
@@ -38,9 +61,10 @@ pub fn grant(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
     for role in ROLES.into_iter().filter(|role| roles::is_wanted(cluster, *role)) {
         if !builder.exists(&ResourceId::IamRole(role)) {
-            new_role(builder, role);
+            warn_of_pods(builder, role);
+            new_role(builder, ResourceId::IamRole(role), vec![]);
         } else if !addons::only_leave(builder) {
-            follow(builder, role, vec![]);
+            follow(builder, ResourceId::IamRole(role), vec![]);
         }
         fill_profile(builder, role);
     }
@@ -58,17 +82,13 @@ pub fn withdraw(builder: &mut Builder<'_>) {
             ));
         }
         if stays(builder, role) && (addons::only_leave(builder) || !roles::is_wanted(builder.input.cluster, role)) {
-            follow(builder, role, addons::ids(&builder.plan));
+            follow(builder, ResourceId::IamRole(role), addons::ids(&builder.plan));
         }
     }
 }
 
-fn new_role(builder: &mut Builder<'_>, role: Role) {
-    let (cluster, resource, name) = (builder.input.cluster, ResourceId::IamRole(role), name(builder, role));
-    if builder.input.observed.roles.iter().any(|other| other.name == name) {
-        let next = format!("check who owns it, and delete it:  aws iam get-role --role-name {name}");
-        builder.error(format!("IAM role {name} exists and is not this cluster's"), next);
-    }
+fn warn_of_pods(builder: &mut Builder<'_>, role: Role) {
+    let cluster = builder.input.cluster;
     let open_to_pods = cluster.launches().filter(|(group, launch)| group.role == role && launch.metadata_hop_limit > 1);
     for (group, _) in open_to_pods.filter(|(group, _)| roles::is_for(cluster, group)) {
         builder
@@ -76,19 +96,25 @@ fn new_role(builder: &mut Builder<'_>, role: Role) {
             .warnings
             .push(format!("every pod of instance group {} can use its role: metadata_hop_limit is not 1", group.name));
     }
-    let (trust, boundary) = (roles::trust(&builder.input.recorded.partition), cluster.iam.permissions_boundary.clone());
+}
+
+pub(super) fn new_role(builder: &mut Builder<'_>, resource: ResourceId, after: Vec<String>) {
+    let (cluster, name) = (builder.input.cluster, name_of(builder, &resource));
+    if builder.input.observed.roles.iter().any(|other| other.name == name) {
+        let next = format!("check who owns it, and delete it:  aws iam get-role --role-name {name}");
+        builder.error(format!("IAM role {name} exists and is not this cluster's"), next);
+    }
+    let (trust, boundary) = (permissions(builder, cluster, &resource).trust, cluster.iam.permissions_boundary.clone());
     let empty = IamRole { trust: trust.clone(), boundary: boundary.clone(), ..IamRole::default() };
     let mut all = vec![Iam::CreateRole { trust, boundary, tags: tags::for_iam(&builder.tags(&resource, &[])) }];
-    all.extend(edits(builder, cluster, role, &empty));
+    all.extend(edits(builder, cluster, &resource, &empty));
     let details = [name.clone()].into_iter().chain(all.iter().filter_map(line)).collect();
-    builder.add(Action { details, ..create(resource, calls(&name, all), vec![]) });
+    builder.add(Action { details, ..create(resource, calls(&name, all), after) });
 }
 
 /// What makes a role that of a spec. A boundary is never taken away, nor a policy that no spec has named.
-fn edits(builder: &Builder<'_>, cluster: &Cluster, role: Role, have: &IamRole) -> Vec<Iam> {
-    let partition = &builder.input.recorded.partition;
-    let (trust, policy) = (roles::trust(partition), roles::policy(cluster, role, builder.input.uid, partition));
-    let managed = roles::managed(cluster, role, partition);
+fn edits(builder: &Builder<'_>, cluster: &Cluster, role: &ResourceId, have: &IamRole) -> Vec<Iam> {
+    let Permissions { trust, policy, managed } = permissions(builder, cluster, role);
     let mut all = vec![];
     all.extend(cluster.iam.permissions_boundary.clone().filter(|arn| have.boundary.as_ref() != Some(arn)).map(Iam::SetBoundary));
     all.extend((have.trust != trust).then_some(Iam::SetTrust(trust)));
@@ -102,15 +128,18 @@ fn edits(builder: &Builder<'_>, cluster: &Cluster, role: Role, have: &IamRole) -
     all
 }
 
-fn was_named(builder: &Builder<'_>, role: Role, arn: &String) -> bool {
+fn was_named(builder: &Builder<'_>, role: &ResourceId, arn: &String) -> bool {
     let specs = [builder.input.cluster, builder.applied_or_begun(), &builder.input.recorded.model];
-    specs.into_iter().any(|spec| roles::managed(spec, role, &builder.input.recorded.partition).contains(arn))
+    specs.into_iter().any(|spec| permissions(builder, spec, role).managed.contains(arn))
 }
 
 fn line(edit: &Iam) -> Option<String> {
     let short = |arn: &str| arn.rsplit('/').next().unwrap_or_default().to_owned();
     Some(match edit {
         Iam::SetBoundary(arn) | Iam::CreateRole { boundary: Some(arn), .. } => format!("+ boundary {}", short(arn)),
+        Iam::SetTrust(trust) if trust.pointer("/Statement/0/Principal/Federated").is_some() => {
+            "~ trust policy: its service account alone".into()
+        }
         Iam::SetTrust(_) => "~ trust policy: EC2 alone".into(),
         Iam::PutPolicy(policy) => {
             let statements = policy.get("Statement").and_then(Value::as_array).into_iter().flatten();
@@ -124,8 +153,8 @@ fn line(edit: &Iam) -> Option<String> {
     })
 }
 
-fn follow(builder: &mut Builder<'_>, role: Role, after: Vec<String>) {
-    let resource = ResourceId::IamRole(role);
+pub(super) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec<String>) {
+    let role = &resource;
     let Some(have) = builder.found.roles.get(&resource).and_then(|twins| twins.first()) else { return };
     let theirs =
         have.managed.iter().filter(|arn| !was_named(builder, role, arn)).map(|arn| ("detach-role-policy --policy-arn", arn));

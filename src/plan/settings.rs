@@ -65,6 +65,15 @@ pub fn tell(builder: &mut Builder<'_>) {
         before.push(save.id.clone());
         builder.add(save);
     }
+    if builder.input.cluster.iam.issuer.is_some() && !planes.is_empty() {
+        before.extend(super::pod_roles::issuer_ready(builder));
+    }
+    for machine in planes.iter().filter(|_| super::pod_roles::needs_two_rounds(builder)).collect::<Vec<_>>() {
+        let mut accept = task(NodeTask::AcceptIssuer, &machine.name, before);
+        accept.reasons = vec!["every API server accepts the new tokens before the first one signs them".into()];
+        before = vec![accept.id.clone()];
+        builder.add(accept);
+    }
     for machine in planes {
         let id = add(builder, machine, of(machine), before);
         before = vec![id];

@@ -11,7 +11,11 @@ pub fn check(builder: &mut Builder<'_>) {
     let minor = cluster.kubernetes.minor_line();
     let is_made = |group: &&InstanceGroup| {
         let mut machines = builder.desired.machines.iter().filter(|machine| machine.group == group.name);
-        group.role.has_kubelet() && group.launch().is_some() && machines.any(|machine| builder.has(&create_id(&machine.id)))
+        let is_new = group.scaling().is_some() && builder.found.scaling_group(&group.name).is_none();
+        is_new
+            || group.role.has_kubelet()
+                && group.launch().is_some()
+                && machines.any(|machine| builder.has(&create_id(&machine.id)))
     };
     let groups: Vec<&InstanceGroup> = cluster.groups.iter().filter(is_made).collect();
     let names = |refuses: &dyn Fn(&InstanceGroup) -> bool| {
@@ -64,7 +68,7 @@ pub fn check(builder: &mut Builder<'_>) {
         let text = "Cilium and Tailscale use the same packet marks, so pod traffic may be dropped; Calico and Flannel do not";
         builder.plan.warnings.push(text.into());
     }
-    if !cluster.groups.iter().any(|group| group.count > 0 && group.takes_workloads()) {
+    if !cluster.groups.iter().any(|group| group.most() > 0 && group.takes_workloads()) {
         let text = "no node runs workloads, since control-plane nodes have a taint; add workers, or write run_workloads = true in \
             the control-plane group";
         builder.plan.warnings.push(text.into());

@@ -17,7 +17,7 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
         // A secret that is not set matters only if its add-on has changed, which the cluster's ledger decides.
         let unusable = |addon: &Wanted, why| json!({"name": addon.name, "digest": addon.digest, "unusable": why});
         let addons: Vec<Value> =
-            addons.iter().map(|addon| described(cluster, addon, secrets).unwrap_or_else(|why| unusable(addon, why))).collect();
+            addons.iter().map(|addon| described(fleet, addon, secrets).unwrap_or_else(|why| unusable(addon, why))).collect();
         let values = json!({
             "addons": addons, "all": all, "controller": CLOUD_CONTROLLER, "driver": VOLUMES, "provisioner": LOCAL_VOLUMES,
             // Without a pod network no pod starts until some add-on, or somebody, brings one.
@@ -32,23 +32,27 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
     Ok(list.0)
 }
 
-fn described(cluster: &Cluster, addon: &Wanted, secrets: Secrets) -> Result<Value, String> {
+fn described(fleet: &Fleet, addon: &Wanted, secrets: Secrets) -> Result<Value, String> {
     let Wanted { name, digest, .. } = addon;
     Ok(match addon.manifests.as_slice() {
         [Manifest::Chart(chart)] => {
             let texts = helm::values(&chart.values, secrets, &format!("add-on {name}"))?;
             json!({"name": name, "digest": digest, "chart": chart, "pull": chart.source.pull(), "texts": texts})
         }
-        _ => json!({"name": name, "digest": digest, "manifests": manifests(cluster, addon, secrets)?}),
+        _ => json!({"name": name, "digest": digest, "manifests": manifests(&fleet.cluster, &fleet.iam_arns, addon, secrets)?}),
     })
 }
 
-fn manifests(cluster: &Cluster, addon: &Wanted, secrets: Secrets) -> Result<Vec<Manifest>, String> {
+fn manifests(cluster: &Cluster, iam_arns: &str, addon: &Wanted, secrets: Secrets) -> Result<Vec<Manifest>, String> {
     let mut all = addon.manifests.clone();
     if let Some((name, values)) = &addon.template {
         let proxy = cluster.proxy.as_deref().filter(|_| values.get("proxy").is_some());
         let url = proxy.map(|proxy| secrets.proxy_url(proxy)).transpose()?;
-        let values = json!({"of": values, "images": addon.images, "proxy_url": url.as_ref().map(|url| url.expose())});
+        // A JSON object of strings is a map of CEL, too.
+        let paths = values.get("roles").and_then(Value::as_object).into_iter().flatten();
+        let roles: Value = paths.map(|(of, path)| (of, format!("{iam_arns}{}", path.as_str().unwrap_or_default()))).collect();
+        let url = url.as_ref().map(|url| url.expose());
+        let values = json!({"of": values, "images": addon.images, "proxy_url": url, "roles": roles.to_string()});
         all.push(Manifest::Text(render(&format!("addons/{name}.yaml.j2"), values)?));
     }
     Ok(all)
@@ -62,7 +66,7 @@ pub(super) fn rendered(cluster: &Cluster) -> Result<Vec<(String, String)>, Strin
     };
     files.extend(numbered("cilium", super::cni::cilium_values(cluster, Secrets::Redacted)?));
     for addon in wanted(cluster, "<uid>") {
-        match manifests(cluster, &addon, Secrets::Redacted)?.pop() {
+        match manifests(cluster, "arn:<partition>:iam::<account>:", &addon, Secrets::Redacted)?.pop() {
             Some(Manifest::Text(text)) => files.push((format!("{}.yaml", addon.name), text)),
             Some(Manifest::Chart(chart)) => {
                 files.extend(numbered(&addon.name, helm::values(&chart.values, Secrets::Redacted, "")?))
@@ -115,10 +119,11 @@ mod tests {
                 volume_snapshots,
                 ecr: true,
                 metrics_server: true,
+                cluster_autoscaler: true,
                 images: Default::default(),
             };
             for addon in wanted(&cluster, "0123456789") {
-                let Some(Manifest::Text(text)) = manifests(&cluster, &addon, Secrets::Read).unwrap().pop() else {
+                let Some(Manifest::Text(text)) = manifests(&cluster, "", &addon, Secrets::Read).unwrap().pop() else {
                     panic!("{}", addon.name)
                 };
                 let objects: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
@@ -153,6 +158,7 @@ mod tests {
         let pki = crate::pki::Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
         let fleet = Fleet {
             uid: "0".into(),
+            iam_arns: String::new(),
             cluster,
             pki,
             machines: Default::default(),
@@ -171,6 +177,7 @@ mod tests {
         (features.cloud_controller, features.volumes, features.volume_snapshots, features.metrics_server) =
             (true, true, true, true);
         features.local_volumes = Some("/srv".into());
+        features.cluster_autoscaler = true;
         let pinned = wanted(&cluster, "0123456789");
         let mut replaced = std::collections::BTreeSet::new();
         for name in crate::desired::addons::IMAGES {

@@ -23,6 +23,7 @@ mod peers;
 mod prepare;
 mod registries;
 mod render;
+mod scaling;
 #[cfg(test)]
 mod scripts_tests;
 pub mod secrets;
@@ -42,8 +43,9 @@ mod virtual_ip;
 pub(crate) use archive::copy_summed;
 pub use bundle::Bundle;
 pub use render::{render, render_fleet};
+pub use scaling::programs::Launcher;
 pub(crate) use task::steps_of;
-pub use user_data::user_data;
+pub use user_data::{user_data, user_data_for};
 
 use std::collections::BTreeMap;
 
@@ -75,12 +77,16 @@ pub struct Machine {
     pub is_customized: bool,
     /// `None`: it is not to run keepalived.
     pub virtual_ip: Option<crate::cluster::VirtualIp>,
+    /// Whose tokens its API server is to take, with the id of the VPC.
+    pub federation: Option<crate::cluster::Federation>,
 }
 
 /// All that a task may use beside its machine.
 #[derive(Clone)]
 pub struct Fleet {
     pub uid: String,
+    /// What the ARNs of the account's IAM roles begin with.
+    pub iam_arns: String,
     pub cluster: Cluster,
     pub pki: Pki,
     /// Machines by slot, the bastion included; grows while instances are created.

@@ -79,6 +79,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Encrypt => encrypt(&mut list, &pki.encryption)?,
         NodeTask::Network => network(&mut list, cluster, bundle)?,
         NodeTask::Configure => configure(&mut list, place)?,
+        NodeTask::AcceptIssuer => configure(&mut list, Place { cluster: &kubeadm::issuer::accepting(cluster), ..place })?,
         NodeTask::Label => list.add("labels", MINUTE, Work::Elsewhere(labels(place, &place.machine.marks)?)),
         NodeTask::Forget => drain::forget(&mut list, place)?,
         NodeTask::Cordon => drain::mark(&mut list, place, "cordon")?,
@@ -86,6 +87,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Evict | NodeTask::DeletePods => drain::evict(&mut list, place, task == NodeTask::DeletePods)?,
         NodeTask::Drain => drain::leave(&mut list, place)?,
         NodeTask::Addons | NodeTask::AllAddons => return Err("add-ons are the cluster's, not a machine's".into()),
+        NodeTask::BootstrapData => return Err("bootstrap data is the cluster's, not a machine's".into()),
         // Its bytes go to whoever asks, piece by piece: `EtcdWork`.
         NodeTask::Snapshot => return Err("a snapshot is not a step of one machine".into()),
         NodeTask::MoveLeader => {

@@ -52,6 +52,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         read.extend(kubeadm::component_files(cluster));
         list.add("api-server", MINUTE, Work::Now(files(None, read)?));
     }
+    super::scaling::programs::admission(list, place)?;
     let patches = kubeadm::patch_files(place)?;
     if !patches.is_empty() {
         list.add("patches", MINUTE, Work::Now(files(Some(&format!("{FOLDER}/patches")), patches)?));

@@ -25,6 +25,7 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
         return members::configure(list, place, false);
     }
     super::ecr::provider(list, place.cluster)?;
+    super::scaling::programs::admission(list, place)?;
     // The unit's flag for name servers would win over a new `resolvConf`.
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, false)?));
     list.add("settings", 45 * MINUTE + rollout(place.cluster), Work::Unit(script(place, control_plane)?));
@@ -68,5 +69,5 @@ pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle
 
 /// The time that a DaemonSet has to replace its pods, one after the other.
 fn rollout(cluster: &Cluster) -> Duration {
-    MINUTE + MINUTE / 2 * cluster.groups.iter().map(|group| group.count).sum::<u32>()
+    MINUTE + MINUTE / 2 * cluster.groups.iter().map(|group| group.most()).sum::<u32>()
 }

@@ -193,6 +193,7 @@ impl Plane {
         let group = &crate::cluster::InstanceGroup { role, ..cluster.groups_of(Role::ControlPlane).next().unwrap().clone() };
         let machine = Machine {
             is_customized: false,
+            federation: None,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

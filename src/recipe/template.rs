@@ -21,7 +21,9 @@ macro_rules! embedded {
 
 embedded!(
     "addons/cloud-controller.yaml.j2",
+    "addons/cluster-autoscaler.yaml.j2",
     "addons/local-volumes.yaml.j2",
+    "addons/pod-roles.yaml.j2",
     "addons/metrics-server.yaml.j2",
     "addons/parts.yaml.j2",
     "addons/schedule.yaml.j2",
@@ -110,8 +112,10 @@ embedded!(
     "reset.sh.j2",
     "snapshot.sh.j2",
     "steps/addons.sh.j2",
+    "steps/admission.sh.j2",
     "steps/api.sh.j2",
     "steps/authorize.sh.j2",
+    "steps/bootstrap-data.sh.j2",
     "steps/bundle.sh.j2",
     "steps/checkpoints.sh.j2",
     "steps/claim.sh.j2",
@@ -328,7 +332,8 @@ mod tests {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("templates");
         let mut found = Vec::new();
         walk(&root, &mut found);
-        for path in found {
+        // Programs in Python are sent as they are.
+        for path in found.into_iter().filter(|path| !path.ends_with(".py")) {
             let name = path.strip_prefix(&format!("{}/", root.display())).unwrap().to_string();
             assert!(TEMPLATES.iter().any(|(known, _)| *known == name), "{name} is not embedded");
         }

@@ -59,6 +59,10 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
         list.add("programs", 15 * MINUTE, programs);
         return members::ready(list, place);
     }
+    if control_plane && cluster.iam.issuer.is_some() {
+        // The issuer's patch depends on the version.
+        list.add("patches", MINUTE, Work::Now(super::steps::files(None, kubeadm::patch_files(place)?)?));
+    }
     let patches = match kubeadm::patch_files(place)?.is_empty() {
         true => String::new(),
         false => format!("{FOLDER}/patches"),
@@ -116,6 +120,7 @@ mod tests {
         let group = cluster.groups_of(role).next().unwrap();
         let machine = Machine {
             is_customized: false,
+            federation: None,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

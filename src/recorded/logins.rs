@@ -39,7 +39,9 @@ impl State {
     pub fn forget_empty_groups(&mut self) {
         let has_machine =
             |name: &str| self.nodes.keys().filter_map(|slot| Slot::read(slot, &self.region)).any(|slot| slot.group == name);
-        self.former_groups = self.former_groups.iter().filter(|group| has_machine(&group.name)).cloned().collect();
+        let scales = |name: &str| self.resources.contains_key(&crate::desired::ResourceId::ScalingGroup(name.to_owned()));
+        self.former_groups =
+            self.former_groups.iter().filter(|group| has_machine(&group.name) || scales(&group.name)).cloned().collect();
     }
 
     /// The login that a machine is known to have.

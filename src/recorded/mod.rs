@@ -57,6 +57,12 @@ pub struct State {
     /// The digest of the spec's values that Cilium has. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cilium_values: Option<String>,
+    /// Whose tokens the API servers take from the machines of Auto Scaling groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub federation: Option<crate::cluster::Federation>,
+    /// The digest of the bootstrap data that the cluster holds for them. An empty one: nobody knows how far that came.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bootstrap_data: Option<String>,
     /// What a delete has found to be made by the cluster. It is written before the machines end: as targets they are the proof.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub leftovers: BTreeSet<String>,
@@ -105,6 +111,8 @@ impl State {
             last_run: None,
             addons: BTreeMap::new(),
             cilium_values: None,
+            federation: None,
+            bootstrap_data: None,
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],
@@ -289,10 +297,11 @@ impl NodePhase {
             NodeTask::Evict | NodeTask::DeletePods => Some(Self::Drained),
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
-            NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp => None,
+            NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp | NodeTask::BootstrapData => None,
             NodeTask::Drain => Some(Self::Leaving),
             NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,
             NodeTask::Configure
+            | NodeTask::AcceptIssuer
             | NodeTask::Renew
             | NodeTask::Identify
             | NodeTask::Rekey

@@ -46,7 +46,7 @@ pub enum OperationError {
     PlanMoved { file: String, moved: Vec<String>, again: String },
     #[error("{calls} of an earlier run had no answer, so the plan is not certain")]
     NotSettled { cluster: String, calls: String },
-    #[error("cluster {cluster} has no {kind} {name}; it has {}", known.join(", "))]
+    #[error("cluster {cluster} has no {kind} {name}; it has {}", if known.is_empty() { "none".into() } else { known.join(", ") })]
     UnknownGroup { cluster: String, kind: &'static str, name: String, known: Vec<String> },
     #[error("cluster {cluster} has no machine {name}")]
     UnknownMachine { cluster: String, name: String, nearest: Option<String> },

@@ -16,9 +16,9 @@ use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, NetworkInterface, Scope
 use crate::cluster::Ssh;
 use crate::inspect::Query;
 use crate::observed::{
-    Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
-    TargetGroup, Vpc,
+    Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
+    InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, MachineType, NatGateway, OidcProvider, RecordSet, RouteTable,
+    ScalingGroup, SecurityGroup, Subnet, Target, TargetGroup, Vpc,
 };
 use crate::recipe::{Fleet, Machine};
 use crate::store::{Hold, StoreError};
@@ -220,6 +220,30 @@ impl Cloud for Guarded {
 
     async fn vpc_dns(&self, vpc: &str) -> Result<crate::observed::VpcDns, CloudError> {
         self.cloud.vpc_dns(vpc).await
+    }
+
+    async fn scaling_groups(&self, scope: &Scope) -> Result<Vec<ScalingGroup>, CloudError> {
+        self.cloud.scaling_groups(scope).await
+    }
+
+    async fn launch_templates(&self, scope: &Scope) -> Result<Vec<LaunchTemplate>, CloudError> {
+        self.cloud.launch_templates(scope).await
+    }
+
+    async fn activities(&self, group: &str) -> Result<Vec<Activity>, CloudError> {
+        self.cloud.activities(group).await
+    }
+
+    async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>, CloudError> {
+        self.cloud.provider(arn).await
+    }
+
+    async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>, CloudError> {
+        self.cloud.public_object(bucket, key).await
+    }
+
+    async fn token_issuer(&self) -> Result<Option<String>, CloudError> {
+        self.cloud.token_issuer().await
     }
 
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError> {

@@ -23,7 +23,7 @@ use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
     Api, Aws, Cluster, Components, Existing, InstanceGroup, Launch, Machines, Nat, Network, NodeSettings, Packages, Platform,
-    Role, RollingUpdate, Ssh, SshAddress, SshAuth, Topology, Tuning, Volume,
+    Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
 };
 
 /// What a spec is read in.
@@ -118,7 +118,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         cilium: Box::new(cilium?),
         features,
         addons: addons?,
-        iam: features::iam(&spec.iam.as_ref()?.value),
+        iam: features::iam(spec)?,
         registries: spec.registries.as_ref()?.value.values().map(hosts::registry).collect::<Option<_>>()?,
         groups,
     })
@@ -140,15 +140,20 @@ fn api(keys: &ApiKeys) -> Option<Api> {
 fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh: &SshKeys) -> Option<InstanceGroup> {
     let role = value(&keys.role)?;
     let hosts = keys.hosts.iter().flat_map(|hosts| hosts.value.values()).map(|host| hosts::host(host, keys, ssh));
-    let machines = match value(&keys.machine_type) {
-        Some(machine_type) => Machines::Instances(Box::new(launch(keys, role, machine_type.0, cluster_zones)?)),
+    let types = keys.machine_type.iter().map(|at| &at.value).chain(keys.machine_types.iter().flat_map(|at| at.value.values()));
+    let types: Vec<String> = types.map(|name| name.0.clone()).collect();
+    let machines = match types.first() {
+        Some(first) => Machines::Instances(Box::new(Launch {
+            scaling: scaling(keys, &types),
+            ..launch(keys, role, first.clone(), cluster_zones)?
+        })),
         None => Machines::Hosts(hosts.collect::<Option<_>>()?),
     };
     let rolling = &keys.rolling_update.as_ref()?.value;
     Some(InstanceGroup {
         name: value(&keys.name)?.0,
         role,
-        count: keys.size()?.value,
+        count: if keys.scale.is_some() { 0 } else { keys.size()?.value },
         machines,
         ssh_user: value(&keys.ssh_user).map(|user| user.0),
         labels: keys.labels.as_ref()?.value.0.iter().map(|(k, v)| (k.value.0.clone(), v.value.0.clone())).collect(),
@@ -159,10 +164,21 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
             max_unavailable: value(&rolling.max_unavailable)?,
             drain_timeout: value(&rolling.drain_timeout)?.0,
             on_drain_timeout: value(&rolling.on_drain_timeout)?,
-            upgrade: value(&rolling.upgrade)?,
+            upgrade: if keys.scale.is_some() { UpgradeBy::Replace } else { value(&rolling.upgrade)? },
         },
         settings,
         extras: hooks::extras(&keys.extra_packages, &keys.sysctls),
+    })
+}
+
+fn scaling(keys: &GroupKeys, machine_types: &[String]) -> Option<Scaling> {
+    let scale = &keys.scale.as_ref()?.value;
+    Some(Scaling {
+        min: value(&scale.min)?.0,
+        max: value(&scale.max)?.0,
+        machine_types: machine_types.to_vec(),
+        spot: value(&keys.spot)?,
+        on_demand_base: value(&keys.on_demand_base)?.0,
     })
 }
 
@@ -173,6 +189,7 @@ fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[S
     Some(Launch {
         zones: cluster_zones.iter().filter(wanted).cloned().collect(),
         machine_type,
+        scaling: None,
         image: value(&keys.image)?,
         volume: Volume {
             size_gib: value(&volume.size_gib).map_or(role.default_volume_gib(), |size| size.0),

@@ -4,8 +4,12 @@
 //! `kubewright schema > clusters/kubewright.schema.json`.
 
 mod additions;
+mod roles;
+mod scaling;
 
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
+pub(crate) use roles::{IamKeys, PodRoleKeys};
+use scaling::ScaleKeys;
 use toml::de::DeTable;
 
 use super::nearest;
@@ -13,7 +17,7 @@ use super::problem::{Code, Fault, Findings};
 use super::public_key::AuthorizedKey;
 use super::read::{Fields, Int, List, Map};
 use super::table::{Ground, Key, Shape, table};
-use super::values::account::{KmsKey, PolicyArn, SecurityGroupName, SubnetName, VpcName};
+use super::values::account::{KmsKey, SecurityGroupName, SubnetName, VpcName};
 use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
@@ -85,6 +89,8 @@ table! {
         addons: List<AddonKeys> = default([]);
         /// IAM roles of the machines. A role is created only if a feature or a policy needs it.
         iam: IamKeys = default({}) on Ec2;
+        /// IAM roles for the pods of service accounts. They need `iam.issuer`.
+        pod_roles: List<PodRoleKeys> = default([]) on Ec2;
         /// Mirrors and credentials of image registries.
         registries: List<RegistryKeys> = default([]);
         /// The HTTP proxy for packages, downloads, images and the features' controllers.
@@ -233,12 +239,20 @@ table! {
         hosts_from: PathText = optional on Hosts;
         /// The number of machines. Those that run etcd must total 1, 3, 5 or 7.
         count: Int<0, 5000> = required on Ec2;
+        /// Instead of `count`, for workers: an Auto Scaling group launches and replaces the machines, which join by themselves.
+        scale: ScaleKeys = optional on Ec2;
+        /// With `scale`: the machines are Spot Instances.
+        spot: bool = default(false) on Ec2;
+        /// With `spot`: so many machines are On-Demand Instances all the same.
+        on_demand_base: Int<0, 5000> = default(0) on Ec2;
         /// Zones of this group, spread evenly. Default: all of the cluster.
         zones: List<Zone> = optional on Ec2;
         /// With `network.subnets`: other subnets for this group, by ids or tags; one in each of its zones.
         subnets: List<SubnetName> = optional on Ec2;
         /// EC2 instance type.
         machine_type: MachineType = required on Ec2;
+        /// With `scale`, instead of `machine_type`: up to 40 types of one architecture, from which the group chooses.
+        machine_types: List<MachineType> = optional on Ec2;
         /// Alias, resolved once to the newest image and then pinned, or an AMI id.
         image: Image = default("debian-13") on Ec2;
         /// Login user of the machines. Default: the one of the image's alias; for an AMI id or hosts, that of [ssh].
@@ -405,25 +419,10 @@ table! {
         metrics_server: bool = default(false);
         /// Nodes pull private images from Amazon ECR with their IAM role, through a credential provider of the kubelet.
         ecr: bool = default(false) on Ec2;
+        /// cluster-autoscaler: groups with `scale` grow for pending pods, and shrink when nodes are not needed.
+        cluster_autoscaler: bool = default(false) on Ec2;
         /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
-    }
-}
-
-table! {
-    /// IAM roles of the machines.
-    IamKeys {
-        /// ARN of the permissions boundary for every role of the cluster.
-        permissions_boundary: PolicyArn = optional;
-        /// ARNs of extra managed policies for control-plane nodes.
-        control_plane_policies: List<PolicyArn> = default([]);
-        /// ARNs of managed policies for workers.
-        node_policies: List<PolicyArn> = default([]);
-        /// Statements for the inline policy of control-plane nodes, such as `{ Effect = "Allow", Action = "s3:GetObject",
-        /// Resource = "*" }`.
-        control_plane_statements: List<FreeFields> = default([]);
-        /// Statements for the inline policy of workers.
-        node_statements: List<FreeFields> = default([]);
     }
 }
 

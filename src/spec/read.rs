@@ -214,6 +214,9 @@ fn dotted(name: &str, value: &DeValue) -> Option<String> {
     Some(format!("{name}.{}", dotted(rest, inner.get_ref()).unwrap_or_else(|| rest.to_string())))
 }
 
+/// Required keys, each with the key that may stand in its place.
+const INSTEAD: [(&str, &str); 2] = [("count", "scale"), ("machine_type", "machine_types")];
+
 /// The entries of one table, after unknown and missing keys were reported.
 #[derive(Debug)]
 pub(crate) struct Fields<'t, 'i> {
@@ -246,7 +249,9 @@ impl<'t, 'i> Fields<'t, 'i> {
         {
             findings.error(&name.span(), misplaced(name.get_ref(), ground));
         }
-        let missing = |known: &&Key| known.need == Need::Required && known.applies(ground) && !table.contains_key(known.name);
+        let is_said =
+            |name: &str| table.contains_key(name) || INSTEAD.iter().any(|(of, other)| *of == name && table.contains_key(*other));
+        let missing = |known: &&Key| known.need == Need::Required && known.applies(ground) && !is_said(known.name);
         for known in keys.iter().filter(missing) {
             let inside = if key.is_empty() { String::new() } else { format!(" in `{key}`") };
             let name = match known.shape {

@@ -27,6 +27,7 @@ pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
             tags: BTreeMap::new(),
             instance_profile: None,
             metadata_hop_limit: 1,
+            scaling: None,
             security_groups: vec![],
         })),
         ssh_user: None,
@@ -87,6 +88,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
 pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machine {
     Machine {
         is_customized: false,
+        federation: None,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),
@@ -105,6 +107,7 @@ pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machin
 
 pub fn fleet(cluster: &Cluster, pki: &Pki, machines: &[Machine], ready: &[&str]) -> Arc<Fleet> {
     Arc::new(Fleet {
+        iam_arns: String::new(),
         etcd_machines: Default::default(),
         uid: Default::default(),
         cluster: cluster.clone(),

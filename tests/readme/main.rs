@@ -11,7 +11,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use kubewright::cloud::permissions::{balancer_policy, iam_policy, leftovers_policy, roles_policy};
+use kubewright::cloud::permissions::{
+    balancer_policy, iam_policy, issuer_policy, leftovers_policy, roles_policy, scaling_policy,
+};
 use kubewright::cluster::{Cni, KubernetesVersion};
 use kubewright::recipe::cni::release::{HELM, HELM_BUNDLED, release};
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -184,6 +186,8 @@ fn exit_codes() -> Result<(), String> {
 fn policy() -> Result<(), String> {
     one_policy("clusters/iam-policy.json", iam_policy(Some("STATE-BUCKET"), "HOSTED-ZONE-ID"))?;
     one_policy("clusters/iam-policy-roles.json", roles_policy("BOUNDARY-ARN"))?;
+    one_policy("clusters/iam-policy-scaling.json", scaling_policy())?;
+    one_policy("clusters/iam-policy-issuer.json", issuer_policy("ISSUER-BUCKET"))?;
     one_policy("clusters/iam-policy-api.json", balancer_policy())?;
     one_policy("clusters/iam-policy-leftovers.json", leftovers_policy("CLUSTER-NAME"))
 }

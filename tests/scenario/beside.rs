@@ -145,3 +145,21 @@ pub fn own_subnets(spec: &str) -> String {
         false => edit(spec, "\n[ssh]", &format!("network = {{ {keys} }}\n[ssh]")),
     }
 }
+
+/// [`SMALL`] with its workers in an Auto Scaling group.
+pub fn scaled(min: u32, max: u32) -> String {
+    edit(
+        SMALL,
+        "count = 1\nmachine_type = \"t3.large\"",
+        &format!("scale = {{ min = {min}, max = {max} }}\nmachine_type = \"t3.large\""),
+    )
+}
+
+/// A spec with an issuer, and a role for each of these service accounts.
+pub fn with_pod_roles(text: &str, accounts: &[&str]) -> String {
+    let role = |name: &&str| format!("{{ namespace = 'shop', service_account = '{name}', policies = ['{SSM}'] }}");
+    format!(
+        "iam.issuer = 's3://issuers/demo'\npod_roles = [{}]\n{text}",
+        accounts.iter().map(role).collect::<Vec<_>>().join(", ")
+    )
+}

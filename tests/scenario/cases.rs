@@ -497,6 +497,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             tags: _,
             instance_profile: _,
             metadata_hop_limit: _,
+            // `scaling.rs` changes these.
+            scaling: _,
             security_groups: _,
             subnets: _,
         } = *launch;

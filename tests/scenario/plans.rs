@@ -142,6 +142,9 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         // Only clusters with features or in a VPC that exists have these.
         roles: _,
         profiles: _,
+        scaling_groups: _,
+        providers: _,
+        launch_templates: _,
         borrowed: _,
         // `balancer.rs` changes these.
         load_balancers: _,

@@ -60,6 +60,9 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["ssh", "unknown"], 64),
     (&["logs", "unknown"], 64),
     (&["proxy", "--port", "0"], 1),
+    // They have no Auto Scaling groups.
+    (&["bake", "nodes"], 64),
+    (&["export", "karpenter", "nodes"], 64),
     (&["status"], 0),
     (&["lock", "status"], 0),
     (&["validate"], 0),

@@ -46,6 +46,9 @@ labels.disk = "ssd"
 /// Those of what users add, on hosts.
 const ADDITIONS: &str = include_str!("additions.toml");
 
+/// Those of Auto Scaling groups and of roles for pods.
+const SCALING: &str = include_str!("scaling.toml");
+
 /// These exclude keys of `FULL`.
 const APART: [&str; 12] = [
     "files.source",
@@ -91,7 +94,7 @@ fn full(table: &str, key: &str) -> String {
 /// Tables that `FULL` writes with dotted keys: the section that they stand in, and what goes before their keys.
 fn home(table: &str) -> (&str, String) {
     match table.split_once('.') {
-        Some((section, inner @ ("volume" | "rolling_update"))) => (section, format!("{inner}.")),
+        Some((section, inner @ ("volume" | "rolling_update" | "scale"))) => (section, format!("{inner}.")),
         _ => (table, String::new()),
     }
 }
@@ -104,7 +107,7 @@ fn all_keys() -> Vec<(String, String, Json)> {
 
 /// `FULL` with one key set to a raw value, and the line where it stands; `HOSTS` where `FULL` lacks the key.
 fn set(table: &str, key: &str, value: &str) -> Option<(String, usize)> {
-    [FULL, HOSTS, ADDITIONS].into_iter().find_map(|spec| set_in(spec, table, key, value))
+    [FULL, HOSTS, ADDITIONS, SCALING].into_iter().find_map(|spec| set_in(spec, table, key, value))
 }
 
 fn set_in(spec: &str, table: &str, key: &str, value: &str) -> Option<(String, usize)> {
@@ -143,6 +146,7 @@ fn set_in(spec: &str, table: &str, key: &str, value: &str) -> Option<(String, us
 fn the_full_spec_loads_and_has_every_key() {
     load(FULL).unwrap_or_else(|problems| panic!("{}", problems.render(120, false)));
     load(ADDITIONS).unwrap_or_else(|problems| panic!("{}", problems.render(120, false)));
+    load(SCALING).unwrap_or_else(|problems| panic!("{}", problems.render(120, false)));
     let json: Json = toml::from_str(FULL).unwrap();
     assert_eq!(fits(&spec::schema(), &json, ""), Ok(()));
     for (table, key, _) in all_keys() {
@@ -198,7 +202,7 @@ fn loader_and_schema_know_the_same_keys_at_every_level() {
             tables.push((full(&table, &key), inner));
         }
     }
-    assert_eq!(tables.len(), 29);
+    assert_eq!(tables.len(), 31);
     for (table, schema) in tables {
         let anchor = schema["properties"].as_object().unwrap().keys().find(|key| set(&table, key, "0").is_some()).unwrap();
         let (text, line) = set(&table, anchor, "0").unwrap();

@@ -59,7 +59,7 @@ pub struct ScaleArgs {
     /// Name of the cluster
     #[arg(value_name = "NAME")]
     pub cluster: Option<String>,
-    /// The number of machines
+    /// The number of machines; of a group with `scale`, its desired capacity, which is not part of the spec
     #[arg(long, value_name = "N", visible_alias = "replicas")]
     pub count: u32,
     /// Apply the plan

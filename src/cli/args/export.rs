@@ -25,6 +25,13 @@ pub enum ExportCommand {
     Kubeconfig(KubeconfigArgs),
     Credential(CredentialArgs),
     Terraform(TerraformArgs),
+    /// Print Karpenter's EC2NodeClass for machines that join as those of an Auto Scaling group do
+    #[command(after_help = "Example:\n  kubewright export karpenter batch --name demo.k8s.example.com | kubectl apply -f -")]
+    Karpenter {
+        /// An instance group that has `scale`
+        #[arg(value_name = "GROUP")]
+        group: String,
+    },
 }
 
 /// Write credentials for a cluster to a kubeconfig

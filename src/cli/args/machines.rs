@@ -14,6 +14,20 @@ pub struct PowerArgs {
     pub yes: bool,
 }
 
+/// Make an AMI with everything that the machines of an Auto Scaling group do before they join
+///
+/// Launches one instance for a few minutes. The image stays until you deregister it, also after `delete cluster`.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright bake nodes --yes")]
+pub struct BakeArgs {
+    /// An instance group that has `scale`
+    #[arg(value_name = "GROUP")]
+    pub group: String,
+    /// Do it; without this, only say what would be made
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
 /// Log in to a machine, or run a command on a machine or on an instance group
 ///
 /// Starts OpenSSH's client with the machine's user, key, bastion and pinned host key. For one machine, the exit code is that of

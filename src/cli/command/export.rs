@@ -1,4 +1,4 @@
-//! `export kubeconfig`.
+//! `export kubeconfig` and `export karpenter`.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::cli::output_file::Destination;
 use crate::cli::session::{Refusal, Session};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
-use crate::operation::{ADMIN_VALIDITY, Access, kubeconfig};
+use crate::operation::{ADMIN_VALIDITY, Access, kubeconfig, node_class};
 use crate::pki::Holder;
 use crate::report::exit;
 use crate::shell::word;
@@ -23,6 +23,13 @@ pub async fn run(session: &Session<'_>, command: ExportCommand) -> Result<u8, Re
         ExportCommand::Kubeconfig(args) => export(session, args).await,
         ExportCommand::Credential(args) => super::credential::run(session, args).await,
         ExportCommand::Terraform(args) => super::terraform::run(session, &args),
+        ExportCommand::Karpenter { group } => {
+            let env = session.env().await?;
+            let class = node_class(&env, &env.name(session.cluster(None).as_deref()).await?, &group).await?;
+            // JSON is YAML too, and keeps the user data as it is.
+            session.ui.data(&format!("{class:#}\n"));
+            Ok(exit::DONE)
+        }
     }
 }
 

@@ -85,6 +85,8 @@ struct GroupRow {
     /// Machines that the state knows.
     have: usize,
     want: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scale: Option<crate::cluster::Scaling>,
     machine_type: String,
     image: String,
     volume_gib: u32,
@@ -103,6 +105,11 @@ async fn list_groups(session: &Session<'_>, env: &Env, name: Option<&str>) -> Re
     for group in state.resources.keys().filter_map(group_of) {
         *have.entry(group).or_default() += 1;
     }
+    let mut desired = BTreeMap::new();
+    for (group, serving, wanted) in crate::operation::capacities(env, state).await? {
+        *have.entry(group.clone()).or_default() += serving;
+        desired.insert(group, wanted);
+    }
     let rows: Vec<GroupRow> = model
         .groups
         .iter()
@@ -110,7 +117,8 @@ async fn list_groups(session: &Session<'_>, env: &Env, name: Option<&str>) -> Re
             name: group.name.clone(),
             role: group.role.as_str().into(),
             have: have.get(&group.name).copied().unwrap_or(0),
-            want: group.count,
+            want: desired.get(&group.name).copied().unwrap_or(group.least()),
+            scale: group.scaling().cloned(),
             machine_type: group.launch().map(|launch| launch.machine_type.clone()).unwrap_or_default(),
             image: match group.launch().map(|launch| &launch.image) {
                 Some(Image::Alias(alias)) => alias.as_str().into(),
@@ -131,8 +139,9 @@ fn group_table(rows: &[GroupRow], wide: bool) -> Table {
     }
     let mut table = Table::new(&headings);
     for row in rows {
-        let GroupRow { name, role, have, want, machine_type, image, volume_gib, zones } = row;
-        let mut cells = vec![name.clone(), role.clone(), format!("{have} of {want}"), machine_type.clone(), image.clone()];
+        let GroupRow { name, role, have, want, scale, machine_type, image, volume_gib, zones } = row;
+        let range = scale.as_ref().map(|scale| format!(" ({}-{})", scale.min, scale.max)).unwrap_or_default();
+        let mut cells = vec![name.clone(), role.clone(), format!("{have} of {want}{range}"), machine_type.clone(), image.clone()];
         if wide {
             cells.extend([format!("{volume_gib} GiB"), zones.join(",")]);
         }

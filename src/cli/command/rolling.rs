@@ -64,7 +64,7 @@ async fn dry_run(session: &Session<'_>, env: &Env, request: &RollRequest, comman
     let prepared = prepare_roll(env, request).await?;
     let whole = session.global.verbose > 0;
     session.show(&rolling::json(&prepared), || rolling::page(&prepared, session.ui.width(), whole))?;
-    let (blocked, nothing) = (prepared.end.stop(), prepared.lines.is_empty());
+    let (blocked, nothing) = (prepared.end.stop(), prepared.is_empty());
     if nothing && blocked.is_none() {
         suggest_all(session, request, command);
     }

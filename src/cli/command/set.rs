@@ -3,7 +3,8 @@
 use crate::cli::args::{ApplyArgs, ScaleArgs};
 use crate::cli::command::change;
 use crate::cli::session::{Refusal, Session};
-use crate::cluster::Machines;
+use crate::cluster::{Machines, Scaling};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
 use crate::run::{Env, OperationError};
 use crate::shell::word;
@@ -13,18 +14,29 @@ pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal
     let env = session.env().await?;
     let stored = registered(&env, session.cluster(args.cluster.as_deref()).as_deref(), None).await?;
     let cluster = &stored.cluster;
+    let command = format!("kubewright scale {} {cluster} --count {}", args.group, args.count);
+    let apply = ApplyArgs { yes: args.yes, ..ApplyArgs::default() };
     match group(&env, cluster, &args.group).await? {
-        Machines::Instances(_) => {}
+        Machines::Instances(launch) => {
+            if let Some(Scaling { min, max, .. }) = launch.scaling {
+                if !(min..=max).contains(&args.count) {
+                    let (key, name) = (if args.count < min { "min" } else { "max" }, &args.group);
+                    let next = format!("instance_group.{name}.scale.{key}={}", args.count);
+                    let next = format!("kubewright update {cluster} --set {}", crate::shell::word(next));
+                    return Err(Diagnostic::new(format!("instance group {name} has {min} to {max} machines")).next(next).into());
+                }
+                let request =
+                    UpdateRequest { name: Some(stored.cluster), capacity: Some((args.group, args.count)), ..Default::default() };
+                return change::run(session, request, apply, &command).await;
+            }
+        }
         Machines::Hosts(_) => {
             let next = format!("add or remove them with:  kubewright edit ig {} --name {cluster}", args.group);
-            return Err(crate::diagnostic::Diagnostic::new(format!("instance group {} has hosts, not a count", args.group))
-                .next(next)
-                .into());
+            return Err(Diagnostic::new(format!("instance group {} has hosts, not a count", args.group)).next(next).into());
         }
     }
     let edit = Assignment::set(&format!("count={}", args.count)).map_err(Refusal::Usage)?.in_group(&args.group);
-    let command = format!("kubewright scale {} {cluster} --count {}", args.group, args.count);
-    run(session, stored, &[edit], UpdateRequest::default(), ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command).await
+    run(session, stored, &[edit], UpdateRequest::default(), apply, &command).await
 }
 
 /// The machines of a group that the stored spec has.

@@ -178,7 +178,7 @@ fn machines(group: &GroupPhases) -> String {
     for (phase, n) in group.phases.iter().filter(|(phase, _)| **phase != last) {
         text.push_str(&format!(", {n} {phase}"));
     }
-    text
+    text + &group.failed_launch.as_ref().map(|why| format!("; the last launch failed: {why}")).unwrap_or_default()
 }
 
 fn calls(status: &Status) -> String {
@@ -219,6 +219,7 @@ mod tests {
             group: "g".into(),
             role: role.into(),
             want: 3,
+            failed_launch: None,
             phases: phases.iter().copied().collect::<BTreeMap<_, _>>(),
         };
         assert_eq!(machines(&group("bastion", &[("prepared", 3)])), "g: 3 of 3 prepared");

@@ -7,6 +7,7 @@ pub mod json;
 pub mod outcome;
 pub mod plan;
 pub mod rolling;
+mod section;
 pub mod table;
 pub mod upgrade;
 pub mod words;

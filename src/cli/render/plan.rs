@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use crate::cli::advice::Meant;
 use crate::cli::render::entry::{self, Entry};
+use crate::cli::render::section::Section;
 use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
 use crate::clock::in_words;
 use crate::desired::{ResourceId, Slot};
@@ -156,9 +157,13 @@ impl PlanView<'_> {
             ResourceId::SecurityGroup(_) | ResourceId::DefaultSecurityGroup | ResourceId::KeyPair => Section::Firewall,
             ResourceId::Records | ResourceId::ZoneAssociation => Section::Names,
             ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => Section::Roles,
+            ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => Section::Roles,
             ResourceId::Leftover(..) => Section::Leftovers,
-            ResourceId::Instance(slot) => {
-                let group = Slot::read(slot, &self.plan.region).map(|slot| slot.group);
+            ResourceId::Instance(name) | ResourceId::ScalingGroup(name) | ResourceId::LaunchTemplate(name) => {
+                let group = match entry.resource {
+                    ResourceId::Instance(_) => Slot::read(name, &self.plan.region).map(|slot| slot.group),
+                    _ => name.split('/').next().map(str::to_owned),
+                };
                 let mut groups = self.plan.groups.iter().enumerate();
                 match groups.find(|(_, known)| group.as_ref() == Some(&known.name)) {
                     Some((place, group)) => Section::Group(place, &group.name),
@@ -345,6 +350,7 @@ fn remark(task: NodeTask) -> Option<&'static str> {
         NodeTask::JoinControlPlane | NodeTask::JoinEtcd => Some("one at a time"),
         NodeTask::Reset => Some("pods and their local data are deleted"),
         NodeTask::Configure => Some("in place"),
+        NodeTask::AcceptIssuer => Some("accepts the issuer"),
         NodeTask::Customize => Some("one machine of each group first"),
         NodeTask::Drain => Some("their pods move to other nodes"),
         _ => None,
@@ -363,34 +369,6 @@ fn narrow_row(page: &mut Page, mut cells: Vec<(Span, usize)>) {
     let mut inner = Page::new(page.width);
     inner.row(6, cells);
     entry::with_sign(page, inner, sign);
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Section<'a> {
-    Network,
-    Firewall,
-    Roles,
-    Names,
-    /// By its place in the spec.
-    Group(usize, &'a str),
-    OtherInstances,
-    OtherHosts,
-    Leftovers,
-}
-
-impl Section<'_> {
-    fn title(self) -> String {
-        match self {
-            Self::Network => "network".into(),
-            Self::Firewall => "firewall and SSH key".into(),
-            Self::Names => "names".into(),
-            Self::Roles => "roles".into(),
-            Self::Leftovers => "created by Kubernetes".into(),
-            Self::Group(_, name) => format!("instance group {name}"),
-            Self::OtherHosts => "hosts".into(),
-            Self::OtherInstances => "instances".into(),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -21,11 +21,12 @@ pub(super) const MACHINES: usize = 20;
 pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     let mut page = Page::new(width);
     let machines = &prepared.view.machines;
-    let behind = machines.iter().filter(|machine| machine.is_behind()).count();
+    let scaled: usize = prepared.scaled.iter().map(|roll| roll.machines.len()).sum();
+    let behind = machines.iter().filter(|machine| machine.is_behind()).count() + scaled;
     let title = format!(
         "Rolling update of {}: {behind} of {} {}.",
         prepared.cluster,
-        count(machines.len(), "machine"),
+        count(machines.len() + prepared.scaled_machines, "machine"),
         need_update(behind)
     );
     page.flow(0, 2, vec![ink(Ink::Strong, title)]);
@@ -43,6 +44,17 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
         }
         more(&mut page, of.len().saturating_sub(limit), "machine");
     }
+    for roll in &prepared.scaled {
+        page.blank();
+        let rule =
+            format!("  last, {} at a time: detached, replaced by the Auto Scaling group, drained and terminated", roll.at_once);
+        page.flow(2, 4, vec![ink(Ink::Strong, &roll.group), rule.into()]);
+        let limit = if whole { roll.machines.len() } else { MACHINES };
+        for (instance, reasons) in roll.machines.iter().take(limit) {
+            page.row(4, vec![(Span::from(instance), 0), (ink(Ink::Faint, reasons.join("; ")), 0)]);
+        }
+        more(&mut page, roll.machines.len().saturating_sub(limit), "machine");
+    }
     steps(&mut page, &prepared.lines, if whole { prepared.lines.len() } else { STEPS });
     for unhealthy in &prepared.unhealthy {
         page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left alone.").into()]);
@@ -55,7 +67,7 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     page.blank();
     match &prepared.end {
         Decision::Blocked(stop) => page.flow(0, 2, vec![ink(Ink::Bad, "Blocked: "), format!("{}.", stop.what).into()]),
-        _ if prepared.lines.is_empty() => page.flow(0, 2, vec!["Nothing to replace.".into()]),
+        _ if prepared.is_empty() => page.flow(0, 2, vec!["Nothing to replace.".into()]),
         _ => page.flow(0, 2, vec![format!("Estimated: about {}, if all goes well.", in_words(prepared.seconds as f64)).into()]),
     }
     page
@@ -138,6 +150,9 @@ pub fn json(prepared: &RollPrepared) -> Value {
     let machines = behind.map(|machine| {
         json!({ "slot": machine.slot.to_string(), "instance": machine.instance, "group": group(machine.group), "reasons": machine.behind })
     });
+    let scaled = prepared.scaled.iter().flat_map(|roll| {
+        roll.machines.iter().map(|(id, reasons)| json!({"slot": id, "instance": id, "group": roll.group, "reasons": reasons}))
+    });
     let groups = view.groups.iter().map(|group| {
         json!({
             "name": group.name,
@@ -152,7 +167,7 @@ pub fn json(prepared: &RollPrepared) -> Value {
     let lines = prepared.lines.iter().map(line_json);
     json!({
         "cluster": prepared.cluster,
-        "behind": machines.collect::<Vec<_>>(),
+        "behind": machines.chain(scaled).collect::<Vec<_>>(),
         "groups": groups.collect::<Vec<_>>(),
         "steps": lines.collect::<Vec<_>>(),
         "seconds": prepared.seconds,

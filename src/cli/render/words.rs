@@ -26,6 +26,10 @@ pub fn resource(id: &ResourceId) -> String {
         ResourceId::TargetGroup => "API target group".into(),
         ResourceId::IamRole(role) => format!("IAM role {}", role.as_str()),
         ResourceId::InstanceProfile(role) => format!("instance profile {}", role.as_str()),
+        ResourceId::PodRole(account) => format!("pod role {account}"),
+        ResourceId::OidcProvider(_) => "OIDC provider".into(),
+        ResourceId::ScalingGroup(group) => format!("Auto Scaling group {group}"),
+        ResourceId::LaunchTemplate(name) => format!("launch template {name}"),
         ResourceId::Leftover(kind, name) => format!("{} {name}", kind.words()),
     }
 }
@@ -36,6 +40,7 @@ pub fn subject(action: &Action) -> String {
         Work::Node { task: NodeTask::Init, slot, .. } => format!("cluster on {slot}"),
         Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, slot, .. } => format!("etcd on {slot}"),
         Work::Node { task, .. } if task.applies_addons() => "add-ons".into(),
+        Work::Node { task: NodeTask::BootstrapData, .. } => "bootstrap data".into(),
         Work::Node { slot, .. } => format!("node {slot}"),
         Work::Calls(_) => resource(&action.resource),
     }
@@ -68,6 +73,9 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::Maintain, .. }, _) => of("maintaining", "maintained", "maintained"),
         (Work::Node { task: NodeTask::Configure, .. }, _) => of("configuring", "configured", "given its settings"),
         (Work::Node { task: NodeTask::Renew | NodeTask::Identify, .. }, _) => of("renewing", "renewed", "given new certificates"),
+        (Work::Node { task: NodeTask::AcceptIssuer, .. }, _) => {
+            of("adding the issuer to", "added the issuer to", "given the issuer")
+        }
         (Work::Node { task: NodeTask::Rekey, .. }, _) => of("rekeying", "rekeyed", "given its encryption keys"),
         (Work::Node { task: NodeTask::Encrypt, .. }, _) => {
             of("encrypting Secrets on", "encrypted Secrets on", "used to encrypt Secrets")
@@ -76,6 +84,9 @@ pub fn tense(action: &Action) -> Tense {
             of("updating the pod network from", "updated the pod network from", "used to update the pod network")
         }
         (Work::Node { task: NodeTask::Addons | NodeTask::AllAddons, .. }, _) => of("applying", "applied", "applied"),
+        (Work::Node { task: NodeTask::BootstrapData, .. }, _) => of("storing", "stored", "stored"),
+        (Work::Calls(calls), _) if matches!(calls[..], [Call::AwaitGroup { .. }]) => of("waiting for", "waited for", "filled"),
+        (Work::Calls(_), _) if action.id.starts_with("detach ") => of("detaching", "detached", "detached"),
         (Work::Node { task: NodeTask::Drain, .. }, _) => of("draining", "drained", "drained"),
         (Work::Node { task: NodeTask::Forget, .. }, _) => of("forgetting", "forgot", "forgotten"),
         (Work::Node { task: NodeTask::Cordon, .. }, _) => of("cordoning", "cordoned", "cordoned"),

@@ -122,6 +122,14 @@ impl AwsCloud {
         })
     }
 
+    pub(super) async fn create_image(&self, instance: &Ref, name: &str, tags: &crate::change::Tags) -> Result<Changed> {
+        let call = &calls::CREATE_IMAGE;
+        let tags = [ResourceType::Image, ResourceType::Snapshot].into_iter().map(|kind| tagged(kind, tags)).collect();
+        let request =
+            self.ec2.create_image().instance_id(known(instance).map_err(hole(call))?).name(name).set_tag_specifications(tags);
+        send(&self.pace, call, Repeat::Harmless, || request.clone().send()).await.map(|_| Changed::default())
+    }
+
     pub(super) async fn modify_source_dest_check(&self, instance: &Ref, value: bool) -> Result<Changed> {
         let call = &calls::MODIFY_INSTANCE_ATTRIBUTE;
         let request = self
@@ -191,14 +199,17 @@ impl AwsCloud {
 
 /// `io1` and `io2` must name their operations per second: 50 for each GiB, the most that every size allows, up to 3,000, what a
 /// `gp3` has.
+pub(super) fn iops(kind: &str, gib: u32, tuning: &crate::cluster::Tuning) -> Option<i32> {
+    tuning.iops.or(kind.starts_with("io").then(|| gib.saturating_mul(50).clamp(100, 3000))).map(u32::cast_signed)
+}
+
 fn root_volume(wanted: &RunInstance) -> BlockDeviceMapping {
     let size = i32::try_from(wanted.volume_gib).unwrap_or(i32::MAX);
     let tuning = &wanted.volume_tuning;
-    let provisioned = wanted.volume_kind.starts_with("io");
     let volume = EbsBlockDevice::builder()
         .volume_size(size)
         .volume_type(VolumeType::from(wanted.volume_kind.as_str()))
-        .set_iops(tuning.iops.map(u32::cast_signed).or(provisioned.then(|| size.saturating_mul(50).clamp(100, 3000))))
+        .set_iops(iops(&wanted.volume_kind, wanted.volume_gib, tuning))
         .set_throughput(tuning.throughput.map(u32::cast_signed))
         .set_kms_key_id(tuning.kms_key.clone())
         .encrypted(true)

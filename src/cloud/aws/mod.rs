@@ -19,11 +19,14 @@ mod network;
 pub mod objects;
 mod pages;
 pub mod prices;
+mod public;
 mod publishers;
 mod roles;
 mod routing;
+mod scaling;
 mod security;
 mod send;
+mod templates;
 mod trust;
 mod vpc_dns;
 #[cfg(test)]
@@ -37,9 +40,9 @@ use crate::cloud::pace::Pace;
 use crate::cloud::resolve::Unresolved;
 use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, NetworkInterface, Scope, calls};
 use crate::observed::{
-    Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
-    TargetGroup, Vpc,
+    Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
+    InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, MachineType, NatGateway, OidcProvider, RecordSet, RouteTable,
+    ScalingGroup, SecurityGroup, Subnet, Target, TargetGroup, Vpc,
 };
 use send::{Repeat, send};
 
@@ -243,6 +246,30 @@ impl Cloud for AwsCloud {
         self.list_claimed(uid).await
     }
 
+    async fn scaling_groups(&self, scope: &Scope) -> Result<Vec<ScalingGroup>> {
+        self.list_scaling_groups(scope).await
+    }
+
+    async fn launch_templates(&self, scope: &Scope) -> Result<Vec<LaunchTemplate>> {
+        self.list_launch_templates(scope).await
+    }
+
+    async fn activities(&self, group: &str) -> Result<Vec<Activity>> {
+        self.list_activities(group).await
+    }
+
+    async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>> {
+        self.get_provider(arn).await
+    }
+
+    async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
+        self.get_public(bucket, key).await
+    }
+
+    async fn token_issuer(&self) -> Result<Option<String>> {
+        self.get_token_issuer().await
+    }
+
     fn region(&self) -> String {
         self.region.clone()
     }
@@ -281,6 +308,7 @@ impl Cloud for AwsCloud {
             Change::ImportKeyPair { name, public_key, tags } => self.import_key_pair(name, public_key, tags).await,
             Change::DeleteKeyPair { name } => self.delete_key_pair(name).await,
             Change::RunInstance { token, request } => self.run_instance(token, request).await,
+            Change::CreateImage { instance, name, tags } => self.create_image(instance, name, tags).await,
             Change::SetPower { instance, running } => self.set_power(instance, *running).await,
             Change::TerminateInstance { instance } => self.terminate_instance(instance).await,
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value).await,
@@ -291,6 +319,8 @@ impl Cloud for AwsCloud {
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc).await,
             Change::Iam { name, edit } => Box::pin(self.edit_iam(calls::of(change), name, edit)).await,
             Change::Elb { edit } => Box::pin(self.edit_balancer(calls::of(change), edit)).await,
+            Change::Asg { name, edit } => Box::pin(self.edit_scaling(calls::of(change), name, edit)).await,
+            Change::PublicObject { bucket, key, text } => Box::pin(self.set_public(bucket, key, text.as_ref())).await,
             Change::AssociateProfile { instance, profile } => self.associate_profile(instance, profile).await,
             Change::DeleteLeftover { kind, id } => Box::pin(self.delete_leftover(calls::of(change), *kind, id)).await,
         }

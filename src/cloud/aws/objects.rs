@@ -66,6 +66,12 @@ enum Trouble {
     Error(ObjectError),
 }
 
+/// Where the settings name an endpoint, buckets are addressed by path: emulators and most compatible stores have no name per bucket.
+pub(super) fn settings(config: &SdkConfig) -> aws_sdk_s3::config::Builder {
+    let endpoint = config.endpoint_url().is_some() || std::env::var_os("AWS_ENDPOINT_URL_S3").is_some();
+    aws_sdk_s3::config::Builder::from(config).force_path_style(endpoint)
+}
+
 impl S3Objects {
     /// `client` must have time-outs; see [`S3Objects::connect`]. `prefix` has no slash at either end and may be empty.
     /// Without `kms_key` objects are encrypted with the bucket's own keys (AES256).
@@ -75,16 +81,13 @@ impl S3Objects {
         Self { client: RwLock::new(client), bucket: bucket.into(), prefix, kms_key, body, is_plain: AtomicBool::new(false) }
     }
 
-    /// Makes the client from the settings of the whole process. Where those name an endpoint, buckets are addressed by path:
-    /// emulators and most compatible stores have no name per bucket.
+    /// Makes the client from the settings of the whole process.
     pub fn connect(config: &SdkConfig, bucket: &str, prefix: &str, kms_key: Option<String>, patience: Patience) -> Self {
         let timeouts =
             TimeoutConfig::builder().operation_attempt_timeout(patience.attempt).operation_timeout(patience.operation).build();
-        let endpoint = config.endpoint_url().is_some() || std::env::var_os("AWS_ENDPOINT_URL_S3").is_some();
-        let settings = aws_sdk_s3::config::Builder::from(config)
+        let settings = settings(config)
             .retry_config(RetryConfig::standard().with_max_attempts(patience.attempts))
             .timeout_config(timeouts)
-            .force_path_style(endpoint)
             .build();
         Self { body: patience.operation, ..Self::new(Client::from_conf(settings), bucket, prefix, kms_key) }
     }

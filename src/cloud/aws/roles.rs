@@ -1,4 +1,4 @@
-//! IAM roles and instance profiles.
+//! IAM roles, instance profiles and OIDC providers.
 
 use aws_sdk_iam::Client;
 use aws_sdk_iam::types::Tag;
@@ -11,8 +11,9 @@ use super::{AwsCloud, Result, hollow, made};
 use crate::change::{Changed, Iam, Tags};
 use crate::cloud::calls::{self, Call};
 use crate::cloud::optional::if_there;
+use crate::cluster::pod_roles::Issuer;
 use crate::desired::roles::{PATH, POLICY};
-use crate::observed::{IamRole, InstanceProfile};
+use crate::observed::{IamRole, InstanceProfile, OidcProvider};
 
 impl AwsCloud {
     pub(super) async fn get_role(&self, name: &str) -> Result<Option<IamRole>> {
@@ -53,6 +54,20 @@ impl AwsCloud {
         }))
     }
 
+    pub(super) async fn get_provider(&self, arn: &str) -> Result<Option<OidcProvider>> {
+        let request = Client::new(&self.sdk).get_open_id_connect_provider().open_id_connect_provider_arn(arn);
+        let answer = if_there(send(&self.pace, &calls::GET_PROVIDER, Repeat::Harmless, || request.clone().send()).await)?;
+        Ok(answer.map(|answer| OidcProvider { id: arn.to_owned(), tags: seen_tags(answer.tags()), ..OidcProvider::default() }))
+    }
+
+    pub(super) async fn get_token_issuer(&self) -> Result<Option<String>> {
+        let request = Client::new(&self.sdk).get_outbound_web_identity_federation_info();
+        match send(&self.pace, &calls::GET_FEDERATION_INFO, Repeat::Harmless, || request.clone().send()).await {
+            Err(error) if error.code.starts_with("FeatureDisabled") => Ok(None),
+            answer => answer.map(|info| info.issuer_identifier().filter(|_| info.jwt_vending_enabled()).map(str::to_owned)),
+        }
+    }
+
     pub(super) async fn edit_iam(&self, call: &Call, name: &str, edit: &Iam) -> Result<Changed> {
         let iam = Client::new(&self.sdk);
         match edit {
@@ -66,6 +81,20 @@ impl AwsCloud {
                 let request = iam.create_instance_profile().path(PATH).instance_profile_name(name).set_tags(sdk_tags(tags));
                 let answer = send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
                 made(call, answer.instance_profile().map(|profile| profile.instance_profile_id()))
+            }
+            Iam::CreateProvider { url, tags } => {
+                let request =
+                    iam.create_open_id_connect_provider().url(url).client_id_list(Issuer::AUDIENCE).set_tags(sdk_tags(tags));
+                let answer = send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
+                made(call, answer.open_id_connect_provider_arn())
+            }
+            Iam::DeleteProvider => set!(self, call, iam.delete_open_id_connect_provider().open_id_connect_provider_arn(name)),
+            Iam::TagProvider(tags) => {
+                set!(self, call, iam.tag_open_id_connect_provider().open_id_connect_provider_arn(name).set_tags(sdk_tags(tags)))
+            }
+            Iam::UntagProvider(keys) => {
+                let request = iam.untag_open_id_connect_provider().open_id_connect_provider_arn(name);
+                set!(self, call, request.clone().set_tag_keys(Some(keys.clone())))
             }
             Iam::DeleteRole => set!(self, call, iam.delete_role().role_name(name)),
             Iam::SetTrust(trust) => {

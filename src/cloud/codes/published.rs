@@ -64,6 +64,7 @@ const EC2: &[(ErrorClass, u16, &str)] = &[
         400,
         "
     FlowLogAlreadyExists InvalidAMIName.Duplicate InvalidGroup.Duplicate InvalidKeyPair.Duplicate
+    InvalidLaunchTemplateName.AlreadyExistsException
     InvalidPermission.Duplicate InvalidPlacementGroup.Duplicate InvalidSubnet.Conflict InvalidVolumeID.Duplicate
     DefaultVpcAlreadyExists NetworkAclEntryAlreadyExists Resource.AlreadyAssociated RouteAlreadyExists
     TrafficMirrorFilterRuleAlreadyExists VpcPeeringConnectionAlreadyExists",
@@ -134,7 +135,7 @@ const FATAL: &str = "
     InvalidInstanceCreditSpecification.DuplicateInstanceId InvalidInstanceEventStartTime InvalidInstanceFamily
     InvalidInstanceID InvalidInstanceID.Malformed InvalidInstanceID.NotLinkable InvalidInstanceState InvalidInstanceType
     InvalidInternetGatewayId.Malformed InvalidKernelId.Malformed InvalidKey.Format InvalidKeyPair.Format
-    InvalidLaunchTargets InvalidLaunchTemplateId.Malformed InvalidLaunchTemplateName.AlreadyExistsException
+    InvalidLaunchTargets InvalidLaunchTemplateId.Malformed
     InvalidLaunchTemplateName.MalformedException InvalidLaunchTemplateName.NotFoundException InvalidManifest
     InvalidMaxResults InvalidNetworkAclId.Malformed InvalidNetworkInterfaceAttachmentId.Malformed
     InvalidNetworkInterfaceId.Malformed InvalidNetworkLoadBalancerArn.Malformed InvalidNextToken InvalidOption.Conflict

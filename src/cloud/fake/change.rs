@@ -37,6 +37,7 @@ impl World {
             Change::ImportKeyPair { name, public_key, tags } => self.import_key_pair(name, public_key, tags),
             Change::DeleteKeyPair { name } => self.delete_key_pair(name),
             Change::RunInstance { token, request } => self.run_instance(token, request),
+            Change::CreateImage { instance, name, .. } => self.create_image(instance, name),
             Change::SetPower { instance, running } => self.set_power(instance, *running),
             Change::TerminateInstance { instance } => self.terminate_instance(instance),
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value),
@@ -46,7 +47,9 @@ impl World {
             Change::AssociateZone { zone, vpc } => self.associate_zone(zone, vpc),
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc),
             Change::Iam { name, edit } => self.edit_iam(name, edit),
+            Change::PublicObject { bucket, key, text } => self.set_public(format!("{bucket}/{key}"), text.as_ref()),
             Change::Elb { edit } => self.edit_balancer(edit),
+            Change::Asg { name, edit } => self.edit_scaling(name, edit),
             Change::AssociateProfile { instance, profile } => self.associate_profile(instance, profile),
             Change::DeleteLeftover { kind, id } => self.delete_leftover(*kind, id),
         }

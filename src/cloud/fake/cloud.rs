@@ -10,9 +10,9 @@ use crate::cloud::optional::or_poorer;
 use crate::cloud::{Calls, Cloud, CloudError, NetworkInterface, Scope, calls};
 use crate::desired::dns::is_zone_id;
 use crate::observed::{
-    Account, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, SecurityGroup, Subnet, Target,
-    TargetGroup, Vpc,
+    Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
+    InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, ScalingGroup,
+    SecurityGroup, Subnet, Target, TargetGroup, Vpc,
 };
 
 type Result<T> = std::result::Result<T, CloudError>;
@@ -187,6 +187,33 @@ impl Cloud for FakeCloud {
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         self.also(&[&calls::DESCRIBE_SNAPSHOTS]).await?;
         self.perform("ec2:DescribeVolumes", None, |world| Ok(world.list_claimed(uid))).await
+    }
+
+    async fn scaling_groups(&self, scope: &Scope) -> Result<Vec<ScalingGroup>> {
+        self.perform(&calls::DESCRIBE_AUTO_SCALING_GROUPS.name(), None, |world| Ok(world.list_scaling_groups(scope))).await
+    }
+
+    async fn launch_templates(&self, scope: &Scope) -> Result<Vec<LaunchTemplate>> {
+        self.perform(&calls::DESCRIBE_LAUNCH_TEMPLATES.name(), None, |world| Ok(world.list_launch_templates(scope))).await
+    }
+
+    async fn activities(&self, group: &str) -> Result<Vec<Activity>> {
+        let last = |world: &mut World| Ok(Vec::from_iter(world.scaling.activities.get(group).cloned()));
+        self.perform(&calls::DESCRIBE_SCALING_ACTIVITIES.name(), None, last).await
+    }
+
+    async fn provider(&self, arn: &str) -> Result<Option<crate::observed::OidcProvider>> {
+        self.perform(&calls::GET_PROVIDER.name(), None, |world| Ok(world.providers.get(arn).cloned())).await
+    }
+
+    async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
+        let read = |world: &mut World| Ok(world.public_objects.get(&format!("{bucket}/{key}")).cloned());
+        self.perform(&calls::S3_GET_OBJECT.name(), None, read).await
+    }
+
+    async fn token_issuer(&self) -> Result<Option<String>> {
+        let issuer = |world: &mut World| Ok((!world.scaling.has_no_issuer).then(|| "https://tokens.example.com".to_owned()));
+        self.perform(&calls::GET_FEDERATION_INFO.name(), None, issuer).await
     }
 
     fn region(&self) -> String {

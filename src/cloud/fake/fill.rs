@@ -14,6 +14,10 @@ impl World {
             profiles,
             load_balancers,
             target_groups,
+            // No listing shows what a template launches.
+            scaling_groups: _,
+            launch_templates: _,
+            providers,
             borrowed: _,
             hosts: _,
             vpcs,
@@ -35,6 +39,7 @@ impl World {
             self.target_groups.insert(seen.id.clone(), super::world::FakeTargetGroup { seen, registered });
         }
         self.roles.extend(roles.into_iter().map(|role| (role.name.clone(), role)));
+        self.providers.extend(providers.into_iter().map(|provider| (provider.id.clone(), provider)));
         self.profiles.extend(profiles.into_iter().map(|profile| (profile.name.clone(), profile)));
         let vpc_of = |subnet: &str| subnets.iter().find(|one| one.id == subnet).map(|one| one.vpc.clone()).unwrap_or_default();
         self.nat_gateways.extend(nat_gateways.into_iter().map(|seen| {

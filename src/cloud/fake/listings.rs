@@ -13,7 +13,7 @@ use crate::observed::{
 };
 
 /// Whether an object is in scope: by its tags, or by the VPCs that it belongs to.
-fn within(scope: &Scope, tagged: &Tags, vpcs: &[&str]) -> bool {
+pub(super) fn within(scope: &Scope, tagged: &Tags, vpcs: &[&str]) -> bool {
     match scope {
         Scope::Uid(uid) => tagged.get(tags::CLUSTER_UID) == Some(uid),
         Scope::Name(name) => tagged.get(tags::CLUSTER) == Some(name),

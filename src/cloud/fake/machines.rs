@@ -12,6 +12,19 @@ use crate::observed::InstanceState;
 use crate::observed::{Image, Instance};
 
 impl World {
+    /// It is available at once.
+    pub(super) fn create_image(&mut self, instance: &Ref, name: &str) -> Answer<Changed> {
+        let id = known(instance)?;
+        let source = &self.instances.get(id).ok_or_else(|| not_found(id))?.seen.image;
+        let source = self.catalogue.images.iter().find(|image| image.id == *source).ok_or_else(|| not_found(source))?.clone();
+        if self.catalogue.images.iter().any(|image| image.name == name) {
+            return Err(Refusal::new("InvalidAMIName.Duplicate", format!("AMI name {name} is already in use")));
+        }
+        let image = crate::observed::Image { id: self.id("ami"), name: name.to_owned(), owner: "self".into(), ..source };
+        self.catalogue.images.push(image);
+        Ok(Changed::default())
+    }
+
     pub(super) fn run_instance(&mut self, token: &str, request: &RunInstance) -> Answer<Changed> {
         let stored = serde_json::to_string(request).unwrap_or_default();
         if let Some(answer) = self.replay("RunInstances", token, &stored)? {

@@ -27,6 +27,7 @@ mod network;
 mod options;
 mod roles;
 mod routing;
+mod scaling;
 mod security;
 mod snapshot;
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub use balancer::REGISTERING;
 pub use delays::{Delays, draw};
 pub use faults::{Call, Fault, When};
 pub use options::Options;
+pub use scaling::{FakeScaling, JOINING};
 pub use world::{FakeInstance, FakeNat, FakeTargetGroup, FakeVpc, FakeZone, Refusal, World};
 
 use crate::change::{Change, Changed};

@@ -1,10 +1,10 @@
-//! IAM roles and instance profiles.
+//! IAM roles, instance profiles, and OIDC providers with their documents.
 
 use super::world::{Answer, Refusal, World, not_found};
 use crate::change::{Changed, Iam, Ref};
 use crate::cloud::resolve::known;
 use crate::desired::roles::POLICY;
-use crate::observed::{IamRole, InstanceProfile};
+use crate::observed::{IamRole, InstanceProfile, OidcProvider};
 
 fn no_such(name: &str) -> Refusal {
     Refusal::new("NoSuchEntity", format!("{name} cannot be found."))
@@ -30,6 +30,18 @@ impl World {
         self.profiles.get_mut(name).ok_or_else(|| no_such(name))
     }
 
+    fn provider(&mut self, arn: &str) -> Answer<&mut OidcProvider> {
+        self.providers.get_mut(arn).ok_or_else(|| no_such(arn))
+    }
+
+    pub(super) fn set_public(&mut self, key: String, text: Option<&Ref>) -> Answer<Changed> {
+        match text {
+            Some(text) => self.public_objects.insert(key, known(text)?.to_owned()),
+            None => self.public_objects.remove(&key),
+        };
+        Ok(Changed::default())
+    }
+
     pub(super) fn edit_iam(&mut self, name: &str, edit: &Iam) -> Answer<Changed> {
         let exists = Err(Refusal::new("EntityAlreadyExists", format!("{name} already exists.")));
         let in_use = Err(Refusal::new("DeleteConflict", "Cannot delete entity, must remove what belongs to it first."));
@@ -53,6 +65,14 @@ impl World {
                 let id = made.insert(self.id("profile")).clone();
                 self.profiles.insert(name.into(), InstanceProfile { id, name: name.into(), role: None, tags });
             }
+            Iam::CreateProvider { .. } if self.providers.contains_key(name) => return exists,
+            Iam::CreateProvider { tags, .. } => {
+                let id = made.insert(name.to_owned()).clone();
+                self.providers.insert(name.into(), OidcProvider { id, tags, ..OidcProvider::default() });
+            }
+            Iam::DeleteProvider => drop(self.providers.remove(name).ok_or_else(|| no_such(name))?),
+            Iam::TagProvider(tags) => self.provider(name)?.tags.extend(tags),
+            Iam::UntagProvider(keys) => self.provider(name)?.tags.retain(|key, _| !keys.contains(key)),
             Iam::DeleteRole => {
                 let is_held = self.profiles.values().any(|profile| profile.role.as_deref() == Some(name));
                 let role = self.role(name)?;

@@ -61,6 +61,8 @@ impl World {
             let statements = role.policy.as_ref().and_then(|policy| policy.get("Statement")?.as_array()).map_or(0, Vec::len);
             lines.push(line("iam-role", &role.id, [&role.name as &dyn Display, &policies, &statements], &role.tags));
         }
+        lines.extend(self.providers.values().map(|one| line("oidc-provider", &one.id, [], &one.tags)));
+        lines.extend(self.public_objects.keys().map(|key| format!("public-object {key}")));
         for profile in self.profiles.values() {
             let users =
                 self.instances.values().filter(|one| one.seen.is_live() && one.seen.profile.as_ref() == Some(&profile.id));
@@ -76,6 +78,13 @@ impl World {
             lines.push(line("api-target-group", &one.name, [&format!("{:?} {:?}", one.check, one.attributes)], &one.tags));
             let targets = self.list_targets(&one.id).unwrap_or_default();
             lines.extend(targets.iter().map(|target| format!("target {}", target.instance)));
+        }
+        for (one, _) in self.scaling.templates.values() {
+            lines.push(line("launch-template", &one.id, [&one.name as &dyn Display], &one.tags));
+        }
+        for one in self.scaling.groups.values() {
+            let shape = format!("{:?} {:?} desired={} subnets={}", one.scaling, one.suspended, one.desired, one.subnets.len());
+            lines.push(line("auto-scaling-group", &one.name, [&shape as &dyn Display], &one.tags));
         }
         lines.extend(self.balancers.iter().map(|(_, one)| line(one.kind.as_str(), &one.name, [], &one.tags)));
         lines.extend(self.claimed.iter().map(|one| line(one.kind.as_str(), &one.id, [], &one.tags)));

@@ -115,12 +115,16 @@ pub struct World {
     /// By name.
     pub roles: BTreeMap<String, IamRole>,
     pub profiles: BTreeMap<String, InstanceProfile>,
+    pub providers: BTreeMap<String, crate::observed::OidcProvider>,
+    /// By `BUCKET/KEY`.
+    pub public_objects: BTreeMap<String, String>,
     /// Those of APIs, by ARN.
     pub load_balancers: BTreeMap<String, LoadBalancer>,
     pub target_groups: BTreeMap<String, FakeTargetGroup>,
     /// Those of controllers, each with its VPC. Their interfaces are among `interfaces`.
     pub balancers: Vec<(String, Balancer)>,
     pub claimed: Vec<Claimed>,
+    pub scaling: super::FakeScaling,
     /// Descriptions of the interfaces of deleted balancers, with the time at which they go.
     pub(super) lingering: BTreeMap<String, Duration>,
     /// Route 53 changes, with the reads until they are in sync.
@@ -163,10 +167,13 @@ impl World {
             guests: Vec::new(),
             roles: BTreeMap::new(),
             profiles: BTreeMap::new(),
+            providers: BTreeMap::new(),
+            public_objects: BTreeMap::new(),
             load_balancers: BTreeMap::new(),
             target_groups: BTreeMap::new(),
             balancers: Vec::new(),
             claimed: Vec::new(),
+            scaling: Default::default(),
             lingering: BTreeMap::new(),
             record_changes: BTreeMap::new(),
             tokens: BTreeMap::new(),
@@ -247,6 +254,7 @@ impl World {
             "sg" => self.security_groups.get_mut(id).map(|group| &mut group.tags),
             "i" => self.instances.get_mut(id).map(|instance| &mut instance.seen.tags),
             "vol" | "eni" => self.instances.values_mut().find_map(|instance| instance.attached.get_mut(id)),
+            "lt" => self.scaling.templates.get_mut(id).map(|(template, _)| &mut template.tags),
             "key" => self.key_pairs.values_mut().find(|pair| pair.id == id).map(|pair| &mut pair.tags),
             _ => None,
         }
@@ -304,6 +312,7 @@ pub(super) fn not_found(id: &str) -> Refusal {
         "i" => ("InvalidInstanceID.NotFound", "instance ID"),
         "ami" => ("InvalidAMIID.NotFound", "image id"),
         "key" => ("InvalidKeyPair.NotFound", "key pair"),
+        "lt" => ("InvalidLaunchTemplateId.NotFound", "launch template"),
         _ => ("InvalidID", "ID"),
     };
     Refusal::new(code, format!("The {what} '{id}' does not exist"))

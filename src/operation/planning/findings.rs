@@ -31,7 +31,12 @@ pub(super) async fn gather(
     if opened.held.is_none() {
         warnings.extend(warnings_of_the_store(env).await?);
     }
+    // The issuer of an account stays, so a plan without a change does not ask for it.
+    let is_known = state.federation.is_some() && state.applied_model.as_ref() == Some(cluster);
+    let token_issuer =
+        if cluster.scales() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
     Ok(Findings {
+        token_issuer,
         host_errors,
         unreadable_bundle: match &cluster.packages {
             Packages::Bundle(directory) => Bundle::version(directory).err().map(|error| error.to_string()),

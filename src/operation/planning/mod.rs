@@ -216,6 +216,7 @@ pub(super) async fn make_plan(
         all_addons: request.all_addons,
         refuse_failed_launches: asks_for_consent && !request.retry && purpose != Purpose::Roll,
         abandon_command: (asks_for_consent && !request.abandon).then_some(&abandon_command),
+        capacity: request.capacity.as_ref().map(|(group, count)| (group.as_str(), *count)),
         locate_key: Some(&locate_key),
     };
     let input = Input {

@@ -8,6 +8,7 @@ use crate::cluster::{Platform, Role};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::operation::machine::find;
+use crate::plan::scaling::leaving::with_slots;
 use crate::recorded::{Replacing, State};
 use crate::remedy::{self, Fact};
 use crate::run::OperationError;
@@ -22,6 +23,8 @@ impl Rollout {
         for group in self.cluster.groups.iter().filter(|group| self.request.all && is_selected(self, group)) {
             let of_group = |slot: &str| Slot::read(slot, self.cluster.region()).is_some_and(|slot| slot.group == group.name);
             let instances = state.nodes.iter().filter(|(slot, _)| of_group(slot)).map(|(_, node)| node.instance.clone());
+            let scaled = self.observed.scaling_groups.iter().filter(|seen| seen.instance_group() == group.name);
+            let instances = instances.chain(scaled.flat_map(|seen| &seen.members).map(|member| member.id.clone()));
             if group.role.has_kubelet() {
                 replacing.entry(group.name.clone()).or_insert_with(|| instances.collect());
             }
@@ -50,9 +53,14 @@ impl Rollout {
             }
         }
         let interrupted = state.deleting.as_ref().filter(|deleting| deleting.names(typed));
-        let (slot, instance) = match interrupted {
-            Some(deleting) => (deleting.slot.clone(), deleting.instance.clone()),
-            None => find(state, typed).map(|(slot, node)| (slot.clone(), node.instance.clone()))?,
+        let member = self.observed.scaling_groups.iter().find_map(|seen| {
+            let member = seen.members.iter().find(|member| member.id == typed)?;
+            with_slots(state, seen.instance_group(), [member].into_iter()).pop()
+        });
+        let (slot, instance) = match (interrupted, member) {
+            (Some(deleting), _) => (deleting.slot.clone(), deleting.instance.clone()),
+            (None, Some((slot, member))) => (slot, member.id.clone()),
+            (None, None) => find(state, typed).map(|(slot, node)| (slot.clone(), node.instance.clone()))?,
         };
         let group = Slot::read(&slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
         let Some(group) = group else {

@@ -29,11 +29,11 @@ pub(super) async fn fetch(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed
             !lost
         });
     }
-    let end = end_of(&outcome, |action| action.resource.to_string());
+    let end = end_of(&outcome, |action| format!("{} cannot be upgraded", action.resource));
     (outcome, end)
 }
 
-/// `subject` says what an action upgrades.
+/// `subject` says what the failure of an action means.
 pub(super) fn end_of(outcome: &Outcome, subject: fn(&Action) -> String) -> End {
     match outcome.failed.first() {
         _ if outcome.stopped => End::Stopped,
@@ -43,7 +43,7 @@ pub(super) fn end_of(outcome: &Outcome, subject: fn(&Action) -> String) -> End {
                 Failure::Node(error) => error.cause.clone(),
                 other => other.to_string(),
             };
-            let what = format!("{} cannot be upgraded: {why}", subject(&failed.action));
+            let what = format!("{}: {why}", subject(&failed.action));
             End::Blocked(Diagnostic::new(what).next("fix that, then run the same command again"))
         }
     }

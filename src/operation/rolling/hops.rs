@@ -21,7 +21,7 @@ use crate::store::Recorder;
 use super::fetch::{end_of, fetch};
 use super::observer::Observer;
 use super::upgrade::{UpgradeRequest, Way, arrive, look_around, replaces, rollout};
-use super::{End, run};
+use super::{End, run, scaled};
 
 /// One run on its way.
 pub(super) struct UpgradeRun<'a> {
@@ -85,9 +85,7 @@ impl UpgradeRun<'_> {
             }
             arrive(&mut view, to);
             let (outcome, end) = self.hop((to, then, patch.least), way.bundles.get(&to), observed.clone()).await?;
-            all.done.extend(outcome.done);
-            all.failed.extend(outcome.failed);
-            all.stopped |= outcome.stopped;
+            all.append(outcome);
             if end != End::Done {
                 return Ok((reached, all, end));
             }
@@ -167,13 +165,16 @@ impl UpgradeRun<'_> {
         let observer = Observer { env: &self.run.env, cloud, nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
         let mut rollout = rollout(&cluster, self.request, (to, then), observed)?;
         rollout.etcd = etcd;
-        let (mut outcome, mut end) = run::roll(&mut rollout, &observer, Arc::clone(&world), Arc::clone(&inputs)).await?;
+        let (mut outcome, mut end) = Box::pin(scaled::upgrade_templates(&rollout, &observer, &world, &inputs)).await?;
+        if end == End::Done {
+            let (then, ended) = scaled::roll(&mut rollout, &observer, Arc::clone(&world), Arc::clone(&inputs)).await?;
+            outcome.append(then);
+            end = ended;
+        }
         if let (End::Done, Some(action)) = (&end, addons::after_upgrade(&self.recorder.state())) {
             let then = run::tried(&world, inputs, &rollout.observed, &Plan { actions: vec![action], ..Plan::default() }).await;
-            end = end_of(&then, |_| "add-ons".into());
-            outcome.done.extend(then.done);
-            outcome.failed.extend(then.failed);
-            outcome.stopped = then.stopped;
+            end = end_of(&then, |_| "add-ons cannot be upgraded".into());
+            outcome.append(then);
         }
         outcome.done.splice(0..0, fetched.done);
         Ok((outcome, end))

@@ -13,11 +13,13 @@ mod publication;
 mod refusals;
 mod rollout;
 mod run;
+mod scaled;
 mod steps;
 mod upgrade;
 mod view;
 
 pub use apis::{ApiUse, ApiUses};
+pub use scaled::ScaledRoll;
 pub use upgrade::{Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,6 +77,10 @@ pub struct RollPrepared {
     pub cluster: String,
     pub view: View,
     pub lines: Vec<Line>,
+    /// Auto Scaling groups follow after the lines.
+    pub scaled: Vec<ScaledRoll>,
+    /// How many machines all Auto Scaling groups have.
+    pub scaled_machines: usize,
     /// How long it takes if all goes well.
     pub seconds: Time,
     pub end: Decision,
@@ -84,6 +90,12 @@ pub struct RollPrepared {
     pub bastions: Vec<String>,
     pub calls: Calls,
     pub location: String,
+}
+
+impl RollPrepared {
+    pub fn is_empty(&self) -> bool {
+        self.lines.is_empty() && self.scaled.is_empty()
+    }
 }
 
 /// How a roll ended.
@@ -129,6 +141,8 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let seen = observer.look(&rollout, &state, &mut memory).await?;
     let view = view::view(&rollout, &state, &seen, &mut memory, observer::now(env));
     let (lines, seconds, end) = outline(&view, env.node_limit);
+    let scaled = rollout.outline_scaled();
+    let seconds = seconds + scaled.iter().map(ScaledRoll::seconds).max().unwrap_or_default();
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     Ok(RollPrepared {
         cluster: opened.cluster.name.clone(),
@@ -136,6 +150,8 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
         bastions: rollout.bastions,
         view,
         lines,
+        scaled,
+        scaled_machines: rollout.observed.scaling_groups.iter().map(|group| group.members.len()).sum(),
         seconds,
         end,
         calls: opened.cloud.calls(),
@@ -222,7 +238,9 @@ async fn rolled(
     let pki = pki_of(env, &opened.store, run.lock).await?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: rollout.is_in_place() });
     let (begun, images) = (env.begin(0), state.images);
+    let federation = prepared.plan.federation;
     let edit = move |state: &mut State| {
+        state.federation = federation;
         (state.last_run, state.images, state.replacing, state.deleting) = (Some(begun), images, replacing, deleting);
     };
     recorder.update(edit).await?;
@@ -230,7 +248,7 @@ async fn rolled(
     (run.events)(Event::Phase("apply"));
     let observer =
         Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
-    let (outcome, end) = run.watched(async { run::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
+    let (outcome, end) = run.watched(async { scaled::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
     Ok(Rolled { settled, outcome, end, finished_groups: rollout.finishes(&recorder.state()) })
 }
 

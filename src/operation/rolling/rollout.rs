@@ -16,6 +16,7 @@ use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
 
 /// A cluster on which a roll works: what does not change while it runs.
+#[derive(Clone)]
 pub(super) struct Rollout {
     pub cluster: Cluster,
     pub request: RollRequest,
@@ -62,6 +63,7 @@ impl Rollout {
         // New machines would get what the cluster keeps, which is the old until a control plane has proven the new.
         // They would also get the old key pair, and machines that leave the spec are an update's to remove.
         let is_untold = |action: &Action| match action.work {
+            _ if super::scaled::is_about_templates(action) => state.applied != state.revision,
             Does::Node { task, .. } => {
                 matches!(task, NodeTask::Configure | NodeTask::Reset | NodeTask::Authorize)
                     || (task == NodeTask::Drain && state.applied != state.revision)
@@ -75,7 +77,8 @@ impl Rollout {
         let found = Found::new(&rollout.observed, &state.uid, state);
         let id = |slot: &String| found.id(&ResourceId::Instance(slot.clone())).map(str::to_owned);
         let behind = plan.behind.iter().filter(|_| !request.dead);
-        let behind = behind.filter_map(|behind| Some((id(&behind.slot)?, behind.reasons.clone())));
+        // A machine of an Auto Scaling group goes by its id.
+        let behind = behind.map(|behind| (id(&behind.slot).unwrap_or_else(|| behind.slot.clone()), behind.reasons.clone()));
         let dead = plan.dead.iter().map(|dead| (dead.instance.clone(), vec![dead.why.clone()]));
         let behind = behind.chain(dead).collect();
         let replaces = !plan.behind.is_empty() || !plan.dead.is_empty() || request.all || request.instance.is_some();

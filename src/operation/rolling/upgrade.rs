@@ -146,6 +146,11 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         if matches!(opened.cluster.packages, Packages::Bundle(_)) {
             changes.push("the bundle: sent to every machine before the first one is cordoned".into());
         }
+        let when =
+            if number + 1 == way.hops.len() { "are replaced last" } else { "wait for a later hop if the version skew allows" };
+        changes.extend(opened.cluster.scaled().map(|(group, ..)| {
+            format!("{}: a new launch template after the control-plane nodes; its machines {when}", group.name)
+        }));
         let gone = way.apis.gone(&way.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
         hops.push(Hop { from, to, begun, changes, images, gone, waiting, lines, seconds, end });

@@ -60,7 +60,7 @@ impl Examination<'_> {
         }
         // The host keys of a machine that nobody has spoken to would be waited for.
         let known = self.fleet.machines.get(&row.slot).is_some_and(|machine| !machine.host_keys.is_empty());
-        if !known {
+        if !known && row.slot != row.instance {
             return cause("it has not been prepared".into(), update);
         }
         let text = match self.ask(Query::Look, &row.slot).await {

@@ -6,21 +6,22 @@ mod hosts;
 mod machines;
 mod network;
 mod reach;
+mod scaling;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::OnceCell;
 
-use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::apply::{NodeInputs, addresses, fleet_of, with_scaled};
 use crate::bootstrap::Nodes;
 use crate::cloud::{Cloud, Scope};
 use crate::cluster::{Cni, Role};
 use crate::desired::machines::node_name;
-use crate::desired::{ResourceId, tags};
+use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{self, Look, Query, SeenNode, Vitals};
 use crate::observe::account::observe;
@@ -129,20 +130,29 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     let state = held.state;
     let cloud = env.cloud_of(&state).await?;
     let scope = Scope::Uid(state.uid.clone());
-    let observed = observe(cloud.as_ref(), &scope, &state.model.api.dns_zone, &name, Some(&state)).await?;
+    let mut observed = observe(cloud.as_ref(), &scope, &state.model.api.dns_zone, &name, Some(&state)).await?;
+    // Those that join or leave just now are not expected to be Ready.
+    let members = observed.scaling_groups.iter().flat_map(|group| &group.members);
+    let serving: BTreeSet<&String> = members.filter(|member| member.serves()).map(|member| &member.id).collect();
+    let mut scaled = crate::observe::scaling::instances(cloud.as_ref(), &state).await?;
+    scaled.retain(|instance| serving.contains(&instance.id));
     let inputs = NodeInputs {
         cluster: state.model.clone(),
         pki: stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.clone() })?,
         // In the middle of an upgrade one is drained and serves.
         in_place: true,
     };
-    let fleet = Arc::new(fleet_of(&state, &inputs, &addresses(&observed.instances)));
+    let mut fleet = fleet_of(&state, &inputs, &addresses(&observed.instances));
+    with_scaled(&mut fleet, &scaled);
+    observed.instances.extend(scaled);
+    let fleet = Arc::new(fleet);
     let nodes = env.nodes(Arc::clone(&cloud));
     let site = Examination { env, state: &state, observed: &observed, nodes, fleet, cloud, impaired: OnceCell::new() };
     let mut validation = site.validation().await?;
     if validation.is_unknown {
         return Ok(validation);
     }
+    site.scaling(&mut validation).await?;
     let before = validation.problems.len();
     if network {
         site.network(&mut validation).await;
@@ -185,8 +195,8 @@ impl Examination<'_> {
                 futures::join!(self.ask(Query::Nodes, slot), self.ask(Query::Pods, slot), self.ask(Query::Vitals, slot));
             match nodes.and_then(|json| inspect::nodes(&json)) {
                 Ok(seen) => {
-                    warnings
-                        .extend((!seen.is_empty() && seen.iter().all(|node| node.is_reserved)).then(|| NO_WORKLOADS.to_owned()));
+                    let are_reserved = !seen.is_empty() && seen.iter().all(|node| node.is_reserved);
+                    warnings.extend((are_reserved && !self.state.model.scales()).then(|| NO_WORKLOADS.to_owned()));
                     rows = self.rows(Some(&seen));
                 }
                 Err(error) => problems.push(Diagnostic::new(error)),
@@ -296,18 +306,16 @@ impl Examination<'_> {
     /// `None`: no API server has listed the Nodes.
     fn rows(&self, seen: Option<&[SeenNode]>) -> Vec<NodeRow> {
         let mut rows = vec![];
-        for (resource, record) in &self.state.resources {
-            let ResourceId::Instance(slot) = resource else { continue };
-            let Some(machine) = self.fleet.machines.get(slot) else { continue };
+        for (slot, machine) in &self.fleet.machines {
             let Some(group) = self.fleet.group_of(machine).filter(|group| group.role.joins()) else { continue };
-            let node = seen.into_iter().flatten().find(|node| node.name == node_name(&record.id));
+            let node = seen.into_iter().flatten().find(|node| node.name == machine.node);
             let message = |node: &SeenNode| match node.pressure.as_slice() {
                 [] => node.message.clone(),
                 pressure => format!("{}: {}", pressure.join(", "), node.message),
             };
             rows.push(NodeRow {
                 slot: slot.clone(),
-                instance: record.id.clone(),
+                instance: machine.instance.clone(),
                 role: group.role,
                 address: machine.private_address.clone(),
                 ready: node.is_some_and(|node| node.ready),

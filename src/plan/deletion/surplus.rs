@@ -7,7 +7,7 @@ use crate::desired::{ResourceId, Slot};
 use crate::plan::builder::Builder;
 use crate::plan::departures::{self, Departure};
 use crate::plan::leaving::release_id;
-use crate::plan::{Action, Verb, balancer, firewall, roles, zoneless};
+use crate::plan::{Action, Verb, balancer, firewall, roles, scaling, zoneless};
 use crate::recorded::NodePhase;
 
 /// Objects with the cluster's uid that the cluster does not call for: twins of interrupted runs, machines beyond the count,
@@ -20,6 +20,11 @@ pub fn surplus(builder: &mut Builder<'_>) {
             ResourceId::Instance(slot) => builder.is_wanted(slot),
             ResourceId::IamRole(role) | ResourceId::InstanceProfile(role) => roles::stays(builder, *role),
             ResourceId::LoadBalancer | ResourceId::TargetGroup => builder.input.cluster.api.load_balancer.is_some(),
+            ResourceId::PodRole(account) => builder.input.cluster.iam.pod_roles.iter().any(|role| role.account == *account),
+            ResourceId::OidcProvider(url) => builder.input.cluster.iam.issuer.as_ref().is_some_and(|issuer| issuer.0 == *url),
+            // Its machines are drained first, by actions of their own.
+            ResourceId::ScalingGroup(_) => true,
+            ResourceId::LaunchTemplate(name) => scaling::wants_template(builder, name),
             other => wanted.contains(other),
         };
         if stays && !twin {
@@ -58,10 +63,17 @@ pub fn surplus(builder: &mut Builder<'_>) {
     };
     let [records, node_work]: [Vec<String>; 2] =
         [ids(|action| action.resource == ResourceId::Records), ids(|action| action.verb == Verb::Node)];
+    let scaled: Vec<String> = ids(|action| {
+        matches!((&action.resource, action.verb), (ResourceId::ScalingGroup(_), _) | (ResourceId::Instance(_), Verb::Delete))
+    });
+    let scaled = if builder.found.scaling_groups.is_empty() { vec![] } else { scaled };
     let names = [records, balancer::ready()].concat();
     let tables: Vec<String> = builder.desired.network.route_tables.iter().map(|table| format!("routes {}", table.id)).collect();
     let rules: Vec<String> = builder.desired.security_groups.iter().map(|group| firewall::rules_id(group.role)).collect();
     for mut action in actions(doomed, builder.found, builder.input.observed, &departed, None) {
+        if !matches!(action.resource, ResourceId::Instance(_)) {
+            action.after.extend(scaled.clone());
+        }
         // What stays lets go of it first.
         match action.resource {
             ResourceId::NatGateway(_) => action.after.extend(tables.clone()),
@@ -87,6 +99,7 @@ fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
     let reason = match (before, builder.input.cluster.group(&slot.group)) {
         (_, None) => format!("instance group {} was removed from the spec", slot.group),
         _ if departures::has_left(builder, &slot) => format!("zone {} was removed from the instance group", slot.zone),
+        (_, Some(now)) if now.scaling().is_some() => "a machine of the Auto Scaling group takes its place".into(),
         (Some(before), Some(now)) if before != now.count => format!("count {before} -> {}", now.count),
         (_, Some(now)) => format!("exceeds the count of {}", now.count),
     };

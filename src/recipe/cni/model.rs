@@ -207,7 +207,7 @@ struct Operator {
 
 pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
     let image = Image { use_digest: matches!(cluster.packages, Packages::Apt { .. }) };
-    let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.count).sum();
+    let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.least()).sum();
     CiliumValues {
         kube_proxy_replacement: false,
         routing_mode: "tunnel",

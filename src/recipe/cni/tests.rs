@@ -108,6 +108,7 @@ fn the_step_is_another_one_when_pods_or_release_change() {
     let hash = |cluster: &Cluster| {
         let machine = Machine {
             is_customized: false,
+            federation: None,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

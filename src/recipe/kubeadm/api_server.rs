@@ -9,7 +9,7 @@ use crate::pki::Keyring;
 use crate::secret::Secret;
 
 /// A folder of its own, since the pod sees all of it; kubeadm's own configuration, with its token, lies beside it.
-fn folder() -> String {
+pub(super) fn folder() -> String {
     format!("{FOLDER}/api-server")
 }
 
@@ -74,7 +74,7 @@ pub fn encryption_file(keys: &Keyring) -> Result<File, String> {
     file("encryption.yaml", &encryption(keys))
 }
 
-fn file(name: &str, value: &Value) -> Result<File, String> {
+pub(super) fn file(name: &str, value: &Value) -> Result<File, String> {
     let text = Secret::new(document("kubeadm/fields.yaml.j2", value)?);
     Ok(File { path: format!("{}/{name}", folder()), mode: "0600", text })
 }

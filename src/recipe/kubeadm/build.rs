@@ -82,18 +82,25 @@ fn documents(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>, cert_sans:
 
 /// `join.yaml`. Holds the token: for a file of mode 0600.
 pub fn join_file(place: Place<'_>, discovery: &Discovery) -> Result<Secret, String> {
+    let by = DiscoveryBy::BootstrapToken(TokenDiscovery {
+        token: discovery.token.expose().into(),
+        api_server_endpoint: control_plane_endpoint(place.cluster),
+        ca_cert_hashes: vec![discovery.ca_cert_hash.clone()],
+    });
+    join_by(place, by)
+}
+
+/// The same of a machine that finds the cluster, and its own credential, in this kubeconfig.
+pub fn join_file_without_token(place: Place<'_>, kubeconfig: &str) -> Result<Secret, String> {
+    join_by(place, DiscoveryBy::File { kube_config_path: kubeconfig.into() })
+}
+
+fn join_by(place: Place<'_>, by: DiscoveryBy) -> Result<Secret, String> {
     let api = policy(place.cluster.kubernetes).kubeadm_api;
     let join = JoinConfiguration {
         api_version: api.as_str(),
         kind: "JoinConfiguration",
-        discovery: JoinDiscovery {
-            bootstrap_token: TokenDiscovery {
-                token: discovery.token.expose().into(),
-                api_server_endpoint: control_plane_endpoint(place.cluster),
-                ca_cert_hashes: vec![discovery.ca_cert_hash.clone()],
-            },
-            timeout: super::timeouts::discovery(place.cluster),
-        },
+        discovery: JoinDiscovery { by, timeout: super::timeouts::discovery(place.cluster) },
         node_registration: registration(place, api),
         control_plane: place.group.role.serves_api().then(|| JoinControlPlane { local_api_endpoint: endpoint(place.machine) }),
         patches: patches_of(place),
@@ -183,7 +190,8 @@ fn cert_sans(place: Place<'_>, own: bool) -> Vec<String> {
 
 fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<String>) -> ClusterConfiguration {
     let off = || ("profiling", "false".to_string());
-    let components = place.cluster.components.spelt_out();
+    let mut components = place.cluster.components.spelt_out();
+    components.api_server.extra_args.extend(super::authentication::flag(place.cluster));
     ClusterConfiguration {
         api_version: api.as_str(),
         kind: "ClusterConfiguration",

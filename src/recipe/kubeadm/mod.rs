@@ -1,16 +1,19 @@
 //! kubeadm's configuration: typed, rendered through templates, read back and compared before a node is touched.
 
 mod api_server;
+pub mod authentication;
 mod build;
 mod check;
 mod files;
+pub mod issuer;
 pub mod model;
 mod patches;
 mod timeouts;
 
 pub use api_server::{api_server_files, encryption_file};
 pub use build::{
-    CRI_SOCKET, Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_file, join_file, machine_file, own_server,
+    CRI_SOCKET, Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_file, join_file, join_file_without_token,
+    machine_file, own_server,
 };
 pub(crate) use check::document;
 pub use files::component_files;

@@ -215,9 +215,17 @@ pub struct JoinConfiguration {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct JoinDiscovery {
-    pub bootstrap_token: TokenDiscovery,
+    #[serde(flatten)]
+    pub by: DiscoveryBy,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum DiscoveryBy {
+    BootstrapToken(TokenDiscovery),
+    File { kube_config_path: String },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -15,7 +15,12 @@ pub(crate) fn folder() -> String {
 }
 
 pub(crate) fn has_any(place: Place<'_>) -> bool {
-    !(place.cluster.components.patches.is_empty() && place.group.settings.patches.is_empty() && !has_fields(place.group))
+    let of_spec = !place.cluster.components.patches.is_empty() || !place.group.settings.patches.is_empty();
+    of_spec || has_fields(place.group) || of_issuer(place).is_some()
+}
+
+fn of_issuer(place: Place<'_>) -> Option<Patch> {
+    super::issuer::patch(place.cluster, true).filter(|_| place.group.role.serves_api())
 }
 
 fn has_fields(group: &InstanceGroup) -> bool {
@@ -30,7 +35,8 @@ pub fn patch_files(place: Place<'_>) -> Result<Vec<File>, String> {
         text: Secret::new(text),
     };
     let cluster = place.cluster.components.patches.iter();
-    let own = place.group.settings.patches.iter();
+    let issuer = of_issuer(place);
+    let own = place.group.settings.patches.iter().chain(&issuer);
     let mut files: Vec<File> = cluster
         .chain(own)
         .enumerate()

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use super::components::text;
 use super::{Surroundings, resolve, sorted, value};
+use crate::cluster::pod_roles::{Issuer, PodRole};
 use crate::cluster::{Addon, Destination, Features, Iam, Manifest, Schedule};
-use crate::spec::file::{AddonKeys, EtcdKeys, FeatureKeys, IamKeys, SpecFile};
+use crate::spec::file::{AddonKeys, EtcdKeys, FeatureKeys, PodRoleKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::List;
@@ -22,6 +23,7 @@ pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
         volume_snapshots: value(&keys.volume_snapshots)?,
         metrics_server: value(&keys.metrics_server)?,
         ecr: value(&keys.ecr)?,
+        cluster_autoscaler: value(&keys.cluster_autoscaler)?,
         local_volumes: value(&keys.local_volumes)?.then_some(value(&keys.local_volumes_path)?.0),
         images: keys.images.as_ref()?.value.0.iter().map(|(name, image)| (name.value.0.clone(), image.value.0.clone())).collect(),
     })
@@ -40,14 +42,27 @@ pub(super) fn schedule(keys: &EtcdKeys) -> Option<Schedule> {
     Some(Schedule { every: value(&keys.snapshot_every)?.0, bucket: None, to })
 }
 
-pub(super) fn iam(keys: &IamKeys) -> Iam {
-    Iam {
+pub(super) fn iam(spec: &SpecFile) -> Option<Iam> {
+    let keys = &spec.iam.as_ref()?.value;
+    let region = spec.aws.as_ref().and_then(|aws| value(&aws.value.region));
+    let role = |keys: &PodRoleKeys| {
+        Some(PodRole {
+            account: format!("{}/{}", value(&keys.namespace)?.0, value(&keys.service_account)?.0),
+            policies: sorted(&keys.policies, |arn| &arn.0),
+            statements: statements(&keys.statements),
+        })
+    };
+    let mut pod_roles = spec.pod_roles.iter().flat_map(|list| list.value.values()).map(role).collect::<Option<Vec<_>>>()?;
+    pod_roles.sort_by(|one, other| one.account.cmp(&other.account));
+    Some(Iam {
+        issuer: value(&keys.issuer).zip(region).map(|(place, region)| Issuer::new(&place.0.name, &place.0.prefix, &region.0)),
+        pod_roles,
         permissions_boundary: value(&keys.permissions_boundary).map(|arn| arn.0),
         control_plane_policies: sorted(&keys.control_plane_policies, |arn| &arn.0),
         node_policies: sorted(&keys.node_policies, |arn| &arn.0),
         control_plane_statements: statements(&keys.control_plane_statements),
         node_statements: statements(&keys.node_statements),
-    }
+    })
 }
 
 fn statements(list: &Option<At<List<FreeFields>>>) -> Vec<Value> {

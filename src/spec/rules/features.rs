@@ -18,6 +18,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
     let lists = spec.iam.iter().flat_map(|iam| [&iam.value.control_plane_statements, &iam.value.node_statements]);
     lists.flatten().for_each(|list| statements(list, findings));
+    pod_roles(spec, findings);
     let mut names = BTreeSet::new();
     for addon in spec.addons.iter().flat_map(|list| &list.value.items) {
         if let Some(name) = addon.value.name.as_ref().filter(|name| !names.insert(&name.value.0)) {
@@ -51,6 +52,20 @@ fn features(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Findings) {
             _ => continue,
         };
         findings.error(&flag.span, fault(message, "remove the flag; or remove the feature, and install your own"));
+    }
+}
+
+fn pod_roles(spec: &SpecFile, findings: &mut Findings) {
+    let mut accounts = BTreeSet::new();
+    let lacks_issuer = spec.iam.as_ref().is_some_and(|iam| iam.value.issuer.is_none());
+    for role in spec.pod_roles.iter().flat_map(|list| &list.value.items) {
+        role.value.statements.iter().for_each(|list| statements(list, findings));
+        let Some((namespace, name)) = role.value.namespace.as_ref().zip(role.value.service_account.as_ref()) else { continue };
+        if !accounts.insert((&namespace.value.0, &name.value.0)) {
+            findings.error(&name.span, Fault::new(Code::PodRole, "this service account has a role already"));
+        } else if lacks_issuer && accounts.len() == 1 {
+            findings.error(&name.span, Fault::new(Code::PodRole, "a role for pods needs `issuer = \"s3://BUCKET\"` in [iam]"));
+        }
     }
 }
 

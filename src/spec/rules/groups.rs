@@ -41,10 +41,11 @@ fn names(groups: &List<GroupKeys>, findings: &mut Findings) {
 }
 
 impl GroupKeys {
-    /// How many machines it has, and where that is said.
+    /// How many machines it has at most, and where that is said.
     pub(crate) fn size(&self) -> Option<At<u32>> {
         let listed = self.hosts.as_ref().and_then(|at| Some((u32::try_from(at.value.written).ok()?, &at.span)));
-        let (value, span) = self.count.as_ref().map(|at| (at.value.0, &at.span)).or(listed)?;
+        let most = self.count.as_ref().or_else(|| self.scale.as_ref()?.value.max.as_ref());
+        let (value, span) = most.map(|at| (at.value.0, &at.span)).or(listed)?;
         Some(At { value, span: span.clone() })
     }
 }

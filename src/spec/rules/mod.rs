@@ -15,6 +15,7 @@ mod hosts;
 mod login;
 mod network;
 mod registries;
+mod scaling;
 mod snapshots;
 mod volume;
 mod zones;
@@ -29,6 +30,7 @@ pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     registries::check(spec, findings);
     login::check(spec, findings);
     groups::check(spec, findings);
+    scaling::check(spec, findings);
     components::check(spec, findings);
     existing::check(spec, findings);
     features::check(spec, findings);

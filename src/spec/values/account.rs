@@ -1,7 +1,9 @@
 //! Names of what exists outside of the spec: objects of the account, policies, keys, manifests.
 
+use super::hooks::SnapshotPlace;
 use super::names::is_label;
-use crate::cluster::Selector;
+use super::{not, texts};
+use crate::cluster::{Bucket, Selector};
 use crate::spec::problem::{Code, Fault, quoted};
 use crate::spec::read::Text;
 
@@ -113,5 +115,25 @@ impl Text for Sha256 {
             return Ok(Self(sum));
         }
         Err(Fault::new(Code::Addon, format!("{} is not a SHA-256", quoted(text))).help("`sha256sum FILE` prints it"))
+    }
+}
+
+texts! {
+    Code::PodRole;
+    AccountName, "the name of a service account, of at most 128 characters", |text: &str| text.len() <= 128 && text.split('.').all(is_label);
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct IssuerPlace(pub Bucket);
+
+impl Text for IssuerPlace {
+    // S3's certificate does not cover a bucket with a dot in its name.
+    const WHAT: &'static str = "s3://BUCKET/PREFIX of at most 150 characters, without a dot in the bucket's name";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        match SnapshotPlace::parse(text) {
+            Ok(SnapshotPlace::Bucket(bucket)) if is_label(&bucket.name) && text.len() <= 150 => Ok(Self(bucket)),
+            _ => Err(not::<Self>(Code::PodRole, text)),
+        }
     }
 }

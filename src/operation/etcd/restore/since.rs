@@ -39,6 +39,14 @@ impl Restoring<'_> {
 
     /// The ledger came back with the add-ons, so only those that differ are touched.
     pub(super) async fn addons(&self) {
+        if let Some(slot) = self.site.planes().first().filter(|_| self.site.state.bootstrap_data.is_some())
+            && let Err(why) = self.site.run(self.locked, NodeTask::BootstrapData, slot).await
+        {
+            let text = format!(
+                "new machines of Auto Scaling groups get the settings of the snapshot's time until `update --all-addons --yes`: {why}"
+            );
+            self.listener(slot)(NodeEvent::Warning(text));
+        }
         let Some(slot) = self.site.planes().first().filter(|_| !self.site.state.addons.is_empty()) else { return };
         if let Err(why) = self.site.run(self.locked, NodeTask::Addons, slot).await {
             let text = format!("add-ons are those of the snapshot's time until `update --all-addons --yes`: {why}");

@@ -1,0 +1,61 @@
+//! Objects that anybody can read: the documents of an issuer.
+
+use aws_config::SdkConfig;
+use aws_sdk_s3::Client;
+
+use super::send::{Repeat, send, set};
+use super::{AwsCloud, Result, hole, hollow};
+use crate::change::{Changed, Ref};
+use crate::cloud::resolve::known;
+use crate::cloud::{CloudError, ErrorClass, calls};
+
+fn client(config: &SdkConfig) -> Client {
+    Client::from_conf(super::objects::settings(config).build())
+}
+
+impl AwsCloud {
+    pub(super) async fn get_public(&self, bucket: &str, key: &str) -> Result<Option<String>> {
+        let mut anonymous = self.sdk.to_builder();
+        anonymous.set_credentials_provider(None);
+        let request = client(&anonymous.build()).get_object().bucket(bucket).key(key);
+        match send(&self.pace, &calls::S3_GET_OBJECT, Repeat::Harmless, || request.clone().send()).await {
+            Err(error) if error.class == ErrorClass::Denied || is_elsewhere(&error) || error.code == "NoSuchKey" => Ok(None),
+            Err(error) => Err(error),
+            Ok(answer) if answer.content_length().is_some_and(|length| length > 64 * 1024) => Ok(None),
+            Ok(answer) => {
+                let body = answer.body.collect().await.map_err(|_| hollow(&calls::S3_GET_OBJECT, "whole body"))?;
+                Ok(Some(String::from_utf8_lossy(&body.to_vec()).into_owned()))
+            }
+        }
+    }
+
+    pub(super) async fn set_public(&self, bucket: &str, key: &str, text: Option<&Ref>) -> Result<Changed> {
+        let s3 = client(&self.sdk);
+        let Some(text) = text.map(known).transpose().map_err(hole(&calls::S3_PUT_OBJECT))? else {
+            let deleted: Result<Changed> = set!(self, &calls::S3_DELETE_OBJECT, s3.delete_object().bucket(bucket).key(key));
+            return deleted.or_else(|error| if is_elsewhere(&error) { Ok(Changed::default()) } else { Err(error) });
+        };
+        let put = || {
+            s3.put_object().bucket(bucket).key(key).content_type("application/json").body(text.as_bytes().to_vec().into()).send()
+        };
+        let why = match send(&self.pace, &calls::S3_PUT_OBJECT, Repeat::Harmless, put).await {
+            Ok(_) if self.get_public(bucket, key).await?.is_some() => return Ok(Changed::default()),
+            Ok(_) => format!("s3://{bucket}/{key} is written but not public, so STS cannot read it"),
+            Err(error) if is_elsewhere(&error) => format!("there is no bucket {bucket} in the cluster's region"),
+            Err(error) => return Err(error),
+        };
+        let message = format!("{why}; docs/pod-roles.md has the commands that prepare the bucket");
+        Err(CloudError {
+            class: ErrorClass::Fatal,
+            action: calls::S3_PUT_OBJECT.name(),
+            code: "issuer".into(),
+            message,
+            request_id: None,
+        })
+    }
+}
+
+/// The bucket does not exist in this region.
+fn is_elsewhere(error: &CloudError) -> bool {
+    ["NoSuchBucket", "PermanentRedirect"].contains(&error.code.as_str())
+}

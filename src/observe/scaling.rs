@@ -1,0 +1,55 @@
+//! Reads Auto Scaling groups. A cluster that has none makes none of these calls.
+
+use crate::cloud::optional::if_allowed;
+use crate::cloud::{Cloud, CloudError, Scope};
+use crate::desired::{ResourceId, tags};
+use crate::observed::{Instance, LaunchTemplate, ScalingGroup, failed_launch};
+use crate::recorded::State;
+
+/// Whether a cluster wants such groups, or still has one.
+fn has_any(state: &State) -> bool {
+    let is_one = |resource: &ResourceId| matches!(resource, ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_));
+    state.model.scales() || state.resources.keys().any(is_one)
+}
+
+/// Without a state they are looked for by whoever may: who may not has made none.
+pub(super) async fn groups_and_templates(
+    cloud: &dyn Cloud,
+    scope: &Scope,
+    state: Option<&State>,
+) -> Result<(Vec<ScalingGroup>, Vec<LaunchTemplate>), CloudError> {
+    let both = async { futures::try_join!(cloud.scaling_groups(scope), cloud.launch_templates(scope)) };
+    match state.filter(|state| !state.model.is_unknown()) {
+        None => Ok(if_allowed(both.await)?.unwrap_or_default()),
+        Some(state) if has_any(state) => both.await,
+        Some(_) => Ok(Default::default()),
+    }
+}
+
+pub async fn groups(cloud: &dyn Cloud, state: &State) -> Result<Vec<ScalingGroup>, CloudError> {
+    if has_any(state) { cloud.scaling_groups(&Scope::Uid(state.uid.clone())).await } else { Ok(vec![]) }
+}
+
+/// The live instances that such groups have launched, but for those that kubewright has taken over.
+pub async fn instances(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>, CloudError> {
+    if !has_any(state) {
+        return Ok(vec![]);
+    }
+    let all = cloud.instances(&Scope::Tag(tags::SCALED_IN.into(), state.uid.clone())).await?;
+    Ok(all.into_iter().filter(|one| one.is_live() && !one.tags.contains_key(tags::CLUSTER_UID)).collect())
+}
+
+/// The launch templates that others have made for such instances.
+pub async fn their_templates(cloud: &dyn Cloud, state: &State) -> Result<Vec<LaunchTemplate>, CloudError> {
+    if has_any(state) { cloud.launch_templates(&Scope::Tag(tags::SCALED_IN.into(), state.uid.clone())).await } else { Ok(vec![]) }
+}
+
+/// For each group that lacks machines and whose last launch has failed: the instance group, and AWS's words.
+pub async fn failed_launches(cloud: &dyn Cloud, groups: &[ScalingGroup]) -> Result<Vec<(String, String)>, CloudError> {
+    let mut failed = vec![];
+    for group in groups.iter().filter(|group| group.serving() < group.desired) {
+        let why = failed_launch(&cloud.activities(&group.name).await?).map(|failed| failed.explained(&cloud.region()));
+        failed.extend(why.map(|why| (group.instance_group().to_owned(), why)));
+    }
+    Ok(failed)
+}

@@ -1,0 +1,62 @@
+//! What a delete finds besides kubewright's own objects.
+
+use std::collections::BTreeSet;
+
+use super::Also;
+use crate::cloud::optional::if_allowed;
+use crate::cloud::{Cloud, CloudError, around};
+use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
+use crate::observe::scaling;
+use crate::observed::Observed;
+use crate::plan::scaling::strays;
+use crate::plan::{Plan, blockers, foreign_rules, going, leftovers};
+use crate::recorded::State;
+
+/// Adds what kubewright has not made to a plan: what Kubernetes made, and what of others is in the way. Gives the proofs of the first.
+pub(super) async fn besides(
+    cloud: &dyn Cloud,
+    plan: &mut Plan,
+    state: &State,
+    observed: &Observed,
+    also: Also,
+) -> Result<BTreeSet<String>, CloudError> {
+    let (own_vpc, mut own) = going(&state.uid, state, observed);
+    let (mut launched, templates) = futures::try_join!(scaling::instances(cloud, state), scaling::their_templates(cloud, state))?;
+    launched.retain(|instance| own.insert(instance.id.clone()));
+    strays::add(plan, &launched, &templates);
+    let has = |feature: bool, addon: &str| feature || state.addons.contains_key(addon);
+    let has_controller = has(state.model.features.cloud_controller, CLOUD_CONTROLLER);
+    let is_unknown = state.model.is_unknown();
+    let of_groups = observed.security_groups.iter().find(|group| own.contains(&group.id)).map(|group| &group.vpc);
+    let shared = of_groups.or(observed.borrowed.vpc().map(|vpc| &vpc.id));
+    let mut proven = BTreeSet::new();
+    if let Some(vpc) = own_vpc.as_ref().or(shared) {
+        let (mut around, unknown) = around(cloud, vpc, &state.cluster).await?;
+        // People run controllers of their own, with policies that may not know of balancers: these are in the way then.
+        let may_have =
+            is_unknown || !state.leftovers.is_empty() || around.interfaces.iter().any(|one| one.description.starts_with("ELB "));
+        if let Some(balancers) = asked(has_controller, may_have, cloud.balancers(vpc, &state.cluster)).await? {
+            let site = leftovers::Premises { state, vpc, is_own: own_vpc.is_some(), own: &own, balancers: &balancers };
+            proven = leftovers::balancers(plan, &site, &mut around);
+        }
+        if own_vpc.is_some() {
+            plan.blockers = blockers(state, &own, &around, vpc);
+            plan.warnings.extend(unknown);
+        } else {
+            plan.blockers = foreign_rules(&own, &around);
+        }
+    }
+    let claimed =
+        asked(also.volumes || has(state.model.features.volumes, VOLUMES), is_unknown, cloud.claimed(&state.uid)).await?;
+    leftovers::volumes(plan, &claimed.unwrap_or_default(), also.volumes);
+    Ok(proven)
+}
+
+/// A listing that has to be made, or is made where the credentials allow it, or is not made.
+async fn asked<T>(must: bool, may: bool, listing: impl Future<Output = Result<T, CloudError>>) -> Result<Option<T>, CloudError> {
+    match (must, may) {
+        (true, _) => listing.await.map(Some),
+        (false, true) => if_allowed(listing.await),
+        (false, false) => Ok(None),
+    }
+}

@@ -1,0 +1,73 @@
+//! What an Auto Scaling group launches, for those who launch the same outside of it.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::{UpdateRequest, prepare_update};
+use crate::change::{Ref, TemplateRequest};
+use crate::cluster::{Cluster, InstanceGroup};
+use crate::desired::tags;
+use crate::recipe::{Launcher, user_data_for};
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
+
+pub(super) struct Launched {
+    pub cluster: Cluster,
+    pub group: InstanceGroup,
+    /// Its user data is complete.
+    pub template: TemplateRequest,
+    /// In the order of the group's zones.
+    pub subnets: Vec<Ref>,
+}
+
+pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launcher) -> Result<Launched, OperationError> {
+    let (store, held) = env.held(name).await?;
+    let cluster = held.state.model.clone();
+    let Some(group) = cluster.scaled().map(|(group, ..)| group).find(|one| one.name == group).cloned() else {
+        let known = cluster.scaled().map(|(group, ..)| group.name.clone()).collect();
+        return Err(OperationError::UnknownGroup { cluster: name.into(), kind: "Auto Scaling group", name: group.into(), known });
+    };
+    let unapplied = || OperationError::NotApplied { cluster: name.to_owned(), revision: held.state.revision };
+    if held.state.applied != held.state.revision {
+        return Err(unapplied());
+    }
+    let request = UpdateRequest { name: Some(name.to_owned()), ..UpdateRequest::default() };
+    let mut plan = Box::pin(prepare_update(env, &request)).await?.plan;
+    if !plan.errors.is_empty() {
+        return Err(OperationError::Refused(plan.errors));
+    }
+    let (mut template, subnets) = plan.launches.remove(&group.name).ok_or_else(unapplied)?;
+    if subnets.iter().chain(&template.security_groups).any(|one| one.known().is_none()) {
+        return Err(unapplied());
+    }
+    let ca = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?.ca_cert;
+    let text = user_data_for(&cluster, &group, launcher).map_err(OperationError::Failed)?;
+    template.user_data = text.replace(&Ref::Ca.to_string(), &STANDARD.encode(ca));
+    Ok(Launched { cluster, group, template, subnets })
+}
+
+/// Karpenter's EC2NodeClass for machines that join as those of a group do.
+pub async fn node_class(env: &Env, name: &str, group: &str) -> Result<Value, OperationError> {
+    let Launched { template: mut of, subnets, .. } = launched(env, name, group, Launcher::Karpenter).await?;
+    let ids = |all: &[Ref]| all.iter().map(|one| json!({"id": one.known()})).collect::<Value>();
+    // Karpenter sets this one itself, and refuses it here.
+    of.tags.remove(&tags::of_kubernetes(name));
+    let tuning = &of.volume_tuning;
+    let mut volume = json!({
+        "volumeSize": format!("{}Gi", of.volume_gib), "volumeType": of.volume_kind, "encrypted": true, "deleteOnTermination": true,
+        "iops": tuning.iops, "throughput": tuning.throughput, "kmsKeyID": tuning.kms_key,
+    });
+    volume.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| !value.is_null()));
+    Ok(json!({
+        "apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": {"name": group},
+        "spec": {
+            "amiFamily": "Custom", "amiSelectorTerms": [{"id": of.image}], "instanceProfile": of.instance_profile,
+            "subnetSelectorTerms": ids(&subnets), "securityGroupSelectorTerms": ids(&of.security_groups),
+            "associatePublicIPAddress": of.public_address,
+            "metadataOptions": {"httpEndpoint": "enabled", "httpTokens": "required", "httpPutResponseHopLimit": of.metadata_hop_limit},
+            "blockDeviceMappings": [{"deviceName": of.root_device, "rootVolume": true, "ebs": volume}],
+            "tags": of.tags, "userData": of.user_data,
+        },
+    }))
+}

@@ -1,0 +1,85 @@
+//! IAM roles of pods, the OIDC provider that they trust, and the issuer's documents.
+
+use crate::change::{Change, Iam, Ref};
+use crate::cluster::pod_roles::Issuer;
+use crate::desired::pod_roles::{arns, discovery, paths, provider_arn};
+use crate::desired::{ResourceId, tags};
+use crate::plan::action::{Action, Call};
+use crate::plan::builder::{Builder, create, create_id, update};
+use crate::plan::roles;
+
+pub(super) fn follow(builder: &mut Builder<'_>) {
+    let (cluster, state) = (builder.input.cluster, builder.input.recorded);
+    if let Some(was) = builder.input.previous.and_then(|previous| previous.iam.issuer.as_ref())
+        && cluster.iam.issuer.as_ref() != Some(was)
+    {
+        let what = "iam.issuer cannot be changed or removed in a live cluster: the tokens of running pods would be rejected";
+        return builder.error_at("iam.issuer", what, format!("revert it to \"s3://{}/{}\"", was.bucket(), was.key("")));
+    }
+    let Some(issuer) = &cluster.iam.issuer else { return };
+    let arns = arns(&state.partition, &state.account);
+    provider(builder, issuer, &provider_arn(&arns, issuer));
+    for role in &cluster.iam.pod_roles {
+        let resource = ResourceId::PodRole(role.account.clone());
+        if builder.exists(&resource) {
+            roles::follow(builder, resource, vec![]);
+            continue;
+        }
+        // IAM may refuse a trust policy whose provider does not exist.
+        roles::new_role(builder, resource, issuer_ready(builder));
+        if cluster.mutation_version().is_none() {
+            let path = paths(cluster).get(&role.account).and_then(|path| path.as_str().map(str::to_owned)).unwrap_or_default();
+            builder.plan.warnings.push(format!(
+                "before Kubernetes 1.34 the pods of {} need a token and AWS_ROLE_ARN={arns}{path} in their own manifests; \
+                 docs/pod-roles.md has the lines",
+                role.account
+            ));
+        }
+    }
+}
+
+fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str) {
+    let (resource, text) = (ResourceId::OidcProvider(issuer.0.clone()), discovery(issuer, builder.input.uid));
+    // The discovery document is last: it tells the next plan that both are there.
+    let documents =
+        [document(issuer, Issuer::KEYS, Some(Ref::Keys)), document(issuer, Issuer::DISCOVERY, Some(Ref::Known(text.clone())))];
+    let details = vec![issuer.url()];
+    match builder.input.observed.providers.iter().find(|have| have.id == arn) {
+        Some(_) if !builder.exists(&resource) => {
+            let what = format!("the OIDC provider of {} exists and is not this cluster's", issuer.url());
+            builder.error_at("iam.issuer", what, "give each cluster a prefix of its own");
+        }
+        Some(have) if have.has_keys && have.discovery.as_ref() == Some(&text) => {}
+        Some(_) => {
+            let reason = "its documents are missing, not public, or not this cluster's".into();
+            builder.add(Action { details, ..update("publish", resource, documents.into(), reason) });
+        }
+        None => {
+            let edit = Iam::CreateProvider { url: issuer.url(), tags: tags::for_iam(&builder.tags(&resource, &[])) };
+            let calls = [Call::Change(Change::Iam { name: arn.to_owned(), edit })].into_iter().chain(documents).collect();
+            builder.add(Action { details, ..create(resource, calls, vec![]) });
+        }
+    }
+}
+
+fn document(issuer: &Issuer, name: &str, text: Option<Ref>) -> Call {
+    Call::Change(Change::PublicObject { bucket: issuer.bucket().to_owned(), key: issuer.key(name), text })
+}
+
+/// The actions after which STS can check tokens.
+pub(super) fn issuer_ready(builder: &Builder<'_>) -> Vec<String> {
+    let resource = builder.input.cluster.iam.issuer.iter().map(|issuer| ResourceId::OidcProvider(issuer.0.clone()));
+    resource.flat_map(|resource| [create_id(&resource), format!("publish {resource}")]).collect()
+}
+
+/// An API server that does not know an issuer answers 401 to the tokens that another one signs.
+pub(super) fn needs_two_rounds(builder: &Builder<'_>) -> bool {
+    let is_new = builder.input.previous.is_none_or(|previous| previous.iam.issuer.is_none());
+    is_new && builder.input.cluster.iam.issuer.is_some() && builder.control_planes().len() > 1
+}
+
+/// The provider goes last: it is how the next run finds the documents.
+pub(super) fn deletion(issuer: &str, arn: &str) -> Vec<Call> {
+    let documents = [Issuer::DISCOVERY, Issuer::KEYS].map(|name| document(&Issuer(issuer.to_owned()), name, None));
+    documents.into_iter().chain([Call::Change(Change::Iam { name: arn.to_owned(), edit: Iam::DeleteProvider })]).collect()
+}

@@ -1,0 +1,56 @@
+//! The instance whose disk becomes a baked image. It has a slot beyond every count, so any update terminates one that is left.
+
+use crate::change::{Change, Ref, RunInstance, TemplateRequest};
+use crate::desired::scaling::FIRST_SLOT;
+use crate::desired::{ResourceId, Slot, tags};
+use crate::plan::action::{Action, Call, Until, Verb};
+use crate::plan::builder::{create, update};
+use crate::recorded::State;
+
+pub fn resource(group: &str, zone: &str) -> ResourceId {
+    ResourceId::Instance(Slot { group: group.to_owned(), zone: zone.to_owned(), n: FIRST_SLOT - 1 }.to_string())
+}
+
+pub fn launch(state: &State, resource: &ResourceId, template: TemplateRequest, subnet: Ref) -> Action {
+    let TemplateRequest { image, machine_type, security_groups, public_address, key_name, user_data, mut tags, .. } = template;
+    tags.remove(tags::SCALED_IN);
+    tags.extend([(tags::CLUSTER_UID.into(), state.uid.clone()), (tags::RESOURCE.into(), resource.to_string())]);
+    let request = RunInstance {
+        image,
+        machine_type,
+        subnet,
+        security_groups,
+        public_address,
+        key_name,
+        user_data,
+        root_device: template.root_device,
+        volume_gib: template.volume_gib,
+        volume_kind: template.volume_kind,
+        volume_tuning: template.volume_tuning,
+        instance_profile: Some(template.instance_profile),
+        metadata_hop_limit: template.metadata_hop_limit,
+        source_dest_check: true,
+        tags,
+    };
+    let run = Call::Change(Change::RunInstance { token: String::new(), request: Box::new(request) });
+    create(resource.clone(), vec![run, Call::Wait(Until::InstanceRunning, Ref::Id(resource.clone()))], vec![])
+}
+
+/// The image has the cluster's name and not its uid: it outlives the cluster.
+pub fn capture(state: &State, resource: &ResourceId, name: &str) -> Action {
+    let this = || Ref::Id(resource.clone());
+    let mut tags = state.model.tags.clone();
+    tags.insert(tags::CLUSTER.into(), state.cluster.clone());
+    let calls = vec![
+        Call::Change(Change::SetPower { instance: this(), running: false }),
+        Call::Wait(Until::InstanceStopped, this()),
+        Call::Change(Change::CreateImage { instance: this(), name: name.to_owned(), tags }),
+    ];
+    update("stop", resource.clone(), calls, "its disk becomes an image".into())
+}
+
+pub fn terminate(resource: &ResourceId, id: &str) -> Action {
+    let this = || Ref::Known(id.to_owned());
+    let calls = vec![Call::Change(Change::TerminateInstance { instance: this() }), Call::Wait(Until::InstanceTerminated, this())];
+    Action { verb: Verb::Delete, ..update("delete", resource.clone(), calls, id.to_owned()) }
+}

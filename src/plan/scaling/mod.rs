@@ -1,0 +1,199 @@
+//! Auto Scaling groups: bootstrap data, then a launch template, then the group, then its machines in service.
+//!
+//! The state records a group and not its machines. Its desired capacity belongs to whoever scales it.
+
+pub mod baking;
+pub mod leaving;
+mod refusals;
+pub mod strays;
+mod template;
+
+use crate::change::{Asg, Change, GroupRequest, Ref, Tags};
+use crate::cluster::{Cluster, Federation, InstanceGroup, Launch, Role, Scaling};
+use crate::desired::scaling::{LAUNCH, REBALANCE, autoscaler_tags, bootstrap_digest, name, role_arn};
+use crate::desired::{Audience, ResourceId, tags};
+use crate::observed::ScalingGroup;
+use crate::plan::action::{Action, Call, Capacity};
+use crate::plan::builder::{Builder, create, create_id, update};
+use crate::plan::drift::{BY_HAND, BY_SPEC, Drift};
+use crate::plan::machines;
+use crate::plan::nodes::{task, task_id};
+use crate::task::NodeTask;
+
+pub(super) use template::is_wanted as wants_template;
+
+pub fn call(name: &str, edit: Asg) -> Call {
+    Call::Change(Change::Asg { name: name.to_owned(), edit })
+}
+
+/// After the control planes, and before add-ons, which need nodes to run on.
+pub(super) fn follow(builder: &mut Builder<'_>) {
+    let (cluster, state) = (builder.input.cluster, builder.input.recorded);
+    if cluster.scales() {
+        refusals::check(builder);
+        let issuer = builder.input.findings.token_issuer.as_ref().or(state.federation.as_ref().map(|known| &known.issuer));
+        let (role, vpc) = (role_arn(cluster, &state.partition, &state.account), builder.borrowed.get(&ResourceId::Vpc).cloned());
+        builder.plan.federation = issuer.cloned().map(|issuer| Federation { issuer, role, vpc });
+    }
+    let is_before = |action: &&Action| match &action.resource {
+        ResourceId::Instance(slot) => crate::desired::Slot::role(slot, cluster) == Some(Role::ControlPlane),
+        resource => matches!(resource, ResourceId::Records | ResourceId::IamRole(_) | ResourceId::ZoneAssociation),
+    };
+    let mut before: Vec<String> = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
+    before.extend(bootstrap_data(builder, before.clone()));
+    for (group, launch, scaling) in cluster.scaled() {
+        one(builder, group, launch, scaling, &before);
+    }
+}
+
+fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<String>) -> Option<String> {
+    let planes = builder.control_planes();
+    let plane = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first())?;
+    let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
+    let have = builder.input.recorded.bootstrap_data.clone().filter(|_| !is_new);
+    let action = (have != bootstrap_digest(builder.input.cluster)).then(|| task(NodeTask::BootstrapData, &plane.name, after))?;
+    let id = action.id.clone();
+    builder.add(action);
+    Some(id)
+}
+
+fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scaling: &Scaling, before: &[String]) {
+    let Some(template) = template::ensure(builder, group, launch) else { return };
+    let (resource, name) = (ResourceId::ScalingGroup(group.name.clone()), name(&builder.input.cluster.name, &group.name));
+    let (mut after, mut subnets) = ([before, &[create_id(&template.id())]].concat(), vec![]);
+    for zone in &launch.zones {
+        let subnet = ResourceId::Subnet(Audience::Machines, zone.clone());
+        let theirs = builder.group_subnets.get(&(group.name.clone(), zone.clone()));
+        subnets.push(theirs.map_or_else(|| builder.id_of(&subnet), |id| Ref::Known(id.clone())));
+        after.extend(machines::before(builder, &subnet, Role::Node));
+    }
+    builder.plan.launches.entry(group.name.clone()).and_modify(|(_, into)| into.clone_from(&subnets));
+    let id = if builder.has(&create_id(&template.id())) { Ref::Id(template.id()) } else { builder.id_of(&template.id()) };
+    let data = GroupRequest { template: id, subnets, scaling: scaling.clone() };
+    let have = builder.found.scaling_group(&group.name);
+    let asked = builder.input.options.capacity.filter(|(of, _)| *of == group.name).map(|(_, count)| count);
+    // A group that had a count begins with as many machines.
+    let had = builder.slots.taken.iter().filter(|slot| slot.group == group.name).count();
+    let desired = asked.or(have.map(|have| have.desired)).unwrap_or(u32::try_from(had).unwrap_or(u32::MAX));
+    let desired = desired.min(scaling.max).max(scaling.min);
+    match have {
+        Some(have) => change(builder, group, have, data, asked, after),
+        None => {
+            let is_ending = builder.input.observed.scaling_groups.iter().any(|one| one.name == name && one.is_deleting);
+            let mut calls = Vec::from_iter(is_ending.then(|| Call::AwaitGroup { name: name.clone(), until: Capacity::Gone }));
+            let mut tags = group_tags(builder, group);
+            tags.extend(builder.own_tags(&resource).map(|(key, value)| (key.to_owned(), value)));
+            calls.extend([call(&name, Asg::Create { data, desired, tags }), call(&name, Asg::Suspend(REBALANCE.into()))]);
+            builder.add(Action { details: vec![described(scaling)], ..create(resource.clone(), calls, after) });
+        }
+    }
+    let behind = have.map_or(0, |have| template::behind(builder, group, &template, have));
+    let there = have.map_or(0, |have| have.members.iter().filter(|member| member.serves() || member.is_pending()).count());
+    if let Some(summary) = builder.plan.groups.iter_mut().find(|summary| summary.name == group.name) {
+        let [there, behind] = [there, behind].map(|number| u32::try_from(number).unwrap_or(u32::MAX));
+        (summary.have, summary.want, summary.behind) = (summary.have.max(there), desired, behind);
+    }
+    await_capacity(builder, group, have, desired);
+}
+
+/// `0 to 50 Spot Instances of m6i.large, m6a.large`
+fn described(Scaling { min, max, machine_types, spot, on_demand_base }: &Scaling) -> String {
+    let base = if *on_demand_base > 0 { format!(", the first {on_demand_base} On-Demand") } else { String::new() };
+    format!("{min} to {max} {} of {}{base}", if *spot { "Spot Instances" } else { "machines" }, machine_types.join(", "))
+}
+
+fn change(
+    builder: &mut Builder<'_>,
+    group: &InstanceGroup,
+    have: &ScalingGroup,
+    data: GroupRequest,
+    asked: Option<u32>,
+    after: Vec<String>,
+) {
+    let resource = ResourceId::ScalingGroup(group.name.clone());
+    let mut subnets: Vec<String> = data.subnets.iter().map(ToString::to_string).collect();
+    subnets.sort();
+    let launched = have.template.as_deref().unwrap_or("another");
+    let compared = [
+        ("machines", described(&have.scaling), described(&data.scaling)),
+        ("subnets", have.subnets.join(", "), subnets.join(", ")),
+        ("launch template", launched.to_owned(), data.template.known().unwrap_or("the new one").to_owned()),
+    ];
+    let mut differences: Vec<_> = compared.into_iter().filter(|(_, was, is)| was != is).collect();
+    let is_new_template = data.template.known().is_none();
+    let mut edits = Vec::from_iter((!differences.is_empty()).then_some(Asg::Update(data)));
+    for (process, is_suspended) in [(REBALANCE, true), (LAUNCH, false)] {
+        if have.suspended.iter().any(|other| other == process) != is_suspended {
+            let word = |is_suspended| if is_suspended { "suspended" } else { "running" }.to_owned();
+            differences.push((process, word(!is_suspended), word(is_suspended)));
+            edits.push(if is_suspended { Asg::Suspend(process.into()) } else { Asg::Resume(process.into()) });
+        }
+    }
+    let (cluster, state) = (builder.input.cluster, builder.input.recorded);
+    let is_applied = builder.applied().into_iter().all(|spec| spec == cluster) && state.last_run.iter().all(|run| run.finished);
+    let by_hand = is_applied && !is_new_template && builder.was_finished(&resource) && !differences.is_empty();
+    let mut details = vec![];
+    if let Some(count) = asked.filter(|count| *count != have.desired) {
+        details.push(format!("~ desired capacity: {} -> {count}", have.desired));
+        edits.push(Asg::SetDesired(count));
+    }
+    if edits.is_empty() {
+        return;
+    }
+    let calls = edits.into_iter().map(|edit| call(&have.name, edit)).collect();
+    let reason = if by_hand {
+        BY_HAND
+    } else if differences.is_empty() {
+        "requested with scale"
+    } else {
+        BY_SPEC
+    };
+    let mut action = Action { details, after, ..update("update", resource.clone(), calls, reason.into()) };
+    if by_hand {
+        let drift = differences.into_iter().map(|(what, is, was)| Drift::new(&resource, &have.name, what, is, was));
+        builder.drifted(&mut action, drift.collect());
+    } else {
+        action.details.extend(differences.into_iter().map(|(what, was, is)| format!("~ {what}: {was} -> {is}")));
+    }
+    builder.add(action);
+}
+
+/// A group that lacks machines holds a plan up only if the plan asks it for some, or takes other workers away.
+fn await_capacity(builder: &mut Builder<'_>, group: &InstanceGroup, have: Option<&ScalingGroup>, desired: u32) {
+    let resource = ResourceId::ScalingGroup(group.name.clone());
+    let mut after = vec![create_id(&resource), format!("update {resource}")];
+    let detached = have.map(|have| leaving::finish_detaching(builder, have)).unwrap_or_default();
+    let applied = builder.input.previous.and_then(|previous| previous.group(&group.name)?.scaling());
+    let is_asked = have.is_none_or(|have| have.desired < desired) || applied != group.scaling();
+    let lacks = have.map_or(0, ScalingGroup::serving) < desired;
+    if !detached.is_empty() || lacks && (is_asked || leaving::any_worker_leaves(builder)) {
+        after.extend(detached);
+        let action = Action { after, ..await_serving(&builder.input.cluster.name, &group.name, 0) };
+        builder.capacity.push(action.id.clone());
+        builder.add(action);
+    }
+}
+
+/// Waits until a group lacks at most so many machines.
+pub fn await_serving(cluster: &str, group: &str, missing: u32) -> Action {
+    let calls = vec![Call::AwaitGroup { name: name(cluster, group), until: Capacity::Serving { missing } }];
+    update("await", ResourceId::ScalingGroup(group.to_owned()), calls, "its machines have to join".into())
+}
+
+/// The tags of a group, but for its name.
+pub(super) fn group_tags(builder: &Builder<'_>, group: &InstanceGroup) -> Tags {
+    let mut all = builder.shared_tags(&[(tags::GROUP, &group.name)]);
+    all.extend(fitting_autoscaler_tags(builder.input.cluster, group).0);
+    all
+}
+
+/// Those that AWS takes beside the others, and whether these are all.
+fn fitting_autoscaler_tags(cluster: &Cluster, group: &InstanceGroup) -> (Tags, bool) {
+    // AWS takes 50 tags. Six are kubewright's.
+    let (all, room) = (autoscaler_tags(cluster, group), 44_usize.saturating_sub(cluster.tags.len()));
+    let mut fitting: Vec<_> = all.clone().into_iter().filter(|(key, _)| key.chars().count() <= 128).collect();
+    fitting.sort_by_key(|(key, _)| key.contains("/node-template/"));
+    fitting.truncate(room);
+    let are_all = fitting.len() == all.len();
+    (fitting.into_iter().collect(), are_all)
+}

@@ -1,0 +1,109 @@
+//! What keeps the machines of an Auto Scaling group from joining by themselves, each with the way out.
+
+use std::collections::BTreeSet;
+
+use crate::cluster::Packages;
+use crate::cluster::rolling::resolve;
+use crate::cluster::scaling::{AUTHENTICATION, FIRST_MINOR};
+use crate::plan::builder::Builder;
+use crate::plan::images;
+
+const OR_COUNT: &str = "give the group a `count` instead of `scale`";
+
+pub(super) fn check(builder: &mut Builder<'_>) {
+    of_cluster(builder);
+    pod_range(builder);
+    let cluster = builder.input.cluster;
+    for (group, launch, _) in cluster.scaled() {
+        let images = cluster.launches_by_type().filter(|(of, _)| of.name == group.name);
+        let architectures: BTreeSet<&str> = images
+            .filter_map(|(_, launch)| Some(builder.plan.images.get(&images::key(&launch))?.architecture.as_str()))
+            .collect();
+        let rules = [
+            (
+                launch.metadata_hop_limit > 1,
+                "a metadata_hop_limit above 1 lets every pod act as its Node",
+                "remove `metadata_hop_limit`",
+            ),
+            (
+                launch.instance_profile.is_some(),
+                "only the cluster's own IAM role lets machines join",
+                "remove `instance_profile`, and add its policies in [iam]",
+            ),
+            (
+                architectures.len() > 1,
+                "its machine types have different architectures, and it has one image",
+                "use one group for each architecture",
+            ),
+            (
+                cluster.features.cluster_autoscaler && !super::fitting_autoscaler_tags(cluster, group).1,
+                "its labels and taints do not fit into the 50 tags by which cluster-autoscaler knows them",
+                "use fewer tags, labels or taints, and keys of at most 82 characters",
+            ),
+        ];
+        for (_, what, next) in rules.into_iter().filter(|(is, ..)| *is) {
+            builder.error(format!("instance group {}: {what}", group.name), next);
+        }
+    }
+}
+
+fn of_cluster(builder: &mut Builder<'_>) {
+    let cluster = builder.input.cluster;
+    let flags = &cluster.components.api_server.extra_args;
+    let rules = [
+        (
+            cluster.kubernetes.minor < FIRST_MINOR,
+            format!("Kubernetes 1.{FIRST_MINOR} or newer"),
+            format!("upgrade the cluster first, or {OR_COUNT}"),
+        ),
+        (
+            matches!(cluster.packages, Packages::Bundle(_)),
+            "an apt repository: a bundle does not reach their machines".into(),
+            format!("use source = \"apt\" in [packages], or {OR_COUNT}"),
+        ),
+        (
+            !cluster.has_zone(),
+            "a hosted zone, in which their machines find the API".into(),
+            format!("set api.dns_zone, or {OR_COUNT}"),
+        ),
+        (cluster.proxy.is_some(), "a way to STS without [proxy]".into(), format!("remove [proxy], or {OR_COUNT}")),
+        (
+            flags.keys().any(|flag| flag.starts_with("oidc-")),
+            format!("the API server's {AUTHENTICATION}, with which it does not take oidc-* flags"),
+            format!("move them into an AuthenticationConfiguration in api_server.files, and name that in {AUTHENTICATION}"),
+        ),
+        (
+            flags.contains_key(AUTHENTICATION) && cluster.own_authentication().is_none(),
+            format!("to add their issuer to the file of {AUTHENTICATION}"),
+            "put that file into api_server.files, and name it as /etc/kubernetes/files/NAME".into(),
+        ),
+        (
+            builder.input.findings.token_issuer.as_deref() == Some(""),
+            "tokens of STS, and outbound identity federation is off in this account".into(),
+            "enable it for the whole account:  aws iam enable-outbound-web-identity-federation".into(),
+        ),
+    ];
+    for (_, what, next) in rules.into_iter().filter(|(is, ..)| *is) {
+        builder.error(format!("groups with `scale` need {what}"), next);
+    }
+}
+
+/// Each Node gets a range of pod addresses. Nobody is there to see that one has none.
+fn pod_range(builder: &mut Builder<'_>) {
+    let cluster = builder.input.cluster;
+    let flags = &cluster.components.controller_manager.extra_args;
+    let mask = ["node-cidr-mask-size-ipv4", "node-cidr-mask-size"].iter().find_map(|flag| flags.get(*flag)?.parse().ok());
+    let mask: u8 = mask.unwrap_or(24).min(32);
+    let groups = cluster.groups.iter().filter(|group| group.role.joins());
+    let surge = |group: &crate::cluster::InstanceGroup| {
+        let (surge, unavailable) = resolve(group.most(), group.rolling_update.max_surge, group.rolling_update.max_unavailable);
+        if group.scaling().is_some() { surge.saturating_add(unavailable).min(group.most()) } else { 0 }
+    };
+    let nodes: u64 = groups.map(|group| u64::from(group.most()) + u64::from(surge(group))).sum();
+    let room = 1_u64 << mask.saturating_sub(cluster.network.pods.prefix_len());
+    if nodes > room {
+        let enough = u32::from(mask).saturating_sub(nodes.next_power_of_two().trailing_zeros());
+        let what = format!("network.pods has room for {room} nodes, and the groups may have {nodes} during a rolling update");
+        builder.error_at("network.pods", what, format!("lower `max`; in a new cluster, use a /{enough} or wider"));
+    }
+}

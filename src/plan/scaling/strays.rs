@@ -1,0 +1,44 @@
+//! What Karpenter has launched with the tags of a group, in the plan of a delete.
+
+use super::baking::terminate;
+use super::call;
+use crate::change::{Asg, Change, Ref};
+use crate::desired::{ResourceId, tags};
+use crate::observed::{Instance, LaunchTemplate};
+use crate::plan::action::{Action, Call, Plan, Verb, Work};
+use crate::plan::builder::update;
+
+/// They go after the control planes, since Karpenter would replace them, and before the network.
+pub fn add(plan: &mut Plan, instances: &[Instance], templates: &[LaunchTemplate]) {
+    let is_first = |action: &Action| {
+        matches!(
+            action.resource,
+            ResourceId::Records | ResourceId::Instance(_) | ResourceId::ScalingGroup(_) | ResourceId::LoadBalancer
+        )
+    };
+    let after: Vec<String> = plan.actions.iter().filter(|action| is_first(action)).map(|action| action.id.clone()).collect();
+    let machines = instances.iter().map(|Instance { id, .. }| {
+        let resource = ResourceId::Instance(id.clone());
+        // With these tags it is waited for, and found again, as any other instance.
+        let own = [(tags::CLUSTER_UID, plan.uid.clone()), (tags::RESOURCE, resource.to_string()), (tags::ATTEMPT, id.clone())];
+        let tags = own.map(|(key, value)| (key.to_owned(), value)).into();
+        let mut action = terminate(&resource, id);
+        if let Work::Calls(calls) = &mut action.work {
+            calls.splice(
+                0..0,
+                [Call::Adopt(id.clone()), Call::Change(Change::CreateTags { resource: Ref::Known(id.clone()), tags })],
+            );
+        }
+        action
+    });
+    let templates = templates.iter().map(|LaunchTemplate { id, name, .. }| {
+        let calls = vec![call(name, Asg::DeleteTemplate(Ref::Known(id.clone())))];
+        Action { verb: Verb::Delete, ..update("delete", ResourceId::LaunchTemplate(name.clone()), calls, id.clone()) }
+    });
+    let actions: Vec<Action> = machines.chain(templates).map(|action| Action { after: after.clone(), ..action }).collect();
+    let place = plan.actions.iter().rposition(is_first).map_or(0, |last| last + 1);
+    for later in plan.actions.iter_mut().skip(place) {
+        later.after.extend(actions.iter().map(|action| action.id.clone()));
+    }
+    plan.actions.splice(place..place, actions);
+}

@@ -1,0 +1,50 @@
+//! The file by which the API server takes a token that STS has signed for an instance as that instance's Node.
+
+use serde_json::{Value, json};
+
+use super::{File, api_server};
+use crate::cluster::scaling::AUTHENTICATION;
+use crate::cluster::{Cluster, Federation};
+use crate::desired::scaling::audience;
+use crate::digest::sha256;
+
+/// The spec's own file, which the one here includes. It is part of the name, so that an old manifest still finds the old one.
+fn name(cluster: &Cluster) -> String {
+    format!("authentication-{:.8}.yaml", sha256(cluster.own_authentication().unwrap_or_default()))
+}
+
+/// It takes the place of the spec's own.
+pub(super) fn flag(cluster: &Cluster) -> Option<(String, String)> {
+    cluster.scales().then(|| (AUTHENTICATION.into(), format!("{}/{}", api_server::folder(), name(cluster))))
+}
+
+pub fn file(cluster: &Cluster, federation: &Federation) -> Result<File, String> {
+    let mut whole = match cluster.own_authentication() {
+        Some(text) => {
+            serde_saphyr::from_str(text).map_err(|error| format!("the file of {AUTHENTICATION} is not YAML: {error}"))?
+        }
+        None => json!({"apiVersion": "apiserver.config.k8s.io/v1beta1", "kind": "AuthenticationConfiguration"}),
+    };
+    let list = whole.as_object_mut().and_then(|fields| fields.entry("jwt").or_insert(json!([])).as_array_mut());
+    list.ok_or(format!("the file of {AUTHENTICATION} is no AuthenticationConfiguration"))?
+        .push(authenticator(cluster, federation));
+    api_server::file(&name(cluster), &whole)
+}
+
+/// AWS fills these claims in; no caller chooses them. JSON strings are strings of CEL, too.
+fn authenticator(cluster: &Cluster, Federation { issuer, role, vpc }: &Federation) -> Value {
+    const AWS: &str = r#"claims["https://sts.amazonaws.com/"]"#;
+    let rule = |expression: String, message: &str| json!({"expression": expression, "message": message});
+    json!({
+        "issuer": {"url": issuer, "audiences": [audience(&cluster.name)]},
+        "claimValidationRules": [
+            rule(format!("claims.sub == {}", json!(role)), "the token is not of the workers' role"),
+            rule(format!("{AWS}.ec2_instance_source_vpc == {}", json!(vpc.as_deref().unwrap_or_default())), "the instance is in another VPC"),
+            rule("claims.exp - claims.iat <= 300.0".into(), "the token lives longer than five minutes"),
+        ],
+        "claimMappings": {
+            "username": {"expression": format!(r#""system:node:" + {AWS}.ec2_source_instance_arn.split("/")[1]"#)},
+            "groups": {"expression": r#"["system:nodes"]"#},
+        },
+    })
+}

@@ -1,0 +1,148 @@
+//! Bootstrap data: the steps of a worker, as a Secret from which the machines of an Auto Scaling group run them by themselves.
+//!
+//! The cluster's CA signs it, so that whoever may write Secrets cannot run code on new machines by that.
+
+pub(super) mod programs;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::kubeadm::{self, FOLDER, File, Place};
+use super::steps::{List, MINUTE, Step, Work, body, digest, files};
+use super::timers::ADDRESS;
+use super::{Fleet, Machine, steps_of};
+use crate::cluster::{Cluster, Cni, DrainEnd, InstanceGroup};
+use crate::desired::scaling::bootstrap_digest;
+use crate::desired::tags;
+use crate::secret::Secret;
+use crate::task::NodeTask;
+
+const NAME: &str = "kubewright-auto-scaling";
+/// Every object has it, with the digest of the spec that it is for.
+const LABEL: &str = "kubewright.io/bootstrap-data";
+
+fn secret_name(group: &InstanceGroup) -> String {
+    format!("kubewright-bootstrap-{}", group.name)
+}
+
+/// The task of a control-plane node that stores the data of all groups.
+pub(super) fn steps(fleet: &Fleet) -> Result<Vec<Step>, String> {
+    let wanted = bootstrap_digest(&fleet.cluster).unwrap_or_default();
+    let objects = match fleet.cluster.scales() {
+        true => json!({"apiVersion": "v1", "kind": "List", "items": objects(fleet, &wanted)?}).to_string(),
+        false => String::new(),
+    };
+    let script = body("bootstrap-data", json!({"objects": objects, "outdated": format!("{LABEL},{LABEL}!={wanted}")}))?;
+    let mut list = List(vec![]);
+    list.named("bootstrap-data", 5 * MINUTE, "kubectl apply --server-side", Work::Unit(script));
+    list.known_by(&wanted);
+    Ok(list.0)
+}
+
+fn objects(fleet: &Fleet, wanted: &str) -> Result<Vec<Value>, String> {
+    const RBAC: &str = "rbac.authorization.k8s.io";
+    let cluster = &fleet.cluster;
+    let about = |name: &str| json!({"name": name, "namespace": "kube-system", "labels": {LABEL: wanted}});
+    let groups = || cluster.scaled().map(|(group, ..)| group);
+    let labels: serde_json::Map<_, _> = groups().map(|group| (group.name.clone(), labels(cluster, group))).collect();
+    let settings =
+        json!({"region": cluster.region(), "uid": fleet.uid, "groups": labels, "has_network": cluster.network.cni != Cni::None});
+    let names: Vec<String> = groups().map(secret_name).collect();
+    let mut all = vec![
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": about(NAME), "data": {"settings": settings.to_string()}}),
+        json!({
+            "apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": about(NAME),
+            "rules": [{"apiGroups": [""], "resources": ["secrets"], "resourceNames": names, "verbs": ["get"]}],
+        }),
+        json!({
+            "apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": about(NAME),
+            "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": NAME},
+            "subjects": [{"apiGroup": RBAC, "kind": "Group", "name": "system:nodes"}],
+        }),
+    ];
+    for group in groups() {
+        let text = data(fleet, group)?.to_string();
+        let data = json!({"signature": STANDARD.encode(fleet.pki.sign(text.as_bytes())?), "data": STANDARD.encode(text)});
+        all.push(json!({"apiVersion": "v1", "kind": "Secret", "metadata": about(&secret_name(group)), "data": data}));
+    }
+    Ok(all)
+}
+
+fn labels(cluster: &Cluster, group: &InstanceGroup) -> Value {
+    let own =
+        [("node-role.kubernetes.io/node", ""), (tags::GROUP, &group.name), ("topology.kubernetes.io/region", cluster.region())];
+    own.into_iter().chain(group.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()))).collect()
+}
+
+/// `templates/scaling/join.py` reads this, also that of an earlier version in a launch template: fields may be added, and no more.
+fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
+    let cluster = &fleet.cluster;
+    let [instance, private_address, zone] = ["instance", "address", "zone"].map(|hole| format!("<kubewright:{hole}>"));
+    let machine =
+        Machine { group: group.name.clone(), node: instance.clone(), instance, zone, private_address, ..Machine::default() };
+    let place = Place { cluster, group, machine: &machine };
+    let mut join = List(steps_of(NodeTask::Prepare, fleet, place, None)?);
+    let baked = baked(&join.0);
+    join.add("join-files", MINUTE, Work::Now(files(None, join_files(place, &fleet.pki.ca_cert)?)?));
+    join.0.extend(steps_of(NodeTask::JoinWorker, fleet, place, None)?);
+    let described =
+        |steps: Vec<Step>| steps.iter().filter_map(|step| described(cluster, step).transpose()).collect::<Result<Vec<_>, _>>();
+    let fence = json!({"step": "join", "hash": "", "run": digest(&fleet.uid), "take": "yes", "factor": cluster.timeout_factor});
+    Ok(json!({
+        "name": secret_name(group),
+        "user": cluster.login_user(group),
+        "prelude": body("prelude", fence)? + "own\nlock\n",
+        "join": described(join.0)?,
+        "bake": baked,
+        "leave": described(steps_of(NodeTask::BeforeLeave, fleet, place, None)?)?,
+        "drain_timeout": group.rolling_update.drain_timeout,
+        "force": group.rolling_update.on_drain_timeout == DrainEnd::Force,
+    }))
+}
+
+/// The names of the steps that an image can hold. The spec's files and scripts of `before-join` may depend on the machine.
+fn baked(steps: &[Step]) -> Vec<String> {
+    let is_late = |place: usize| steps.iter().take(place).any(|step| step.name == "packages");
+    let held = steps.iter().enumerate().filter(|(place, step)| !step.name.contains(':') || !is_late(*place));
+    held.map(|(_, step)| step.name.clone()).collect()
+}
+
+/// `None`: a control-plane node does this for the machine.
+fn described(cluster: &Cluster, step: &Step) -> Result<Option<Value>, String> {
+    let (name, seconds) = (&step.name, step.limit.as_secs() * u64::from(cluster.timeout_factor));
+    Ok(match &step.work {
+        Work::Now(script) | Work::Unit(script) | Work::Join(script) => {
+            let script = body("turn", json!({"mark": "", "step": name, "hash": step.hash}))? + script + "turn\n";
+            Some(
+                json!({"name": name, "hash": step.hash, "seconds": seconds, "own": script.contains("<kubewright:"), "script": script}),
+            )
+        }
+        Work::Registered { ready, .. } => {
+            let serving = cluster.components.asks_for_serving_certificates();
+            Some(json!({"name": name, "seconds": seconds, "ready": ready, "serving": serving, "label": ADDRESS}))
+        }
+        Work::Elsewhere(_) => None,
+        _ => return Err(format!("the step {name} needs SSH, which the machines of an Auto Scaling group do not get")),
+    })
+}
+
+/// The machine's credential is a program that asks STS for a token.
+fn join_files(place: Place<'_>, ca: &str) -> Result<Vec<File>, String> {
+    let path = format!("{FOLDER}/discovery.conf");
+    let server = format!("https://{}", kubeadm::control_plane_endpoint(place.cluster));
+    let exec = json!({
+        "apiVersion": "client.authentication.k8s.io/v1", "interactiveMode": "Never",
+        "command": "/usr/bin/python3", "args": ["-B", format!("{}/join.py", programs::DIRECTORY), "token"],
+    });
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "join",
+        "clusters": [{"name": "join", "cluster": {"server": server, "certificate-authority-data": STANDARD.encode(ca)}}],
+        "users": [{"name": "join", "user": {"exec": exec}}],
+        "contexts": [{"name": "join", "context": {"cluster": "join", "user": "join"}}],
+    });
+    Ok(vec![
+        File { path: format!("{FOLDER}/join.yaml"), mode: "0600", text: kubeadm::join_file_without_token(place, &path)? },
+        File { path, mode: "0600", text: Secret::new(kubeconfig.to_string()) },
+    ])
+}

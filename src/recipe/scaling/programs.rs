@@ -1,0 +1,99 @@
+//! The programs by which machines of Auto Scaling groups join and leave. They are in Python, which cloud-init needs as well.
+
+use std::io::Write as _;
+use std::sync::LazyLock;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use flate2::write::GzEncoder;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, InstanceGroup};
+use crate::desired::scaling::{CA, HOOKS, audience, name};
+use crate::recipe::kubeadm::{self, File, Place};
+use crate::recipe::steps::{List, MINUTE, Work, body, files};
+use crate::secret::Secret;
+
+const LIBRARY: &str = "/usr/local/lib/kubewright";
+pub(super) const DIRECTORY: &str = "/usr/local/lib/kubewright/scaling";
+
+macro_rules! program {
+    ($name:literal) => {
+        ($name, include_str!(concat!("../../../templates/", $name)))
+    };
+}
+
+const LIBRARIES: [(&str, &str); 2] = [program!("scaling/aws.py"), program!("scaling/kube.py")];
+
+/// Who launches a machine that joins by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Launcher {
+    Group,
+    /// There are no lifecycle hooks to complete.
+    Karpenter,
+    /// The machine does not join: its disk becomes an image.
+    Bake,
+}
+
+/// The programs of a worker. They are compressed, since user data has at most 16 KiB.
+static COMPRESSED: LazyLock<Result<Vec<Value>, String>> = LazyLock::new(|| {
+    let file = |(name, text): (&str, &str)| {
+        let mut gzip = GzEncoder::new(vec![], flate2::Compression::best());
+        let bytes = gzip.write_all(text.as_bytes()).and_then(|()| gzip.finish()).map_err(|error| error.to_string())?;
+        Ok(json!({"path": format!("{LIBRARY}/{name}"), "text": STANDARD.encode(bytes), "encoding": "gz+b64"}))
+    };
+    LIBRARIES
+        .into_iter()
+        .chain([program!("scaling/machine.py"), program!("scaling/join.py"), program!("scaling/drain.py")])
+        .map(file)
+        .collect()
+});
+
+/// Its output goes to the console too, which can be read without SSH and for a while after the machine is terminated.
+fn unit(name: &str, about: &str, condition: &str) -> (String, String) {
+    let text = format!(
+        "[Unit]\nDescription={about}\nWants=network-online.target\nAfter=network-online.target\n{condition}\n[Service]\n\
+         ExecStart=/usr/bin/python3 -Bu {DIRECTORY}/{name}.py\nRestart=on-failure\nRestartSec=10\nUMask=0077\nKillMode=process\n\
+         StandardOutput=journal+console\n\n[Install]\nWantedBy=multi-user.target\n"
+    );
+    (format!("/etc/systemd/system/kubewright-{name}.service"), text)
+}
+
+/// What the user data of a group writes; nothing for a group with a count.
+pub(in crate::recipe) fn of_machine(cluster: &Cluster, group: &InstanceGroup, launcher: Launcher) -> Result<Vec<Value>, String> {
+    if group.scaling().is_none() {
+        return Ok(vec![]);
+    }
+    let [(join, ..), (drain, ..)] = HOOKS;
+    let settings = json!({
+        "region": cluster.region(), "server": kubeadm::control_plane_endpoint(cluster), "audience": audience(&cluster.name),
+        "group": (launcher == Launcher::Group).then(|| name(&cluster.name, &group.name)), "bakes": launcher == Launcher::Bake,
+        "secret": super::secret_name(group), "join": join, "drain": drain,
+    });
+    let units = [
+        unit("join", "Joins the Kubernetes cluster", "ConditionPathExists=!/var/lib/kubewright/joined\n"),
+        unit("drain", "Drains the Node before the instance is terminated", ""),
+    ];
+    let plain = [(format!("{DIRECTORY}/settings.json"), settings.to_string())].into_iter().chain(units);
+    let plain = plain.map(|(path, text)| json!({"path": path, "text": text, "encoding": ""}));
+    let ca = json!({"path": format!("{DIRECTORY}/ca.crt"), "text": CA, "encoding": "b64"});
+    Ok(COMPRESSED.clone()?.into_iter().chain(plain).chain([ca]).collect())
+}
+
+/// What a control-plane node needs to let such machines in.
+pub(in crate::recipe) fn admission(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    if !place.group.role.serves_api() || !place.cluster.scales() {
+        return Ok(());
+    }
+    let federation = place.machine.federation.as_ref().ok_or("the issuer of the account's tokens is not recorded")?;
+    let programs = LIBRARIES.into_iter().chain([program!("scaling/admit.py")]);
+    let texts = programs.map(|(name, text)| (format!("{LIBRARY}/{name}"), text.to_owned()));
+    let texts = texts.chain([unit("admit", "Admits the Nodes of Auto Scaling groups", "")]);
+    let mut all: Vec<File> = texts.map(|(path, text)| File { path, mode: "0644", text: Secret::new(text) }).collect();
+    all.push(kubeadm::authentication::file(place.cluster, federation)?);
+    let written = files(None, all)?;
+    list.add("admission-files", MINUTE, Work::Now(written.clone()));
+    list.add("admission", MINUTE, Work::Now(body("admission", json!({}))?));
+    list.mix(&written);
+    Ok(())
+}

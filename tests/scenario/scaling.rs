@@ -1,0 +1,201 @@
+//! Worker groups that are Auto Scaling groups.
+
+use std::time::Duration;
+
+use kubewright::change::{Asg, Change, Ref};
+use kubewright::cloud::fake::console_text;
+
+use crate::beside::{scaled, zoneless};
+use crate::world::{NAME, SMALL, World, changes, edit, name_of};
+
+const GROUP: &str = "nodes.demo.k8s.example.com";
+
+/// The machines of the group `nodes` that have joined.
+fn serving(world: &World) -> Vec<String> {
+    let members = world.cloud.edit(|account| account.scaling.groups.get(GROUP).map(|group| group.members.clone()));
+    members.into_iter().flatten().filter(|member| member.serves()).map(|member| member.id).collect()
+}
+
+/// As an autoscaler does it.
+async fn resize(world: &World, name: &str, count: u32) {
+    world.cloud.plant(&Change::Asg { name: name.into(), edit: Asg::SetDesired(count) }).unwrap();
+    for _ in 0..2 {
+        let _ = world.run(&["status"]).await;
+        tokio::time::sleep(Duration::from_secs(100)).await;
+    }
+    let _ = world.run(&["status"]).await;
+}
+
+async fn apply(world: &World, text: &str) {
+    let _ = world.run(&["update", "-f", &world.spec(text), "--yes"]).await.expect(0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_example_is_created_and_deleted() {
+    let world = World::new();
+    let (before, text) = (world.cloud.snapshot(), include_str!("../../clusters/auto-scaling.toml"));
+    world.create(text).await;
+    let _ = world.run(&["update", "--detailed-exitcode"]).await.expect(0);
+    assert!(world.nodes.inner.tasks().iter().any(|(task, _)| task.applies_addons()));
+    let data = world.cloud.edit(|account| Vec::from_iter(account.scaling.templates.values().map(|(_, of)| of.user_data.len())));
+    assert!(data.len() == 2 && data.iter().all(|bytes| *bytes < 13_000), "EC2 takes 16,384 bytes, with the CA: {data:?}");
+    let _ = world.run(&["delete", "cluster", name_of(text), "--yes"]).await.expect(0).says(&["0 remain"]);
+    assert_eq!(world.cloud.snapshot(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_command_knows_the_machines_and_none_sets_the_capacity_back() {
+    let world = World::of(&scaled(1, 5)).await;
+    resize(&world, GROUP, 3).await;
+    let mut machines = serving(&world);
+    let _ = world.settled().await;
+    let _ = world.run(&["get", "instances"]).await.expect(0).says(&[&machines[2]]);
+    apply(&world, &edit(&scaled(1, 6), "t3.large", "m5.large")).await;
+    assert_eq!(serving(&world), machines);
+    for command in ["rolling-update", "rolling-update --all", "upgrade --to 1.34.9", "stop", "start"] {
+        let _ = world.run(&Vec::from_iter(command.split(' ').chain(["--yes"]))).await.expect(0);
+        let _ = world.run(&["status"]).await;
+        let old = std::mem::replace(&mut machines, serving(&world));
+        assert!(machines.iter().all(|new| !old.contains(new)), "{command}");
+        assert_eq!(machines.len(), if command == "stop" { 0 } else { 3 }, "{command}");
+    }
+    let _ = world.run(&["delete", "instance", &machines[0], "--yes"]).await.expect(0);
+    assert!(serving(&world).len() == 3 && !serving(&world).contains(&machines[0]));
+    let _ = world.run(&["scale", "nodes", "--count", "4", "--yes"]).await.expect(0);
+    assert_eq!(serving(&world).len(), 4);
+    let _ = world.run(&["validate"]).await.expect(0);
+    let _ = world.settled().await;
+    assert_eq!(world.state().nodes.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_changes_its_kind_and_has_its_new_machines_before_an_old_one_is_terminated() {
+    let counted = edit(&scaled(1, 5), "scale = { min = 1, max = 5 }", "count = 2");
+    let world = World::of(&counted).await;
+    let began = world.cloud.snapshot().matches(" running ").count();
+    for (text, launch) in [(scaled(1, 5), "autoscaling:CreateAutoScalingGroup"), (counted, "ec2:RunInstances")] {
+        world.cloud.reset_log();
+        let before = tokio::time::Instant::now();
+        apply(&world, &text).await;
+        let calls = changes(&world.cloud.log());
+        let first_end = calls.iter().position(|call| call == "ec2:TerminateInstances").unwrap();
+        assert!(calls.iter().rposition(|call| call == launch).unwrap() < first_end, "{calls:?} {:?}", before.elapsed());
+        assert_eq!(world.cloud.snapshot().matches(" running ").count(), began);
+        let _ = world.settled().await;
+    }
+    assert!(!world.cloud.snapshot().contains("launch-template"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_cannot_work_is_refused_with_the_way_out() {
+    let with = |line: &str| format!("{}{line}\n", scaled(1, 5));
+    for (text, told) in [
+        (edit(&scaled(1, 5), "1.34.2", "1.29.4"), "Kubernetes 1.30 or newer"),
+        (scaled(1, 300), "network.pods"),
+        (with("metadata_hop_limit = 2"), "remove `metadata_hop_limit`"),
+        (with("instance_profile = 'own'"), "remove `instance_profile`"),
+        (zoneless(&scaled(1, 5)), "dns_zone"),
+        (format!("api_server.extra_args.oidc-client-id = 'a'\n{}", scaled(1, 5)), "oidc"),
+        (scaled(1, 5), "aws iam enable-outbound-web-identity-federation"),
+    ] {
+        let world = World::new();
+        world.cloud.edit(|account| account.scaling.has_no_issuer = told.starts_with("aws iam"));
+        let ran = world.run(&["create", "cluster", "-f", &world.spec(&text), "--yes"]).await.says(&[told]);
+        assert!(ran.code != 0 && changes(&world.cloud.log()).is_empty(), "{told}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_launch_is_shown_in_the_words_of_aws() {
+    let world = World::of(&scaled(1, 5)).await;
+    world.cloud.set_options(|options| options.instance_quota = 2);
+    resize(&world, GROUP, 3).await;
+    for command in ["status", "validate"] {
+        let _ = world.run(&[command]).await.says(&["You have reached the limit of instances"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_without_such_groups_asks_nothing_about_them() {
+    let world = World::of(SMALL).await;
+    let _ = world.settled().await;
+    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0);
+    let is_new =
+        |action: &str| ["autoscaling:", "LaunchTemplate", "Federation", "OpenID"].iter().any(|part| action.contains(part));
+    assert!(!world.cloud.log().iter().any(|call| is_new(&call.action)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_and_state_do_not_grow_with_the_machines() {
+    // Ten of the calls read the two IAM roles, and two the groups and their templates.
+    // With the two machines of `SMALL` these are 5,000.
+    let size = |n: u32, count: u32| if n < 2 { count.min(99) } else { count };
+    let group = |n| {
+        format!(
+            "[[instance_group]]\nname = 'g{n}'\nrole = 'node'\nscale = {{ min = 1, max = {} }}\nmachine_type = 't3.large'\n",
+            size(n, 100)
+        )
+    };
+    let zones = "zones = [\"us-east-1a\", \"us-east-1b\"] }\nnetwork = { pods = '100.96.0.0/11' }";
+    let world = World::new();
+    world.cloud.set_options(|options| options.instance_quota = 6000);
+    world.create(&(edit(SMALL, "zones = [\"us-east-1a\"] }", zones) + &String::from_iter((0..50).map(group)))).await;
+    let mut seen = vec![];
+    for count in [1, 100] {
+        for n in 1..50 {
+            world.cloud.plant(&Change::Asg { name: format!("g{n}.{NAME}"), edit: Asg::SetDesired(size(n, count)) }).unwrap();
+        }
+        resize(&world, &format!("g0.{NAME}"), size(0, count)).await;
+        assert_eq!(world.cloud.snapshot().matches(" running ").count(), if count == 1 { 52 } else { 5000 });
+        world.cloud.reset_log();
+        let begun = std::time::Instant::now();
+        let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["No changes"]);
+        seen.push((world.cloud.log().len(), serde_json::to_string(&world.state()).unwrap().len()));
+        println!("{} machines: (calls, bytes of state) {:?}, {:?}", 50 * count, seen.last().unwrap(), begun.elapsed());
+    }
+    let calls = Vec::from_iter(world.cloud.log().into_iter().map(|call| call.action));
+    // Lengths of times in the state differ.
+    assert!(seen[0].0 == seen[1].0 && seen[0].0 <= 28 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn bake_makes_one_image_and_leaves_no_instance_however_it_ends() {
+    let world = World::of(&scaled(1, 5)).await;
+    let running = || world.cloud.snapshot().matches("instance i-").count();
+    let before = running();
+    let _ = world.run(&["bake", "control-plane"]).await.expect(64).says(&["Auto Scaling group", "nodes"]);
+    let _ = world.run(&["bake", "nodes"]).await.expect(0).says(&["Nothing was changed"]);
+    for (line, code, told) in [
+        ("", 1, "waited too long for its steps"),
+        ("kubewright: this machine cannot join: step packages failed", 1, "step packages failed"),
+        ("kubewright: this machine is ready to become an image", 0, "image = \"ami-"),
+        ("", 0, "ssh_user = \"admin\""),
+    ] {
+        assert!(line.is_empty() || include_str!("../../templates/scaling/join.py").contains(&line[..36]));
+        world.cloud.set_console(move |instance| Some(console_text(instance) + line));
+        let _ = world.run(&["bake", "nodes", "--yes"]).await.expect(code).says(&[told]);
+        assert_eq!(running(), before, "{line}");
+        let _ = world.settled().await;
+    }
+    assert_eq!(world.cloud.edit(|account| account.catalogue.images.iter().filter(|image| image.owner == "self").count()), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_karpenter_has_launched_goes_with_the_cluster() {
+    let world = World::new();
+    let before = world.cloud.snapshot();
+    world.create(&scaled(2, 5)).await;
+    let class: serde_json::Value =
+        serde_json::from_str(&world.run(&["export", "karpenter", "nodes"]).await.expect(0).out).unwrap();
+    assert!(class["spec"]["userData"].as_str().unwrap().contains("\\\"group\\\":null"), "{class}");
+    let tags = serde_json::from_value(class["spec"]["tags"].clone()).unwrap();
+    let mut data = world.cloud.edit(|account| account.scaling.templates.values().next().unwrap().1.clone());
+    data.ca = Ref::Known(String::new());
+    let edits =
+        [Asg::Detach { instance: serving(&world).remove(0), shrinks: false }, Asg::CreateTemplate { data: Box::new(data), tags }];
+    for (name, edit) in [GROUP, "karpenter.k8s.aws/1"].into_iter().zip(edits) {
+        world.cloud.plant(&Change::Asg { name: name.into(), edit }).unwrap();
+    }
+    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
+    assert_eq!(world.cloud.snapshot(), before);
+}
