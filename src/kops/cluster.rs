@@ -63,7 +63,10 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
     );
     import.differs("Pod Security", "the level `baseline` is enforced; privileged pods need a label on their namespace");
     import.differs("StorageClass", "the default is `gp3`; kops-csi-1-21, kops-ssd-1-17, gp2 and default do not exist");
-    import.differs("workers", "a dead machine is replaced by the next `update --yes`, not by an Auto Scaling group");
+    import.differs(
+        "workers",
+        "with `count`, the next `update --yes` replaces a dead machine; with `scale`, an Auto Scaling group does",
+    );
 }
 
 fn names(import: &mut Import, cluster: Object<'_>) {

@@ -85,7 +85,7 @@ fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option
         "count": count(import, object, default_count, role),
         "zones": zones,
         "subnets": subnets,
-        "machine_type": machine_type(import, object),
+        "machine_type": machine_type(object),
         "image": image,
         "ssh_user": ssh_user,
         "volume": {
@@ -131,9 +131,6 @@ fn name(import: &mut Import, object: Object<'_>) -> String {
 fn count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u64 {
     let (least, most) = (object.spec.take("minSize", Node::number), object.spec.take("maxSize", Node::number));
     let count = least.or(most).unwrap_or(default);
-    if most.is_some_and(|most| most != count) {
-        import.note(Kind::Missing, object, "maxSize", format!("there is no autoscaling; the count is fixed at {count}"));
-    }
     if count == 0 && role == "control-plane" {
         import.note(Kind::Differs, object, "minSize", "the group has 1 machine; `kubewright stop` parks a cluster");
         return 1;
@@ -141,12 +138,11 @@ fn count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u
     count
 }
 
-fn machine_type(import: &mut Import, object: Object<'_>) -> String {
+/// The first one.
+fn machine_type(object: Object<'_>) -> String {
     let mixed = || object.spec.get("mixedInstancesPolicy.instances")?.texts()?.into_iter().next();
     let given = object.spec.take("machineType", Node::text).or_else(mixed).unwrap_or_else(|| "t3.medium".into());
-    let Some((first, _)) = given.split_once(',') else { return given };
-    import.note(Kind::Missing, object, "machineType", format!("a group has one instance type: {first}"));
-    first.to_owned()
+    given.split(',').next().unwrap_or_default().to_owned()
 }
 
 /// Its zones and its subnets, where they are not the cluster's.

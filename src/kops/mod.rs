@@ -7,6 +7,7 @@ mod components;
 mod groups;
 mod machines;
 mod network;
+mod scaling;
 mod unread;
 mod yaml;
 
@@ -137,6 +138,7 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     components::carry_over(&mut import, *cluster);
     let named = groups::carry_over(&mut import, &groups, &layout);
     machines::carry_over(&mut import, *cluster, &named);
+    scaling::carry_over(&mut import, *cluster, &named);
     unread::report(&mut import, *cluster, &groups);
     Ok(import.finish())
 }

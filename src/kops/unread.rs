@@ -27,7 +27,7 @@ const CLUSTER: &[Rule] = &[
          etcdClusters.name etcdClusters.cpuRequest etcdClusters.memoryRequest etcdClusters.provider etcdClusters.etcdMembers.name \
          etcdClusters.etcdMembers.instanceGroup etcdClusters.etcdMembers.encryptedVolume etcdClusters.manager.env \
          etcdClusters.manager.image etcdClusters.manager.logLevel networking.calico.majorVersion networking.flannel.backend=vxlan \
-         cloudControllerManager.cloudProvider encryptionConfig",
+         cloudControllerManager.cloudProvider encryptionConfig serviceAccountIssuerDiscovery.enableAWSOIDCProvider=true",
         DROPPED,
     ),
     ("authorization.alwaysAllow", differs("RBAC is always on")),
@@ -58,13 +58,14 @@ const CLUSTER: &[Rule] = &[
     ("masterKubelet controlPlaneKubelet", differs("set `kubelet` of the control-plane groups")),
     ("cloudControllerManager cloudConfig", differs("the cloud controller and the EBS CSI driver have fixed settings")),
     ("target", differs("`export terraform` writes the network as a module, and no instances")),
-    ("clusterAutoscaler karpenter warmPool", missing("there is no autoscaling")),
-    ("nodeTerminationHandler", missing("there are no Spot Instances")),
-    (
-        "iam.serviceAccountExternalPermissions iam.useServiceAccountExternalPermissions podIdentityWebhook \
-         serviceAccountIssuerDiscovery serviceOIDCProvider",
-        missing("there are no IAM roles for pods (IRSA)"),
-    ),
+    ("clusterAutoscaler", missing("cluster-autoscaler has fixed settings; for others, name its Helm chart in [[addons]]")),
+    ("karpenter", differs("name its Helm chart in [[addons]]; `export karpenter` prints the node class")),
+    ("warmPool", missing("there are no warm pools; `bake` shortens the start of a machine")),
+    ("nodeTerminationHandler", differs("machines of groups with `scale` drain themselves, without a queue")),
+    ("podIdentityWebhook", differs("from Kubernetes 1.34 on, the API server gives the pods of [[pod_roles]] their roles")),
+    ("iam.serviceAccountExternalPermissions", missing("a role in [[pod_roles]] needs iam.issuer, and names one service account")),
+    ("iam.useServiceAccountExternalPermissions", missing("the built-in controllers use the role of the control-plane nodes")),
+    ("serviceAccountIssuerDiscovery serviceOIDCProvider", missing("the issuer is in a bucket, and its only audience is STS")),
     ("awsLoadBalancerController externalDns", missing("this controller is not built in; name its Helm chart in [[addons]]")),
     ("authentication", missing("there is no login with IAM; OIDC works by api_server.extra_args")),
     ("kubeDNS", missing("CoreDNS has kubeadm's settings, and there is no node-local DNS")),
@@ -88,7 +89,7 @@ const CLUSTER: &[Rule] = &[
 
 const GROUP: &[Rule] = &[
     (
-        "associatePublicIp compressUserData rootVolumeEncryption rootVolumeOptimization manager=CloudGroup \
+        "associatePublicIp compressUserData rootVolumeEncryption rootVolumeOptimization manager=CloudGroup autoscale=true \
          instanceMetadata.httpTokens=required kubelet.anonymousAuth=false",
         DROPPED,
     ),
@@ -97,12 +98,13 @@ const GROUP: &[Rule] = &[
     ("rollingUpdate", differs("control-plane nodes are replaced one at a time, and nodes are always drained")),
     (
         "autoscale autoscalePriority instanceProtection manager maxInstanceLifetime suspendProcesses warmPool",
-        missing("there are no Auto Scaling groups"),
+        missing("Auto Scaling groups have no such option"),
     ),
     (
-        "maxPrice mixedInstancesPolicy capacityRebalance spotDurationInMinutes",
-        missing("a group has On-Demand Instances of one type"),
+        "mixedInstancesPolicy.spotAllocationStrategy mixedInstancesPolicy.spotInstancePools capacityRebalance",
+        differs("Spot Instances are price-capacity-optimized, with Capacity Rebalancing"),
     ),
+    ("maxPrice mixedInstancesPolicy spotDurationInMinutes", missing("this needs a group with `scale`, or has no counterpart")),
     (
         "additionalUserData fileAssets hooks packages sysctlParameters",
         differs("not carried over: a bastion gets none of this, and a sysctl is written NAME=VALUE"),

@@ -111,7 +111,8 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
 #[test]
 fn every_other_field_is_named_with_its_line() {
     for (of_cluster, of_group, kind, field) in [
-        ("clusterAutoscaler: {enabled: true}", "", Kind::Missing, "clusterAutoscaler"),
+        ("clusterAutoscaler: {enabled: true}", "", Kind::Differs, "clusterAutoscaler.enabled"),
+        ("iam: {serviceAccountExternalPermissions: [{name: a}]}", "", Kind::Missing, "iam.serviceAccountExternalPermissions"),
         ("kubeProxy: {enabled: false}", "", Kind::Differs, "kubeProxy.enabled"),
         ("kubelet: {anonymousAuth: true}", "", Kind::Differs, "kubelet.anonymousAuth"),
         ("authorization: {alwaysAllow: {}}", "", Kind::Differs, "authorization.alwaysAllow"),
@@ -172,4 +173,34 @@ fn a_thousand_groups_and_any_missing_line_import_without_a_panic() {
             whole.lines().enumerate().filter(|(n, _)| *n != left_out).map(|(_, line)| format!("{line}\n")).collect();
         imported(&text).iter().for_each(|imported| assert!(toml::from_str::<Value>(&imported.spec).is_ok(), "{}", imported.spec));
     }
+}
+
+#[test]
+fn roles_of_service_accounts_get_an_issuer_of_their_own() {
+    let permissions = "[{namespace: a, name: b, aws: {policyARNs: ['arn:aws:iam::aws:policy/c']}}]";
+    let of_cluster = format!(
+        "serviceAccountIssuerDiscovery: {{discoveryStore: 's3://keys/shop'}}\n  iam: {{serviceAccountExternalPermissions: {permissions}}}"
+    );
+    let imported = with(&of_cluster, "");
+    let spec: Value = toml::from_str(&imported.spec).unwrap();
+    assert!(spec["iam"]["issuer"].as_str().unwrap().starts_with("s3://keys/kubewright/"));
+    assert_eq!(spec["pod_roles"], json!([{"namespace": "a", "service_account": "b", "policies": ["arn:aws:iam::aws:policy/c"]}]));
+    assert_eq!(placed(&imported), [(Kind::Differs, 15, "serviceAccountIssuerDiscovery.discoveryStore")]);
+}
+
+#[test]
+fn a_range_or_spot_instances_make_an_auto_scaling_group_where_one_can_work() {
+    let cluster = CLUSTER.replace("k8s.local", "example.com") + "  clusterAutoscaler: {enabled: true}\n";
+    let mixed =
+        "  minSize: 1\n  maxSize: 4\n  mixedInstancesPolicy: {instances: [m5.large], onDemandBase: 1, onDemandAboveBase: 0}\n";
+    let of = |cluster: &str| {
+        imported(&format!("{cluster}{}{}", group("master-a", "Master", ""), group("nodes", "Node", mixed))).unwrap()
+    };
+    let scaled = of(&cluster);
+    let spec: Value = toml::from_str(&scaled.spec).unwrap();
+    let keys = ["scale", "spot", "on_demand_base", "machine_types"].map(|key| spec["instance_group"][1][key].clone());
+    assert_eq!(keys, [json!({"min": 1, "max": 4}), json!(true), json!(1), json!(["m5.large"])]);
+    assert_eq!((&spec["features"]["cluster_autoscaler"], placed(&scaled)), (&json!(true), vec![]));
+    let without_zone = of(CLUSTER);
+    assert!(without_zone.spec.contains("count = 1") && placed(&without_zone).iter().any(|note| note.2 == "maxSize"));
 }
