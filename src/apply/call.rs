@@ -52,7 +52,10 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
             (ErrorClass::NotFound, _)
                 if matches!(
                     change,
-                    Change::ChangeRecords { .. } | Change::DisassociateZone { .. } | Change::Iam { edit: Iam::Detach(_), .. }
+                    Change::ChangeRecords { .. }
+                        | Change::DisassociateZone { .. }
+                        | Change::Iam { edit: Iam::Detach(_), .. }
+                        | Change::Asg { edit: Asg::Detach { .. }, .. }
                 ) =>
             {
                 match find(world, change, world.clock.now()).await? {
@@ -191,6 +194,15 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
         Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => carrying(&cloud.launch_templates(&scope).await?, tags),
         Change::Asg { edit: Asg::Create { tags, .. }, .. } => carrying(&cloud.scaling_groups(&scope).await?, tags),
+        // The group would replace a machine that is terminated in it.
+        Change::Asg { edit: Asg::Detach { instance, .. }, .. } => {
+            let groups = cloud.scaling_groups(&scope).await?;
+            groups
+                .iter()
+                .flat_map(|group| &group.members)
+                .all(|member| member.id != *instance || !member.serves())
+                .then(Changed::default)
+        }
         Change::Iam { name, edit: Iam::Detach(arn) } => {
             cloud.role(name).await?.is_none_or(|role| !role.managed.contains(arn)).then(Changed::default)
         }

@@ -5,7 +5,8 @@ use serde_json::Value;
 use crate::change::{Change, Iam, Ref};
 use crate::cluster::{Cluster, Role};
 use crate::desired::roles::{self, POLICY, Permissions, ROLES};
-use crate::desired::{Machine, ResourceId, pod_roles, tags};
+use crate::desired::scaling::FIRST_SLOT;
+use crate::desired::{Machine, ResourceId, Slot, pod_roles, tags};
 use crate::observed::{IamRole, Instance};
 use crate::plan::action::{Action, Call};
 use crate::plan::addons;
@@ -53,7 +54,16 @@ pub fn ready(role: Role) -> [String; 2] {
 /// A profile stays as long as a machine has it, or that machine could never get one again.
 pub fn stays(builder: &Builder<'_>, role: Role) -> bool {
     let profile = builder.found.id(&ResourceId::InstanceProfile(role));
-    let is_used = || builder.found.instances.values().flatten().any(|instance| instance.profile.as_deref() == profile);
+    // One that was taken out of an Auto Scaling group is terminated by this plan.
+    let is_leaving = |resource: &ResourceId| {
+        resource
+            .parts()
+            .1
+            .and_then(|slot| Slot::read(slot, builder.input.cluster.region()))
+            .is_some_and(|slot| slot.n >= FIRST_SLOT)
+    };
+    let staying = || builder.found.instances.iter().filter(|(resource, _)| !is_leaving(resource)).flat_map(|(_, twins)| twins);
+    let is_used = || staying().any(|instance| instance.profile.as_deref() == profile);
     roles::is_wanted(builder.input.cluster, role) || profile.is_some() && is_used()
 }
 
