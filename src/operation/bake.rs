@@ -9,12 +9,12 @@ use tokio_util::sync::CancellationToken;
 use super::launch::{Launched, launched};
 use crate::apply::{self, Event, Failure, Sink, World};
 use crate::cloud::aws::classify::neutral;
-use crate::cloud::{CloudError, ErrorClass};
+use crate::cloud::{CloudError, ErrorClass, Scope};
 use crate::desired::ResourceId;
 use crate::desired::machines::digest;
 use crate::desired::scaling::bootstrap_digest;
 use crate::diagnostic::Diagnostic;
-use crate::observed::Observed;
+use crate::observed::{Instance, Observed};
 use crate::plan::scaling::baking;
 use crate::plan::{Action, Plan};
 use crate::recipe::Launcher;
@@ -98,7 +98,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, name: &str, group: &str)
         Err(Failure::Stopped) => {}
         Err(failure) => {
             let runs = world.record.state().resources.contains_key(&resource);
-            let left = if runs { "the instance still runs; this command or any update terminates it" } else { "no instance" };
+            let left = if runs { "the instance still runs; any update terminates it" } else { "no instance" };
             let what = Diagnostic::new(format!("no image of instance group {group} was made")).row("why", failure.to_string());
             baked.failure = Some(what.row("left", left));
         }
@@ -111,13 +111,28 @@ async fn bake(world: &Arc<World>, resource: &ResourceId, launch: Launched, name:
     if let Some(id) = image().await.map_err(Failure::Cloud)? {
         return Ok(id);
     }
-    end(world, resource).await?;
-    let subnet = launch.subnets.into_iter().next().ok_or(Failure::Defect("the group has no subnet".into()))?;
-    perform(world, baking::launch(&world.record.state(), resource, launch.template, subnet)).await?;
+    // The instance of an interrupted run is used, if it is for the same image.
+    let listed = world.cloud.instances(&Scope::Uid(world.uid.clone())).await.map_err(Failure::Cloud)?;
+    let recorded = world.record.state().resources.get(resource).map(|record| record.id.clone());
+    let earlier = listed.iter().find(|instance| Some(&instance.id) == recorded.as_ref());
+    let has = |key: &str| earlier.and_then(|earlier| earlier.tags.get(key));
+    let is_finished = has(baking::FINISHED).is_some();
+    let is_usable = |earlier: &Instance| {
+        has(baking::IMAGE).is_some_and(|of| of == name) && if is_finished { earlier.is_live() } else { earlier.runs() }
+    };
+    if earlier.is_some_and(|earlier| !is_usable(earlier)) {
+        end(world, resource).await?;
+    }
+    if !world.record.state().resources.contains_key(resource) {
+        let subnet = launch.subnets.into_iter().next().ok_or(Failure::Defect("the group has no subnet".into()))?;
+        perform(world, baking::launch(&world.record.state(), resource, name, launch.template, subnet)).await?;
+    }
     let id = world.record.state().resources.get(resource).map(|record| record.id.clone()).unwrap_or_default();
     let verdict =
         async || Ok(world.cloud.console_output(&id).await?.filter(|text| text.contains(SEALED) || text.contains(FAILED)));
-    if let Some((_, why)) = until(world, resource, "its steps", verdict).await?.split_once(FAILED) {
+    if !(is_finished && earlier.is_some_and(|earlier| earlier.id == id))
+        && let Some((_, why)) = until(world, resource, "its steps", verdict).await?.split_once(FAILED)
+    {
         return Err(Failure::Timeout(neutral(&why.lines().take(9).collect::<Vec<_>>().join(" "))));
     }
     perform(world, baking::capture(&world.record.state(), resource, name)).await?;

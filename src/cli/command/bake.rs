@@ -31,7 +31,7 @@ pub async fn run(session: &Session<'_>, BakeArgs { group, yes }: BakeArgs) -> Re
         return Err(Refusal::Diagnostic(failure.next(again)));
     }
     if baked.image.is_none() {
-        session.next("Interrupted. Next:", &again, Some("its instance may still run; this or any update terminates it"));
+        session.next("Interrupted. Next:", &again, Some("continues; an update would terminate its instance"));
         return Ok(exit::INTERRUPTED);
     }
     session.show(&baked, || page(session, &baked))?;

@@ -7,13 +7,20 @@ use crate::plan::action::{Action, Call, Until, Verb};
 use crate::plan::builder::{create, update};
 use crate::recorded::State;
 
+/// The tag with the name of the image that an instance is for.
+pub const IMAGE: &str = "kubewright.io/image";
+
+/// The tag of one that has finished its steps. The console of a stopped instance may be empty.
+pub const FINISHED: &str = "kubewright.io/steps";
+
 pub fn resource(group: &str, zone: &str) -> ResourceId {
     ResourceId::Instance(Slot { group: group.to_owned(), zone: zone.to_owned(), n: FIRST_SLOT - 1 }.to_string())
 }
 
-pub fn launch(state: &State, resource: &ResourceId, template: TemplateRequest, subnet: Ref) -> Action {
+pub fn launch(state: &State, resource: &ResourceId, name: &str, template: TemplateRequest, subnet: Ref) -> Action {
     let TemplateRequest { image, machine_type, security_groups, public_address, key_name, user_data, mut tags, .. } = template;
     tags.remove(tags::SCALED_IN);
+    tags.insert(IMAGE.into(), name.to_owned());
     tags.extend([(tags::CLUSTER_UID.into(), state.uid.clone()), (tags::RESOURCE.into(), resource.to_string())]);
     let request = RunInstance {
         image,
@@ -42,6 +49,7 @@ pub fn capture(state: &State, resource: &ResourceId, name: &str) -> Action {
     let mut tags = state.model.tags.clone();
     tags.insert(tags::CLUSTER.into(), state.cluster.clone());
     let calls = vec![
+        Call::Change(Change::CreateTags { resource: this(), tags: [(FINISHED.into(), "finished".into())].into() }),
         Call::Change(Change::SetPower { instance: this(), running: false }),
         Call::Wait(Until::InstanceStopped, this()),
         Call::Change(Change::CreateImage { instance: this(), name: name.to_owned(), tags }),
