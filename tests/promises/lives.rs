@@ -50,6 +50,8 @@ enum Hand {
     Forgets(&'static str),
     /// Installs a kernel on a host.
     Reboots(&'static str),
+    /// Lets the instance of `bake` finish its steps.
+    Bakes,
     /// Runs `stop`.
     Parks,
 }
@@ -106,7 +108,53 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 51] = [
+pub const LIVES: [Life; 61] = [
+    Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
+    Life {
+        name: "scale-scaled",
+        before: Some(|| scaled(1, 3)),
+        after: || None,
+        hand: Hand::Keeps,
+        verb: "scale nodes --count 2",
+    },
+    Life { name: "start-scaled", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Parks, verb: "start" },
+    Life {
+        name: "tag-scaled",
+        before: Some(|| with_pod_roles(&format!("tags.team = 'blue'\n{}", scaled(1, 3)), &["a"])),
+        after: || Some(with_pod_roles(&format!("tags.owner = 'ops'\n{}", scaled(1, 3)), &["b"])),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
+    Life {
+        name: "create-scaled",
+        before: None,
+        after: || Some(with_pod_roles(&scaled(1, 3), &["a"])),
+        hand: Hand::Keeps,
+        verb: "create",
+    },
+    Life { name: "to-scaled", before: Some(|| SMALL.into()), after: || Some(scaled(1, 3)), hand: Hand::Keeps, verb: "update" },
+    Life { name: "to-counted", before: Some(|| scaled(1, 3)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },
+    Life {
+        name: "roll-scaled",
+        before: Some(|| scaled(2, 3)),
+        after: || None,
+        hand: Hand::Outdates(|| edit(&scaled(2, 3), "t3.large", "m5.large")),
+        verb: "rolling-update",
+    },
+    Life {
+        name: "delete-scaled",
+        before: Some(|| with_pod_roles(&scaled(1, 3), &["a"])),
+        after: || None,
+        hand: Hand::Keeps,
+        verb: "delete",
+    },
+    Life {
+        name: "add-pod-roles",
+        before: Some(|| LARGE.into()),
+        after: || Some(with_pod_roles(LARGE, &["a"])),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
     Life { name: "create-subnets-tenant", before: None, after: || Some(own_subnets(PRIVATE)), hand: Hand::Keeps, verb: "create" },
     Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
     Life { name: "start", before: Some(|| SMALL.into()), after: || None, hand: Hand::Parks, verb: "start" },
@@ -306,6 +354,7 @@ impl Life {
         }
         match self.hand {
             Hand::Keeps => {}
+            Hand::Bakes => let_bake(&rig.world),
             Hand::Parks => {
                 let (ended, _) = rig.run(&["stop", NAME, "--yes"], Script::default()).await;
                 assert!(matches!(&ended, Ended::Code(ran) if ran.code == 0), "{}: {ended:?}", self.name);

@@ -28,6 +28,16 @@ pub fn lives() -> impl Iterator<Item = Life> {
         .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
         .chain(["create-hosts", "swap-hosts", "customize-hosts", "roll-hosts", "delete-hosts"])
         .chain(["stop", "start"])
+        .chain([
+            "create-scaled",
+            "to-counted",
+            "tag-scaled",
+            "scale-scaled",
+            "start-scaled",
+            "delete-scaled",
+            "add-pod-roles",
+            "bake",
+        ])
         .map(Life::named)
 }
 

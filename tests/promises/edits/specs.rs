@@ -76,6 +76,8 @@ pub fn keys(schema: &Value) -> Vec<String> {
     each.collect()
 }
 
+const BATCH: &str = "{ name = 'batch', role = 'node', scale = { min = 2, max = 4 }, machine_type = 't3.large' }";
+
 /// The clusters on EC2 come first. An edit that keeps to one platform is tried on the first cluster that takes it.
 pub fn clusters() -> Vec<(&'static str, Spec)> {
     let of = |text: &str, edit: &str| Spec::parse(text).edited(edit).unwrap();
@@ -91,6 +93,10 @@ pub fn clusters() -> Vec<(&'static str, Spec)> {
         ("shared", of(SMALL, shared)),
         ("external-etcd", of(&apart(3, "t3.medium"), "aws.zones = ['us-east-1a', 'us-east-1b']")),
         ("zoneless", of(SMALL, "-api.dns_zone; aws.zones = ['us-east-1a', 'us-east-1b']")),
+        (
+            "scaled",
+            of(SMALL, "aws.zones = ['us-east-1a', 'us-east-1b']; instance_group += BATCH".replace("BATCH", BATCH).as_str()),
+        ),
         ("hosts", hosts(&[], &[1, 2, 3])),
         ("hosts-etcd", hosts(&[4, 5, 6], &[1])),
     ]
@@ -110,6 +116,10 @@ pub const STRUCTURAL: &[&str] = &[
     "@control-plane.zones = ['us-east-1b']",
     "@bastion.zones = ['us-east-1b']",
     "@nodes.count = 4",
+    "-@batch",
+    "@batch.zones = ['us-east-1b']",
+    "@batch.image = 'ubuntu-24.04'",
+    "-@batch.scale; @batch.count = 2",
     "@control-plane.count = 5",
     "@etcd.count = 5",
     "-@nodes",
@@ -200,6 +210,9 @@ pub const OTHERS: &[&str] = &[
     "registries = [{ name = 'docker.io', mirrors = ['https://mirror.example.com'] }]",
     "registries = [{ name = 'docker.io', credentials_env = 'NOT_SET_ANYWHERE' }]",
     "features.ecr = true",
+    "@batch.scale = { min = 3, max = 9 }; features.cluster_autoscaler = true",
+    "-@batch.machine_type; @batch.machine_types = ['m5.large', 't3.large']; @batch.spot = true; @batch.on_demand_base = 1",
+    "iam.issuer = 's3://issuers'; pod_roles = [{ namespace = 'a', service_account = 'b', policies = ['POLICY'], statements = [STATEMENT] }]",
     "iam.control_plane_statements = [STATEMENT]; iam.node_statements = [STATEMENT]",
     "@nodes.subnets = ['tag:two=yes']",
     "-@nodes.hosts; @nodes.hosts_from = 'outputs.json#workers'",
