@@ -4,6 +4,7 @@
 //! on an empty account, and each shares its cluster between as many checks as it can: a cluster of real Kubernetes costs a minute or two.
 
 mod account;
+mod admission;
 mod balancer;
 mod broken;
 mod bundle;
@@ -28,12 +29,14 @@ mod members;
 mod minors;
 mod networks;
 mod permissions;
+mod pod_roles;
 mod private;
 mod probe;
 mod race;
 mod rack;
 mod rolling;
 mod rules;
+mod scaling;
 mod settings;
 mod snapshots;
 mod steps;
@@ -80,6 +83,9 @@ const REAL: &[(&str, Test)] = &[
     ("a_company_cluster_behind_a_proxy_is_created_changed_rolled_and_deleted", company::behind_a_proxy),
     ("a_virtual_ip_follows_a_roll_a_host_that_leaves_and_a_loss_of_power", virtual_ip::follows),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
+    ("auto_scaling_groups_heal_scale_and_roll_without_a_failed_request", scaling::live),
+    ("a_baked_image_joins_without_packages_and_karpenter_launches_a_machine", scaling::baked),
+    ("a_live_cluster_gets_pod_roles_and_auto_scaling_groups_without_a_failed_request", pod_roles::added),
     ("etcd_on_its_own_machines_grows_and_is_replaced_restored_and_upgraded", members::live),
     ("a_cluster_from_flags_without_a_zone_is_dumped_rolled_restored_parked_and_gets_a_zone", daily::live),
     ("opentofu_finds_no_change_in_its_network_after_create_roll_and_delete", daily::terraform),

@@ -35,22 +35,29 @@ fn provide(lab: &Lab, version: &str) {
     assert!(lab.command(&["up", "--kubernetes", version]).status().expect("the lab").success(), "the lab has no {version}");
 }
 
-fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
-    provide(lab, version);
+/// The spec with the lab's apt repository. Machines cannot download Flannel here, so [`apply_flannel`] has to follow.
+pub fn from_apt(lab: &Lab, spec: &Spec) -> Spec {
     let repository = &lab.json(&["status", "-o", "json"])["packages"];
-    let cluster = Cluster::real(lab, "minor", false);
-    let spec = if version == TO { on_cgroup_v1(&cluster.spec(MINIMAL)) } else { cluster.spec(MINIMAL) }.0;
-    let (spec, _) = spec.split_once("[packages]").expect("the lab's packages");
-    let spec =
-        Spec(format!("{spec}[packages]\nmirror = {}\nsigning_key = {}\n", repository["mirror"], repository["signing_key"]))
-            .set("schema", "kubernetes", &format!("{version:?}"))
-            // Machines cannot download Flannel here. Its manifest is applied below, and has this network.
-            .set("[network]", "cni", "\"none\"")
-            .set("[network]", "pods", "\"10.244.0.0/16\"");
-    applied(&cluster, "create", &spec, &[]);
+    let (spec, _) = spec.0.split_once("[packages]").expect("the lab's packages");
+    Spec(format!("{spec}[packages]\nmirror = {}\nsigning_key = {}\n", repository["mirror"], repository["signing_key"]))
+        .set("[network]", "cni", "\"none\"")
+        .set("[network]", "pods", "\"10.244.0.0/16\"")
+}
+
+pub fn apply_flannel(cluster: &Cluster<'_>) {
     cluster.kubeconfig();
     cluster.kubectl(&["apply", "-f", &cluster.bundle().join("manifests/flannel.yml").display().to_string()]);
+    cluster.kubectl(&["wait", "--for=condition=Ready", "nodes", "--all", "--timeout=300s"]);
     cluster.ok(&["validate", "--wait", "5m"]);
+}
+
+fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
+    provide(lab, version);
+    let cluster = Cluster::real(lab, "minor", false);
+    let spec = if version == TO { on_cgroup_v1(&cluster.spec(MINIMAL)) } else { cluster.spec(MINIMAL) };
+    let spec = from_apt(lab, &spec).set("schema", "kubernetes", &format!("{version:?}"));
+    applied(&cluster, "create", &spec, &[]);
+    apply_flannel(&cluster);
     (cluster, spec)
 }
 
