@@ -14,8 +14,8 @@ use crate::desired::ResourceId;
 use crate::desired::machines::digest;
 use crate::desired::scaling::bootstrap_digest;
 use crate::diagnostic::Diagnostic;
-use crate::observed::{Instance, Observed};
-use crate::plan::scaling::baking;
+use crate::observed::Observed;
+use crate::plan::scaling::baking::{self, Progress};
 use crate::plan::{Action, Plan};
 use crate::recipe::Launcher;
 use crate::run::locked::LockedRun;
@@ -90,15 +90,22 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, name: &str, group: &str)
     let mut baked = outline(&run.env, &launch);
     let resource = baking::resource(group, launch.group.zones().first().map_or("", String::as_str));
     (run.events)(Event::Phase("apply"));
-    let made = run.watched(bake(&world, &resource, launch, &baked.name)).await;
-    // The instance goes whatever has happened.
-    let ended = run.watched(end(&world, &resource)).await;
-    match made.and_then(|image| ended.map(|()| image)) {
+    let mut made = run.watched(bake(&world, &resource, launch, &baked.name)).await;
+    // After an error of AWS or an interrupt, the next run continues with the instance.
+    if matches!(made, Ok(_) | Err(Failure::Timeout(_))) {
+        let ended = run.watched(end(&world, &resource)).await;
+        made = made.and_then(|image| ended.map(|()| image));
+    }
+    match made {
         Ok(image) => baked.image = Some(image),
         Err(Failure::Stopped) => {}
         Err(failure) => {
             let runs = world.record.state().resources.contains_key(&resource);
-            let left = if runs { "the instance still runs; any update terminates it" } else { "no instance" };
+            let left = if runs {
+                "its instance, which is billed; this command continues with it, and an update terminates it"
+            } else {
+                "no instance"
+            };
             let what = Diagnostic::new(format!("no image of instance group {group} was made")).row("why", failure.to_string());
             baked.failure = Some(what.row("left", left));
         }
@@ -111,32 +118,28 @@ async fn bake(world: &Arc<World>, resource: &ResourceId, launch: Launched, name:
     if let Some(id) = image().await.map_err(Failure::Cloud)? {
         return Ok(id);
     }
-    // The instance of an interrupted run is used, if it is for the same image.
+    let recorded = || world.record.state().resources.get(resource).map(|record| record.id.clone());
     let listed = world.cloud.instances(&Scope::Uid(world.uid.clone())).await.map_err(Failure::Cloud)?;
-    let recorded = world.record.state().resources.get(resource).map(|record| record.id.clone());
-    let earlier = listed.iter().find(|instance| Some(&instance.id) == recorded.as_ref());
-    let has = |key: &str| earlier.and_then(|earlier| earlier.tags.get(key));
-    let is_finished = has(baking::FINISHED).is_some();
-    let is_usable = |earlier: &Instance| {
-        has(baking::IMAGE).is_some_and(|of| of == name) && if is_finished { earlier.is_live() } else { earlier.runs() }
-    };
-    if earlier.is_some_and(|earlier| !is_usable(earlier)) {
+    let progress = listed.iter().find(|one| Some(&one.id) == recorded().as_ref()).map(|earlier| baking::progress(earlier, name));
+    if progress == Some(Progress::Unusable) {
         end(world, resource).await?;
     }
-    if !world.record.state().resources.contains_key(resource) {
+    if progress != Some(Progress::Finished) {
         let subnet = launch.subnets.into_iter().next().ok_or(Failure::Defect("the group has no subnet".into()))?;
         perform(world, baking::launch(&world.record.state(), resource, name, launch.template, subnet)).await?;
-    }
-    let id = world.record.state().resources.get(resource).map(|record| record.id.clone()).unwrap_or_default();
-    let verdict =
-        async || Ok(world.cloud.console_output(&id).await?.filter(|text| text.contains(SEALED) || text.contains(FAILED)));
-    if !(is_finished && earlier.is_some_and(|earlier| earlier.id == id))
-        && let Some((_, why)) = until(world, resource, "its steps", verdict).await?.split_once(FAILED)
-    {
-        return Err(Failure::Timeout(neutral(&why.lines().take(9).collect::<Vec<_>>().join(" "))));
+        run_steps(world, resource, &recorded().unwrap_or_default()).await?;
     }
     perform(world, baking::capture(&world.record.state(), resource, name)).await?;
     until(world, resource, "the image to be available", image).await
+}
+
+async fn run_steps(world: &World, resource: &ResourceId, id: &str) -> Result<(), Failure> {
+    let is_over = |text: &String| text.contains(SEALED) || text.contains(FAILED);
+    let console = until(world, resource, "its steps", async || Ok(world.cloud.console_output(id).await?.filter(is_over))).await?;
+    match console.split_once(FAILED) {
+        Some((_, why)) => Err(Failure::Timeout(neutral(&why.lines().take(9).collect::<Vec<_>>().join(" ")))),
+        None => Ok(()),
+    }
 }
 
 async fn end(world: &Arc<World>, resource: &ResourceId) -> Result<(), Failure> {

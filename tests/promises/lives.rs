@@ -354,7 +354,9 @@ impl Life {
         }
         match self.hand {
             Hand::Keeps => {}
-            Hand::Bakes => let_bake(&rig.world),
+            Hand::Bakes => rig.world.cloud.set_console(|instance| {
+                Some(kubewright::cloud::fake::console_text(instance) + "kubewright: this machine is ready to become an image")
+            }),
             Hand::Parks => {
                 let (ended, _) = rig.run(&["stop", NAME, "--yes"], Script::default()).await;
                 assert!(matches!(&ended, Ended::Code(ran) if ran.code == 0), "{}: {ended:?}", self.name);

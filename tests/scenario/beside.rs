@@ -163,9 +163,3 @@ pub fn with_pod_roles(text: &str, accounts: &[&str]) -> String {
         accounts.iter().map(role).collect::<Vec<_>>().join(", ")
     )
 }
-
-/// From now on the instance of `bake` finishes its steps.
-pub fn let_bake(world: &crate::world::World) {
-    let line = "kubewright: this machine is ready to become an image";
-    world.cloud.set_console(move |instance| Some(kubewright::cloud::fake::console_text(instance) + line));
-}

@@ -3,20 +3,40 @@
 use crate::change::{Change, Ref, RunInstance, TemplateRequest};
 use crate::desired::scaling::FIRST_SLOT;
 use crate::desired::{ResourceId, Slot, tags};
+use crate::observed::{Instance, InstanceState};
 use crate::plan::action::{Action, Call, Until, Verb};
 use crate::plan::builder::{create, update};
 use crate::recorded::State;
 
 /// The tag with the name of the image that an instance is for.
-pub const IMAGE: &str = "kubewright.io/image";
+const IMAGE: &str = "kubewright.io/image";
 
 /// The tag of one that has finished its steps. The console of a stopped instance may be empty.
-pub const FINISHED: &str = "kubewright.io/steps";
+const FINISHED: &str = "kubewright.io/steps";
+
+/// How far the instance of an earlier run has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// It is for another image, or was stopped before its steps were finished.
+    Unusable,
+    Working,
+    Finished,
+}
+
+pub fn progress(instance: &Instance, image: &str) -> Progress {
+    match instance.state {
+        _ if !instance.is_live() || instance.tags.get(IMAGE).is_none_or(|of| of != image) => Progress::Unusable,
+        _ if instance.tags.contains_key(FINISHED) => Progress::Finished,
+        InstanceState::Pending | InstanceState::Running => Progress::Working,
+        _ => Progress::Unusable,
+    }
+}
 
 pub fn resource(group: &str, zone: &str) -> ResourceId {
     ResourceId::Instance(Slot { group: group.to_owned(), zone: zone.to_owned(), n: FIRST_SLOT - 1 }.to_string())
 }
 
+/// An instance that is recorded already is only waited for.
 pub fn launch(state: &State, resource: &ResourceId, name: &str, template: TemplateRequest, subnet: Ref) -> Action {
     let TemplateRequest { image, machine_type, security_groups, public_address, key_name, user_data, mut tags, .. } = template;
     tags.remove(tags::SCALED_IN);
@@ -40,7 +60,9 @@ pub fn launch(state: &State, resource: &ResourceId, name: &str, template: Templa
         tags,
     };
     let run = Call::Change(Change::RunInstance { token: String::new(), request: Box::new(request) });
-    create(resource.clone(), vec![run, Call::Wait(Until::InstanceRunning, Ref::Id(resource.clone()))], vec![])
+    let mut calls = Vec::from_iter((!state.resources.contains_key(resource)).then_some(run));
+    calls.push(Call::Wait(Until::InstanceRunning, Ref::Id(resource.clone())));
+    create(resource.clone(), calls, vec![])
 }
 
 /// The image has the cluster's name and not its uid: it outlives the cluster.
