@@ -181,21 +181,28 @@ async fn bake_makes_one_image_and_leaves_no_instance_however_it_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_karpenter_has_launched_goes_with_the_cluster() {
+async fn what_karpenter_has_launched_goes_with_the_cluster_and_a_copy_of_it_does_not() {
     let world = World::new();
     let before = world.cloud.snapshot();
     world.create(&scaled(2, 5)).await;
     let class: serde_json::Value =
         serde_json::from_str(&world.run(&["export", "karpenter", "nodes"]).await.expect(0).out).unwrap();
     assert!(class["spec"]["userData"].as_str().unwrap().contains("\\\"group\\\":null"), "{class}");
+    let outside = serving(&world).remove(0);
     let tags = serde_json::from_value(class["spec"]["tags"].clone()).unwrap();
     let mut data = world.cloud.edit(|account| account.scaling.templates.values().next().unwrap().1.clone());
     data.ca = Ref::Known(String::new());
-    let edits =
-        [Asg::Detach { instance: serving(&world).remove(0), shrinks: false }, Asg::CreateTemplate { data: Box::new(data), tags }];
+    let edits = [Asg::Detach { instance: outside.clone(), shrinks: false }, Asg::CreateTemplate { data: Box::new(data), tags }];
     for (name, edit) in [GROUP, "karpenter.k8s.aws/1"].into_iter().zip(edits) {
         world.cloud.plant(&Change::Asg { name: name.into(), edit }).unwrap();
     }
+    let tag = |key: &str| {
+        world.cloud.edit(|account| account.instances.get_mut(&outside).unwrap().seen.tags.insert(key.into(), "a".into()));
+    };
+    tag("karpenter.sh/nodepool");
+    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.says(&[&outside]);
+    assert!(world.cloud.edit(|account| account.instances[&outside].seen.runs()));
+    tag("aws:ec2:fleet-id");
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
     assert_eq!(world.cloud.snapshot(), before);
 }

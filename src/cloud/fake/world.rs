@@ -266,7 +266,8 @@ impl World {
         let held = self.tags_of(id).ok_or_else(|| not_found(id))?;
         let mut after = held.clone();
         after.extend(tags.clone());
-        check_tags(&after)?;
+        // AWS's own tags do not count.
+        check_tags(&after.clone().into_iter().filter(|(key, _)| !key.starts_with("aws:")).collect())?;
         *held = after;
         Ok(Changed::default())
     }

@@ -22,7 +22,7 @@ pub(super) async fn besides(
 ) -> Result<BTreeSet<String>, CloudError> {
     let (own_vpc, mut own) = going(&state.uid, state, observed);
     let (mut launched, templates) = futures::try_join!(scaling::instances(cloud, state), scaling::their_templates(cloud, state))?;
-    launched.retain(|instance| own.insert(instance.id.clone()));
+    launched.retain(|instance| strays::is_of_karpenter(instance) && own.insert(instance.id.clone()));
     strays::add(plan, &launched, &templates);
     let has = |feature: bool, addon: &str| feature || state.addons.contains_key(addon);
     let has_controller = has(state.model.features.cloud_controller, CLOUD_CONTROLLER);

@@ -8,6 +8,11 @@ use crate::observed::{Instance, LaunchTemplate};
 use crate::plan::action::{Action, Call, Plan, Verb, Work};
 use crate::plan::builder::update;
 
+/// A copy of a machine has its tags too, but not the one that EC2 gives to the instances of a fleet.
+pub fn is_of_karpenter(instance: &Instance) -> bool {
+    ["aws:ec2:fleet-id", "karpenter.sh/nodepool"].iter().all(|key| instance.tags.contains_key(*key))
+}
+
 /// They go after the control planes, since Karpenter would replace them, and before the network.
 pub fn add(plan: &mut Plan, instances: &[Instance], templates: &[LaunchTemplate]) {
     let is_first = |action: &Action| {
