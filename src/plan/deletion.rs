@@ -95,7 +95,7 @@ pub fn going(uid: &str, recorded: &State, observed: &Observed) -> (Option<String
     (found.id(&ResourceId::Vpc).map(str::to_owned), ids)
 }
 
-/// Machines, Auto Scaling groups and NAT gateways that are ending; all hold interfaces until they have ended.
+/// Machines, Auto Scaling groups and NAT gateways that are terminating; all hold interfaces until they are gone.
 fn leaving(observed: &Observed, uid: &str) -> Vec<Doomed> {
     let instances = observed.instances.iter().filter(|instance| instance.state == InstanceState::ShuttingDown);
     let gateways = observed.nat_gateways.iter().filter(|gateway| gateway.state == "deleting");

@@ -169,7 +169,7 @@ def forget(api: Api, node: str) -> None:
 
 
 def connect() -> Api:
-    """Reads the kubeconfig anew, since its certificate is renewed."""
+    """Reads the kubeconfig each time, since its certificate is renewed."""
     fields = dict(re.findall(r"^ +([a-z-]+): (\S+)$", Path("/etc/kubernetes/admin.conf").read_text(), re.MULTILINE))
     with tempfile.NamedTemporaryFile(dir="/run") as file:
         file.write(b"".join(base64.b64decode(fields.get(f"client-{part}-data", "")) for part in ("certificate", "key")))
