@@ -86,6 +86,7 @@ const REAL: &[(&str, Test)] = &[
     ("auto_scaling_groups_heal_scale_and_roll_without_a_failed_request", scaling::live),
     ("a_baked_image_joins_without_packages_and_karpenter_launches_a_machine", scaling::baked),
     ("a_live_cluster_gets_pod_roles_and_auto_scaling_groups_without_a_failed_request", pod_roles::added),
+    ("the_same_fails_no_request_behind_a_load_balancer", pod_roles::added_behind_a_load_balancer),
     ("etcd_on_its_own_machines_grows_and_is_replaced_restored_and_upgraded", members::live),
     ("a_cluster_from_flags_without_a_zone_is_dumped_rolled_restored_parked_and_gets_a_zone", daily::live),
     ("opentofu_finds_no_change_in_its_network_after_create_roll_and_delete", daily::terraform),

@@ -74,10 +74,18 @@ pub fn reads_its_bucket(cluster: &Cluster<'_>) {
     cluster.kubectl(&["delete", "pod", "reports", "other"]);
 }
 
-/// A live cluster of three control planes and workers with a count gets the whole example.
 pub fn added(lab: &Lab) {
+    add(lab, Spec::clone);
+}
+
+pub fn added_behind_a_load_balancer(lab: &Lab) {
+    add(lab, Spec::balanced);
+}
+
+/// A live cluster of three control-plane nodes and workers with a count gets the whole example.
+fn add(lab: &Lab, edit: fn(&Spec) -> Spec) {
     let cluster = Cluster::real(lab, "issuer", false);
-    let spec = example(&cluster).count("control-plane", 3).balanced();
+    let spec = edit(&example(&cluster).count("control-plane", 3));
     let (general, rest) = spec.0.split_once("issuer = ").expect("an issuer");
     let groups = &rest[rest.find("[[instance_group]]").expect("groups")..];
     let (groups, rest) = groups.split_once("[[instance_group]]\nname = \"batch\"").expect("a group");
