@@ -6,12 +6,13 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use super::{EtcdWork, Stage};
+use crate::cluster::scaling::{Federation, Scaling};
 use crate::cluster::{Cluster, Role, VirtualIp};
 use crate::pki::Pki;
 use crate::recipe::kubeadm::{self, Discovery, Place};
 use crate::recipe::steps;
 use crate::recipe::template::{render, shell_word};
-use crate::recipe::{Fleet, Machine, user_data};
+use crate::recipe::{Fleet, Machine, steps_of, user_data};
 use crate::secret::Secret;
 use crate::task::NodeTask;
 
@@ -159,6 +160,21 @@ fn works(machine: &Machine) -> Vec<EtcdWork> {
     ]
 }
 
+fn script(step: &steps::Step) -> &str {
+    match &step.work {
+        steps::Work::Registered { .. } | steps::Work::Identity | steps::Work::Login(_) => "",
+        steps::Work::Upload { body, .. } => body,
+        steps::Work::Now(body)
+        | steps::Work::Unit(body)
+        | steps::Work::Init(body)
+        | steps::Work::Join(body)
+        | steps::Work::Elsewhere(body)
+        | steps::Work::Reboot(body)
+        | steps::Work::Reset(body)
+        | steps::Work::Drain(body) => body,
+    }
+}
+
 /// Renders everything that this place leads to; YAML is compared with its model on the way.
 fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     let discovery = Discovery { token: Secret::new("abcdef.0123456789abcdef"), ca_cert_hash: "sha256:00".into() };
@@ -181,18 +197,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
         for step in crate::recipe::node::steps(task, place, pki, None)? {
-            scripts += match &step.work {
-                steps::Work::Registered { .. } | steps::Work::Identity | steps::Work::Login(_) => "",
-                steps::Work::Upload { body, .. } => body,
-                steps::Work::Now(body)
-                | steps::Work::Unit(body)
-                | steps::Work::Init(body)
-                | steps::Work::Join(body)
-                | steps::Work::Elsewhere(body)
-                | steps::Work::Reboot(body)
-                | steps::Work::Reset(body)
-                | steps::Work::Drain(body) => body,
-            };
+            scripts += script(&step);
         }
     }
     for work in works(place.machine) {
@@ -247,6 +252,36 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
         }
     }
     assert!(!std::path::Path::new("/tmp/owned").exists());
+}
+
+#[test]
+fn every_string_of_a_spec_goes_through_the_scripts_for_auto_scaling_groups() {
+    let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
+    let mut spec = cluster();
+    spec["groups"][1]["scaling"] = json!(Scaling::default());
+    for text in HOSTILE {
+        spec["groups"][1]["labels"]["team"] = json!(text);
+        spec["hooks"][0]["action"]["file"]["content"]["text"] = json!(text);
+        let cluster: Cluster = serde_json::from_value(spec.clone()).unwrap();
+        let federation = Some(Federation { issuer: text.into(), role: text.into(), vpc: Some(text.into()) });
+        let machine = Machine { federation, ..machine("control-plane") };
+        let machines = [(machine.slot.clone(), machine.clone())].into();
+        let (etcd_machines, iam_arns) = Default::default();
+        let fleet = Fleet {
+            etcd_machines,
+            iam_arns,
+            uid: text.into(),
+            cluster,
+            pki: pki.clone(),
+            machines,
+            ready_control_planes: vec![],
+        };
+        let place = Place { cluster: &fleet.cluster, group: &fleet.cluster.groups[0], machine: &machine };
+        let steps = [NodeTask::Prepare, NodeTask::BootstrapData].map(|task| steps_of(task, &fleet, place, None).unwrap());
+        let steps: Vec<_> = steps.iter().flatten().collect();
+        assert!(["admission", "bootstrap-data"].iter().all(|name| steps.iter().any(|step| step.name == *name)));
+        assert!(steps.iter().all(|step| sh(&["-n"], script(step)).0), "{text:?}");
+    }
 }
 
 #[test]
