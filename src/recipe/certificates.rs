@@ -53,9 +53,9 @@ pub(super) fn serving(list: &mut List, place: Place<'_>) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn rekey(list: &mut List, keys: &Keyring) -> Result<(), String> {
+pub(super) fn rekey(list: &mut List, cluster: &crate::cluster::Cluster, keys: &Keyring) -> Result<(), String> {
     let file = encryption_file(keys)?;
-    let restart = body("restart", json!({}))? + &body("rekey", json!({"file": file.path}))?;
+    let restart = super::steps::restart(cluster)? + &body("rekey", json!({"file": file.path}))?;
     let write = files(None, vec![file])?;
     list.add("keys", MINUTE, Work::Now(write.clone()));
     list.add("restart", 20 * MINUTE, Work::Unit(restart));

@@ -9,9 +9,10 @@ use super::timers::maintain;
 use crate::cluster::components::lay_over;
 
 /// A script that may render, try and set back static pods.
-pub(super) fn with_manifests(name: &str, values: Value) -> Result<String, String> {
-    let tools =
-        body("restart", json!({}))? + &body("render", json!({}))? + &etcd("settings-plane", json!({"leave": false, "watch": 0}))?;
+pub(super) fn with_manifests(place: Place<'_>, name: &str, values: Value) -> Result<String, String> {
+    let tools = super::steps::restart(place.cluster)?
+        + &body("render", json!({}))?
+        + &etcd("settings-plane", json!({"leave": false, "watch": 0}))?;
     Ok(tools + &body(name, values)?)
 }
 
@@ -25,7 +26,7 @@ pub(super) fn join(list: &mut List, fleet: &Fleet, place: Place<'_>, is_first: b
     kubelet(list, place)?;
     let values =
         json!({"address": place.machine.private_address, "others": etcd_urls(&others).join(" "), "config": machine_file(place)?});
-    list.named("member", 20 * MINUTE, "kubeadm init phase etcd local", Work::Unit(with_manifests("etcd-join", values)?));
+    list.named("member", 20 * MINUTE, "kubeadm init phase etcd local", Work::Unit(with_manifests(place, "etcd-join", values)?));
     maintain(list, place)
 }
 
@@ -33,12 +34,17 @@ pub(super) fn join(list: &mut List, fleet: &Fleet, place: Place<'_>, is_first: b
 pub(super) fn configure(list: &mut List, place: Place<'_>, upgrades: bool) -> Result<(), String> {
     kubelet(list, place)?;
     let values = json!({"config": machine_file(place)?, "upgrades": upgrades, "watch": WATCH.as_secs()});
-    list.named("settings", 20 * MINUTE, "kubeadm init phase etcd local", Work::Unit(with_manifests("etcd-settings", values)?));
+    list.named(
+        "settings",
+        20 * MINUTE,
+        "kubeadm init phase etcd local",
+        Work::Unit(with_manifests(place, "etcd-settings", values)?),
+    );
     Ok(())
 }
 
 pub(super) fn ready(list: &mut List, place: Place<'_>) -> Result<(), String> {
-    list.add("ready", 10 * MINUTE, Work::Now(body("restart", json!({}))? + &etcd("etcd-ready", json!({}))?));
+    list.add("ready", 10 * MINUTE, Work::Now(super::steps::restart(place.cluster)? + &etcd("etcd-ready", json!({}))?));
     list.mix(&place.cluster.kubernetes.to_string());
     Ok(())
 }
@@ -55,6 +61,6 @@ fn kubelet(list: &mut List, place: Place<'_>) -> Result<(), String> {
     });
     fields.extend(own.as_object().cloned().unwrap_or_default());
     let values = json!({"config": document("kubeadm/fields.yaml.j2", &fields)?});
-    list.add("etcd-kubelet", 3 * MINUTE, Work::Now(body("restart", json!({}))? + &body("etcd-kubelet", values)?));
+    list.add("etcd-kubelet", 3 * MINUTE, Work::Now(super::steps::restart(place.cluster)? + &body("etcd-kubelet", values)?));
     Ok(())
 }

@@ -75,7 +75,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("an etcd member needs the addresses of the others".into()),
         NodeTask::Renew => renew(&mut list, cluster, place.group.role)?,
         NodeTask::Identify => identify(&mut list),
-        NodeTask::Rekey => rekey(&mut list, &pki.encryption)?,
+        NodeTask::Rekey => rekey(&mut list, place.cluster, &pki.encryption)?,
         NodeTask::Encrypt => encrypt(&mut list, &pki.encryption)?,
         NodeTask::Network => network(&mut list, cluster, bundle)?,
         NodeTask::Configure => configure(&mut list, place)?,

@@ -24,7 +24,7 @@ pub(super) fn point(list: &mut List, place: Place<'_>) -> Result<(), String> {
         if servers.is_empty() {
             return Err("the API server would have no etcd member left".into());
         }
-        list.add("etcd-servers", 20 * MINUTE, Work::Unit(with_manifests("etcd-servers", json!({"servers": servers}))?));
+        list.add("etcd-servers", 20 * MINUTE, Work::Unit(with_manifests(place, "etcd-servers", json!({"servers": servers}))?));
     }
     Ok(())
 }

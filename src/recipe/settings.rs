@@ -36,7 +36,7 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
 }
 
 fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
-    let mut script = body("restart", json!({}))? + &body("settings-kubelet", json!({}))?;
+    let mut script = super::steps::restart(place.cluster)? + &body("settings-kubelet", json!({}))?;
     if control_plane {
         script += &etcd("settings-plane", json!({"leave": has_others(place.cluster), "watch": WATCH.as_secs()}))?;
         let values = json!({"cluster": kubeadm::cluster_file(place)?, "patience": rollout(place.cluster).as_secs()});

@@ -143,6 +143,11 @@ pub(crate) fn program(cluster: &Cluster, kubeconfig: &str) -> Result<String, Str
     render("program.sh.j2", json!({"kubeconfig": kubeconfig, "factor": cluster.timeout_factor}))
 }
 
+/// Defines how components of a control-plane node are restarted.
+pub(crate) fn restart(cluster: &Cluster) -> Result<String, String> {
+    body("restart", json!({"has_balancer": cluster.api.load_balancer.is_some()}))
+}
+
 /// A script that may ask etcd.
 pub(crate) fn etcd(name: &str, values: Value) -> Result<String, String> {
     Ok(body("etcdctl", json!({}))? + &body(name, values)?)

@@ -35,13 +35,14 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
     let report = program("kubelet")? + &render("report.sh.j2", json!({}))?;
     let mut timers = vec![timer("report", "Notes on the Node what this machine lacks", 3600, &report)];
     if role == Role::Etcd {
-        let script =
-            program("kubelet")? + &body("restart", json!({}))? + &render("renew-certificates.sh.j2", json!({"member": true}))?;
+        let script = program("kubelet")?
+            + &super::steps::restart(cluster)?
+            + &render("renew-certificates.sh.j2", json!({"member": true}))?;
         timers = vec![timer("certificates", "Renews certificates", 3600, &script)];
     }
     if role.serves_api() {
         let script =
-            program("admin")? + &body("restart", json!({}))? + &approver()? + &render("renew-certificates.sh.j2", json!({}))?;
+            program("admin")? + &super::steps::restart(cluster)? + &approver()? + &render("renew-certificates.sh.j2", json!({}))?;
         // A kubelet without a serving certificate waits for it.
         timers.push(timer("certificates", "Renews certificates, and approves those of kubelets", 60, &script));
         let script = program("admin")?

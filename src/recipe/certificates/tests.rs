@@ -82,8 +82,8 @@ main $WORD
 
 #[test]
 fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
-    let program =
-        body("restart", json!({})).unwrap() + &render("renew-certificates.sh.j2", json!({})).unwrap().replace("main \"$@\"", "");
+    let program = body("restart", json!({"has_balancer": true})).unwrap()
+        + &render("renew-certificates.sh.j2", json!({})).unwrap().replace("main \"$@\"", "");
     let due = "DIR=$PWD AGE=250 LEFT=115 OWN=ok OTHER=ok BEAT=now HOLDER= RENEWED=now LOOPBACK=200 WORD= SIGNS='sign 365'";
     let restarts = "restart kube-controller-manager, restart kube-scheduler";
     let renewed = &format!("certificates were renewed, {restarts}");
