@@ -115,6 +115,7 @@ embedded!(
     "steps/admission.sh.j2",
     "steps/api.sh.j2",
     "steps/authorize.sh.j2",
+    "steps/bake-images.sh.j2",
     "steps/bootstrap-data.sh.j2",
     "steps/bundle.sh.j2",
     "steps/checkpoints.sh.j2",

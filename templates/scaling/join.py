@@ -97,7 +97,8 @@ def join() -> None:
     until(600, fetch)
     data = json.loads((DIRECTORY / "bootstrap.json").read_text())
     bakes = settings()["bakes"]
-    for step in (step for step in data["join"] if not bakes or step["name"] in data["bake"]):
+    steps = [step for step in data["join"] if step["name"] in data["bake"]] + data["bake_only"] if bakes else data["join"]
+    for step in steps:
         print(f"kubewright: step {step['name']}")
         if "script" in step:
             until(30, functools.partial(run, data, step, "join"))

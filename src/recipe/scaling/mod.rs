@@ -8,11 +8,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
+use super::cni::release::release;
 use super::kubeadm::{self, FOLDER, File, Place};
 use super::steps::{List, MINUTE, Step, Work, body, digest, files};
 use super::timers::ADDRESS;
 use super::{Fleet, Machine, steps_of};
-use crate::cluster::{Cluster, Cni, DrainEnd, InstanceGroup};
+use crate::cluster::{Cluster, Cni, DrainEnd, InstanceGroup, policy};
 use crate::desired::scaling::bootstrap_digest;
 use crate::desired::tags;
 use crate::secret::Secret;
@@ -95,6 +96,7 @@ fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
         "prelude": body("prelude", fence)? + "own\nlock\n",
         "join": described(join.0)?,
         "bake": baked,
+        "bake_only": described(pulls(cluster)?)?,
         "leave": described(steps_of(NodeTask::BeforeLeave, fleet, place, None)?)?,
         "drain_timeout": group.rolling_update.drain_timeout,
         "force": group.rolling_update.on_drain_timeout == DrainEnd::Force,
@@ -106,6 +108,16 @@ fn baked(steps: &[Step]) -> Vec<String> {
     let is_late = |place: usize| steps.iter().take(place).any(|step| step.name == "packages");
     let held = steps.iter().enumerate().filter(|(place, step)| !step.name.contains(':') || !is_late(*place));
     held.map(|(_, step)| step.name.clone()).collect()
+}
+
+/// Pulls the images without which no worker is Ready.
+fn pulls(cluster: &Cluster) -> Result<Vec<Step>, String> {
+    let own = [policy(cluster.kubernetes).sandbox_image(), format!("registry.k8s.io/kube-proxy:v{}", cluster.kubernetes)];
+    let network = release(cluster.network.cni, cluster.kubernetes.minor).map_or(&[][..], |release| release.images);
+    let images: Vec<&str> = own.iter().map(String::as_str).chain(network.iter().copied()).collect();
+    let mut list = List(vec![]);
+    list.add("bake-images", 10 * MINUTE, Work::Unit(body("bake-images", json!({"images": images}))?));
+    Ok(list.0)
 }
 
 /// `None`: a control-plane node does this for the machine.
