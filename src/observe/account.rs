@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use crate::clock::Clock;
 use crate::cloud::optional::if_allowed;
 use crate::cloud::{Cloud, CloudError, SETTLE, Scope};
-use crate::cluster::{Platform, Role, Selector};
+use crate::cluster::{Platform, Role, Selector, Topology};
 use crate::desired::{ResourceId, Slot, balancer, roles, tags};
 use crate::observed::InstanceState;
 use crate::observed::{
@@ -49,12 +49,12 @@ pub async fn observe(
         };
         Ok((zones, records))
     };
-    let in_vpc = async {
-        match &vpc {
-            Some(vpc) => cloud.security_groups(vpc).await,
-            None => Ok(vec![]),
-        }
-    };
+    let groups_of = vpc.as_ref().unwrap_or(scope);
+    // The topology of a cluster never changes, and only a private one has NAT gateways.
+    let is_public = recorded.is_some_and(|state| {
+        let applied = state.applied_model.as_ref().unwrap_or(&state.model);
+        state.applied > 0 && !applied.is_unknown() && applied.network.topology == Topology::Public
+    });
     let (
         vpcs,
         subnets,
@@ -62,8 +62,7 @@ pub async fn observe(
         nat_gateways,
         addresses,
         route_tables,
-        security_groups,
-        in_vpc,
+        mut security_groups,
         key_pairs,
         instances,
         names,
@@ -76,11 +75,10 @@ pub async fn observe(
         cloud.vpcs(scope),
         cloud.subnets(scope),
         cloud.internet_gateways(scope),
-        cloud.nat_gateways(scope),
-        cloud.addresses(scope),
+        async { if is_public { Ok(vec![]) } else { cloud.nat_gateways(scope).await } },
+        async { if is_public { Ok(vec![]) } else { cloud.addresses(scope).await } },
         cloud.route_tables(scope),
-        cloud.security_groups(scope),
-        in_vpc,
+        cloud.security_groups(groups_of),
         cloud.key_pairs(scope),
         cloud.instances(scope),
         names,
@@ -90,9 +88,12 @@ pub async fn observe(
         Box::pin(super::scaling::groups_and_templates(cloud, scope, recorded)),
         Box::pin(borrowed(cloud, recorded)),
     )?;
-    let mut security_groups = security_groups;
-    let seen: BTreeSet<String> = security_groups.iter().map(|group| group.id.clone()).collect();
-    security_groups.extend(in_vpc.into_iter().filter(|group| !seen.contains(&group.id)));
+    // One listing has all security groups, unless the cluster's VPC is gone or has a twin.
+    if vpc.is_some() && !matches!(vpcs.as_slice(), [only] if *groups_of == Scope::Vpc(only.id.clone())) {
+        let in_vpc = std::mem::replace(&mut security_groups, cloud.security_groups(scope).await?);
+        let seen: BTreeSet<String> = security_groups.iter().map(|group| group.id.clone()).collect();
+        security_groups.extend(in_vpc.into_iter().filter(|group| !seen.contains(&group.id)));
+    }
     let (hosted_zones, records) = names;
     let mut observed = Observed {
         vpcs,
