@@ -14,6 +14,7 @@ pub enum Service {
     /// Both generations of load balancers.
     Elb,
     Iam,
+    Kms,
     Route53,
     S3,
     Sts,
@@ -88,6 +89,7 @@ impl Call {
             Service::Ec2 => "ec2",
             Service::Elb => "elasticloadbalancing",
             Service::Iam => "iam",
+            Service::Kms => "kms",
             Service::Route53 => "route53",
             Service::S3 => "s3",
             Service::Sts => "sts",
@@ -245,6 +247,9 @@ calls! {
     DESCRIBE_AUTO_SCALING_GROUPS = AutoScaling Read "DescribeAutoScalingGroups" Grant::Apart(Part::ReadScaling);
     DESCRIBE_SCALING_ACTIVITIES = AutoScaling Read "DescribeScalingActivities" Grant::Apart(Part::ReadScaling);
     DESCRIBE_LAUNCH_TEMPLATES = Ec2 Read "DescribeLaunchTemplates" Grant::Apart(Part::ReadScaling);
+    DESCRIBE_KEY = Kms Read "DescribeKey" Grant::Apart(Part::ReadScaling);
+    GET_KEY_POLICY = Kms Read "GetKeyPolicy" Grant::Apart(Part::ReadScaling);
+    LIST_GRANTS = Kms Read "ListGrants" Grant::Apart(Part::ReadScaling);
     GET_FEDERATION_INFO = Iam Read "GetOutboundWebIdentityFederationInfo" Grant::Apart(Part::ReadScaling);
     CREATE_IMAGE = Ec2 Change "CreateImage" Grant::Apart(Part::Images);
     CREATE_LAUNCH_TEMPLATE = Ec2 Change "CreateLaunchTemplate" Grant::Apart(Part::MakeScaling);

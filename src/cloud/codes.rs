@@ -49,6 +49,7 @@ pub const CODES: &[(&str, ErrorClass)] = &[
     ("NoSuchChange", ErrorClass::NotFound),
     ("NoSuchEntity", ErrorClass::NotFound),
     ("NoSuchHostedZone", ErrorClass::NotFound),
+    ("NotFoundException", ErrorClass::NotFound),
     // There already.
     ("ConflictingDomainExists", ErrorClass::Exists),
     ("DuplicateListener", ErrorClass::Exists),

@@ -120,6 +120,8 @@ pub trait Cloud: Send + Sync {
     async fn launch_templates(&self, scope: &Scope) -> Result<Vec<LaunchTemplate>, CloudError>;
     /// The last activities of an Auto Scaling group, the newest first.
     async fn activities(&self, group: &str) -> Result<Vec<Activity>, CloudError>;
+    /// A KMS key by its id, ARN or alias, with its policy and grants: three actions.
+    async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>, CloudError>;
     /// The URL under which STS signs tokens for the account; `None`: outbound identity federation is off.
     async fn token_issuer(&self) -> Result<Option<String>, CloudError>;
 

@@ -64,5 +64,6 @@ empty! {
     activities(_: &str) -> Vec<Activity>;
     provider(_: &str) -> Option<crate::observed::OidcProvider>;
     public_object(_: &str, _: &str) -> Option<String>;
+    kms_key(_: &str) -> Option<crate::observed::KmsKey>;
     token_issuer() -> Option<String>;
 }

@@ -1,9 +1,12 @@
 //! Reads Auto Scaling groups. A cluster that has none makes none of these calls.
 
+use std::collections::BTreeMap;
+
 use crate::cloud::optional::if_allowed;
 use crate::cloud::{Cloud, CloudError, Scope};
+use crate::cluster::Cluster;
 use crate::desired::{ResourceId, tags};
-use crate::observed::{Instance, LaunchTemplate, ScalingGroup, failed_launch};
+use crate::observed::{Account, Instance, KeyAccess, LaunchTemplate, SERVICE_ROLE, ScalingGroup, failed_launch};
 use crate::recorded::State;
 
 /// Whether a cluster wants such groups, or still has one.
@@ -52,4 +55,17 @@ pub async fn failed_launches(cloud: &dyn Cloud, groups: &[ScalingGroup]) -> Resu
         failed.extend(why.map(|why| (group.instance_group().to_owned(), why)));
     }
     Ok(failed)
+}
+
+/// Whether EC2 Auto Scaling may use each KMS key that the volumes of such groups name.
+pub async fn keys(cloud: &dyn Cloud, cluster: &Cluster, account: &Account) -> Result<BTreeMap<String, KeyAccess>, CloudError> {
+    let role = format!("arn:{}:iam::{}:{SERVICE_ROLE}", account.partition, account.id);
+    let names = cluster.scaled().filter_map(|(_, launch, _)| launch.volume.tuning.kms_key.clone());
+    let mut all: BTreeMap<String, KeyAccess> = names.map(|name| (name, KeyAccess::Unknown)).collect();
+    for (name, access) in &mut all {
+        if let Some(key) = if_allowed(cloud.kms_key(name).await)? {
+            *access = key.map_or(KeyAccess::Missing, |key| key.access_of(&role));
+        }
+    }
+    Ok(all)
 }

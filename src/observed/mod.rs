@@ -9,11 +9,13 @@ use crate::desired::Rule;
 
 mod around;
 mod balancer;
+mod key;
 mod leftovers;
 mod roles;
 mod scaling;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};
 pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
+pub use key::{KeyAccess, KmsKey, SERVICE_ROLE};
 pub use leftovers::{Balancer, Claimed, is_made_in};
 pub use roles::{IamRole, InstanceProfile, OidcProvider};
 pub use scaling::{Activity, LaunchTemplate, Member, ScalingGroup, failed_launch};

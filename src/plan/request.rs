@@ -42,6 +42,8 @@ pub struct Findings {
     pub login_error: Option<Diagnostic>,
     /// The URL under which STS signs the account's tokens, if that was asked. An empty one: it signs none.
     pub token_issuer: Option<String>,
+    /// Whether EC2 Auto Scaling may use each KMS key, if that was asked. It matters if a launch template is created.
+    pub keys: std::collections::BTreeMap<String, crate::observed::KeyAccess>,
     pub warnings: Vec<String>,
 }
 

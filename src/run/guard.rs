@@ -242,6 +242,10 @@ impl Cloud for Guarded {
         self.cloud.public_object(bucket, key).await
     }
 
+    async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>, CloudError> {
+        self.cloud.kms_key(name).await
+    }
+
     async fn token_issuer(&self) -> Result<Option<String>, CloudError> {
         self.cloud.token_issuer().await
     }

@@ -93,6 +93,27 @@ async fn random_sequences_of_calls_get_the_same_answers() {
     random::sequences(&aws, &fake).await;
 }
 
+#[tokio::test]
+async fn a_kms_key_is_read_with_its_policy_and_grants() {
+    use aws_sdk_kms::types::GrantOperation::{CreateGrant, GenerateDataKeyWithoutPlaintext};
+    use kubewright::observed::{KeyAccess, SERVICE_ROLE};
+
+    let Some(endpoint) = endpoint("a_kms_key_is_read_with_its_policy_and_grants") else { return };
+    let sdk = sdk(endpoint).await;
+    let kms = aws_sdk_kms::Client::new(&sdk);
+    let aws = AwsCloud::new(&Connection { sdk, region: "us-east-1".to_owned() });
+    let role = format!("arn:aws:iam::{}:{SERVICE_ROLE}", aws.account().await.unwrap().id);
+    let id = kms.create_key().send().await.unwrap().key_metadata.unwrap().key_id;
+    let access = async || aws.kms_key(&id).await.unwrap().unwrap().access_of(&role);
+    assert!(matches!(access().await, KeyAccess::Denied(..)));
+    let grant = kms.create_grant().key_id(&id).grantee_principal(&role);
+    grant.operations(CreateGrant).operations(GenerateDataKeyWithoutPlaintext).send().await.unwrap();
+    assert_eq!(access().await, KeyAccess::Allowed);
+    kms.disable_key().key_id(&id).send().await.unwrap();
+    assert!(matches!(access().await, KeyAccess::Disabled(_)));
+    assert_eq!(aws.kms_key("alias/nobody").await, Ok(None));
+}
+
 /// Of an account of its own, whose instances have no machines: a full subnet costs nothing.
 #[tokio::test]
 async fn what_there_is_no_room_for_is_refused_alike() {

@@ -132,7 +132,13 @@ pub const LIVES: [Life; 61] = [
         hand: Hand::Keeps,
         verb: "create",
     },
-    Life { name: "to-scaled", before: Some(|| SMALL.into()), after: || Some(scaled(1, 3)), hand: Hand::Keeps, verb: "update" },
+    Life {
+        name: "to-scaled",
+        before: Some(|| SMALL.into()),
+        after: || Some(format!("{}volume.kms_key = 'alias/aws/ebs'\n", scaled(1, 3))),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
     Life { name: "to-counted", before: Some(|| scaled(1, 3)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },
     Life {
         name: "roll-scaled",

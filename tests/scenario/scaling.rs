@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use kubewright::change::{Asg, Change, Ref};
+use kubewright::cloud::Cloud as _;
 use kubewright::cloud::fake::console_text;
+use kubewright::observed::KmsKey;
 
 use crate::beside::{scaled, zoneless};
 use crate::world::{NAME, SMALL, World, changes, edit, name_of};
@@ -106,6 +108,25 @@ async fn a_group_that_cannot_work_is_refused_with_the_way_out() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_kms_key_that_auto_scaling_cannot_use_is_refused_and_one_that_is_not_known_is_a_warning() {
+    let arn = format!("arn:aws:kms:us-east-1:{}:key/1", World::new().cloud.account().await.unwrap().id);
+    let key = KmsKey { arn, is_enabled: true, policy: Some(serde_json::json!({})), grants: Some(vec![]), is_aws_managed: false };
+    for (key, is_refused, told) in [
+        (None, true, "aws kms list-aliases"),
+        (Some(key.clone()), true, "aws kms create-grant"),
+        (Some(KmsKey { is_enabled: false, ..key.clone() }), true, "aws kms describe-key"),
+        (Some(KmsKey { grants: None, ..key.clone() }), false, "it is not known"),
+        (Some(KmsKey { is_aws_managed: true, ..key }), false, "Auto Scaling"),
+    ] {
+        let world = World::new();
+        world.cloud.edit(|account| account.scaling.keys.extend(key.clone().map(|key| ("alias/disks".into(), key))));
+        let spec = world.spec(&format!("{}volume.kms_key = 'alias/disks'\n", scaled(1, 5)));
+        let ran = world.run(&["create", "cluster", "-f", &spec, "--yes"]).await.says(&[told]);
+        assert_eq!((ran.code != 0, changes(&world.cloud.log()).is_empty()), (is_refused, is_refused), "{told}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failed_launch_is_shown_in_the_words_of_aws() {
     let world = World::of(&scaled(1, 5)).await;
     world.cloud.set_options(|options| options.instance_quota = 2);
@@ -155,7 +176,7 @@ async fn calls_and_state_do_not_grow_with_the_machines() {
     }
     let calls = Vec::from_iter(world.cloud.log().into_iter().map(|call| call.action));
     // Lengths of times in the state differ.
-    assert!(seen[0].0 == seen[1].0 && seen[0].0 <= 28 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
+    assert!(seen[0].0 == seen[1].0 && seen[0].0 <= 25 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
 }
 
 #[tokio::test(start_paused = true)]

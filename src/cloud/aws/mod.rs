@@ -13,6 +13,7 @@ pub mod connect;
 mod dns;
 mod ending;
 mod guests;
+mod keys;
 mod leftovers;
 mod machines;
 mod network;
@@ -264,6 +265,10 @@ impl Cloud for AwsCloud {
 
     async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
         self.get_public(bucket, key).await
+    }
+
+    async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>> {
+        self.describe_key(name).await
     }
 
     async fn token_issuer(&self) -> Result<Option<String>> {

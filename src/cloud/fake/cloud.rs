@@ -6,12 +6,12 @@ use async_trait::async_trait;
 
 use super::{FakeCloud, World, qualified};
 use crate::change::{Change, Changed};
-use crate::cloud::optional::or_poorer;
+use crate::cloud::optional::{if_allowed, or_poorer};
 use crate::cloud::{Calls, Cloud, CloudError, NetworkInterface, Scope, calls};
 use crate::desired::dns::is_zone_id;
 use crate::observed::{
     Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
-    InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, ScalingGroup,
+    InternetGateway, KeyPair, KmsKey, LaunchTemplate, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, ScalingGroup,
     SecurityGroup, Subnet, Target, TargetGroup, Vpc,
 };
 
@@ -209,6 +209,16 @@ impl Cloud for FakeCloud {
     async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
         let read = |world: &mut World| Ok(world.public_objects.get(&format!("{bucket}/{key}")).cloned());
         self.perform(&calls::S3_GET_OBJECT.name(), None, read).await
+    }
+
+    async fn kms_key(&self, name: &str) -> Result<Option<KmsKey>> {
+        let of_aws = (name == "alias/aws/ebs").then(|| KmsKey { is_enabled: true, is_aws_managed: true, ..KmsKey::default() });
+        let key =
+            self.perform(&calls::DESCRIBE_KEY.name(), None, |world| Ok(world.scaling.keys.get(name).cloned())).await?.or(of_aws);
+        let Some(key) = key else { return Ok(None) };
+        let policy = if_allowed(self.also(&[&calls::GET_KEY_POLICY]).await)?.and(key.policy);
+        let grants = if_allowed(self.also(&[&calls::LIST_GRANTS]).await)?.and(key.grants);
+        Ok(Some(KmsKey { policy, grants, ..key }))
     }
 
     async fn token_issuer(&self) -> Result<Option<String>> {

@@ -24,6 +24,8 @@ pub struct FakeScaling {
     pub activities: BTreeMap<String, Activity>,
     /// The account's switch for tokens of STS is off.
     pub has_no_issuer: bool,
+    /// KMS keys by the name that a spec gives.
+    pub keys: BTreeMap<String, crate::observed::KmsKey>,
 }
 
 fn invalid(message: impl Into<String>) -> Refusal {

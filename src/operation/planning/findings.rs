@@ -2,7 +2,7 @@
 
 use crate::cluster::Packages;
 use crate::diagnostic::Diagnostic;
-use crate::observe::delegation;
+use crate::observe::{delegation, scaling};
 use crate::observed::Observed;
 use crate::operation::login::Obstacle;
 use crate::plan::Findings;
@@ -35,8 +35,10 @@ pub(super) async fn gather(
     let is_known = state.federation.is_some() && state.applied_model.as_ref() == Some(cluster);
     let token_issuer =
         if cluster.scales() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
+    let keys = if is_known { Default::default() } else { scaling::keys(opened.cloud.as_ref(), cluster, &opened.account).await? };
     Ok(Findings {
         token_issuer,
+        keys,
         host_errors,
         unreadable_bundle: match &cluster.packages {
             Packages::Bundle(directory) => Bundle::version(directory).err().map(|error| error.to_string()),

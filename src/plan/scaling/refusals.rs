@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::cluster::Packages;
 use crate::cluster::rolling::resolve;
 use crate::cluster::scaling::{AUTHENTICATION, FIRST_MINOR};
+use crate::observed::KeyAccess;
 use crate::plan::builder::Builder;
 use crate::plan::images;
 
@@ -106,4 +107,39 @@ fn pod_range(builder: &mut Builder<'_>) {
         let what = format!("network.pods has room for {room} nodes, and the groups may have {nodes} during a rolling update");
         builder.error_at("network.pods", what, format!("lower `max`; in a new cluster, use a /{enough} or wider"));
     }
+}
+
+/// EC2 Auto Scaling launches with its own role. What is not known of a key is a warning.
+pub(super) fn key(builder: &mut Builder<'_>, group: &str, key: &str) {
+    const ROLE: &str = "the role AWSServiceRoleForAutoScaling";
+    const OPERATIONS: &str =
+        "Encrypt Decrypt ReEncryptFrom ReEncryptTo GenerateDataKey GenerateDataKeyWithoutPlaintext DescribeKey CreateGrant";
+    let region = builder.input.cluster.region();
+    let (what, next) = match builder.input.findings.keys.get(key) {
+        None | Some(KeyAccess::Allowed) => return,
+        Some(KeyAccess::Unknown) => {
+            let warning = format!(
+                "instance group {group}: it is not known whether {ROLE} may use the KMS key {key}; if not, launches fail"
+            );
+            return builder.plan.warnings.push(warning);
+        }
+        Some(KeyAccess::Missing) => {
+            ("does not exist".to_owned(), format!("name one of these as volume.kms_key:  aws kms list-aliases --region {region}"))
+        }
+        Some(KeyAccess::Disabled(arn)) => (
+            "is not enabled".to_owned(),
+            format!(
+                "enable it, or name another one; this shows its state:  aws kms describe-key --key-id {arn} --region {region}"
+            ),
+        ),
+        Some(KeyAccess::Denied(arn, role)) => (
+            format!("may not be used by {ROLE}, which launches the machines"),
+            format!(
+                "if the account has never had an Auto Scaling group, create that role first (`aws iam create-service-linked-role \
+                 --aws-service-name autoscaling.amazonaws.com`); then allow it:  aws kms create-grant --key-id {arn} --region {region} \
+                 --grantee-principal {role} --operations {OPERATIONS}"
+            ),
+        ),
+    };
+    builder.error(format!("instance group {group}: the KMS key {key} {what}"), next);
 }

@@ -59,10 +59,7 @@ pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &
     builder
         .add(Action { details, ..create(resource, edits.map(|edit| call(&name, edit)).collect(), vec![create_id(&own_group)]) });
     if let Some(key) = &launch.volume.tuning.kms_key {
-        builder.plan.warnings.push(format!(
-            "instance group {}: launches fail unless the policy of the KMS key {key} allows the role AWSServiceRoleForAutoScaling",
-            group.name
-        ));
+        super::refusals::key(builder, &group.name, key);
     }
     Some(template)
 }
