@@ -1,16 +1,22 @@
-//! The cluster's own certificate authorities and service-account key, made before the first node boots.
+//! The cluster's CAs and service-account key, made before the first node boots, and the certificates of its clients.
 //!
 //! Names, lifetimes and usages are kubeadm's (`cmd/kubeadm/app/phases/certs`), so that kubeadm takes them for its own.
 
+mod authorities;
 mod keyring;
+mod own;
+mod rotation;
 
+pub use authorities::Authorities;
 pub use keyring::{Keyring, Phase};
+pub use own::OwnCas;
+pub use rotation::{CaPhase, Rotated};
 
 use std::time::Duration;
 
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
+    CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose,
+    PKCS_ECDSA_P256_SHA256,
 };
 use serde_json::json;
 use time::OffsetDateTime;
@@ -19,102 +25,54 @@ use x509_parser::pem::parse_x509_pem;
 use crate::digest::sha256;
 use crate::secret::Secret;
 
-/// Key material that kubewright made for the cluster, PEM.
+/// All key material of a cluster.
 #[derive(Clone, Debug)]
 pub struct Pki {
-    pub ca_cert: String,
-    pub ca_key: Secret,
-    pub etcd_ca_cert: String,
-    pub etcd_ca_key: Secret,
-    pub front_proxy_ca_cert: String,
-    pub front_proxy_ca_key: Secret,
-    /// Service-account key pair.
-    pub sa_public: String,
-    pub sa_key: Secret,
+    /// What kubeadm signs with on the machines.
+    pub signers: Authorities,
+    /// `None`: the CAs have never been rotated.
+    pub rotated: Option<Box<Rotated>>,
     /// Encrypts Secrets in etcd.
     pub encryption: Keyring,
 }
 
-const CA_LIFE: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 /// Clocks of nodes may be behind; kubeadm dates back by as much.
 const BACKDATED: Duration = Duration::from_secs(300);
-
-/// File names of the store's secrets, in the order of [`Pki`]'s fields.
-const FILES: [&str; 8] =
-    ["ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.pub", "sa.key"];
 
 impl Pki {
     /// Every private key.
     pub fn secrets(&self) -> Vec<Secret> {
-        let Self { ca_key, etcd_ca_key, front_proxy_ca_key, sa_key, encryption, .. } = self;
-        [ca_key, etcd_ca_key, front_proxy_ca_key, sa_key].into_iter().chain(encryption.keys()).cloned().collect()
+        let of_authorities = [&self.signers].into_iter().chain(self.other()).flat_map(Authorities::keys);
+        of_authorities.chain(self.encryption.keys()).cloned().collect()
     }
 
-    /// Fresh ECDSA P-256 authorities, valid for ten years from `now`, and a service-account key.
     pub fn generate(now: jiff::Timestamp) -> Result<Self, String> {
-        let (ca_cert, ca_key) = authority("kubernetes", now)?;
-        let (etcd_ca_cert, etcd_ca_key) = authority("etcd-ca", now)?;
-        let (front_proxy_ca_cert, front_proxy_ca_key) = authority("front-proxy-ca", now)?;
-        let account = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| error.to_string())?;
-        Ok(Self {
-            ca_cert,
-            ca_key,
-            etcd_ca_cert,
-            etcd_ca_key,
-            front_proxy_ca_cert,
-            front_proxy_ca_key,
-            sa_public: account.public_key_pem(),
-            sa_key: Secret::new(account.serialize_pem()),
-            encryption: Keyring::generate()?,
-        })
+        Self::with(&OwnCas::default(), now)
+    }
+
+    /// The keys of a new cluster. What `own` lacks is generated.
+    pub fn with(own: &OwnCas, now: jiff::Timestamp) -> Result<Self, String> {
+        Ok(Self { signers: Authorities::generate(own, 1, now)?, rotated: None, encryption: Keyring::generate()? })
     }
 
     /// Named PEM files for the store's `secrets/`.
-    pub fn to_files(&self) -> Vec<(&'static str, Secret)> {
-        let public = |text: &str| Secret::new(text);
-        let contents = [
-            public(&self.ca_cert),
-            self.ca_key.clone(),
-            public(&self.etcd_ca_cert),
-            self.etcd_ca_key.clone(),
-            public(&self.front_proxy_ca_cert),
-            self.front_proxy_ca_key.clone(),
-            public(&self.sa_public),
-            self.sa_key.clone(),
-        ];
-        FILES.into_iter().zip(contents).chain([self.encryption.to_file()]).collect()
+    pub fn to_files(&self) -> Vec<(String, Secret)> {
+        let mut files = match &self.rotated {
+            None => self.signers.to_files(""),
+            Some(rotated) => rotated.to_files(&self.signers),
+        };
+        let (name, keys) = self.encryption.to_file();
+        files.push((name.to_owned(), keys));
+        files
     }
 
     /// Reads what [`Pki::to_files`] gave; `read` returns a file's content. Says which file is missing or damaged.
     pub fn from_files(mut read: impl FnMut(&str) -> Option<Secret>) -> Result<Self, String> {
-        let mut file = |name: &str| read(name).ok_or_else(|| format!("the secret {name} is missing"));
-        let pki = Self {
-            ca_cert: file("ca.crt")?.expose().into(),
-            ca_key: file("ca.key")?,
-            etcd_ca_cert: file("etcd-ca.crt")?.expose().into(),
-            etcd_ca_key: file("etcd-ca.key")?,
-            front_proxy_ca_cert: file("front-proxy-ca.crt")?.expose().into(),
-            front_proxy_ca_key: file("front-proxy-ca.key")?,
-            sa_public: file("sa.pub")?.expose().into(),
-            sa_key: file("sa.key")?,
-            encryption: Keyring::from_files(&mut read)?,
+        let (signers, rotated) = match Rotated::from_files(&mut read)? {
+            Some((signers, rotated)) => (signers, Some(Box::new(rotated))),
+            None => (Authorities::from_files("", &mut read)?, None),
         };
-        let pairs = [
-            ("ca", &pki.ca_cert, &pki.ca_key),
-            ("etcd-ca", &pki.etcd_ca_cert, &pki.etcd_ca_key),
-            ("front-proxy-ca", &pki.front_proxy_ca_cert, &pki.front_proxy_ca_key),
-        ];
-        for (name, cert, key) in pairs {
-            let of_cert = public_key(cert).map_err(|error| format!("the secret {name}.crt is damaged: {error}"))?;
-            if key_pair(key).map_err(|error| format!("the secret {name}.key is damaged: {error}"))?.1 != of_cert {
-                return Err(format!("the secrets {name}.crt and {name}.key do not belong together"));
-            }
-        }
-        let account = KeyPair::from_pem(pki.sa_key.expose()).map_err(|error| format!("the secret sa.key is damaged: {error}"))?;
-        if account.public_key_pem().trim() != pki.sa_public.trim() {
-            return Err("the secrets sa.pub and sa.key do not belong together".into());
-        }
-        Ok(pki)
+        Ok(Self { signers, rotated, encryption: Keyring::from_files(&mut read)? })
     }
 }
 
@@ -157,9 +115,9 @@ const ADMINISTRATOR: &str = "kubernetes-admin";
 
 /// A client certificate of the cluster's authority, and its key.
 pub fn client_pair(pki: &Pki, now: jiff::Timestamp, holder: &Holder) -> Result<(String, Secret), String> {
-    let issuer =
-        Issuer::from_ca_cert_pem(&pki.ca_cert, KeyPair::from_pem(pki.ca_key.expose()).map_err(|error| error.to_string())?)
-            .map_err(|error| format!("the cluster's CA cannot be read: {error}"))?;
+    let Authorities { ca_cert, ca_key, .. } = pki.for_clients();
+    let issuer = Issuer::from_ca_cert_pem(ca_cert, key_pair(ca_key)?.0)
+        .map_err(|error| format!("the cluster's CA cannot be read: {error}"))?;
     let mut subject = DistinguishedName::new();
     if let Some(group) = &holder.group {
         subject.push(DnType::OrganizationName, group.as_str());
@@ -182,7 +140,7 @@ pub fn kubeconfig(pki: &Pki, server: &Server<'_>, name: &str, now: jiff::Timesta
     let encoded = |text: &str| base64::Engine::encode(&base64::engine::general_purpose::STANDARD, text);
     let mut cluster = json!({
         "server": format!("https://{}:{}", server.address.unwrap_or(server.name), server.port),
-        "certificate-authority-data": encoded(&pki.ca_cert),
+        "certificate-authority-data": encoded(&pki.ca_bundle()),
     });
     if let (Some(_), Some(fields)) = (server.address, cluster.as_object_mut()) {
         fields.insert("tls-server-name".into(), server.name.into());
@@ -199,19 +157,6 @@ pub fn kubeconfig(pki: &Pki, server: &Server<'_>, name: &str, now: jiff::Timesta
         "current-context": context,
     });
     serde_saphyr::to_string(&config).map(Secret::new).map_err(|error| error.to_string())
-}
-
-fn authority(name: &str, now: jiff::Timestamp) -> Result<(String, Secret), String> {
-    let mut params = dated(now, CA_LIFE)?;
-    let mut subject = DistinguishedName::new();
-    subject.push(DnType::CommonName, name);
-    params.distinguished_name = subject;
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment, KeyUsagePurpose::KeyCertSign];
-    params.subject_alt_names = vec![SanType::DnsName(name.try_into().map_err(|_| format!("`{name}` is not a DNS name"))?)];
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| error.to_string())?;
-    let cert = params.self_signed(&key).map_err(|error| error.to_string())?;
-    Ok((cert.pem(), Secret::new(key.serialize_pem())))
 }
 
 fn dated(now: jiff::Timestamp, life: Duration) -> Result<CertificateParams, String> {
@@ -237,22 +182,24 @@ fn public_key(cert: &str) -> Result<Vec<u8>, String> {
 }
 
 impl Pki {
-    /// The public key of service-account tokens as a JWK set, with the id that API servers give it.
+    /// The public keys of service-account tokens as a JWK set, with the ids that API servers give them.
     pub fn key_set(&self) -> Result<String, String> {
         use base64::Engine as _;
         use sha2::Digest as _;
-        let (key, info) = key_pair(&self.sa_key)?;
         let text = |bytes: &[u8]| base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(bytes);
-        let point = key.public_key_raw().get(1..).filter(|point| point.len() == 64);
-        let (x, y) = point.ok_or("the key of service accounts is not one of P-256")?.split_at(32);
-        let id = text(&sha2::Sha256::digest(info));
-        Ok(json!({"keys": [{"use": "sig", "kty": "EC", "kid": id, "crv": "P-256", "alg": "ES256", "x": text(x), "y": text(y)}]})
-            .to_string())
+        let one = |of: &Authorities| {
+            let (key, info) = key_pair(&of.sa_key)?;
+            let point = key.public_key_raw().get(1..).filter(|point| point.len() == 64);
+            let (x, y) = point.ok_or("the key of service accounts is not one of P-256")?.split_at(32);
+            let id = text(&sha2::Sha256::digest(info));
+            Ok(json!({"use": "sig", "kty": "EC", "kid": id, "crv": "P-256", "alg": "ES256", "x": text(x), "y": text(y)}))
+        };
+        Ok(json!({"keys": self.trusted().map(one).collect::<Result<Vec<_>, String>>()?}).to_string())
     }
 
-    /// The CA's signature of a text, as `openssl dgst -sha256 -verify` takes it.
+    /// The CA's signature of a text, as `openssl dgst -verify` takes it.
     pub fn sign(&self, text: &[u8]) -> Result<Vec<u8>, String> {
-        rcgen::SigningKey::sign(&key_pair(&self.ca_key)?.0, text).map_err(|error| error.to_string())
+        rcgen::SigningKey::sign(&key_pair(&self.signers.ca_key)?.0, text).map_err(|error| error.to_string())
     }
 }
 
@@ -300,7 +247,7 @@ mod tests {
             let pki = Pki::generate(now).unwrap();
             let life = Duration::from_secs(minutes * 60);
             let [cert, key, ca] = parts(&kubeconfig(&pki, &Server { port: 6443, name: "api.demo", address: None }, &name, now, &Holder::administrator(life)).unwrap());
-            prop_assert_eq!(&ca, &pki.ca_cert);
+            prop_assert_eq!(&ca, &pki.signers.ca_cert);
             with_cert(&ca, |ca| with_cert(&cert, |cert| {
                 cert.verify_signature(Some(ca.public_key())).unwrap();
                 assert_eq!(cert.issuer(), ca.subject());
@@ -332,9 +279,11 @@ mod tests {
     fn the_authorities_are_what_kubeadm_would_have_made() {
         let now = jiff::Timestamp::from_second(1_800_000_000).unwrap();
         let pki = Pki::generate(now).unwrap();
-        for (pem, name) in
-            [(&pki.ca_cert, "kubernetes"), (&pki.etcd_ca_cert, "etcd-ca"), (&pki.front_proxy_ca_cert, "front-proxy-ca")]
-        {
+        for (pem, name) in [
+            (&pki.signers.ca_cert, "kubernetes"),
+            (&pki.signers.etcd_ca_cert, "etcd-ca"),
+            (&pki.signers.front_proxy_ca_cert, "front-proxy-ca"),
+        ] {
             with_cert(pem, |cert| {
                 assert_eq!(cert.subject().to_string(), format!("CN={name}"));
                 cert.verify_signature(None).unwrap();
@@ -350,8 +299,8 @@ mod tests {
             });
         }
         assert!(
-            pki.sa_key.expose().starts_with("-----BEGIN PRIVATE KEY-----")
-                && pki.sa_public.starts_with("-----BEGIN PUBLIC KEY-----")
+            pki.signers.sa_key.expose().starts_with("-----BEGIN PRIVATE KEY-----")
+                && pki.signers.sa_public.starts_with("-----BEGIN PUBLIC KEY-----")
         );
     }
 
@@ -365,28 +314,33 @@ mod tests {
             .stdout(std::process::Stdio::piped())
             .spawn()
             .unwrap();
-        std::io::Write::write_all(&mut child.stdin.take().unwrap(), pki.ca_cert.as_bytes()).unwrap();
+        std::io::Write::write_all(&mut child.stdin.take().unwrap(), pki.signers.ca_cert.as_bytes()).unwrap();
         let said = String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap();
-        assert_eq!(ca_cert_hash(&pki.ca_cert).unwrap(), format!("sha256:{}", said.split(' ').next().unwrap()));
+        assert_eq!(ca_cert_hash(&pki.signers.ca_cert).unwrap(), format!("sha256:{}", said.split(' ').next().unwrap()));
     }
 
     #[test]
     fn files_come_back_as_they_went_and_damage_is_named() {
         let pki = Pki::generate(jiff::Timestamp::now()).unwrap();
         let files = pki.to_files();
-        let read = |files: &[(&'static str, Secret)], name: &str| {
-            files.iter().find(|(own, _)| *own == name).map(|(_, text)| text.clone())
-        };
+        let read =
+            |files: &[(String, Secret)], name: &str| files.iter().find(|(own, _)| own == name).map(|(_, text)| text.clone());
         let back = Pki::from_files(|name| read(&files, name)).unwrap();
-        assert!(back.to_files().iter().zip(&files).all(|(a, b)| a == b) && files.len() == FILES.len() + 1);
+        assert!(back.to_files().iter().zip(&files).all(|(a, b)| a == b));
+        // Released versions wrote these names.
+        let names = files.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ");
+        assert_eq!(
+            names,
+            "ca.crt ca.key etcd-ca.crt etcd-ca.key front-proxy-ca.crt front-proxy-ca.key sa.pub sa.key encryption.key"
+        );
         let stranger = Pki::generate(jiff::Timestamp::now()).unwrap().to_files();
         for (name, _) in &files {
-            let missing = Pki::from_files(|asked| read(&files, asked).filter(|_| asked != *name)).err().unwrap();
+            let missing = Pki::from_files(|asked| read(&files, asked).filter(|_| asked != name)).err().unwrap();
             assert!(missing.contains(name), "{missing}");
             // Nothing else in the store tells what the encryption key of a cluster has to be.
-            let foreign = read(&stranger, name).filter(|_| *name != "encryption.key");
+            let foreign = read(&stranger, name).filter(|_| name != "encryption.key");
             for other in foreign.into_iter().chain([Secret::new("garbage")]) {
-                let error = Pki::from_files(|asked| if asked == *name { Some(other.clone()) } else { read(&files, asked) });
+                let error = Pki::from_files(|asked| if asked == name { Some(other.clone()) } else { read(&files, asked) });
                 let error = error.err().unwrap_or_else(|| panic!("{name}: accepted"));
                 assert!(error.contains(name) && !error.contains("PRIVATE"), "{error}");
             }

@@ -47,6 +47,10 @@ pub enum NodeTask {
     Rekey,
     /// Writes every Secret with the newest key, and checks that in etcd.
     Encrypt,
+    /// Brings a machine to the phase of a rotation of the CAs.
+    RotateCa,
+    /// Writes the CAs into the ConfigMaps from which joins and pods read them.
+    PublishCa,
     /// Brings the pod network to the release that a new cluster gets.
     Network,
     /// Gives a machine the addresses of its [`crate::cluster::Peers`].
@@ -118,7 +122,9 @@ pub enum Needs {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 43] = [
+        Self::RotateCa,
+        Self::PublishCa,
         Self::AcceptIssuer,
         Self::BootstrapData,
         Self::Customize,
@@ -178,6 +184,8 @@ impl NodeTask {
             Self::Identify => "identify",
             Self::Rekey => "rekey",
             Self::Encrypt => "encrypt",
+            Self::RotateCa => "rotate-ca",
+            Self::PublishCa => "publish-ca",
             Self::Network => "network",
             Self::Addons => "add-ons",
             Self::AllAddons => "all-add-ons",
@@ -222,7 +230,7 @@ impl NodeTask {
             self,
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
-            || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer)
+            || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer | Self::RotateCa | Self::PublishCa)
             || self.applies_addons()
     }
 
@@ -278,11 +286,11 @@ impl NodeTask {
             Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
             Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
-            Self::BootstrapData => true,
+            Self::BootstrapData | Self::PublishCa => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
-            Self::Upgrade | Self::UpgradeFirst | Self::Refresh | Self::AcceptIssuer => false,
+            Self::Upgrade | Self::UpgradeFirst | Self::Refresh | Self::AcceptIssuer | Self::RotateCa => false,
         }
     }
 

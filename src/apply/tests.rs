@@ -175,7 +175,7 @@ impl Lab {
 
 fn pki() -> Pki {
     let none = || Secret::new("");
-    Pki {
+    let signers = crate::pki::Authorities {
         ca_cert: String::new(),
         ca_key: none(),
         etcd_ca_cert: String::new(),
@@ -184,8 +184,8 @@ fn pki() -> Pki {
         front_proxy_ca_key: none(),
         sa_public: String::new(),
         sa_key: none(),
-        encryption: crate::pki::Keyring::of(none()),
-    }
+    };
+    Pki { signers, rotated: None, encryption: crate::pki::Keyring::of(none()) }
 }
 
 fn private() -> Cluster {

@@ -352,7 +352,7 @@ async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
         Ref::PublicAddress(resource) => {
             shared.addresses.read().await.get(resource).and_then(|(_, public)| public.clone()).ok_or_else(missing)
         }
-        Ref::Ca => shared.inputs.as_ref().map(|inputs| STANDARD.encode(&inputs.pki.ca_cert)).ok_or_else(missing),
+        Ref::Ca => shared.inputs.as_ref().map(|inputs| STANDARD.encode(inputs.pki.ca_bundle())).ok_or_else(missing),
         Ref::Keys => shared.inputs.as_ref().ok_or_else(missing)?.pki.key_set().map_err(Failure::Defect),
         Ref::BalancerName => shared.balancer.get().map(|one| one.dns_name.clone()).ok_or_else(missing),
         Ref::BalancerZone => shared.balancer.get().map(|one| one.dns_zone.clone()).ok_or_else(missing),

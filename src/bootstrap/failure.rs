@@ -54,6 +54,9 @@ impl Failure {
             }
             NodeTask::Renew => "what was renewed works, and the old certificates are in /var/lib/kubewright/certificates",
             NodeTask::Identify => "its kubelet may still have the expired certificate",
+            NodeTask::RotateCa | NodeTask::PublishCa => {
+                "all machines trust each other; the same command continues with the rotation"
+            }
             NodeTask::Rekey | NodeTask::Encrypt => "every Secret can be read; the same command continues with the rotation",
             NodeTask::Addons | NodeTask::AllAddons => {
                 "the cluster runs; add-ons before this one are applied, later ones are unchanged"

@@ -17,6 +17,7 @@ use super::{EtcdWork, Events, NodeError, NodeEvent, Nodes, OVERDUE};
 use crate::clock::Clock;
 use crate::cluster::policy::{etcd::bridge, etcd_version};
 use crate::cluster::{KubernetesVersion, Peers, policy};
+use crate::digest::sha256;
 use crate::inspect::Query;
 use crate::recipe::{Fleet, Machine};
 use crate::task::NodeTask;
@@ -58,6 +59,8 @@ pub struct Asked {
     pub kubernetes: Option<KubernetesVersion>,
     /// Names of the encryption keys that an API server would get; it writes with the first.
     pub keys: Vec<String>,
+    /// The CAs that the machine would trust, and those that would sign for it.
+    pub cas: (Vec<String>, [String; 2]),
     pub address: String,
     pub peers: Peers,
     /// `None` while it works, and for ever if its caller went away.
@@ -74,6 +77,10 @@ impl Asked {
             ready_control_planes: fleet.ready_control_planes.clone(),
             kubernetes: Some(fleet.cluster.kubernetes),
             keys: fleet.pki.encryption.in_use().into_iter().map(|(name, _)| name).collect(),
+            cas: (
+                fleet.pki.trusted().map(|one| sha256(&one.ca_cert)).collect(),
+                [&fleet.pki.signers, fleet.pki.for_clients()].map(|one| sha256(&one.ca_cert)),
+            ),
             address: machine.map(|machine| machine.private_address.clone()).unwrap_or_default(),
             peers: machine.map(|machine| machine.peers.clone()).unwrap_or_default(),
             succeeded: None,
@@ -283,7 +290,7 @@ impl Nodes for FakeNodes {
             }
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
             Query::Pods => serde_json::json!({ "items": [] }).to_string(),
-            Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump => String::new(),
+            Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),
             Query::EtcdStatus if stopped => String::new(),
             Query::Etcd | Query::EtcdStatus => members::etcd(&inner.tasks, &instance, &inner.silent, inner.etcd.revision),
             Query::Deprecated => "process_start_time_seconds 1.7672256e+09\n".into(),

@@ -56,6 +56,7 @@ pub(super) fn machine(group: &str) -> Machine {
     Machine {
         is_customized: false,
         federation: None,
+        trusts_two_cas: true,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),
@@ -192,6 +193,8 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::Identify,
                 NodeTask::Rekey,
                 NodeTask::Encrypt,
+                NodeTask::RotateCa,
+                NodeTask::PublishCa,
             ])
             .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
@@ -216,6 +219,8 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
+    scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
+    scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node, "runtime": "containerd"}))?;
@@ -234,7 +239,8 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
 
 #[test]
 fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
-    let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
+    let now = jiff::Timestamp::UNIX_EPOCH;
+    let pki = Pki::generate(now).unwrap().rotating_to(&Default::default(), now).unwrap().advanced();
     let check = |what: &str, place: Place<'_>| {
         let scripts = everything(place, &pki).unwrap_or_else(|error| panic!("{what}: {error}"));
         assert!(sh(&["-n"], &scripts).0, "{what}: not valid for sh");

@@ -39,7 +39,7 @@ impl Run<'_> {
         let Some((id, _)) = token.split_once('.').filter(|_| clean::is_token(&token)) else {
             return Err(Failure::plain("`kubeadm token create` on the control-plane node printed no token".into()));
         };
-        let ca_cert_hash = pki::ca_cert_hash(&self.pki.ca_cert).map_err(Failure::plain)?;
+        let ca_cert_hash = pki::ca_cert_hash(&self.pki.signers.ca_cert).map_err(Failure::plain)?;
         let discovery = Discovery { token: Secret::new(token.clone()), ca_cert_hash };
         let files = steps::join_files(self.place, &discovery, through).map_err(Failure::plain)?;
         let joined = self.unit(line, step, &files, body, true).await;

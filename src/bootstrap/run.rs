@@ -67,7 +67,9 @@ impl<'a> Run<'a> {
             step.is_in(&facts.journal) && !again.contains(step.name.as_str())
         };
         // These may make certificates.
-        if matches!(task, NodeTask::Renew | NodeTask::Identify) || (task.configures() && self.place.group.role.serves_api()) {
+        if matches!(task, NodeTask::Renew | NodeTask::Identify | NodeTask::RotateCa)
+            || (task.configures() && self.place.group.role.serves_api())
+        {
             refused(&Vec::from_iter(clock(&facts)))?;
         }
         // What can change under a machine that was prepared before is looked at again until it has joined.

@@ -9,7 +9,7 @@ use crate::store::Location;
 pub use etcd::{EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
 
 pub use bundle::BundleCommand;
-pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs};
+pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Rotated};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
 pub use export::{CredentialArgs, ExportCommand, HolderArgs, ImportCommand, KubeconfigArgs, TerraformArgs};

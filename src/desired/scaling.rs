@@ -70,6 +70,12 @@ impl Template {
         }
     }
 
+    /// The same for machines that trust other CAs than the cluster's first one.
+    pub fn trusting(self, trust: Option<&str>) -> Self {
+        let Some(trust) = trust else { return self };
+        Self { lasting: digest(&format!("{} {trust}", self.lasting)).chars().take(self.lasting.len()).collect(), ..self }
+    }
+
     /// Reads the name that [`Self::name`] gives.
     pub fn read(name: &str) -> Option<Self> {
         let mut parts = name.split('/').skip(1);

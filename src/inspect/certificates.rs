@@ -36,18 +36,18 @@ mod tests {
         };
         let of = |year: &str| Pki::generate(format!("{year}-06-01T00:00:00Z").parse().unwrap()).unwrap();
         let [first, later] = ["2017", "2018"].map(of);
-        let with_key = |pki: &Pki| format!("{}{}", pki.ca_cert, pki.ca_key.expose());
-        write("pki/ca.crt", &of("2001").ca_cert);
-        write("pki/etcd/ca.crt", &of("2001").ca_cert);
-        write("pki/front-proxy-ca.crt", &of("2001").ca_cert);
+        let with_key = |pki: &Pki| format!("{}{}", pki.signers.ca_cert, pki.signers.ca_key.expose());
+        write("pki/ca.crt", &of("2001").signers.ca_cert);
+        write("pki/etcd/ca.crt", &of("2001").signers.ca_cert);
+        write("pki/front-proxy-ca.crt", &of("2001").signers.ca_cert);
         write("pki/apiserver.crt", &with_key(&later));
-        write("pki/apiserver.key", later.ca_key.expose());
+        write("pki/apiserver.key", later.signers.ca_key.expose());
         write("pki/etcd/server.crt", &with_key(&first));
         let data = |text: &str| base64::engine::general_purpose::STANDARD.encode(text);
         let user = format!(
             "users:\n- user:\n    client-certificate-data: {}\n    client-key-data: {}\n",
-            data(&later.ca_cert),
-            data(later.ca_key.expose())
+            data(&later.signers.ca_cert),
+            data(later.signers.ca_key.expose())
         );
         write("scheduler.conf", &user);
         write("admin.conf", "users: []\n");
@@ -55,7 +55,7 @@ mod tests {
         let script = script.replace("/etc/kubernetes", folder.path().to_str().unwrap());
         let said = Command::new("sh").args(["-c", &format!("{script}\ncertificates")]).output().unwrap().stdout;
         let said = String::from_utf8(said).unwrap();
-        assert!(!said.contains("KEY") && !said.contains(&data(later.ca_key.expose())), "{said}");
+        assert!(!said.contains("KEY") && !said.contains(&data(later.signers.ca_key.expose())), "{said}");
         let names: Vec<(String, i16)> =
             certificates(&said).into_iter().map(|(name, until)| (name, until.to_zoned(jiff::tz::TimeZone::UTC).year())).collect();
         assert_eq!(names, [("etcd-server".into(), 2027), ("apiserver".into(), 2028), ("scheduler.conf".into(), 2028)]);

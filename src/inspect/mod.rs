@@ -14,6 +14,7 @@ mod etcd_status;
 pub mod etcdctl;
 mod look;
 mod news;
+mod old_ca;
 mod vitals;
 
 pub use budgets::{Kept, kept};
@@ -24,6 +25,7 @@ pub use etcd_status::{Alarm, EtcdStatus, MemberStatus};
 pub use etcdctl::Member;
 pub use look::{CLOCK_LIMIT, CRASHES, Look};
 pub use news::News;
+pub use old_ca::OldCa;
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
 
 /// A question to a machine, most of them asked with `kubectl` on a control plane.
@@ -52,6 +54,8 @@ pub enum Query {
     Version,
     /// What that machine's own API server was asked for: [`Deprecated`].
     Deprecated,
+    /// What may not know the CAs of this generation: [`OldCa`].
+    OldCa(u32),
     /// The facts of a host, also where sudo is refused.
     Host,
     /// `/readyz` of the API at this URL, asked as the machine's kubelet.

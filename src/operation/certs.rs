@@ -11,7 +11,7 @@ use crate::apply::Sink;
 use crate::inspect::{Query, certificates};
 use crate::observe::unreachable::refuse_blind;
 use crate::operation::etcd::LiveCluster;
-use crate::pki::Phase;
+use crate::pki::{CaPhase, Phase};
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
@@ -47,6 +47,8 @@ pub struct CertsReport {
     pub encryption_key: String,
     /// The phase in which its rotation stands, if that is not finished.
     pub rotation: Option<Phase>,
+    /// The same of the CAs.
+    pub ca_rotation: Option<CaPhase>,
 }
 
 /// Machines that were given new ones, in this order.
@@ -107,6 +109,7 @@ async fn look(site: &LiveCluster) -> Result<CertsReport, OperationError> {
         machines: slots.iter().zip(answers).map(machine).collect(),
         encryption_key: ring.newest(),
         rotation: ring.phase(),
+        ca_rotation: site.fleet.pki.ca_phase(),
     })
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launc
     if subnets.iter().chain(&template.security_groups).any(|one| one.known().is_none()) {
         return Err(unapplied());
     }
-    let ca = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?.ca_cert;
+    let ca = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?.ca_bundle();
     let text = user_data_for(&cluster, &group, launcher).map_err(OperationError::Failed)?;
     template.user_data = text.replace(&Ref::Ca.to_string(), &STANDARD.encode(ca));
     Ok(Launched { cluster, group, template, subnets })

@@ -243,7 +243,7 @@ pub async fn credential(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
 
 fn valid_until(keys: &Pki, now: Timestamp, holder: &Holder) -> Result<Timestamp, OperationError> {
     let (until, last) =
-        (now.checked_add(holder.validity).unwrap_or(Timestamp::MAX), pki::expiry(&keys.ca_cert).map_err(unsigned)?);
+        (now.checked_add(holder.validity).unwrap_or(Timestamp::MAX), pki::expiry(&keys.for_clients().ca_cert).map_err(unsigned)?);
     if until > last {
         return Err(unsigned(format!("the CA that signs it is valid until {}, and it cannot outlive that", last.strftime("%F"))));
     }

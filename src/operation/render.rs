@@ -49,6 +49,7 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
                 is_customized: false,
                 virtual_ip: None,
                 federation: None,
+                trusts_two_cas: false,
                 peers: state.map_or(unknown, |state| state.peers(cluster, machine.role)),
                 node: record
                     .map(|record| node_name(&record.id))

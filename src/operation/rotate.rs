@@ -79,14 +79,21 @@ fn rotation(site: &LiveCluster) -> Result<Rotation, OperationError> {
     })
 }
 
-/// Refuses a cluster in which an API server would be left out: it could not read what the others write.
 async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
+    let site = open_whole(env, name).await?;
+    if site.state.model.components.api_server.extra_args.contains_key("encryption-provider-config") {
+        let what = Diagnostic::new("the spec gives the API server a custom encryption-provider-config");
+        return Err(OperationError::Refused(vec![what.next("rotate the keys in that file")]));
+    }
+    Ok(site)
+}
+
+/// Refuses a cluster in which a control-plane node would be left out: it could not work with the others afterwards.
+pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     let site = LiveCluster::open(env, name).await?;
     let model = &site.state.model;
     let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.count).sum();
-    let (what, next) = if model.components.api_server.extra_args.contains_key("encryption-provider-config") {
-        ("the spec gives the API server a custom encryption-provider-config".into(), "rotate the keys in that file".into())
-    } else if let Some(restore) = site.store.restore().await? {
+    let (what, next) = if let Some(restore) = site.store.restore().await? {
         ("a restore of etcd is not finished".into(), format!("kubewright etcd restore {} {name} --yes", restore.snapshot))
     } else if !site.unready.is_empty() || site.planes().len() != wanted as usize {
         let what =

@@ -185,8 +185,7 @@ async fn certificates(env: &Env, state: &State, seen: Option<&Observed>, keys: &
 
 fn authorities(keys: &Keys) -> Result<BTreeMap<String, Timestamp>, String> {
     let Some(pki) = keys.as_ref().map_err(Clone::clone)? else { return Ok(BTreeMap::new()) };
-    let all = [("ca", &pki.ca_cert), ("etcd-ca", &pki.etcd_ca_cert), ("front-proxy-ca", &pki.front_proxy_ca_cert)];
-    all.into_iter().map(|(name, cert)| Ok((name.to_owned(), expiry(cert)?))).collect()
+    pki.signers.cas().into_iter().map(|(name, cert, _)| Ok((name.to_owned(), expiry(cert)?))).collect()
 }
 
 fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: Option<Pending>) -> Status {

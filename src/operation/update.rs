@@ -15,7 +15,7 @@ use crate::operation::request::UpdateRequest;
 use crate::operation::rolling::{End, Rolled, replace_dead};
 use crate::plan::{Blocker, PHASES};
 use crate::recorded::{NodePhase, State};
-use crate::run::keys::pki_of;
+use crate::run::keys::{pki_of, pki_with, refuse_other_cas};
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
 use crate::run::{Env, OperationError};
@@ -50,6 +50,9 @@ pub async fn prepare_update(env: &Env, request: &UpdateRequest) -> Result<Prepar
         state.uid = NO_UID.to_owned();
     }
     refuse_early(&opened, request)?;
+    if let Some(own) = &request.own_cas {
+        refuse_other_cas(&opened.store, &opened.cluster.name, own).await?;
+    }
     make_plan(env, &opened, request, state, Purpose::DryRun).await
 }
 
@@ -90,6 +93,11 @@ async fn locked(
         return Err(OperationError::Refused(prepared.plan.errors));
     }
 
+    // Before the state: a run without the flag may continue from there, and would generate CAs.
+    if let Some(own) = &request.own_cas {
+        refuse_other_cas(&opened.store, &opened.cluster.name, own).await?;
+        pki_with(env, &opened.store, run.lock, own).await?;
+    }
     let recorder = register(&run, &opened, &prepared, request, recorder).await?;
     let saving = run.with_nodes(saving_nodes(env, &opened.store, &recorder, run.lock, Next::Configured));
     let world = saving.world(&opened.cloud, &opened.state.uid, Arc::clone(&recorder) as Arc<dyn Record>);

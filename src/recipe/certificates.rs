@@ -40,7 +40,8 @@ pub(super) fn identify(list: &mut List) {
 pub(crate) fn identity(place: Place<'_>, pki: &Pki, now: Timestamp) -> Result<Secret, String> {
     let user = format!("system:node:{}", place.machine.node);
     let (cert, key) = client_pair(pki, now, &Holder { user, group: Some("system:nodes".into()), validity: YEAR })?;
-    body("identity", json!({"pair": cert + key.expose()})).map(Secret::new)
+    let ca = if pki.ca_phase().is_some() { pki.for_clients().ca_cert.as_str() } else { "" };
+    body("identity", json!({"pair": cert + key.expose(), "ca": ca})).map(Secret::new)
 }
 
 /// Approves the first serving certificate of a kubelet that asks for one.

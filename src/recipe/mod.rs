@@ -2,6 +2,7 @@
 
 pub(crate) mod addons;
 mod archive;
+mod authorities;
 pub mod bundle;
 pub(crate) mod certificates;
 pub mod cni;
@@ -79,6 +80,8 @@ pub struct Machine {
     pub virtual_ip: Option<crate::cluster::VirtualIp>,
     /// Whose tokens its API server is to take, with the id of the VPC.
     pub federation: Option<crate::cluster::Federation>,
+    /// A rotation is under way, during which its `ca.crt` has two certificates.
+    pub trusts_two_cas: bool,
 }
 
 /// All that a task may use beside its machine.

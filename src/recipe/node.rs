@@ -10,7 +10,7 @@ use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
-use super::{cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use super::{authorities, cni, customization, hosts, peers, prepare, registries, virtual_ip};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::{self, Pki};
 use crate::task::NodeTask;
@@ -50,7 +50,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             list.named("join", 15 * MINUTE, "kubeadm join --config /etc/kubernetes/kubewright/join.yaml", {
                 Work::Join(body("join", values)?)
             });
-            let discovery = Discovery { token: redacted(), ca_cert_hash: pki::ca_cert_hash(&pki.ca_cert)? };
+            let discovery = Discovery { token: redacted(), ca_cert_hash: pki::ca_cert_hash(pki.first_ca())? };
             list.mix(kubeadm::join_file(place, &discovery)?.expose());
             if control_plane {
                 list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
@@ -76,6 +76,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Renew => renew(&mut list, cluster, place.group.role)?,
         NodeTask::Identify => identify(&mut list),
         NodeTask::Rekey => rekey(&mut list, place.cluster, &pki.encryption)?,
+        NodeTask::RotateCa => authorities::rotate(&mut list, place, pki)?,
+        NodeTask::PublishCa => authorities::publish(&mut list, cluster, pki)?,
         NodeTask::Encrypt => encrypt(&mut list, &pki.encryption)?,
         NodeTask::Network => network(&mut list, cluster, bundle)?,
         NodeTask::Configure => configure(&mut list, place)?,

@@ -3,13 +3,12 @@
 use serde_json::json;
 
 use super::bundle::Bundle;
-use super::kubeadm::{self, FOLDER, File, Place};
+use super::kubeadm::{self, FOLDER, Place};
 use super::packages::{PROGRAMS, apt_packages, bundled, pull};
 use super::steps::{List, MINUTE, Work, body, files, identity, kubelet, own_name};
 use super::system::system;
-use crate::cluster::{Machines, Packages, Role, policy};
+use crate::cluster::{Machines, Packages, policy};
 use crate::pki::Pki;
-use crate::secret::Secret;
 
 pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<(), String> {
     let cluster = place.cluster;
@@ -45,7 +44,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         list.add("images", 15 * MINUTE, Work::Unit(pull(cluster)?));
     }
     if place.group.role.has_static_pods() {
-        list.add("certificates", MINUTE, Work::Now(certificates(pki, place.group.role)?));
+        list.add("certificates", MINUTE, Work::Now(files(None, super::authorities::files_of(pki, place.group.role))?));
     }
     if place.group.role.serves_api() {
         let mut read = kubeadm::api_server_files(&pki.encryption)?;
@@ -58,23 +57,4 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         list.add("patches", MINUTE, Work::Now(files(Some(&format!("{FOLDER}/patches")), patches)?));
     }
     super::customization::before_join(list, place)
-}
-
-/// A machine of etcd gets etcd's authority alone.
-fn certificates(pki: &Pki, role: Role) -> Result<String, String> {
-    let file = |path: &str, mode, text: Secret| File { path: format!("/etc/kubernetes/pki/{path}"), mode, text };
-    let public = |path: &str, text: &str| file(path, "0644", Secret::new(text));
-    let private = |path: &str, text: &Secret| file(path, "0600", text.clone());
-    let mut pairs = vec![
-        public("ca.crt", &pki.ca_cert),
-        private("ca.key", &pki.ca_key),
-        public("etcd/ca.crt", &pki.etcd_ca_cert),
-        private("etcd/ca.key", &pki.etcd_ca_key),
-        public("front-proxy-ca.crt", &pki.front_proxy_ca_cert),
-        private("front-proxy-ca.key", &pki.front_proxy_ca_key),
-        public("sa.pub", &pki.sa_public),
-        private("sa.key", &pki.sa_key),
-    ];
-    pairs.retain(|file| role.serves_api() || file.path.contains("/etcd/"));
-    files(None, pairs)
 }

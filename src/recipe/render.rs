@@ -80,7 +80,7 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
 /// As [`render`], for all machines that exist.
 pub fn render_fleet(fleet: &Fleet) -> Result<BTreeMap<String, Vec<u8>>, String> {
     let machines: Vec<Machine> = fleet.machines.values().cloned().collect();
-    render(&fleet.cluster, &machines, Some(&fleet.pki.ca_cert))
+    render(&fleet.cluster, &machines, Some(&fleet.pki.signers.ca_cert))
 }
 
 fn with_holes(machine: &Machine) -> Machine {

@@ -68,6 +68,6 @@ pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle
 }
 
 /// The time that a DaemonSet has to replace its pods, one after the other.
-fn rollout(cluster: &Cluster) -> Duration {
+pub(super) fn rollout(cluster: &Cluster) -> Duration {
     MINUTE + MINUTE / 2 * cluster.groups.iter().map(|group| group.most()).sum::<u32>()
 }

@@ -194,6 +194,7 @@ impl Plane {
         let machine = Machine {
             is_customized: false,
             federation: None,
+            trusts_two_cas: false,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

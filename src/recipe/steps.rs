@@ -161,9 +161,9 @@ pub(crate) fn etcd_tool() -> Result<String, String> {
     body("etcd-tool", json!({"newer": WITH_ETCDUTL}))
 }
 
-/// Name and CA of a cluster: what a prepared machine remembers.
+/// Name and first CA of a cluster: what a prepared machine remembers.
 pub(crate) fn identity(cluster: &Cluster, pki: &Pki) -> Result<String, String> {
-    Ok(format!("{} {}", cluster.name, pki::ca_cert_hash(&pki.ca_cert)?))
+    Ok(format!("{} {}", cluster.name, pki::ca_cert_hash(pki.first_ca())?))
 }
 
 /// Stands for a token where the text is hashed or shown.

@@ -121,6 +121,7 @@ mod tests {
         let machine = Machine {
             is_customized: false,
             federation: None,
+            trusts_two_cas: false,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

@@ -63,6 +63,9 @@ pub struct State {
     /// The digest of the bootstrap data that the cluster holds for them. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bootstrap_data: Option<String>,
+    /// Names the CAs that those machines are launched with; `None`: the cluster's first one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trust: Option<String>,
     /// What a delete has found to be made by the cluster. It is written before the machines end: as targets they are the proof.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub leftovers: BTreeSet<String>,
@@ -113,6 +116,7 @@ impl State {
             cilium_values: None,
             federation: None,
             bootstrap_data: None,
+            trust: None,
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],
@@ -305,6 +309,8 @@ impl NodePhase {
             | NodeTask::Renew
             | NodeTask::Identify
             | NodeTask::Rekey
+            | NodeTask::RotateCa
+            | NodeTask::PublishCa
             | NodeTask::Encrypt
             | NodeTask::Network => None,
             NodeTask::Addons | NodeTask::AllAddons | NodeTask::MoveLeader | NodeTask::RemoveMember => None,

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::pki::{Keyring, Pki};
+use crate::diagnostic::Diagnostic;
+use crate::pki::{Keyring, OwnCas, Pki};
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::{ClusterStore, Lock};
@@ -10,19 +11,36 @@ use crate::store::{ClusterStore, Lock};
 /// The cluster's keys: made once, before the first machine. They are one object of the store, so
 /// that a crash cannot leave half of them.
 pub async fn pki_of(env: &Env, store: &ClusterStore, lock: &Lock) -> Result<Pki, OperationError> {
+    pki_with(env, store, lock, &OwnCas::default()).await
+}
+
+/// Refuses CAs for a cluster that has others already.
+pub async fn refuse_other_cas(store: &ClusterStore, name: &str, own: &OwnCas) -> Result<(), OperationError> {
+    if stored_pki(store).await?.is_none_or(|stored| own.are_in(&stored.signers)) {
+        return Ok(());
+    }
+    let next = format!("create it without --ca-dir, then use `kubewright certs rotate ca {name}` with --ca-dir");
+    Err(OperationError::Refused(vec![Diagnostic::new(format!("an earlier run has stored other CAs for {name}")).next(next)]))
+}
+
+/// The same as [`pki_of`]; keys that are made now take these CAs.
+pub async fn pki_with(env: &Env, store: &ClusterStore, lock: &Lock, own: &OwnCas) -> Result<Pki, OperationError> {
     if let Some(stored) = stored_pki(store).await? {
         return Ok(stored);
     }
     let failed = |error: String| damaged(store, error);
-    let made = Pki::generate(env.clock.now()).map_err(failed)?;
+    let made = Pki::with(own, env.clock.now()).map_err(failed)?;
     // Keys have no condition on the state: a run that was paused must not leave some behind in the place of a deleted cluster.
     lock.check().await?;
     read_pki(store, &store.put_secret(KEYS, &text_of(&made)).await?)
 }
 
-/// Stores other encryption keys, unless somebody else has done that since `pki` was read.
 pub async fn set_keyring(store: &ClusterStore, lock: &Lock, pki: &Pki, encryption: Keyring) -> Result<Pki, OperationError> {
-    let next = Pki { encryption, ..pki.clone() };
+    set_pki(store, lock, pki, Pki { encryption, ..pki.clone() }).await
+}
+
+/// Stores other keys, unless somebody else has done that since `pki` was read.
+pub async fn set_pki(store: &ClusterStore, lock: &Lock, pki: &Pki, next: Pki) -> Result<Pki, OperationError> {
     lock.check().await?;
     let is_known = |stored: &Secret| read_pki(store, stored).is_ok_and(|stored| stored.to_files() == pki.to_files());
     match store.replace_secret(KEYS, is_known, &text_of(&next)).await? {
@@ -33,7 +51,7 @@ pub async fn set_keyring(store: &ClusterStore, lock: &Lock, pki: &Pki, encryptio
 
 fn text_of(pki: &Pki) -> Secret {
     let files = pki.to_files();
-    let texts: BTreeMap<&str, &str> = files.iter().map(|(name, secret)| (*name, secret.expose())).collect();
+    let texts: BTreeMap<&str, &str> = files.iter().map(|(name, secret)| (name.as_str(), secret.expose())).collect();
     Secret::new(serde_json::json!(texts).to_string())
 }
 

@@ -26,13 +26,19 @@ def token() -> str:
 
 
 def verified(secret: Any, name: str, ca: str, directory: Path) -> str:
-    """The bootstrap data, if the cluster's CA has signed it for this group."""
+    """The bootstrap data, if one of the cluster's CAs has signed it for this group."""
     files = {part: directory / f"bootstrap.{part}" for part in ("data", "signature", "key")}
     for part in ("data", "signature"):
         files[part].write_bytes(base64.b64decode(secret.get("data", {}).get(part, "")))
-    subprocess.run(["openssl", "x509", "-in", ca, "-noout", "-pubkey", "-out", files["key"]], check=False)
-    check = ["openssl", "dgst", "-sha256", "-verify", str(files["key"]), "-signature", str(files["signature"]), str(files["data"])]
-    if subprocess.run(check, capture_output=True, check=False).returncode or json.loads(files["data"].read_text())["name"] != name:
+
+    def signs(certificate: str, digest: str) -> bool:
+        subprocess.run(["openssl", "x509", "-noout", "-pubkey", "-out", files["key"]], input=certificate, text=True, check=False)
+        check = ["openssl", "dgst", digest, "-verify", str(files["key"]), "-signature", str(files["signature"]), str(files["data"])]
+        return subprocess.run(check, capture_output=True, check=False).returncode == 0
+
+    certificates = re.findall(r"-----BEGIN.*?-----END CERTIFICATE-----", Path(ca).read_text(), re.DOTALL)
+    is_signed = any(signs(one, digest) for one in certificates for digest in ("-sha256", "-sha384", "-sha512"))
+    if not is_signed or json.loads(files["data"].read_text())["name"] != name:
         raise OSError(f"the Secret {name} is not the one that kubewright signed")
     return files["data"].read_text()
 

@@ -89,6 +89,7 @@ pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machin
     Machine {
         is_customized: false,
         federation: None,
+        trusts_two_cas: false,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),

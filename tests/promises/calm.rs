@@ -81,6 +81,7 @@ pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), Stri
         replay(&rig.world.nodes.inner.asked(), &[])?;
     }
     machines::secrets_stay_readable(rig)?;
+    machines::cas_stay_trusted(rig)?;
     if machines::changed(rig) != calm.changed {
         return Err(format!("machines got {:?} instead of {:?}", machines::changed(rig), calm.changed));
     }

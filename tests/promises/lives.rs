@@ -52,8 +52,8 @@ enum Hand {
     Reboots(&'static str),
     /// Lets the instance of `bake` finish its steps.
     Bakes,
-    /// Runs `stop`.
-    Parks,
+    /// Runs a command.
+    Runs(&'static [&'static str]),
 }
 
 fn three() -> Option<String> {
@@ -108,7 +108,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 61] = [
+pub const LIVES: [Life; 63] = [
     Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
     Life {
         name: "scale-scaled",
@@ -117,7 +117,13 @@ pub const LIVES: [Life; 61] = [
         hand: Hand::Keeps,
         verb: "scale nodes --count 2",
     },
-    Life { name: "start-scaled", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Parks, verb: "start" },
+    Life {
+        name: "start-scaled",
+        before: Some(|| scaled(1, 3)),
+        after: || None,
+        hand: Hand::Runs(&["stop", NAME, "--yes"]),
+        verb: "start",
+    },
     Life {
         name: "tag-scaled",
         before: Some(|| with_pod_roles(&format!("tags.team = 'blue'\n{}", scaled(1, 3)), &["a"])),
@@ -163,7 +169,13 @@ pub const LIVES: [Life; 61] = [
     },
     Life { name: "create-subnets-tenant", before: None, after: || Some(own_subnets(PRIVATE)), hand: Hand::Keeps, verb: "create" },
     Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
-    Life { name: "start", before: Some(|| SMALL.into()), after: || None, hand: Hand::Parks, verb: "start" },
+    Life {
+        name: "start",
+        before: Some(|| SMALL.into()),
+        after: || None,
+        hand: Hand::Runs(&["stop", NAME, "--yes"]),
+        verb: "start",
+    },
     Life { name: "scale", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "scale nodes --count 2" },
     Life {
         name: "rollback",
@@ -248,6 +260,14 @@ pub const LIVES: [Life; 61] = [
         after: || None,
         hand: Hand::Keeps,
         verb: "certs rotate encryption-key",
+    },
+    Life { name: "add-ca", before: Some(|| LARGE.into()), after: || None, hand: Hand::Keeps, verb: "certs rotate ca" },
+    Life {
+        name: "retire-ca",
+        before: Some(|| format!("iam.issuer = 's3://issuers/demo'\n{SMALL}")),
+        after: || None,
+        hand: Hand::Runs(&["certs", "rotate", "ca", "--yes"]),
+        verb: "certs rotate ca --finish",
     },
     Life {
         name: "network",
@@ -363,13 +383,13 @@ impl Life {
             Hand::Bakes => rig.world.cloud.set_console(|instance| {
                 Some(kubewright::cloud::fake::console_text(instance) + "kubewright: this machine is ready to become an image")
             }),
-            Hand::Parks => {
-                let (ended, _) = rig.run(&["stop", NAME, "--yes"], Script::default()).await;
+            Hand::Runs(words) => {
+                let (ended, _) = rig.run(words, Script::default()).await;
                 assert!(matches!(&ended, Ended::Code(ran) if ran.code == 0), "{}: {ended:?}", self.name);
             }
             Hand::Reboots(host) => rig.world.nodes.inner.tell(host, "fact reboot yes"),
             Hand::Forgets(slot) => {
-                let ended = Pki::generate(Timestamp::UNIX_EPOCH).unwrap().ca_cert;
+                let ended = Pki::generate(Timestamp::UNIX_EPOCH).unwrap().signers.ca_cert;
                 rig.world.nodes.inner.answer(Query::Certificates, slot, Ok(&format!("== kubelet-client-current.pem\n{ended}")));
             }
             Hand::Trusts => {

@@ -13,6 +13,8 @@ pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {
         NodeTask::Renew,
         NodeTask::Identify,
         NodeTask::Rekey,
+        NodeTask::RotateCa,
+        NodeTask::PublishCa,
         NodeTask::Encrypt,
         NodeTask::Network,
         NodeTask::Refresh,
@@ -41,4 +43,22 @@ pub fn secrets_stay_readable(rig: &Rig) -> Result<(), String> {
         }
     }
     if servers.values().all(|keys| keys.len() == 1) { Ok(()) } else { Err(format!("a rotation is not finished: {servers:?}")) }
+}
+
+/// At every moment every machine trusts the CAs that sign for every other one, and in the end all have the same.
+pub fn cas_stay_trusted(rig: &Rig) -> Result<(), String> {
+    let mut machines = BTreeMap::new();
+    for asked in rig.world.nodes.inner.asked() {
+        if asked.task.joins() || asked.task == NodeTask::RotateCa {
+            machines.insert(asked.slot, asked.cas);
+        }
+        let signers: BTreeSet<&String> = machines.values().flat_map(|(_, signers)| signers).collect();
+        if asked.task == NodeTask::RotateCa
+            && machines.values().any(|(trusted, _)| signers.iter().any(|ca| !trusted.contains(ca)))
+        {
+            return Err(format!("machines do not trust each other: {machines:?}"));
+        }
+    }
+    let ends: BTreeSet<_> = machines.values().collect();
+    if ends.len() > 1 { Err(format!("machines have different CAs: {machines:?}")) } else { Ok(()) }
 }

@@ -13,7 +13,7 @@ const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-
 
 /// What a control plane answers whose certificates end so many days from now, the API server's first; and that day.
 fn files(world: &World, days: i64) -> (String, String) {
-    let made = |at: Timestamp| Pki::generate(at).unwrap().ca_cert;
+    let made = |at: Timestamp| Pki::generate(at).unwrap().signers.ca_cert;
     let now = world.clock.now();
     let life = expiry(&made(now)).unwrap().duration_since(now);
     let one = |days: i64| made(now + SignedDuration::from_hours(24 * days) - life);

@@ -8,6 +8,7 @@ mod balancer;
 mod beforehand;
 mod beside;
 mod by_hand;
+mod ca;
 mod cases;
 mod codes;
 mod colleague;

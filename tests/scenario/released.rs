@@ -123,12 +123,12 @@ pub async fn released(of: &str) -> World {
     world.restore(&files(&folder(of).join("store"))).await;
     // Keys are not kept with the rest: fitting ones, in the layout that released versions wrote.
     let pki = Pki::generate(kubewright::clock::Clock::now(world.clock.as_ref())).unwrap();
-    let mut keys: BTreeMap<&str, String> =
+    let mut keys: BTreeMap<String, String> =
         pki.to_files().into_iter().map(|(name, key)| (name, key.expose().to_owned())).collect();
     if of.ends_with("features") {
         // Its encryption key was rotated once.
         let key = keys.remove("encryption.key").unwrap();
-        keys.insert("encryption.keys", format!("done\n{key}\n{key}"));
+        keys.insert("encryption.keys".into(), format!("done\n{key}\n{key}"));
     }
     world.restore(&[(format!("{NAME}/secrets/pki.json"), serde_json::to_vec(&keys).unwrap())].into()).await;
 
@@ -160,7 +160,7 @@ pub async fn released(of: &str) -> World {
 
 /// The hosts have the journals and the configuration of containerd that the released version left on them.
 async fn hosts(world: &World, of: &str, pki: Pki) {
-    let owner = format!("{NAME} {}", kubewright::pki::ca_cert_hash(&pki.ca_cert).unwrap());
+    let owner = format!("{NAME} {}", kubewright::pki::ca_cert_hash(&pki.signers.ca_cert).unwrap());
     join(world, pki).await;
     for (path, bytes) in files(&folder(of).join("machines")) {
         let text = String::from_utf8(bytes).unwrap();

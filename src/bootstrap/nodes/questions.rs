@@ -96,6 +96,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             let [tool, asked] = ["etcdctl", asked].map(|name| crate::recipe::steps::body(name, serde_json::json!({})));
             return Ok(tool? + &asked?);
         }
+        Query::OldCa(generation) => return render("queries/old-ca.sh.j2", serde_json::json!({"generation": generation})),
         Query::Deprecated => return render("queries/deprecated.sh.j2", serde_json::json!({})),
         Query::Budgets => return render("queries/budgets.sh.j2", serde_json::json!({"selector": "status.phase!=Succeeded"})),
     };

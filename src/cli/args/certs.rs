@@ -33,24 +33,37 @@ pub struct CertsRenewArgs {
     pub yes: bool,
 }
 
-/// Replace the key that encrypts Secrets in etcd
+/// Replace the CAs and the service-account key, or the key that encrypts Secrets
 ///
-/// Each API server restarts three times, one at a time. If the command is interrupted, run it again to continue. Older keys stay
-/// in the state store, so that older etcd snapshots can be restored.
+/// API servers restart one at a time, and no machine is replaced. A rotation of the CAs pauses halfway, so that pods and kubeconfigs
+/// can follow; --finish completes it. If the command is interrupted, run it again to continue. Older etcd snapshots can still be
+/// restored.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubewright certs rotate encryption-key demo.k8s.example.com --yes")]
+#[command(after_help = "Examples:\n  kubewright certs rotate ca demo.k8s.example.com --yes\n  \
+    kubewright certs rotate ca demo.k8s.example.com --finish --yes\n  \
+    kubewright certs rotate encryption-key demo.k8s.example.com --yes")]
 pub struct CertsRotateArgs {
     /// What to rotate
     pub key: Rotated,
     /// Name of the cluster
     #[arg(value_name = "NAME")]
     pub cluster: Option<String>,
+    /// Take the new CAs from this directory, with kubeadm's file names
+    #[arg(long, value_name = "DIR", conflicts_with = "finish")]
+    pub ca_dir: Option<std::path::PathBuf>,
+    /// Complete a rotation of the CAs: the old ones are no longer trusted
+    #[arg(long)]
+    pub finish: bool,
+    /// Finish even if pods or tokens are older than the new CAs
+    #[arg(long, requires = "finish")]
+    pub force: bool,
     /// Rotate it
     #[arg(short, long)]
     pub yes: bool,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Rotated {
+    Ca,
     EncryptionKey,
 }

@@ -19,6 +19,9 @@ pub struct CreateArgs {
     /// The spec file
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
+    /// Take the cluster's CAs from this directory, with kubeadm's file names
+    #[arg(long, value_name = "DIR", conflicts_with = "plan_out")]
+    pub ca_dir: Option<PathBuf>,
     #[command(flatten)]
     pub apply: ApplyArgs,
     #[command(flatten)]

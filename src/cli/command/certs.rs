@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::args::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Output};
+use crate::cli::args::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Output, Rotated};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::etcd::age;
@@ -37,6 +37,9 @@ async fn status(session: &Session<'_>, args: CertsStatusArgs) -> Result<u8, Refu
         true => session.next("Next:", &format!("kubewright certs renew {} --yes", report.cluster), Some("some have expired")),
         false if report.rotation.is_some() => {
             session.next("Next:", &rotating(&report.cluster), Some("a rotation is not finished"))
+        }
+        false if report.ca_rotation.is_some() => {
+            session.next("Next:", &format!("kubewright certs rotate ca {}", report.cluster), Some("a rotation is not finished"))
         }
         false => session.next("Next:", &format!("kubewright validate {}", report.cluster), None),
     }
@@ -117,6 +120,12 @@ pub(super) fn rotating(cluster: &str) -> String {
 }
 
 async fn rotate(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refusal> {
+    if args.key == Rotated::Ca {
+        return Box::pin(super::rotate_ca::run(session, args)).await;
+    }
+    if args.finish || args.ca_dir.is_some() {
+        return Err(Refusal::Usage("--finish and --ca-dir are for `certs rotate ca`".into()));
+    }
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
     if !args.yes {

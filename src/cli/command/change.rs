@@ -9,6 +9,7 @@ use crate::apply::Failure;
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
+use crate::cli::command::rotate_ca::{ca_dir_flag, own_cas};
 use crate::cli::command::{rolling, saved, set};
 use crate::cli::estimate::estimate;
 use crate::cli::progress::Progress;
@@ -36,17 +37,19 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     if args.flags != Default::default() || !args.set.edits().is_empty() {
         return Err(Refusal::Usage("flags write a new spec, and do not go with --file or --plan; edit that file instead".into()));
     }
+    let (own_cas, ca_dir) = (own_cas(session, args.ca_dir.as_deref())?, ca_dir_flag(args.ca_dir.as_deref()));
     if let Some(plan) = &args.apply.plan {
         let request = saved::request(session, plan, Command::Create, None, args.file.as_deref()).await?;
-        return run(session, request, args.apply.clone(), &command_of(plan, "create cluster", args.file.as_deref())).await;
+        let command = command_of(plan, "create cluster", args.file.as_deref()) + &ca_dir;
+        return run(session, UpdateRequest { own_cas, ..request }, args.apply.clone(), &command).await;
     }
     let file = args.file.unwrap_or_default();
-    let command = format!("kubewright create cluster -f {}", word(file.display()));
+    let command = format!("kubewright create cluster -f {}{ca_dir}", word(file.display()));
     let spec = session.spec(&file)?;
     session.refuse_other(&spec, session.typed.name.as_deref())?;
     let spec = Some(spec);
     // `KUBEWRIGHT_CLUSTER` names the cluster that other commands mean; a new one is named by its spec.
-    run(session, UpdateRequest { spec, create: true, ..UpdateRequest::default() }, args.apply, &command).await
+    run(session, UpdateRequest { spec, create: true, own_cas, ..UpdateRequest::default() }, args.apply, &command).await
 }
 
 pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refusal> {

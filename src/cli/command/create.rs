@@ -28,6 +28,7 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     if args.apply.plan_out.is_some() {
         return Err(Refusal::Usage("--plan-out needs a spec file; --dry-run prints one".into()));
     }
+    let own_cas = super::rotate_ca::own_cas(session, args.ca_dir.as_deref())?;
     let env = session.env().await?;
     let scratch =
         tempfile::tempdir().map_err(|error| Diagnostic::new(format!("no temporary directory can be created: {error}")))?;
@@ -44,7 +45,8 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
         session.next("Save this TOML to a file. Then:", "kubewright create cluster -f FILE", None);
         return Ok(exit::DONE);
     }
-    let request = UpdateRequest { spec: Some(session.new_spec(&path, bytes)?), create: true, ..UpdateRequest::default() };
+    let request =
+        UpdateRequest { spec: Some(session.new_spec(&path, bytes)?), create: true, own_cas, ..UpdateRequest::default() };
     // A spec that is refused is not written, so that the same command can be typed again with other flags.
     let applies = args.apply.yes && prepare_update(&env, &request).await?.plan.errors.is_empty();
     if applies {

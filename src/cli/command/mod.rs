@@ -22,6 +22,7 @@ pub mod recording;
 pub mod recover;
 pub mod render;
 pub mod rolling;
+pub mod rotate_ca;
 pub mod saved;
 pub mod set;
 pub mod ssh;

@@ -76,6 +76,8 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::AcceptIssuer, .. }, _) => {
             of("adding the issuer to", "added the issuer to", "given the issuer")
         }
+        (Work::Node { task: NodeTask::RotateCa, .. }, _) => of("rotating", "rotated", "given its CAs"),
+        (Work::Node { task: NodeTask::PublishCa, .. }, _) => of("publishing", "published", "asked to publish the CAs"),
         (Work::Node { task: NodeTask::Rekey, .. }, _) => of("rekeying", "rekeyed", "given its encryption keys"),
         (Work::Node { task: NodeTask::Encrypt, .. }, _) => {
             of("encrypting Secrets on", "encrypted Secrets on", "used to encrypt Secrets")

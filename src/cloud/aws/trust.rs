@@ -48,10 +48,10 @@ mod tests {
     #[test]
     fn only_whole_certificates_are_trusted() {
         let pki = crate::pki::Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
-        let both = format!("# company\n{}{}{}", pki.ca_cert, pki.ca_key.expose(), pki.etcd_ca_cert);
+        let both = format!("# company\n{}{}{}", pki.signers.ca_cert, pki.signers.ca_key.expose(), pki.signers.etcd_ca_cert);
         assert_eq!(certificates(both.as_bytes()).unwrap().matches("BEGIN").count(), 2);
         let damaged = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        for wrong in ["", "text", pki.ca_key.expose(), damaged, &pki.ca_cert[..200]] {
+        for wrong in ["", "text", pki.signers.ca_key.expose(), damaged, &pki.signers.ca_cert[..200]] {
             assert!(certificates(wrong.as_bytes()).is_err(), "{wrong}");
         }
     }

@@ -20,6 +20,7 @@ mod view;
 
 pub use apis::{ApiUse, ApiUses};
 pub use scaled::ScaledRoll;
+pub(super) use scaled::is_about_templates;
 pub use upgrade::{Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};
 
 use std::collections::{BTreeMap, BTreeSet};

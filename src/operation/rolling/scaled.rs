@@ -161,7 +161,7 @@ pub(super) async fn upgrade_templates(
 }
 
 /// Whether an action changes what Auto Scaling groups launch.
-pub(super) fn is_about_templates(action: &Action) -> bool {
+pub(in crate::operation) fn is_about_templates(action: &Action) -> bool {
     matches!(action.resource, ResourceId::LaunchTemplate(_) | ResourceId::ScalingGroup(_)) && action.changes().next().is_some()
         || matches!(action.work, Does::Node { task: NodeTask::BootstrapData, .. })
 }

@@ -238,6 +238,11 @@ async fn way(
     if let Some(stopped) = crate::plan::power::refusal(state) {
         return Err(OperationError::Refused(vec![stopped]));
     }
+    if pki.ca_phase().is_some() {
+        let what =
+            crate::diagnostic::Diagnostic::new("a rotation of the CAs is not finished, and kubeadm upgrades with one CA only");
+        return Err(OperationError::Refused(vec![what.next(format!("kubewright certs rotate ca {}", state.cluster))]));
+    }
     let cluster = &state.model;
     let Some(applied) = &state.applied_model else {
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });

@@ -57,6 +57,25 @@ pub async fn ends(nodes: &dyn Nodes, fleet: &Arc<Fleet>, clock: &dyn Clock) -> R
 const LATE: i64 = 30 * 86_400;
 
 impl Examination<'_> {
+    /// Nobody renews a CA. One that expires within half a year is a warning, and within a month a problem.
+    pub(super) fn authorities(&self, problems: &mut Vec<Diagnostic>, warnings: &mut Vec<String>) {
+        let (pki, now) = (&self.fleet.pki, self.env.clock.now());
+        let rotate = format!("kubewright certs rotate ca {}", self.state.cluster);
+        let ends = pki.signers.cas().into_iter().filter_map(|(name, cert, _)| Some((crate::pki::expiry(cert).ok()?, name)));
+        for (until, name) in ends {
+            let (left, day) = (until.duration_since(now).as_secs(), until.strftime("%F"));
+            let what = format!("the CA `{name}` {} on {day}", if left > 0 { "expires" } else { "has expired" });
+            if left < LATE {
+                problems.push(Diagnostic::new(what).next(&rotate));
+            } else if left < 6 * LATE {
+                warnings.push(format!("{what}; replace it before then:  {rotate}"));
+            }
+        }
+        if pki.ca_phase().is_some() {
+            warnings.push(format!("a rotation of the CAs is not finished, so the old ones are still trusted:  {rotate}"));
+        }
+    }
+
     /// Certificates that have ended, or will soon. Whatever else does not work then may be because of it.
     pub(super) fn ended(&self, ends: &[CertificateEnd]) -> Vec<Diagnostic> {
         let now = self.env.clock.now();

@@ -12,7 +12,8 @@ use crate::plan::{images, machines};
 
 fn wanted(builder: &Builder<'_>, group: &InstanceGroup, launch: &Launch) -> Option<Template> {
     let theirs = builder.their_groups.get(group.name.as_str()).map(Vec::as_slice).unwrap_or_default();
-    Some(Template::of(builder.input.cluster, group, launch, &builder.plan.images.get(&images::key(launch))?.id, theirs))
+    let template = Template::of(builder.input.cluster, group, launch, &builder.plan.images.get(&images::key(launch))?.id, theirs);
+    Some(template.trusting(builder.input.recorded.trust.as_deref()))
 }
 
 /// Whether a template stays. It also does while the image of its group is not known.
@@ -73,7 +74,7 @@ pub(super) fn behind(builder: &mut Builder<'_>, group: &InstanceGroup, wanted: &
                 Some(format!("Kubernetes {} -> {}", was.kubernetes, wanted.kubernetes))
             }
             Some(was) if was.lasting == wanted.lasting => None,
-            _ => Some("its image, volume or settings differ".to_owned()),
+            _ => Some("its image, volume, CAs or settings differ".to_owned()),
         };
         let kind = (!types.contains(&member.machine_type))
             .then(|| format!("machine type {} -> {}", member.machine_type, types.join(", ")));

@@ -16,7 +16,20 @@ pub(crate) fn folder() -> String {
 
 pub(crate) fn has_any(place: Place<'_>) -> bool {
     let of_spec = !place.cluster.components.patches.is_empty() || !place.group.settings.patches.is_empty();
-    of_spec || has_fields(place.group) || of_issuer(place).is_some()
+    of_spec || has_fields(place.group) || of_issuer(place).is_some() || of_rotation(place).is_some()
+}
+
+/// The controller manager refuses to sign with a file of two certificates. Of two flags the last one counts.
+fn of_rotation(place: Place<'_>) -> Option<Patch> {
+    let flag = |kind: &str, ending: &str| {
+        let value = format!("--cluster-signing-{kind}-file=/etc/kubernetes/pki/signing-ca.{ending}");
+        serde_json::json!({"op": "add", "path": "/spec/containers/0/command/-", "value": value})
+    };
+    (place.machine.trusts_two_cas && place.group.role.serves_api()).then(|| Patch {
+        target: PatchTarget::ControllerManager,
+        kind: PatchKind::Json,
+        text: serde_json::json!([flag("cert", "crt"), flag("key", "key")]).to_string(),
+    })
 }
 
 fn of_issuer(place: Place<'_>) -> Option<Patch> {
@@ -35,8 +48,8 @@ pub fn patch_files(place: Place<'_>) -> Result<Vec<File>, String> {
         text: Secret::new(text),
     };
     let cluster = place.cluster.components.patches.iter();
-    let issuer = of_issuer(place);
-    let own = place.group.settings.patches.iter().chain(&issuer);
+    let (issuer, rotation) = (of_issuer(place), of_rotation(place));
+    let own = place.group.settings.patches.iter().chain(&issuer).chain(&rotation);
     let mut files: Vec<File> = cluster
         .chain(own)
         .enumerate()

@@ -85,7 +85,7 @@ fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
     let place = Place { cluster, group, machine: &machine };
     let mut join = List(steps_of(NodeTask::Prepare, fleet, place, None)?);
     let baked = baked(&join.0);
-    join.add("join-files", MINUTE, Work::Now(files(None, join_files(place, &fleet.pki.ca_cert)?)?));
+    join.add("join-files", MINUTE, Work::Now(files(None, join_files(place, &fleet.pki.ca_bundle())?)?));
     join.0.extend(steps_of(NodeTask::JoinWorker, fleet, place, None)?);
     let described =
         |steps: Vec<Step>| steps.iter().filter_map(|step| described(cluster, step).transpose()).collect::<Result<Vec<_>, _>>();

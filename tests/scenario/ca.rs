@@ -1,0 +1,115 @@
+//! The CAs: brought by the user, rotated in two halves, and followed by pods and Auto Scaling groups.
+
+use kubewright::inspect::Query;
+use kubewright::task::NodeTask;
+
+use crate::beside::{scaled, with_pod_roles};
+use crate::racks::rack;
+use crate::world::*;
+
+const BEGIN: [&str; 4] = ["certs", "rotate", "ca", "--yes"];
+const FINISH: [&str; 5] = ["certs", "rotate", "ca", "--finish", "--yes"];
+const PLANE: &str = "control-plane-us-east-1a-1";
+
+/// A directory with a CA that expires so many days from the world's now.
+fn own(world: &World, name: &str, days: i64) -> String {
+    let (directory, key) = (world.home.path().join(name), rcgen::KeyPair::generate().unwrap());
+    let mut params = rcgen::CertificateParams::default();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let now = kubewright::clock::Clock::now(world.clock.as_ref()).as_second();
+    params.not_after = time::OffsetDateTime::from_unix_timestamp(now + days * 86_400).unwrap();
+    std::fs::create_dir(&directory).unwrap();
+    write(&directory.join("ca.crt"), params.self_signed(&key).unwrap().pem().as_bytes());
+    write(&directory.join("ca.key"), key.serialize_pem().as_bytes());
+    directory.display().to_string()
+}
+
+async fn keys(world: &World) -> String {
+    String::from_utf8(world.dump().await.remove(&format!("{NAME}/secrets/pki.json")).unwrap()).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_second_half_waits_for_pods_and_nothing_is_replaced() {
+    let world = World::of(LARGE).await;
+    let _ = world.run(&["etcd", "snapshot"]).await.expect(0);
+    let old = "workload shop deployment/web\nworkload shop job/a;b\nsecret ci token\n";
+    world.nodes.inner.answer(Query::OldCa(2), PLANE, Ok(old));
+    let (before, first) = (world.everything().await, keys(&world).await);
+    let told = ["kubectl -n shop rollout restart deployment/web", "job/a_b in shop", "token in ci", "export kubeconfig"];
+    let _ = world.run(&BEGIN[..3]).await.expect(0).says(&told).says(&["generation 2", "Nothing was changed"]);
+    let _ = world.run(&FINISH).await.expect(5).says(&["has begun"]);
+    assert_eq!(world.everything().await, before);
+
+    let _ = world.run(&BEGIN).await.expect(0).says(&told).says(&["--finish --yes"]);
+    let tasks = world.nodes.inner.tasks().len();
+    let _ = world.run(&BEGIN).await.expect(0).says(&["generation 2"]);
+    let _ = world.run(&FINISH).await.expect(5).says(&["deployment/web in shop", "--force"]);
+    let _ = world.run(&["upgrade", "--to", "1.34.3"]).await.expect(5).says(&["rotation of the CAs"]);
+    let _ = world.run(&["validate"]).await.says(&["still trusted"]);
+    assert_eq!(world.nodes.inner.tasks().len(), tasks);
+
+    let _ = world.run(&[&FINISH[..], &["--force"]].concat()).await.expect(0).says(&["no longer trusted"]);
+    let _ = world.run(&FINISH[..4]).await.expect(0).says(&["is finished"]);
+    assert_eq!(world.everything().await.0, before.0);
+    let (first, last): (serde_json::Value, _) = (serde_json::from_str(&first).unwrap(), keys(&world).await);
+    for name in ["ca.key", "etcd-ca.key", "front-proxy-ca.key", "sa.key"] {
+        assert!(!last.contains(&first[name].to_string()), "{name}");
+    }
+    let _ = world.settled().await;
+    let _ = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0);
+    assert_eq!(world.nodes.inner.tasks().last().unwrap().0, NodeTask::PublishCa);
+}
+
+#[tokio::test(start_paused = true)]
+async fn auto_scaling_groups_are_rolled_before_the_servers_change_and_the_issuer_has_both_keys() {
+    let world = World::of(&with_pod_roles(&scaled(1, 3), &["a"])).await;
+    let published =
+        || world.cloud.edit(|account| account.public_objects.values().map(|text| text.matches("kid").count()).sum::<usize>());
+    let forced = [&FINISH[..], &["--force"]].concat();
+    let _ = world.run(&BEGIN).await.expect(0).says(&["rolling-update"]);
+    assert_eq!(published(), 2);
+    for command in ["update", "rolling-update"] {
+        let _ = world.run(&forced).await.expect(5).says(&[&format!("kubewright {command} {NAME} --yes")]);
+        let _ = world.run(&[command, "--yes"]).await.expect(0);
+    }
+    let _ = world.run(&FINISH).await.expect(0).says(&["kubewright update"]);
+    assert_eq!(published(), 1);
+    let _ = world.run(&["update", "--yes"]).await.expect(0).says(&["rolling-update"]);
+    let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+    let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_stay_the_clusters_own_through_two_rotations() {
+    let world = World::of(&rack("", &[5], &[1, 2], &[4])).await;
+    for command in [&BEGIN[..], &FINISH, &BEGIN, &FINISH] {
+        let _ = world.run(command).await.expect(0);
+        let _ = world.settled().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_own_ca_is_taken_at_create_or_by_a_rotation_and_validate_tells_when_it_expires() {
+    let world = World::new();
+    let (spec, short, long) = (world.spec(SMALL), own(&world, "short", 40), own(&world, "long", 900));
+    let create = async |directory: &str| world.run(&["create", "cluster", "-f", &spec, "--ca-dir", directory, "--yes"]).await;
+    let _ = create("nowhere").await.expect(1).says(&["none of ca.crt"]);
+    let _ = create(&own(&world, "ending", 9)).await.expect(1).says(&["valid only until"]);
+    assert!(world.dump().await.is_empty());
+    world.nodes.inner.fail_at(NodeTask::Init, PLANE, "init", "no");
+    let _ = create(&short).await.expect(7);
+    let _ = create(&long).await.expect(5).says(&["other CAs"]);
+    let _ = create(&short).await.expect(0);
+    let _ = world.run(&["validate"]).await.expect(0).says(&["the CA `ca` expires on", "certs rotate ca"]);
+    tokio::time::advance(std::time::Duration::from_secs(20 * 86_400)).await;
+    let _ = world.run(&["validate"]).await.expect(1).says(&["the CA `ca` expires on"]);
+
+    let to = async |directory: &str| world.run(&[&BEGIN[..], &["--ca-dir", directory]].concat()).await;
+    let _ = to(&own(&world, "next", 900)).await.expect(0);
+    let _ = to(&long).await.expect(5).says(&["other CAs is under way"]);
+    let _ = world.run(&FINISH).await.expect(0);
+    let next = world.home.path().join("next");
+    let _ = to(next.to_str().unwrap()).await.expect(5).says(&["uses the key"]);
+    assert!(keys(&world).await.contains(&serde_json::json!(std::fs::read_to_string(next.join("ca.key")).unwrap()).to_string()));
+    let _ = world.run(&["validate"]).await.expect(0).silent_about("the CA `ca`");
+}
