@@ -113,7 +113,7 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
             return refused("not all machines have the new CAs yet".into(), begin);
         }
         (Some(_), ..) if !own.are_in(now.newest()) => {
-            return refused("a rotation to other CAs is under way".into(), format!("finish that one first:  {begin}"));
+            return refused("a rotation to other CAs is in progress".into(), format!("finish that one first:  {begin}"));
         }
         (None, false, Some(ca)) => {
             return refused(format!("the cluster uses the key of this {ca} already"), "give each new CA a new key".into());

@@ -106,7 +106,7 @@ async fn an_own_ca_is_taken_at_create_or_by_a_rotation_and_validate_tells_when_i
 
     let to = async |directory: &str| world.run(&[&BEGIN[..], &["--ca-dir", directory]].concat()).await;
     let _ = to(&own(&world, "next", 900)).await.expect(0);
-    let _ = to(&long).await.expect(5).says(&["other CAs is under way"]);
+    let _ = to(&long).await.expect(5).says(&["other CAs is in progress"]);
     let _ = world.run(&FINISH).await.expect(0);
     let next = world.home.path().join("next");
     let _ = to(next.to_str().unwrap()).await.expect(5).says(&["uses the key"]);
