@@ -58,7 +58,11 @@ enum Command {
     /// Make Debian 13 and containerd 2, once: from then on new nodes whose image says so have them
     Debian,
     /// Serve a few of Debian's packages to the nodes, and print the line for their sources.list
-    Packages,
+    Packages {
+        /// dnf, firewalld and what builds rpm packages, instead
+        #[arg(long)]
+        rpm: bool,
+    },
     /// Make the image of virtual machines, once: from then on instances of acme/debian-13-vm boot in QEMU
     Vm,
     /// Whether the lab is up, and its nodes
@@ -202,7 +206,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,
         Command::Debian => debian::make(&lab, &servers)?,
-        Command::Packages => println!("{}", crate::packages::debian::provide(&lab)?),
+        Command::Packages { rpm } => println!("{}", crate::packages::debian::provide(&lab, rpm)?),
         Command::Vm => vm::make(&lab)?,
         Command::Status { output } => return status::run(&lab, output),
         Command::Reset => up::reset(&lab)?,

@@ -13,10 +13,13 @@ use crate::state::Lab;
 
 /// A proxy, a registry, what a virtual IP needs, and a small package that nothing else needs.
 const PACKAGES: &str = "tinyproxy,docker-registry,keepalived,tree";
+/// What lets a machine stand in for a distribution with dnf.
+const OF_RPM: &str = "dnf,rpm,createrepo-c,firewalld,dbus,gnupg,libpam-systemd,systemd-sysv";
 
 /// Downloads them once, with all that they depend on, and returns the line of `sources.list`. The repository is not signed.
-pub fn provide(lab: &Lab) -> Result<String> {
-    let cache = lab.cache().join(format!("debian-packages-{:.8}", crate::digest::of(PACKAGES.as_bytes())));
+pub fn provide(lab: &Lab, rpm: bool) -> Result<String> {
+    let (name, packages) = if rpm { ("debian-rpm", OF_RPM) } else { ("debian", PACKAGES) };
+    let cache = lab.cache().join(format!("debian-packages-{:.8}", crate::digest::of(packages.as_bytes())));
     if !cache.exists() {
         let part = cache.with_extension("part");
         let mut download = Command::new("unshare");
@@ -24,7 +27,7 @@ pub fn provide(lab: &Lab) -> Result<String> {
             "debootstrap",
             "--download-only",
             "--variant=minbase",
-            &format!("--include={PACKAGES}"),
+            &format!("--include={packages}"),
         ]);
         run::step(
             "debootstrap bookworm",
@@ -46,10 +49,10 @@ pub fn provide(lab: &Lab) -> Result<String> {
         fs::rename(archives, &cache)?;
         fs::remove_dir_all(part)?;
     }
-    let served = lab.packages().join("debian");
+    let served = lab.packages().join(name);
     if !served.exists() {
         fs::create_dir_all(lab.packages())?;
         std::os::unix::fs::symlink(&cache, served)?;
     }
-    Ok(format!("deb [trusted=yes] {}/debian ./", mirror()))
+    Ok(format!("deb [trusted=yes] {}/{name} ./", mirror()))
 }
