@@ -15,7 +15,7 @@ mod existing;
 mod features;
 pub mod hooks;
 mod hosts;
-mod image;
+pub mod image;
 mod login;
 mod marks;
 mod peers;

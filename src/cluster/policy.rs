@@ -124,6 +124,7 @@ pub fn containerd_of(image: ImageAlias) -> Option<(u32, u32, u32)> {
         ImageAlias::Debian12 => Some((1, 6, 20)),
         ImageAlias::Debian13 => Some((1, 7, 24)),
         ImageAlias::Ubuntu2204 | ImageAlias::Ubuntu2404 | ImageAlias::Ubuntu2604 => None,
+        ImageAlias::AmazonLinux2023 | ImageAlias::Rocky9 | ImageAlias::AlmaLinux9 => None,
     }
 }
 

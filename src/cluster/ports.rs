@@ -33,3 +33,17 @@ impl fmt::Display for Ports {
         }
     }
 }
+
+impl super::Cluster {
+    /// What the firewall of a machine has to let in from the others: ports, and `vrrp`.
+    pub fn ports_between_machines(&self) -> Vec<&'static str> {
+        let tunnel: &[&str] = match self.network.cni {
+            super::Cni::Calico => &["4789/udp"],
+            super::Cni::Flannel => &["8472/udp"],
+            super::Cni::Cilium => &["8472/udp", "4240/tcp"],
+            super::Cni::None => &[],
+        };
+        let vrrp = self.virtual_ip().map(|_| "vrrp");
+        ["6443/tcp", "2379-2380/tcp", "10250/tcp"].iter().chain(tunnel).copied().chain(vrrp).collect()
+    }
+}

@@ -19,7 +19,9 @@ pub fn image(name: &str) -> Option<(String, Option<&'static str>)> {
     }
     let is_meant = |alias: &ImageAlias| {
         let (family, release) = alias.as_str().split_once('-').unwrap_or_default();
-        name.contains(alias.as_str()) || family == "ubuntu" && name.contains(family) && name.contains(release)
+        let published = alias.name_pattern("amd64");
+        let is_published = alias.is_rpm() && published.split('*').next().is_some_and(|start| name.contains(start));
+        is_published || name.contains(alias.as_str()) || family == "ubuntu" && name.contains(family) && name.contains(release)
     };
     ImageAlias::ALL.into_iter().find(is_meant).map(|alias| (alias.as_str().to_owned(), None))
 }
@@ -68,7 +70,7 @@ fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option
                 Kind::Differs,
                 object,
                 "image",
-                "there is no alias for it, so the group has Debian 13; an AMI id of Debian or Ubuntu works too",
+                "there is no alias for it, so the group has Debian 13; an AMI id works too",
             );
             (ImageAlias::Debian13.as_str().into(), None)
         });
@@ -159,4 +161,17 @@ fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str) -
     let has_own =
         role != "bastion" && !is_elsewhere && !layout.shared.is_empty() && ids.iter().any(|id| !layout.shared.contains(id));
     (if zones.len() == layout.zones.len() { vec![] } else { zones.into_iter().collect() }, if has_own { ids } else { vec![] })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_published_name_of_every_alias_is_known() {
+        for alias in ImageAlias::ALL {
+            let name = format!("{}/{}", alias.owner(), alias.name_pattern("arm64").replace('*', "6.20261001"));
+            assert_eq!(image(&name), Some((alias.as_str().into(), None)), "{name}");
+        }
+    }
 }

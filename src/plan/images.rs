@@ -123,7 +123,12 @@ pub fn resolve(builder: &mut Builder<'_>) {
 
 /// Whether an image is one of those that an alias stands for.
 fn is_of(alias: ImageAlias, image: &observed::Image) -> bool {
-    let named = |arch: &&str| image.name.starts_with(alias.name_pattern(arch).trim_end_matches('*'));
+    let named = |arch: &&str| {
+        alias
+            .name_pattern(arch)
+            .split_once('*')
+            .is_some_and(|(start, end)| image.name.starts_with(start) && image.name.ends_with(end))
+    };
     image.owner == alias.owner() && ["amd64", "arm64"].iter().any(named)
 }
 

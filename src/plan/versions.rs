@@ -1,5 +1,6 @@
 //! Whether what new machines are made of suits the cluster's version of Kubernetes.
 
+use crate::cluster::image::UNTESTED;
 use crate::cluster::policy::names::unknown;
 use crate::cluster::policy::{CALICO_TESTED, containerd_of, containerd_recommended, has_old_signatures, newest};
 use crate::cluster::{Cni, ImageAlias, InstanceGroup};
@@ -45,6 +46,12 @@ pub fn check(builder: &mut Builder<'_>) {
             }
             _ => builder.plan.warnings.push(format!("{what}; write image = \"debian-12\" there")),
         }
+    }
+
+    for alias in ImageAlias::ALL.into_iter().filter(|alias| alias.is_rpm()) {
+        let of = names(&|group| group.image_alias() == Some(alias));
+        let selinux = if alias.enforces_selinux() { "; SELinux is set to permissive" } else { "" };
+        builder.plan.warnings.extend((!of.is_empty()).then(|| format!("{} (for {of}) {UNTESTED}{selinux}", alias.as_str())));
     }
 
     if let Some(wanted) = containerd_recommended(cluster.kubernetes.minor) {

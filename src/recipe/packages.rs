@@ -1,4 +1,4 @@
-//! Where kubeadm, kubelet, kubectl and the images come from: an apt repository, or a bundle.
+//! Where kubeadm, kubelet, kubectl and the images come from: a repository for apt or dnf, or a bundle.
 
 use serde_json::json;
 
@@ -10,17 +10,18 @@ use crate::cluster::{Cluster, KubernetesVersion, Packages, Role};
 
 /// Folder of the per-minor repository below a mirror, as the community lays it out.
 pub(crate) fn repository(cluster: &Cluster, mirror: Option<&str>) -> String {
-    folder(cluster.kubernetes.minor, mirror)
+    folder(cluster.kubernetes.minor, mirror, "deb")
 }
 
-fn folder(minor: u32, mirror: Option<&str>) -> String {
+fn folder(minor: u32, mirror: Option<&str>, family: &str) -> String {
     let root = mirror.unwrap_or("https://pkgs.k8s.io").trim_end_matches('/');
-    format!("{root}/core:/stable:/v1.{minor}/deb/")
+    format!("{root}/core:/stable:/v1.{minor}/{family}/")
 }
 
-/// Folders whose `Release.key` is asked for, one after the other: all of them are signed by the same key.
-fn key_folders(cluster: &Cluster, mirror: Option<&str>) -> Vec<String> {
-    let mut folders = vec![folder(*KubernetesVersion::SUPPORTED_MINORS.end(), mirror), repository(cluster, mirror)];
+/// Folders whose key is asked for, one after the other: all of them are signed by the same key.
+fn key_folders(cluster: &Cluster, mirror: Option<&str>, family: &str) -> Vec<String> {
+    let minors = [*KubernetesVersion::SUPPORTED_MINORS.end(), cluster.kubernetes.minor];
+    let mut folders = Vec::from(minors.map(|minor| folder(minor, mirror, family)));
     folders.dedup();
     folders
 }
@@ -50,13 +51,14 @@ pub(crate) fn apt_packages(cluster: &Cluster, programs: &[&str]) -> Result<Strin
         "conntrack": cluster.kubernetes.minor <= LAST_WITH_CONNTRACK,
         "programs": programs,
         "repository": repository(cluster, mirror),
-        "keys": key_folders(cluster, mirror),
+        "keys": key_folders(cluster, mirror, "deb"),
+        "rpm": {"repository": folder(cluster.kubernetes.minor, mirror, "rpm"), "folders": key_folders(cluster, mirror, "rpm")},
         "source": apt_source(cluster, mirror),
         "key_file": APT_KEY,
         "fingerprint": signing_key.as_deref().unwrap_or(pinned),
         "version": cluster.kubernetes.to_string(),
     });
-    body("apt", values)
+    body("repository", values)
 }
 
 /// What of a bundle a machine of this role lacks, and its images. Programs that are held are put in place by a later step.
@@ -87,7 +89,7 @@ mod tests {
         format!("pub:{validity}:2048:1:234654DA9A296436:1661429000:1798502400::-:::scSC:\nfpr:::::::::{fingerprint}:\n")
     }
 
-    /// The first lines of the apt step, up to where the key is installed; `published` by minor.
+    /// The step on Debian, up to where the key is installed; `published` by minor.
     fn key_step(version: &str, published: &[(u32, String)]) -> (bool, String, String) {
         let mut cluster = crate::desired::fixture::cluster();
         cluster.kubernetes = version.parse().unwrap();
@@ -96,16 +98,13 @@ mod tests {
             std::fs::write(place.path().join(format!("v1.{minor}")), text).unwrap();
         }
         let body = apt_packages(&cluster, &PROGRAMS).unwrap();
-        let (before, _) = body.split_once("  rm -rf \"$GNUPGHOME\"").unwrap();
         // The last word is the address, and the one before it the file.
         let tools = "fail() { echo \"$*\" >&2; exit 1; }\n\
                      curl() { for word; do file=${last:-} last=$word; done; last=${last#*stable:/}; cp \"$DIR/${last%%/*}\" \"$file\"; }\n\
                      gpg() { case \"$*\" in *show-keys*) for word; do :; done; cat \"$word\" ;; *) cat ;; esac; }\n\
-                     install() { for word; do file=${last:-} last=$word; done; cat \"$file\"; }\n";
-        let script = format!(
-            "set -eu\nFACTOR=1 DIR={}\noutside() {{ \"$@\"; }}\n{tools}{before}\n}}\ninstall_key\n",
-            place.path().display()
-        );
+                     install() { for word; do file=${last:-} last=$word; done; cat \"$file\"; exit; }\n\
+                     conntrack() { :; }\n";
+        let script = format!("set -eu\nFACTOR=1 DIR={}\noutside() {{ \"$@\"; }}\n{tools}{body}\nmain\n", place.path().display());
         let output = Command::new("sh").args(["-c", &script]).output().unwrap();
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
         (output.status.success(), text(output.stdout), text(output.stderr))

@@ -25,7 +25,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     super::customization::before_packages(list, place)?;
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
     // Before containerd restarts.
-    list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults()?));
+    list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults(place)?));
     list.0.extend(system(cluster, place.group)?);
     match (&cluster.packages, bundle) {
         (Packages::Apt { .. }, _) => list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(cluster, &PROGRAMS)?)),

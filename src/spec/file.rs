@@ -209,7 +209,7 @@ table! {
 table! {
     /// Where kubeadm, the kubelet and the other binaries come from.
     PackageKeys {
-        /// `apt`: the package repository of the Kubernetes minor. `bundle`: a directory that is uploaded to the machines, for
+        /// `apt`: the package repository of the Kubernetes minor, also for dnf. `bundle`: a directory that is uploaded to the machines, for
         /// air-gapped clusters.
         source: Source = default("apt");
         /// With `apt`: https address of a mirror of the repository.
@@ -220,7 +220,7 @@ table! {
         signing_key_file: PathText = optional;
         /// With `bundle`: the directory, relative to this file.
         bundle: PathText = optional;
-        /// Extra packages for every machine, from its own apt sources.
+        /// Extra packages for every machine, from its own repositories.
         extra: List<PackageName> = default([]);
     }
 }

@@ -1,5 +1,7 @@
 """The metadata service, and calls of AWS's query APIs with the instance's role."""
 
+from __future__ import annotations
+
 import hashlib
 import hmac
 import json

@@ -59,6 +59,7 @@ fn the_platform_is_taken_apart_by_exhaustive_matches() {
 fn only_their_own_directories_call_apt_and_containerd() {
     let owners = [
         ("templates/apt", &["apt-get ", "apt-cache ", "apt-config ", "apt-mark ", "dpkg ", "dpkg-query "][..]),
+        ("templates/dnf", &["dnf -", "rpm -"]),
         ("templates/containerd", &["ctr "]),
     ];
     let mut findings = Vec::new();

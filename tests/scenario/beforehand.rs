@@ -73,7 +73,7 @@ async fn an_image_of_another_system_is_refused_where_that_is_sure_and_warned_of_
     let _ = planned(&own(|_| {}), &text).await.silent_about("kubewright sets up");
     let world = own(|image| image.platform = "Windows".into());
     refused(&world, &text, &["is Windows", "image = \"debian-12\""]).await;
-    let amazon = |image: &mut Image| image.name = "al2023-ami-2023.9.20261201.0-kernel-6.1-x86_64".into();
+    let amazon = |image: &mut Image| image.name = "amzn2-ami-hvm-2.0.20261101.0-x86_64-gp2".into();
     let world = own(|image| {
         amazon(image);
         image.owner = "137112412989".into();
@@ -134,4 +134,17 @@ async fn why_aws_ended_a_machine_before_it_ran_is_said() {
     world.cloud.set_options(|options| options.never_runs = Some(reason));
     let _ =
         world.run(&["create", "-f", &world.spec(SMALL), "--yes"]).await.expect(1).says(&["was terminated before it ran", reason]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn images_with_dnf_are_said_to_be_untested_and_selinux_keeps_the_ssh_port() {
+    for alias in kubewright::cluster::ImageAlias::ALL {
+        let (world, text) = (World::new(), SMALL.replace("debian-12", alias.as_str()));
+        assert_eq!(flat(&planned(&world, &text).await.out).contains("with Debian's dnf"), alias.is_rpm(), "{alias:?}");
+        if alias.enforces_selinux() {
+            refused(&world, &edit(&text, "[ssh]\n", "[ssh]\nport = 2222\n"), &["SELinux", "remove ssh.port"]).await;
+        }
+        world.create(&text).await;
+        let _ = world.settled().await;
+    }
 }

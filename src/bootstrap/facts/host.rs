@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 
 use super::{Facts, judge, missing};
 use crate::clean;
+use crate::cluster::image::UNTESTED;
 use crate::cluster::{Cluster, Cni, Host, InstanceGroup, Packages};
 use crate::diagnostic::Diagnostic;
 use crate::recipe::Bundle;
@@ -188,21 +189,29 @@ impl HostFacts {
                  /etc/default/armbian-ramlog)"
             )
         });
-        [unresolved, self.firewall(cluster), proxy, logs].into_iter().flatten().collect()
+        let untested = self.facts.is_rpm().then(|| format!("{} {UNTESTED}", self.facts.os_name));
+        [
+            untested,
+            unresolved,
+            self.firewall(cluster).filter(|_| !self.opens_firewall() || cluster.network.cni == Cni::None),
+            proxy,
+            logs,
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
+    }
+
+    fn opens_firewall(&self) -> bool {
+        self.facts.is_rpm() && self.said("firewall").trim() == "firewalld"
     }
 
     /// The firewalls that are on, and what they have to let through.
     pub fn firewall(&self, cluster: &Cluster) -> Option<String> {
         let names = Some(self.said("firewall").replace(' ', " and ")).filter(|names| !names.is_empty())?;
-        let tunnel = match cluster.network.cni {
-            Cni::Calico => ", 4789/udp",
-            Cni::Flannel => ", 8472/udp",
-            Cni::Cilium => ", 8472/udp, 4240/tcp",
-            Cni::None => "",
-        };
-        let vrrp = if cluster.virtual_ip().is_some() { ", VRRP (IP protocol 112)" } else { "" };
+        let ports = cluster.ports_between_machines().join(", ").replace("vrrp", "VRRP (IP protocol 112)");
         Some(format!(
-            "the firewall {names} is on; it must allow 6443/tcp, 2379-2380/tcp, 10250/tcp{tunnel}{vrrp} from the other hosts, \
+            "the firewall {names} is on; it must allow {ports} from the other hosts, \
                 and accept and forward all traffic from {}",
             cluster.network.pods
         ))
@@ -216,7 +225,10 @@ impl HostFacts {
         let is_own = cluster.is_empty() && !containerd_config.is_empty() && self.said("containerd_packaged") != "yes";
         let runtime =
             is_own.then(|| "containerd's config.toml is replaced; settings that you want to keep belong in [containerd]".into());
-        [swap, runtime].into_iter().flatten().collect()
+        let selinux = (self.said("selinux") == "Enforcing").then(|| "SELinux is set to permissive".into());
+        let firewall =
+            self.opens_firewall().then(|| "firewalld lets in the API, pods, and Kubernetes' ports from the other hosts".into());
+        [swap, runtime, selinux, firewall].into_iter().flatten().collect()
     }
 
     /// Why a host that has joined needs a roll.

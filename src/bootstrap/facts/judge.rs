@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 
 use super::Facts;
+use crate::cluster::image::SYSTEMS;
 use crate::cluster::policy::has_old_signatures;
 use crate::cluster::ranges::{free_range, overlap};
 use crate::cluster::{Cluster, InstanceGroup, Network, Packages, Platform, policy};
@@ -16,6 +17,16 @@ pub(super) fn system_with(cluster: &Cluster, what: &str) -> String {
     match cluster.platform {
         Platform::Ec2(_) => format!("use an image with {what}"),
         Platform::Hosts => format!("give the host {what}"),
+    }
+}
+
+impl Facts {
+    /// Release 10 lacks the kernel modules of iptables, and Amazon Linux 2 has no dnf.
+    pub fn is_rpm(&self) -> bool {
+        matches!(
+            (self.os_id.as_str(), self.os_version.split('.').next()),
+            ("amzn", Some("2023")) | ("rocky" | "almalinux", Some("9"))
+        )
     }
 }
 
@@ -96,9 +107,9 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
         "allow the login user to use sudo without a password (NOPASSWD)",
     );
     add(
-        !["debian", "ubuntu"].contains(&facts.os_id.as_str()),
+        !["debian", "ubuntu"].contains(&facts.os_id.as_str()) && !facts.is_rpm(),
         format!("the operating system is {}", if facts.os_name.is_empty() { "unknown" } else { &facts.os_name }),
-        &system_with(cluster, "Debian or Ubuntu"),
+        &system_with(cluster, SYSTEMS),
     );
     add(!facts.systemd, "systemd is not running".into(), &system_with(cluster, "systemd"));
     add(
@@ -146,7 +157,11 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     };
     match &cluster.packages {
         Packages::Apt { .. } => {
-            add(!facts.apt, "apt-get is missing".into(), &system_with(cluster, "Debian or Ubuntu"));
+            add(
+                !facts.apt,
+                format!("{} is missing", if facts.is_rpm() { "dnf" } else { "apt-get" }),
+                &system_with(cluster, SYSTEMS),
+            );
             let fix = format!("allow outbound traffic ({way}), name a [proxy], or use a mirror or a bundle (packages)");
             match super::script::way_out(cluster) {
                 Some(proxy) => add(

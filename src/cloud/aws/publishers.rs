@@ -1,9 +1,14 @@
 //! Who publishes the official images in each partition of AWS: accounts of one partition are unknown in the others.
 
 /// The accounts of a publisher by partition. Canonical: "Ubuntu on AWS", how to find and verify images. Debian publishes in `aws` alone
-/// (wiki.debian.org/Cloud/AmazonEC2Image).
-const PUBLISHERS: &[&[(&str, &str)]] =
-    &[&[("aws", "099720109477"), ("aws-cn", "837727238323"), ("aws-us-gov", "513442679011")], &[("aws", "136693071363")]];
+/// (wiki.debian.org/Cloud/AmazonEC2Image). Of Amazon Linux, Rocky Linux and AlmaLinux only those of `aws` are known here.
+const PUBLISHERS: &[&[(&str, &str)]] = &[
+    &[("aws", "099720109477"), ("aws-cn", "837727238323"), ("aws-us-gov", "513442679011")],
+    &[("aws", "136693071363")],
+    &[("aws", "137112412989")],
+    &[("aws", "792107900819")],
+    &[("aws", "764336703387")],
+];
 
 /// The partition of a region, as ARNs begin with it.
 pub fn partition(region: &str) -> &'static str {

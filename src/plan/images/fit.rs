@@ -1,5 +1,6 @@
 //! Whether machines of a type and an image can become what their group is for: known before they cost anything.
 
+use crate::cluster::image::SYSTEMS;
 use crate::cluster::{InstanceGroup, Launch, Role};
 use crate::observed::{Catalogue, Image, MachineType};
 use crate::plan::builder::Builder;
@@ -7,9 +8,8 @@ use crate::plan::builder::Builder;
 /// What surely is another system, as AWS bills it (`PlatformDetails`).
 const BILLED: [&str; 3] = ["windows", "red hat", "suse"];
 /// How publishers name images of other systems: beginnings of words in the image's name.
-const NAMED: [(&str, &str); 14] = [
-    ("al2023", "Amazon Linux"),
-    ("amzn", "Amazon Linux"),
+const NAMED: [(&str, &str); 13] = [
+    ("amzn", "Amazon Linux 2"),
     ("almalinux", "AlmaLinux"),
     ("alpine", "Alpine"),
     ("arch", "Arch Linux"),
@@ -56,22 +56,27 @@ pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &L
                 are named by an alias"
         ));
     }
+    if let Some(alias) = group.image_alias().filter(|alias| port != 22 && alias.enforces_selinux()) {
+        let what =
+            format!("instance group {}: SELinux of {} keeps sshd from listening on port {port}", group.name, alias.as_str());
+        builder.error(what, "remove ssh.port, or use another image");
+    }
     // Nothing is installed on a bastion.
     if group.role == Role::Bastion {
         return;
     }
-    let next = "use an image of Debian or Ubuntu, for example image = \"debian-12\"";
+    let next = "use another image, for example image = \"debian-12\"";
     let platform = image.platform.to_lowercase();
     if BILLED.iter().any(|other| platform.starts_with(other)) {
-        return builder.error(format!("{of_group} is {}; kubewright sets up Debian and Ubuntu", image.platform), next);
+        return builder.error(format!("{of_group} is {}; kubewright sets up {SYSTEMS}", image.platform), next);
     }
     match named(&image.name) {
         Some(system) if image.owner == AMAZON => {
-            builder.error(format!("{of_group} is {system}; kubewright sets up Debian and Ubuntu"), next);
+            builder.error(format!("{of_group} is {system}; kubewright sets up {SYSTEMS}"), next);
         }
         // Whoever built the image may call it what he likes.
         Some(system) => builder.plan.warnings.push(format!(
-            "{of_group} seems to be {system}; kubewright sets up Debian and Ubuntu, and its machines may never become nodes"
+            "{of_group} seems to be {system}; kubewright sets up {SYSTEMS}, and its machines may never become nodes"
         )),
         None => {}
     }
@@ -82,6 +87,10 @@ fn named(name: &str) -> Option<&'static str> {
     let name = name.to_lowercase();
     let words: Vec<&str> = name.split(|c: char| !c.is_ascii_alphanumeric()).collect();
     if words.iter().any(|word| word.starts_with("debian") || word.starts_with("ubuntu")) {
+        return None;
+    }
+    let is_release_9 = |pair: &[&str]| matches!(pair, ["rocky" | "almalinux", "9", ..] | ["almalinux", "os", "9"]);
+    if words.windows(2).chain(words.windows(3)).any(is_release_9) {
         return None;
     }
     let begins = |start: &str| {
@@ -132,10 +141,12 @@ mod tests {
     #[test]
     fn images_of_other_systems_are_known_by_their_names() {
         for (name, system) in [
-            ("al2023-ami-2023.9.20261201.0-kernel-6.1-x86_64", Some("Amazon Linux")),
-            ("amzn2-ami-hvm-2.0.20261101.0-x86_64-gp2", Some("Amazon Linux")),
+            ("al2023-ami-2023.9.20261201.0-kernel-6.1-x86_64", None),
+            ("amzn2-ami-hvm-2.0.20261101.0-x86_64-gp2", Some("Amazon Linux 2")),
+            ("AlmaLinux OS 9.6.20261001 x86_64", None),
+            ("Rocky-10-EC2-Base-10.1-20261001.0.x86_64", Some("Rocky Linux")),
             ("RHEL-9.6.0_HVM-20261001-x86_64-0-Hourly2-GP3", Some("Red Hat Enterprise Linux")),
-            ("Rocky-9-EC2-Base-9.6-20261001.0.x86_64", Some("Rocky Linux")),
+            ("Rocky-9-EC2-Base-9.6-20261001.0.x86_64", None),
             ("suse-sles-15-sp7-v20261001-hvm-ssd-x86_64", Some("SUSE Linux")),
             ("Windows_Server-2025-English-Full-Base", Some("Windows")),
             ("debian-12-amd64-20261026-2284", None),

@@ -6,7 +6,7 @@ use super::body;
 use crate::cluster::components::lay_over;
 use crate::cluster::{Cluster, Fields, InstanceGroup, policy};
 use crate::digest::sha256;
-use crate::recipe::kubeadm::CRI_SOCKET;
+use crate::recipe::kubeadm::{CRI_SOCKET, Place};
 use crate::recipe::template::render;
 
 /// The limit of open files that pods inherit, as kops and Docker's packages set it.
@@ -58,6 +58,12 @@ pub(crate) fn containerd_limits() -> String {
 }
 
 /// The step that replaces harmful defaults of distributions.
-pub(crate) fn defaults() -> Result<String, String> {
-    body("defaults", json!({"limits": containerd_limits(), "open_files": OPEN_FILES}))
+pub(crate) fn defaults(place: Place<'_>) -> Result<String, String> {
+    let Place { cluster, group, machine } = place;
+    let hosts: Vec<_> = cluster.hosts().map(|(_, host)| host.private_address.as_ref().unwrap_or(&host.ssh.address)).collect();
+    let firewall = json!({
+        "ports": cluster.ports_between_machines(), "pods": cluster.network.pods, "serves_api": group.role.serves_api(),
+        "address": if hosts.is_empty() { "" } else { &machine.private_address }, "hosts": hosts,
+    });
+    body("defaults", json!({"limits": containerd_limits(), "open_files": OPEN_FILES, "firewall": firewall}))
 }

@@ -32,8 +32,8 @@ impl Text for Image {
     const WHAT: &'static str = "an image, such as \"debian-13\" or \"ami-0123456789abcdef0\"";
     const WORDS: &'static [&'static str] = {
         // The pattern keeps this list as long as that of the aliases.
-        let [a, b, c, d, e] = ImageAlias::ALL;
-        &[a.as_str(), b.as_str(), c.as_str(), d.as_str(), e.as_str()]
+        let [a, b, c, d, e, f, g, h] = ImageAlias::ALL;
+        &[a.as_str(), b.as_str(), c.as_str(), d.as_str(), e.as_str(), f.as_str(), g.as_str(), h.as_str()]
     };
     const WORDS_ONLY: bool = false;
 
