@@ -145,7 +145,7 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
 }
 
 /// The first API server that answers tells it. One may be away, as a killed run has left it.
-async fn followers(site: &LiveCluster, generation: u32) -> Result<OldCa, OperationError> {
+pub(super) async fn followers(site: &LiveCluster, generation: u32) -> Result<OldCa, OperationError> {
     let mut answer = Ok(String::new());
     for slot in site.planes() {
         answer = site.nodes.ask(Query::OldCa(generation), slot, Arc::clone(&site.fleet)).await;

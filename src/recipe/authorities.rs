@@ -66,14 +66,14 @@ pub(super) fn rotate(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(),
     Ok(())
 }
 
-/// Brings the copies of the CAs in the cluster up to date. Before the wait it also restarts the cluster's own pods.
+/// Brings the copies of the CAs in the cluster up to date. Once the new ones sign, it also restarts the cluster's own pods that are older.
 pub(super) fn publish(list: &mut List, cluster: &Cluster, pki: &Pki) -> Result<(), String> {
     let front_proxy: String = pki.trusted().map(|one| one.front_proxy_ca_cert.as_str()).collect();
     let patch = json!({"data": {"client-ca-file": pki.ca_bundle(), "requestheader-client-ca-file": front_proxy}});
     let patience = 5 * MINUTE + super::settings::rollout(cluster);
     let values = json!({
         "bundle": STANDARD.encode(pki.ca_bundle()), "patch": patch.to_string(), "generation": pki.generation(),
-        "restarts": matches!(pki.ca_phase(), Some(CaPhase::Promote | CaPhase::Wait)), "patience": patience.as_secs(),
+        "restarts": pki.ca_phase() != Some(CaPhase::Add), "patience": patience.as_secs(),
     });
     list.add("ca-publish", 10 * MINUTE + patience * 4, Work::Unit(restart(cluster)? + &body("ca-publish", values)?));
     Ok(())

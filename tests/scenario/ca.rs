@@ -56,7 +56,7 @@ async fn the_second_half_waits_for_pods_and_nothing_is_replaced() {
         assert!(!last.contains(&first[name].to_string()), "{name}");
     }
     let _ = world.settled().await;
-    let _ = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0);
+    let _ = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0).says(&["an old CA: deployment/web in shop"]);
     assert_eq!(world.nodes.inner.tasks().last().unwrap().0, NodeTask::PublishCa);
 }
 

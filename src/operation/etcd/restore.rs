@@ -211,11 +211,8 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     if let Some(slot) = servers.first() {
         site.run(&locked, NodeTask::Point, slot).await?;
     }
-    // The snapshot holds the CAs of its time, for joins and for extension API servers.
-    if let Some(slot) = site.planes().first().filter(|_| site.fleet.pki.rotated.is_some()) {
-        site.run(&locked, NodeTask::PublishCa, slot).await?;
-    }
     let (removed, registered) = run.nodes().await?;
+    run.authorities().await?;
     let unready = run.settled().await;
     run.settings().await;
     run.addons().await;

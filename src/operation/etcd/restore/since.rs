@@ -3,7 +3,9 @@
 use super::Restoring;
 use crate::bootstrap::NodeEvent;
 use crate::cluster::Marks;
+use crate::operation::rotate_ca::followers;
 use crate::recipe::Fleet;
+use crate::run::OperationError;
 use crate::task::NodeTask;
 
 impl Restoring<'_> {
@@ -22,6 +24,21 @@ impl Restoring<'_> {
                 format!("kube-proxy and new machines get the settings of the snapshot's time until a setting changes: {why}");
             self.listener(slot)(NodeEvent::Warning(text));
         }
+    }
+
+    /// The snapshot holds the CAs of its time. Its pods may have started with those, before the controller manager replaced them.
+    pub(super) async fn authorities(&self) -> Result<(), OperationError> {
+        let pki = &self.site.fleet.pki;
+        let Some(slot) = self.site.planes().first().filter(|_| pki.rotated.is_some()) else { return Ok(()) };
+        self.site.run(self.locked, NodeTask::PublishCa, slot).await?;
+        let listed = match followers(self.site, pki.generation()).await {
+            Ok(old) => Vec::from_iter(old.workloads.iter().map(|(namespace, name)| format!("{name} in {namespace}"))).join(", "),
+            Err(_) => "they could not be listed".into(),
+        };
+        if !listed.is_empty() {
+            self.listener(slot)(NodeEvent::Warning(format!("restart the pods that may have started with an old CA: {listed}")));
+        }
+        Ok(())
     }
 
     /// The machines, each with the labels and taints that its Node had been given when the snapshot was taken.
