@@ -134,17 +134,11 @@ pub const LIVES: [Life; 63] = [
     Life {
         name: "create-scaled",
         before: None,
-        after: || Some(with_pod_roles(&scaled(1, 3), &["a"])),
+        after: || Some(with_pod_roles(&scaled(1, 3), &["a"]) + "volume.kms_key = 'alias/aws/ebs'\n"),
         hand: Hand::Keeps,
         verb: "create",
     },
-    Life {
-        name: "to-scaled",
-        before: Some(|| SMALL.into()),
-        after: || Some(format!("{}volume.kms_key = 'alias/aws/ebs'\n", scaled(1, 3))),
-        hand: Hand::Keeps,
-        verb: "update",
-    },
+    Life { name: "to-scaled", before: Some(|| SMALL.into()), after: || Some(scaled(1, 3)), hand: Hand::Keeps, verb: "update" },
     Life { name: "to-counted", before: Some(|| scaled(1, 3)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },
     Life {
         name: "roll-scaled",

@@ -71,7 +71,7 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         ("fact containerd_drop_ins mine.toml\nfact containerd_lost SystemdCgroup", "because mine.toml replaces"),
         ("fact source no", "route, DNS, firewall"),
         ("fact source environment", "name that proxy in [proxy]"),
-        ("fact os_id alpine", "give the host Debian or Ubuntu"),
+        ("fact os_id alpine", "give the host Debian, Ubuntu"),
         ("fact systemd no", "systemd is not running"),
         ("fact arch riscv64", "amd64 or arm64"),
         ("fact cpus 1", "use a larger machine, or"),

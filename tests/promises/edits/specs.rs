@@ -127,6 +127,7 @@ pub const STRUCTURAL: &[&str] = &[
     "instance_group += { name = 'more', role = 'node', count = 2, machine_type = 't3.large' }",
     "@nodes.role = 'control-plane'",
     "@nodes.image = 'ubuntu-24.04'",
+    "@nodes.image = 'rocky-9'",
     "@control-plane.image = 'ubuntu-24.04'",
     "@bastion.image = 'ubuntu-24.04'",
     "@nodes.machine_type = 't3.xlarge'",
