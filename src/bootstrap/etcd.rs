@@ -61,11 +61,10 @@ pub struct Stage {
     pub size: u64,
     /// Instance and private address of every member.
     pub members: Vec<(String, String)>,
+    /// By how much etcd's revision is raised.
+    pub raise: u64,
 }
 
-/// By how much a restore raises etcd's revision: more than what was written since any snapshot, so that no watcher takes the old for the new. The number
-/// is that of etcd's manual: a week of 1,500 writes a second.
-const RAISE: u64 = 1_000_000_000;
 const MINUTE: Duration = Duration::from_secs(60);
 
 impl EtcdWork {
@@ -124,7 +123,7 @@ impl EtcdWork {
                     stage.members.iter().map(|(name, address)| format!("{name}={}", peer(address))).collect();
                 reading(script(json!({
                     "restore": stage.restore, "name": stage.name, "sha256": stage.sha256, "member": machine.node,
-                    "cluster": cluster.join(","), "peer": peer(&machine.private_address), "raise": RAISE,
+                    "cluster": cluster.join(","), "peer": peer(&machine.private_address), "raise": stage.raise,
                     // The joined snapshot and the data that is made of it.
                     "room": stage.size.saturating_mul(2).saturating_add(256 << 20),
                 }))?)

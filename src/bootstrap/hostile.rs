@@ -144,6 +144,7 @@ fn works(machine: &Machine) -> Vec<EtcdWork> {
         name: instance.clone(),
         sha256: instance.clone(),
         size: 1,
+        raise: 1,
         members: vec![(instance.clone(), private_address)],
     };
     vec![

@@ -273,7 +273,7 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
         ..machine(slot, "control-plane", slot, "127.0.0.1")
     });
     let all = fleet(&site.spec, &site.pki, &machines, &["cp-1"]);
-    let stage = Stage { restore: "r".into(), name: "s".into(), sha256: "0".repeat(64), size: 1, members: vec![] };
+    let stage = Stage { restore: "r".into(), name: "s".into(), sha256: "0".repeat(64), size: 1, raise: 1, members: vec![] };
     let works = [
         EtcdWork::Save { name: "s".into() },
         EtcdWork::Read { name: "s".into(), part: 1, size: 1 },

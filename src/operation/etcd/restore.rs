@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::{Event, Sink};
@@ -152,6 +153,16 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
     Ok((snapshot, status.revision))
 }
 
+/// By how much the snapshot's revision is raised. A watcher that has seen a higher one, as after an earlier restore, would wait for
+/// ever. etcd may not answer, so the clock gives a revision too, which grows faster than a cluster writes.
+fn raise(snapshot: u64, running: Option<u64>, now: Timestamp) -> u64 {
+    /// From etcd's manual: a week of 1,500 writes a second.
+    const LEAST: u64 = 1_000_000_000;
+    const PER_SECOND: u64 = 10_000;
+    let by_clock = u64::try_from(now.as_second()).unwrap_or_default().saturating_mul(PER_SECOND);
+    by_clock.max(running.unwrap_or_default()).saturating_sub(snapshot).saturating_add(LEAST)
+}
+
 /// Major and minor of `3.6.5-0`; what is no version is newer than all.
 fn minor(version: &str) -> (u32, u32) {
     let mut numbers = version.trim_start_matches('v').split('.').map(|part| part.parse().unwrap_or(u32::MAX));
@@ -170,7 +181,7 @@ fn damaged(snapshot: &Snapshot, trouble: Result<String, OperationError>) -> Oper
 }
 
 async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<RestoreReport, OperationError> {
-    let (snapshot, _) = chosen(site, id).await?;
+    let (snapshot, running) = chosen(site, id).await?;
     // Read whole before anything is recorded or sent.
     Reader::new(&site.store, &snapshot).check().await.map_err(|trouble| damaged(&snapshot, trouble))?;
     let earlier = site.store.restore().await?.filter(|begun| goes_on(begun, site, &snapshot));
@@ -187,7 +198,7 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     // API servers without a member stop before the members, and start after them.
     let servers = if site.fleet.cluster.has_etcd_apart() { site.planes() } else { &[] };
     if is_new {
-        run.stage(&record).await?;
+        run.stage(&record, raise(snapshot.revision, running, locked.begun)).await?;
     }
     if record.phase == RestorePhase::Swapping {
         run.reach(&record).await?;
@@ -280,7 +291,7 @@ impl Restoring<'_> {
     }
 
     /// One reading of the store feeds all control planes.
-    async fn stage(&self, record: &Restore) -> Result<(), OperationError> {
+    async fn stage(&self, record: &Restore, raise: u64) -> Result<(), OperationError> {
         let name = self.snapshot.id.clone();
         let mut reader = Reader::new(&self.site.store, self.snapshot);
         while let Some((part, bytes)) = reader.next().await.map_err(|trouble| damaged(self.snapshot, trouble))? {
@@ -295,6 +306,7 @@ impl Restoring<'_> {
             name: name.clone(),
             sha256: self.snapshot.sha256.clone(),
             size: self.snapshot.size,
+            raise,
             members: machines.map(|machine| (machine.node.clone(), machine.private_address.clone())).collect(),
         };
         self.note("restoring the data next to the old");
@@ -374,6 +386,20 @@ impl Restoring<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_restore_begins_above_every_revision_before_it() {
+        for is_known in [true, false] {
+            let (mut snapshots, mut now) = (vec![700], Timestamp::from_second(1_800_000_000).unwrap());
+            for place in [0, 0, 2, 0, 1, 5] {
+                let (running, snapshot) = (*snapshots.last().unwrap(), snapshots[place]);
+                now += Duration::from_secs(60);
+                let begins = snapshot + raise(snapshot, is_known.then_some(running), now);
+                assert!(begins > running, "{snapshots:?}");
+                snapshots.push(begins + 90_000);
+            }
+        }
+    }
 
     #[test]
     fn versions_are_compared_by_their_minors() {
