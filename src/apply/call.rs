@@ -55,7 +55,7 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
                     Change::ChangeRecords { .. }
                         | Change::DisassociateZone { .. }
                         | Change::Iam { edit: Iam::Detach(_), .. }
-                        | Change::Asg { edit: Asg::Detach { .. }, .. }
+                        | Change::Asg { edit: Asg::Detach { .. } | Asg::DeleteTemplate(_), .. }
                 ) =>
             {
                 match find(world, change, world.clock.now()).await? {
@@ -193,6 +193,10 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         }
         Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
         Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => carrying(&cloud.launch_templates(&scope).await?, tags),
+        // Nobody lists templates once the last one is forgotten.
+        Change::Asg { edit: Asg::DeleteTemplate(id), .. } => {
+            cloud.launch_templates(&scope).await?.iter().all(|one| id.known() != Some(&one.id)).then(Changed::default)
+        }
         Change::Asg { edit: Asg::Create { tags, .. }, .. } => carrying(&cloud.scaling_groups(&scope).await?, tags),
         // The group would replace a machine that is terminated in it.
         Change::Asg { edit: Asg::Detach { instance, .. }, .. } => {
