@@ -244,5 +244,10 @@ pub fn one_machine(lab: &Lab) {
     cluster.kubectl(&["taint", "node", "solo", "node-role.kubernetes.io/control-plane-"]);
     restores(&cluster, &[]);
     assert_eq!(taints(), "");
+    done(&cluster, &["certs", "rotate", "ca"], &[]);
+    done(&cluster, &["certs", "rotate", "ca", "--finish"], &[]);
+    done(&cluster, &["etcd", "restore", "latest"], &[]);
+    cluster.ok(&["validate", "--wait", "3m", "--network"]);
+    cluster.ok(&["update", "--detailed-exitcode"]);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["1 host released"]);
 }

@@ -8,6 +8,7 @@ mod admission;
 mod balancer;
 mod broken;
 mod bundle;
+mod ca;
 mod certificates;
 mod cilium;
 mod cluster;
@@ -35,6 +36,7 @@ mod probe;
 mod race;
 mod rack;
 mod rolling;
+mod rpm;
 mod rules;
 mod scaling;
 mod settings;
@@ -80,6 +82,7 @@ const TESTS: &[(&str, Test)] = &[
 const REAL: &[(&str, Test)] = &[
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
+    ("hosts_with_dnf_and_firewalld_join_keep_their_versions_and_are_reset", rpm::hosts),
     ("a_company_cluster_behind_a_proxy_is_created_changed_rolled_and_deleted", company::behind_a_proxy),
     ("a_virtual_ip_follows_a_roll_a_host_that_leaves_and_a_loss_of_power", virtual_ip::follows),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
@@ -96,6 +99,9 @@ const REAL: &[(&str, Test)] = &[
     ("settings_reach_a_live_cluster_and_wrong_ones_are_set_back", settings::follows),
     ("kubelets_that_sign_for_themselves_get_certificates_of_the_cluster", settings::signs),
     ("certificates_are_renewed_and_repaired_and_keys_are_rotated", certificates::last),
+    ("the_cas_are_brought_and_rotated_without_a_failed_request_also_when_killed_in_each_phase", ca::rotates),
+    ("machines_join_and_settings_change_while_two_cas_are_trusted", ca::joins_meanwhile),
+    ("auto_scaling_groups_and_pod_roles_follow_a_new_ca", scaling::follows_a_new_ca),
     ("a_cluster_is_restored_also_after_all_its_control_planes_were_lost", etcd::restores),
     ("a_roll_replaces_every_machine_while_api_and_workload_answer_also_when_killed_in_each_phase", rolling::rolls),
     ("machines_of_debian_13_and_with_containerd_2_become_a_cluster", debian::thirteen),

@@ -19,6 +19,7 @@ if url.scheme == "https":
     text = lambda part, key: base64.b64decode(part[key]).decode()
     cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
     context = ssl.create_default_context(cadata=text(cluster, "certificate-authority-data"))
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     pair = sys.argv[3] + ".pem"
     with open(os.open(pair, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "w") as file:
         file.write(text(user, "client-certificate-data") + text(user, "client-key-data"))

@@ -92,7 +92,11 @@ fn replaced(cluster: &Cluster<'_>) -> String {
     let new = || ready(cluster, "nodes").into_iter().find(|node| *node != old);
     cluster.lab.ask(&["kill", &old]);
     eventually("from a killed machine to a Ready one", || new().is_some());
-    new().expect("a Node")
+    let new = new().expect("a Node");
+    let times = of_node(cluster.lab, &new)
+        .sh("journalctl -b -o short-unix | awk '/^[0-9]/ && !first { first = $1 } /became ready|NodeReady/ { print $1 - first; exit }'");
+    println!("from its boot to Ready: {} s", times.trim());
+    new
 }
 
 fn heals(cluster: &Cluster<'_>) {
@@ -164,6 +168,25 @@ fn karpenter_launches(cluster: &Cluster<'_>) {
     cluster.kubectl(&["apply", "-f", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/karpenter.yaml")]);
     eventually("from a pending pod to a running one", || cluster.kubectl(&["get", "pod", "pending"]).contains("Running"));
     cluster.kubectl(&["logs", "pending"]);
+}
+
+/// The CAs are rotated to one of the user's own, an RSA key, in a cluster whose workers all join by themselves.
+pub fn follows_a_new_ca(lab: &Lab) {
+    let before = account(lab);
+    let (cluster, _) = create(lab);
+    let own = crate::ca::intermediates(&cluster, "own", "rsa:2048");
+    done(&cluster, &["certs", "rotate", "ca", "--ca-dir", &own], &[]).says(&["rolling-update"]);
+    let finish = ["certs", "rotate", "ca", "--finish"];
+    cluster.run(&finish).expect(5).says(&["do not launch machines with the new CA"]);
+    cluster.kubeconfig();
+    for command in [&["update"][..], &["rolling-update"], &finish, &["update"], &["rolling-update"]] {
+        done(&cluster, command, &[]);
+        cluster.ok(&["validate", "--wait", "3m"]);
+    }
+    crate::pod_roles::reads_its_bucket(&cluster);
+    let machine = of_node(lab, &replaced(&cluster));
+    assert_eq!(machine.sh("cat /etc/kubernetes/pki/ca.crt"), plane(lab).sh("cat /etc/kubernetes/pki/ca.crt"));
+    delete(&cluster, &before);
 }
 
 pub fn baked(lab: &Lab) {
