@@ -4,6 +4,7 @@
 //! which members, and what is being done; from the first swap on there is no way back but another restore; none is started before all are swapped, so
 //! that old and new data never serve beside each other.
 
+mod revision;
 mod since;
 
 use std::collections::BTreeSet;
@@ -11,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::{Event, Sink};
@@ -153,16 +153,6 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
     Ok((snapshot, status.revision))
 }
 
-/// By how much the snapshot's revision is raised. A watcher that has seen a higher one, as after an earlier restore, would wait for
-/// ever. etcd may not answer, so the clock gives a revision too, which grows faster than a cluster writes.
-fn raise(snapshot: u64, running: Option<u64>, now: Timestamp) -> u64 {
-    /// From etcd's manual: a week of 1,500 writes a second.
-    const LEAST: u64 = 1_000_000_000;
-    const PER_SECOND: u64 = 10_000;
-    let by_clock = u64::try_from(now.as_second()).unwrap_or_default().saturating_mul(PER_SECOND);
-    by_clock.max(running.unwrap_or_default()).saturating_sub(snapshot).saturating_add(LEAST)
-}
-
 /// Major and minor of `3.6.5-0`; what is no version is newer than all.
 fn minor(version: &str) -> (u32, u32) {
     let mut numbers = version.trim_start_matches('v').split('.').map(|part| part.parse().unwrap_or(u32::MAX));
@@ -198,7 +188,7 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     // API servers without a member stop before the members, and start after them.
     let servers = if site.fleet.cluster.has_etcd_apart() { site.planes() } else { &[] };
     if is_new {
-        run.stage(&record, raise(snapshot.revision, running, locked.begun)).await?;
+        run.stage(&record, revision::raise(snapshot.revision, running, locked.begun)).await?;
     }
     if record.phase == RestorePhase::Swapping {
         run.reach(&record).await?;
@@ -386,20 +376,6 @@ impl Restoring<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_restore_begins_above_every_revision_before_it() {
-        for is_known in [true, false] {
-            let (mut snapshots, mut now) = (vec![700], Timestamp::from_second(1_800_000_000).unwrap());
-            for place in [0, 0, 2, 0, 1, 5] {
-                let (running, snapshot) = (*snapshots.last().unwrap(), snapshots[place]);
-                now += Duration::from_secs(60);
-                let begins = snapshot + raise(snapshot, is_known.then_some(running), now);
-                assert!(begins > running, "{snapshots:?}");
-                snapshots.push(begins + 90_000);
-            }
-        }
-    }
 
     #[test]
     fn versions_are_compared_by_their_minors() {
