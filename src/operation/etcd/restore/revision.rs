@@ -5,11 +5,12 @@ use jiff::Timestamp;
 /// By how much the snapshot's revision is raised. A watcher that has seen a higher one, as after an earlier restore, would wait for
 /// ever. etcd may not answer, so the clock gives a revision too, which grows faster than a cluster writes.
 pub(super) fn raise(snapshot: u64, running: Option<u64>, now: Timestamp) -> u64 {
-    /// From etcd's manual: a week of 1,500 writes a second.
-    const LEAST: u64 = 1_000_000_000;
-    const PER_SECOND: u64 = 10_000;
+    /// More than is written until etcd is stopped.
+    const MARGIN: u64 = 10_000_000;
+    const PER_SECOND: u64 = 1_000_000;
     let by_clock = u64::try_from(now.as_second()).unwrap_or_default().saturating_mul(PER_SECOND);
-    by_clock.max(running.unwrap_or_default()).saturating_sub(snapshot).saturating_add(LEAST)
+    let known = running.unwrap_or_default().max(snapshot).saturating_add(MARGIN);
+    by_clock.max(known).saturating_sub(snapshot)
 }
 
 #[cfg(test)]
