@@ -89,6 +89,16 @@ fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scalin
     }
     let behind = have.map_or(0, |have| template::behind(builder, group, &template, have));
     let there = have.map_or(0, |have| have.members.iter().filter(|member| member.serves() || member.is_pending()).count());
+    let had_other_tags = builder.input.previous.is_some_and(|previous| {
+        let was = previous.group(&group.name).and_then(InstanceGroup::launch);
+        previous.tags != builder.input.cluster.tags || was.is_some_and(|was| was.tags != launch.tags)
+    });
+    if had_other_tags && there > 0 {
+        builder
+            .plan
+            .warnings
+            .push(format!("instance group {}: running machines keep their tags; new ones get the spec's", group.name));
+    }
     if let Some(summary) = builder.plan.groups.iter_mut().find(|summary| summary.name == group.name) {
         let [there, behind] = [there, behind].map(|number| u32::try_from(number).unwrap_or(u32::MAX));
         (summary.have, summary.want, summary.behind) = (summary.have.max(there), desired, behind);

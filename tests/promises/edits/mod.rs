@@ -222,6 +222,7 @@ fn locked_out(watched: &Watched) -> Result<(), String> {
 /// What a plan says where a cluster does not become what a fresh create makes.
 const ZONES_STAY: &str = "machines stay in their zones";
 const ROLE_STAYS: &str = "stays, without permissions, until the last machine";
+const TAGS_STAY: &str = "running machines keep their tags";
 const BASTION_STAYS: &str = "a rolling update does not replace a bastion";
 
 async fn ends_as_new(watched: &Watched, point: &Point, to: &Cluster, said: &str) -> Result<(), String> {
@@ -262,6 +263,7 @@ fn account(world: &World, said: &str) -> Vec<String> {
     };
     let lines = world.account().into_iter().filter(|line| {
         let named = [(BASTION_STAYS, "role=bastion"), (ROLE_STAYS, "iam-role "), (ROLE_STAYS, "instance-profile ")];
+        let named = [&named[..], &[(TAGS_STAY, "kubewright.io/scaled-in=")]].concat();
         !named.iter().any(|(words, kind)| said.contains(words) && line.contains(kind))
     });
     let mut lines = Vec::from_iter(lines.map(|line| line.split(' ').map(plain).collect::<Vec<_>>().join(" ")));

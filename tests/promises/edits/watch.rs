@@ -157,7 +157,7 @@ impl Machines {
         let launched = self.cloud.edit(|account| {
             let instance = account.instances.get(&machine.instance)?;
             let image = account.catalogue.images.iter().find(|image| image.id == instance.seen.image)?;
-            let user = if image.name.contains("ubuntu") { "ubuntu" } else { "admin" };
+            let user = ["ubuntu", "rocky"].into_iter().find(|user| image.name.to_lowercase().contains(user)).unwrap_or("admin");
             Some((user.to_owned(), BTreeSet::from([bare(&instance.public_key)])))
         });
         let mut truth = self.truth.lock().unwrap();
