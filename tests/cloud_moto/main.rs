@@ -109,7 +109,8 @@ async fn a_kms_key_is_read_with_its_policy_and_grants() {
     let grant = kms.create_grant().key_id(&id).grantee_principal(&role);
     grant.operations(CreateGrant).operations(GenerateDataKeyWithoutPlaintext).send().await.unwrap();
     assert_eq!(access().await, KeyAccess::Allowed);
-    kms.disable_key().key_id(&id).send().await.unwrap();
+    // moto disables it, and gives an answer that the SDK cannot read.
+    let _ = kms.disable_key().key_id(&id).send().await;
     assert!(matches!(access().await, KeyAccess::Disabled(_)));
     assert_eq!(aws.kms_key("alias/nobody").await, Ok(None));
 }
