@@ -54,7 +54,7 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
                     change,
                     Change::ChangeRecords { .. }
                         | Change::DisassociateZone { .. }
-                        | Change::Iam { edit: Iam::Detach(_), .. }
+                        | Change::Iam { edit: Iam::Detach(_) | Iam::DeleteRole | Iam::DeleteProfile | Iam::DeleteProvider, .. }
                         | Change::Asg { edit: Asg::Detach { .. } | Asg::DeleteTemplate(_), .. }
                 ) =>
             {
@@ -193,7 +193,10 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         }
         Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
         Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => carrying(&cloud.launch_templates(&scope).await?, tags),
-        // Nobody lists templates once the last one is forgotten.
+        // Nobody looks for these once they are forgotten.
+        Change::Iam { name, edit: Iam::DeleteRole } => cloud.role(name).await?.is_none().then(Changed::default),
+        Change::Iam { name, edit: Iam::DeleteProfile } => cloud.profile(name).await?.is_none().then(Changed::default),
+        Change::Iam { name, edit: Iam::DeleteProvider } => cloud.provider(name).await?.is_none().then(Changed::default),
         Change::Asg { edit: Asg::DeleteTemplate(id), .. } => {
             cloud.launch_templates(&scope).await?.iter().all(|one| id.known() != Some(&one.id)).then(Changed::default)
         }
