@@ -189,7 +189,7 @@ async fn edit(watched: &Watched, point: &Point, failing: Option<Failing>) -> Res
         }
         let next = next(&ran).ok_or_else(|| format!("no next command\n{ran}"))?;
         if next[0] == "validate" {
-            return ends_as_new(watched, point, &to, &said).await;
+            return ends_as_new(watched, point, (&from, &to), &said).await;
         }
         truth.lock().unwrap().floors = promised(next[0] == "rolling-update");
         ran = run(watched, &Vec::from_iter(next.iter().map(String::as_str))).await;
@@ -225,7 +225,7 @@ const ROLE_STAYS: &str = "stays, without permissions, until the last machine";
 const TAGS_STAY: &str = "running machines keep their tags";
 const BASTION_STAYS: &str = "a rolling update does not replace a bastion";
 
-async fn ends_as_new(watched: &Watched, point: &Point, to: &Cluster, said: &str) -> Result<(), String> {
+async fn ends_as_new(watched: &Watched, point: &Point, (from, to): (&Cluster, &Cluster), said: &str) -> Result<(), String> {
     let again = run(watched, &["update", "--detailed-exitcode"]).await;
     if again.code != 0 {
         return Err(format!("there is more to do\n{again}"));
@@ -235,6 +235,13 @@ async fn ends_as_new(watched: &Watched, point: &Point, to: &Cluster, said: &str)
         let needs_bundle = to.hosts().next().is_some() && matches!(to.packages, kubewright::cluster::Packages::Bundle(_));
         return if needs_bundle { Ok(()) } else { Err("no cluster can be created of this spec".into()) };
     };
+    // A lower `min` leaves the desired capacity as it is.
+    for (group, _, scaling) in to.scaled() {
+        let had = from.group(&group.name).and_then(|group| group.scaling()).map_or(0, |before| before.min);
+        if had > scaling.min {
+            let _ = run(&fresh, &["scale", &group.name, "--count", &had.min(scaling.max).to_string(), "--yes"]).await.expect(0);
+        }
+    }
     let [is, wanted] = [&watched.world, &fresh.world].map(|world| account(world, said));
     if is != wanted {
         let times = |all: &[String], one: &String| all.iter().filter(|other| *other == one).count();
