@@ -268,12 +268,19 @@ fn account(world: &World, said: &str) -> Vec<String> {
         None if word.starts_with("key=") || word.starts_with("settings=") => String::new(),
         None => word.replace(&uid, "").replace(&uid[..8], ""),
     };
+    let is_users_tag = |word: &str| {
+        let others = ["kubewright.io/", "kubernetes.io/", "Name=", "source-dest-check="];
+        word.contains('=') && !others.iter().any(|other| word.starts_with(other))
+    };
+    let shown = |line: String| {
+        let keeps_tags = said.contains(TAGS_STAY) && line.contains("kubewright.io/scaled-in=");
+        line.split(' ').filter(|word| !(keeps_tags && is_users_tag(word))).map(plain).collect::<Vec<_>>().join(" ")
+    };
     let lines = world.account().into_iter().filter(|line| {
         let named = [(BASTION_STAYS, "role=bastion"), (ROLE_STAYS, "iam-role "), (ROLE_STAYS, "instance-profile ")];
-        let named = [&named[..], &[(TAGS_STAY, "kubewright.io/scaled-in=")]].concat();
         !named.iter().any(|(words, kind)| said.contains(words) && line.contains(kind))
     });
-    let mut lines = Vec::from_iter(lines.map(|line| line.split(' ').map(plain).collect::<Vec<_>>().join(" ")));
+    let mut lines = Vec::from_iter(lines.map(shown));
     lines.sort();
     lines
 }
