@@ -64,7 +64,7 @@ async fn the_second_half_waits_for_pods_and_nothing_is_replaced() {
 async fn auto_scaling_groups_are_rolled_before_the_servers_change_and_the_issuer_has_both_keys() {
     let world = World::of(&with_pod_roles(&scaled(1, 3), &["a"])).await;
     let published =
-        || world.cloud.edit(|account| account.public_objects.values().map(|text| text.matches("kid").count()).sum::<usize>());
+        || world.cloud.edit(|account| account.public_objects.values().map(|text| text.matches("\"kid\"").count()).sum::<usize>());
     let forced = [&FINISH[..], &["--force"]].concat();
     let _ = world.run(&BEGIN).await.expect(0).says(&["rolling-update"]);
     assert_eq!(published(), 2);
@@ -86,6 +86,14 @@ async fn hosts_stay_the_clusters_own_through_two_rotations() {
         let _ = world.run(command).await.expect(0);
         let _ = world.settled().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spec_cannot_hold_an_own_ca_so_the_command_after_a_dry_run_names_it() {
+    let desk = crate::desk::Desk::new();
+    let flag = format!("--ca-dir {}", own(&desk.world, "own", 900));
+    let ran = desk.run(&format!("create cluster dev --zones us-east-1a {flag} --dry-run")).await;
+    let _ = ran.expect(0).says(&[&format!("create cluster -f FILE {flag}")]);
 }
 
 #[tokio::test(start_paused = true)]

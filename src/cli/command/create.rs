@@ -42,7 +42,8 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
             Output::Json => session.show(&serde_json::json!({ "cluster": name, "spec": text }), || session.ui.page())?,
             _ => session.ui.data(&text),
         }
-        session.next("Save this TOML to a file. Then:", "kubewright create cluster -f FILE", None);
+        let command = format!("kubewright create cluster -f FILE{}", super::rotate_ca::ca_dir_flag(args.ca_dir.as_deref()));
+        session.next("Save this TOML to a file. Then:", &command, None);
         return Ok(exit::DONE);
     }
     let request =
