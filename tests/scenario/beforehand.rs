@@ -83,6 +83,15 @@ async fn an_image_of_another_system_is_refused_where_that_is_sure_and_warned_of_
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_untested_distribution_is_warned_of_also_where_its_image_is_named_by_id() {
+    let (text, untested) = (with_own_image(), "its steps have, with Debian's dnf");
+    let _ = planned(&own(|_| {}), &text).await.silent_about("dnf");
+    for name in ["al2023-ami-2023.9.20261201.0-kernel-6.1-x86_64", "Rocky-9-EC2-Base-9.6", "AlmaLinux OS 9.6.20261001 x86_64"] {
+        let _ = planned(&own(|image| image.name = name.into()), &text).await.says(&[untested]).silent_about("seems to be");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_volume_that_is_smaller_than_the_image_is_refused_until_it_is_as_large() {
     let (world, text) = (own(|image| image.volume_gib = 100), with_own_image());
     refused(&world, &text, &["does not fit on a volume of 60 GiB", "set volume.size_gib of the instance group to 100"]).await;

@@ -1,6 +1,6 @@
 //! Whether machines of a type and an image can become what their group is for: known before they cost anything.
 
-use crate::cluster::image::SYSTEMS;
+use crate::cluster::image::{SYSTEMS, UNTESTED};
 use crate::cluster::{InstanceGroup, Launch, Role};
 use crate::observed::{Catalogue, Image, MachineType};
 use crate::plan::builder::Builder;
@@ -78,21 +78,32 @@ pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &L
         Some(system) => builder.plan.warnings.push(format!(
             "{of_group} seems to be {system}; kubewright sets up {SYSTEMS}, and its machines may never become nodes"
         )),
+        // An alias has this warning from `versions`.
+        None if group.image_alias().is_none() && is_rpm(&image.name) => {
+            builder.plan.warnings.push(format!("{of_group} {UNTESTED}"));
+        }
         None => {}
     }
 }
 
+/// The words of an image's name, in lower case. None of a name that speaks of Debian or Ubuntu tells of another system.
+fn telling_words(name: &str) -> Vec<String> {
+    let words: Vec<String> = name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_lowercase).collect();
+    if words.iter().any(|word| word.starts_with("debian") || word.starts_with("ubuntu")) { vec![] } else { words }
+}
+
+/// Whether an image's name speaks of a supported distribution with dnf.
+fn is_rpm(name: &str) -> bool {
+    let text = format!(" {} ", telling_words(name).join(" "));
+    [" al2023 ", " rocky 9 ", " almalinux 9 ", " almalinux os 9 "].iter().any(|release| text.contains(release))
+}
+
 /// The other system that an image's name speaks of.
 fn named(name: &str) -> Option<&'static str> {
-    let name = name.to_lowercase();
-    let words: Vec<&str> = name.split(|c: char| !c.is_ascii_alphanumeric()).collect();
-    if words.iter().any(|word| word.starts_with("debian") || word.starts_with("ubuntu")) {
+    if is_rpm(name) {
         return None;
     }
-    let is_release_9 = |pair: &[&str]| matches!(pair, ["rocky" | "almalinux", "9", ..] | ["almalinux", "os", "9"]);
-    if words.windows(2).chain(words.windows(3)).any(is_release_9) {
-        return None;
-    }
+    let words = telling_words(name);
     let begins = |start: &str| {
         words.iter().any(|word| word.strip_prefix(start).is_some_and(|rest| !rest.starts_with(char::is_alphabetic)))
     };
