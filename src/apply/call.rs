@@ -13,7 +13,7 @@ use crate::change::{Asg, Change, Changed, Elb, Iam, RecordVerb, Ref, Tags};
 use crate::cloud::calls::{self, Grant, Part};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{CloudError, ErrorClass, NetworkInterface, SETTLE, Scope, around};
-use crate::desired::{Leftover, tags};
+use crate::desired::{Leftover, balancer, tags};
 use crate::plan::found::Tagged;
 use crate::plan::{Blocker, blockers};
 
@@ -56,6 +56,7 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
                         | Change::DisassociateZone { .. }
                         | Change::Iam { edit: Iam::Detach(_) | Iam::DeleteRole | Iam::DeleteProfile | Iam::DeleteProvider, .. }
                         | Change::Asg { edit: Asg::Detach { .. } | Asg::DeleteTemplate(_), .. }
+                        | Change::Elb { edit: Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) }
                 ) =>
             {
                 match find(world, change, world.clock.now()).await? {
@@ -178,6 +179,7 @@ where
 async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, CloudError> {
     let cloud = world.cloud.as_ref();
     let scope = Scope::Uid(world.uid.clone());
+    let balancer_name = || balancer::name(&world.record.state().cluster);
     Ok(match change {
         Change::CreateVpc { tags, .. } => carrying(&cloud.vpcs(&scope).await?, tags),
         Change::CreateSubnet { tags, .. } => carrying(&cloud.subnets(&scope).await?, tags),
@@ -199,6 +201,12 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         Change::Iam { name, edit: Iam::DeleteProvider } => cloud.provider(name).await?.is_none().then(Changed::default),
         Change::Asg { edit: Asg::DeleteTemplate(id), .. } => {
             cloud.launch_templates(&scope).await?.iter().all(|one| id.known() != Some(&one.id)).then(Changed::default)
+        }
+        Change::Elb { edit: Elb::DeleteBalancer(id) } => {
+            cloud.load_balancer(&balancer_name()).await?.is_none_or(|one| id.known() != Some(&one.id)).then(Changed::default)
+        }
+        Change::Elb { edit: Elb::DeleteGroup(id) } => {
+            cloud.target_group(&balancer_name()).await?.is_none_or(|one| id.known() != Some(&one.id)).then(Changed::default)
         }
         Change::Asg { edit: Asg::Create { tags, .. }, .. } => carrying(&cloud.scaling_groups(&scope).await?, tags),
         // The group would replace a machine that is terminated in it.

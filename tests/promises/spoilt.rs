@@ -26,7 +26,7 @@ pub fn lives() -> impl Iterator<Item = Life> {
         .chain(["create-3+3", "create-private", "takeover", "roll", "settings", "renew", "rotate", "network", "ssh-key"])
         .chain(["add-ca", "retire-ca"])
         .chain(["create-tenant", "add-features", "change-roles", "all-addons", "delete-features", "delete-tenant"])
-        .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced"])
+        .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced", "drop-balancer"])
         .chain(["create-hosts", "swap-hosts", "customize-hosts", "roll-hosts", "delete-hosts"])
         .chain(["stop", "start"])
         .chain([

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use kubewright::change::{Change, Elb, RecordChange, Ref};
-use kubewright::cloud::fake::{REGISTERING, World as Account};
+use kubewright::cloud::fake::{Fault, REGISTERING, When, World as Account};
 use kubewright::cloud::permissions::{balancer_policy, iam_policy};
 use kubewright::desired::balancer::{HealthCheck, attributes};
 use kubewright::observed::{LoadBalancer, RecordSet, TargetGroup};
@@ -238,4 +238,16 @@ async fn an_alias_and_a_balancer_of_others_are_left_alone() {
         .edit(|account| account.load_balancers.insert(theirs.id.clone(), LoadBalancer { tags: BTreeMap::new(), ..theirs }));
     let _ =
         world.run(&["create", "-f", &world.spec(&balanced(SMALL))]).await.expect(5).says(&["exists and is not this cluster's"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delete_that_wrongly_answers_not_found_is_sent_again() {
+    for (action, code) in [("DeleteLoadBalancer", "LoadBalancerNotFound"), ("DeleteTargetGroup", "TargetGroupNotFound")] {
+        let world = World::of(&balanced(SMALL)).await;
+        world.cloud.fail(When::Action(action.into(), 1), Fault::refused(code, "not found"));
+        let _ = update(&world, SMALL).await.expect(0);
+        let left = world.cloud.edit(|account| (account.load_balancers.len(), account.target_groups.len()));
+        assert_eq!(left, (0, 0), "{action}");
+        assert_eq!(world.cloud.log().iter().filter(|call| call.action.ends_with(action)).count(), 2, "{action}");
+    }
 }
