@@ -11,8 +11,8 @@ use url::Url;
 
 use crate::state::Lab;
 use crate::{
-    account, bundle, calls, components, conformance, debian, down, exec, fault, iam, karpenter, kubernetes, limits, requirements,
-    serve, status, tables, up, vm,
+    account, bundle, calls, components, conformance, debian, down, exec, fault, iam, karpenter, kubernetes, limits, packages,
+    requirements, serve, status, tables, up, vm,
 };
 
 /// An emulated AWS region on one Linux machine, with real Linux nodes
@@ -62,6 +62,12 @@ enum Command {
         /// dnf, firewalld and what builds rpm packages, instead
         #[arg(long)]
         rpm: bool,
+    },
+    /// Serve CRI-O, cri-dockerd and Docker Engine to the nodes of Debian 13, and print their sources as JSON
+    Runtimes {
+        /// A directory with the release archives, instead of downloading them
+        #[arg(long, env = "KUBEWRIGHT_LAB_RUNTIMES", value_name = "DIRECTORY")]
+        from: Option<PathBuf>,
     },
     /// Make the image of virtual machines, once: from then on instances of acme/debian-13-vm boot in QEMU
     Vm,
@@ -206,7 +212,11 @@ pub fn run() -> Result<ExitCode> {
         Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,
         Command::Debian => debian::make(&lab, &servers)?,
-        Command::Packages { rpm } => println!("{}", crate::packages::debian::provide(&lab, rpm)?),
+        Command::Packages { rpm } => {
+            let selection = if rpm { packages::debian::OF_RPM } else { packages::debian::GENERAL };
+            println!("{}", packages::debian::provide(&lab, &selection)?);
+        }
+        Command::Runtimes { from } => println!("{}", packages::runtimes::provide(&lab, from.as_deref())?),
         Command::Vm => vm::make(&lab)?,
         Command::Status { output } => return status::run(&lab, output),
         Command::Reset => up::reset(&lab)?,

@@ -14,9 +14,7 @@ use crate::{cache, requirements};
 
 /// `lab debian`: minutes the first time, and nothing later.
 pub fn make(lab: &Lab, servers: &Servers) -> Result<()> {
-    requirements::check()?;
-    fs::create_dir_all(lab.cache())?;
-    cache::base_image(lab, "Debian 13", "trixie", &["sudo-rs", "rust-coreutils"], &lab.debian_13())?;
+    thirteen(lab)?;
     link_rust_programs(lab)?;
     let programs = components::shared(lab, servers, &CONTAINERD)?;
     let bin = lab.containerd_2().join("usr/bin");
@@ -33,6 +31,13 @@ pub fn make(lab: &Lab, servers: &Servers) -> Result<()> {
         CONTAINERD.version
     );
     Ok(())
+}
+
+/// Debian 13 alone.
+pub fn thirteen(lab: &Lab) -> Result<()> {
+    requirements::check()?;
+    fs::create_dir_all(lab.cache())?;
+    cache::base_image(lab, "Debian 13", "trixie", &["sudo-rs", "rust-coreutils"], &lab.debian_13())
 }
 
 /// A layer in which sudo and the coreutils are Debian's packages of the Rust ones.

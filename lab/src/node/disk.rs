@@ -35,6 +35,11 @@ impl Disk {
         self.dir.join("containerd")
     }
 
+    /// The same for CRI-O and Docker Engine: each directory, and where the node has it.
+    pub fn other_runtimes(&self) -> [(PathBuf, String); 2] {
+        ["containers", "docker"].map(|name| (self.dir.join(name), format!("/var/lib/{name}")))
+    }
+
     pub fn namespace(&self) -> PathBuf {
         self.dir.join("net")
     }
@@ -46,7 +51,8 @@ impl Disk {
     /// Writes the first boot's files once; a stopped instance keeps its disk. `captured` is the disk of its image, if that was made
     /// from an instance.
     pub fn prepare(&self, instance: &Instance, captured: Option<&Disk>, images: Option<&Path>) -> Result<()> {
-        for dir in [self.root(), self.upper(), self.dir.join("work"), self.containerd()] {
+        let others = self.other_runtimes().map(|(dir, _)| dir);
+        for dir in [self.root(), self.upper(), self.dir.join("work"), self.containerd()].into_iter().chain(others) {
             fs::create_dir_all(dir)?;
         }
         let marker = self.dir.join("prepared");

@@ -53,6 +53,7 @@ pub fn start(id: &str, disk: &Disk, groups: &[PathBuf]) -> Result<Child> {
         }
     }
     command.arg(format!("--bind={}:/var/lib/containerd", disk.containerd().display()));
+    command.args(disk.other_runtimes().map(|(dir, inside)| format!("--bind={}:{inside}", dir.display())));
     command.arg(format!("--bind={}:/lab-console", disk.console().display()));
     command.arg("/lab-init");
     command

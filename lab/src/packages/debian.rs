@@ -11,14 +11,32 @@ use crate::cache::PRIVATE_MOUNTS;
 use crate::run;
 use crate::state::Lab;
 
+pub struct Selection {
+    /// Its directory on the server.
+    name: &'static str,
+    suite: &'static str,
+    packages: &'static str,
+}
+
 /// A proxy, a registry, what a virtual IP needs, and a small package that nothing else needs.
-const PACKAGES: &str = "tinyproxy,docker-registry,keepalived,tree";
+pub const GENERAL: Selection =
+    Selection { name: "debian", suite: "bookworm", packages: "tinyproxy,docker-registry,keepalived,tree" };
 /// What lets a machine stand in for a distribution with dnf.
-const OF_RPM: &str = "dnf,rpm,createrepo-c,firewalld,dbus,gnupg,libpam-systemd,systemd-sysv";
+pub const OF_RPM: Selection = Selection {
+    name: "debian-rpm",
+    suite: "bookworm",
+    packages: "dnf,rpm,createrepo-c,firewalld,dbus,gnupg,libpam-systemd,systemd-sysv",
+};
+/// Docker Engine, what CRI-O needs, and a proxy and a registry to pull through.
+pub const OF_RUNTIMES: Selection = Selection {
+    name: "debian-runtimes",
+    suite: "trixie",
+    packages: "docker.io,docker-cli,skopeo,conmon,tinyproxy,docker-registry",
+};
 
 /// Downloads them once, with all that they depend on, and returns the line of `sources.list`. The repository is not signed.
-pub fn provide(lab: &Lab, rpm: bool) -> Result<String> {
-    let (name, packages) = if rpm { ("debian-rpm", OF_RPM) } else { ("debian", PACKAGES) };
+pub fn provide(lab: &Lab, selection: &Selection) -> Result<String> {
+    let Selection { name, suite, packages } = selection;
     let cache = lab.cache().join(format!("debian-packages-{:.8}", crate::digest::of(packages.as_bytes())));
     if !cache.exists() {
         let part = cache.with_extension("part");
@@ -30,8 +48,8 @@ pub fn provide(lab: &Lab, rpm: bool) -> Result<String> {
             &format!("--include={packages}"),
         ]);
         run::step(
-            "debootstrap bookworm",
-            download.arg("bookworm").arg(&part),
+            &format!("debootstrap {suite}"),
+            download.arg(suite).arg(&part),
             &cache.with_extension("log"),
             Duration::from_secs(900),
         )?;

@@ -3,6 +3,7 @@
 
 mod deb;
 pub mod debian;
+pub mod runtimes;
 mod server;
 mod sign;
 
@@ -38,14 +39,21 @@ const DROP_IN: &str = include_str!("../../base/10-kubeadm.conf");
 /// Puts this version's packages into the repository of its minor and signs it.
 pub fn provide(lab: &Lab, release: &Release) -> Result<()> {
     let start = Instant::now();
-    let debs = assemble(lab, release)?;
-    let folder = lab.packages().join(format!("core:/stable:/v1.{}/deb", minor(release)?));
+    let fingerprint = publish(lab, &format!("core:/stable:/v1.{}/deb", minor(release)?), &assemble(lab, release)?)?;
+    fs::write(lab.packages_key(), format!("{fingerprint}\n"))?;
+    eprintln!("apt repository of Kubernetes {} at {} ({:.1} s)", release.version, mirror(), start.elapsed().as_secs_f64());
+    Ok(())
+}
+
+/// Makes a signed repository of these packages at this path of the server; gives the key's fingerprint.
+fn publish(lab: &Lab, path: &str, debs: &[PathBuf]) -> Result<String> {
+    let folder = lab.packages().join(path);
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
     }
     fs::create_dir_all(folder.join(deb::ARCHITECTURE))?;
     let mut packages = String::new();
-    for deb in &debs {
+    for deb in debs {
         let name = deb.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let path = format!("{}/{name}", deb::ARCHITECTURE);
         fs::hard_link(deb, folder.join(&path)).with_context(|| format!("linking {}", deb.display()))?;
@@ -54,10 +62,7 @@ pub fn provide(lab: &Lab, release: &Release) -> Result<()> {
     fs::write(folder.join("Packages"), packages)?;
     run::output("gzip", &["--keep", "--best", "--no-name", &folder.join("Packages").to_string_lossy()])?;
     fs::write(folder.join("Release"), described(&folder)?)?;
-    let fingerprint = sign::repository(lab, &folder)?;
-    fs::write(lab.packages_key(), format!("{fingerprint}\n"))?;
-    eprintln!("apt repository of Kubernetes {} at {} ({:.1} s)", release.version, mirror(), start.elapsed().as_secs_f64());
-    Ok(())
+    sign::repository(lab, &folder)
 }
 
 fn minor(release: &Release) -> Result<u32> {
