@@ -88,6 +88,8 @@ pub enum NodeTask {
     AllAddons,
     /// Stores in the cluster what the machines of Auto Scaling groups run to join it.
     BootstrapData,
+    /// Moves a drained host to the container runtime of its group. A refresh follows.
+    ChangeRuntime,
     /// Gives a drained host the steps and settings that it lacks, and reboots it where it wants that.
     Refresh,
     /// Makes a host what it was before it was prepared.
@@ -122,7 +124,7 @@ pub enum Needs {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 43] = [
+    pub const ALL: [Self; 44] = [
         Self::RotateCa,
         Self::PublishCa,
         Self::AcceptIssuer,
@@ -164,6 +166,7 @@ impl NodeTask {
         Self::JoinEtcd,
         Self::Point,
         Self::Divert,
+        Self::ChangeRuntime,
         Self::Refresh,
         Self::Reset,
     ];
@@ -211,6 +214,7 @@ impl NodeTask {
             Self::JoinEtcd => "join-etcd",
             Self::Point => "point",
             Self::Divert => "divert",
+            Self::ChangeRuntime => "change-runtime",
             Self::Refresh => "refresh",
             Self::Reset => "reset",
         }
@@ -221,7 +225,7 @@ impl NodeTask {
         matches!(
             self,
             Self::Prepare | Self::Init | Self::Network | Self::Fetch | Self::PatchEtcd | Self::Upgrade | Self::UpgradeFirst
-        )
+        ) || self == Self::ChangeRuntime
     }
 
     /// Whether its steps find out by themselves what is left to do, whatever the journal says.
@@ -231,6 +235,7 @@ impl NodeTask {
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
             || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer | Self::RotateCa | Self::PublishCa)
+            || self == Self::ChangeRuntime
             || self.applies_addons()
     }
 
@@ -238,7 +243,7 @@ impl NodeTask {
     pub fn needs(self, secrets: Needs) -> bool {
         match secrets {
             Needs::Registries | Needs::Customization | Needs::Leaving if self == Self::BootstrapData => true,
-            Needs::Registries => matches!(self, Self::Prepare | Self::Registries),
+            Needs::Registries => matches!(self, Self::Prepare | Self::Registries | Self::ChangeRuntime),
             Needs::Customization => matches!(self, Self::Prepare | Self::Customize) || self.ends_join(),
             Needs::Leaving => self == Self::BeforeLeave,
             Needs::Addons => self.applies_addons(),
@@ -286,7 +291,7 @@ impl NodeTask {
             Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
             Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
-            Self::BootstrapData | Self::PublishCa => true,
+            Self::BootstrapData | Self::PublishCa | Self::ChangeRuntime => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
@@ -297,6 +302,11 @@ impl NodeTask {
     /// Whether it restarts components with other settings.
     pub fn configures(self) -> bool {
         matches!(self, Self::Configure | Self::AcceptIssuer)
+    }
+
+    /// Whether it sets up a machine that has joined for the runtime of its group, and would break one that has another.
+    pub fn assumes_runtime(self) -> bool {
+        self.configures() || matches!(self, Self::Refresh | Self::Upgrade | Self::UpgradeFirst)
     }
 
     /// Whether it gives a machine that has joined the addresses of its peers.
@@ -322,6 +332,6 @@ impl NodeTask {
     /// Whether the machine is afterwards what it was before.
     pub fn comes_back(self) -> bool {
         let upgrades = matches!(self, Self::Refresh | Self::PatchEtcd | Self::Upgrade | Self::UpgradeFirst);
-        upgrades || self.cordons() || self == Self::Uncordon
+        upgrades || self.cordons() || matches!(self, Self::Uncordon | Self::ChangeRuntime)
     }
 }

@@ -174,7 +174,7 @@ fn known_hosts_gives_only_keys_of_the_host() {
 fn facts_are_judged_and_shown_safely() {
     let valid = "fact root yes\nfact systemd yes\nfact os_id debian\nfact os_name Debian 12\nfact os_version 12\nfact arch x86_64\n\
                  fact kernel 6.1.0\nfact cpus 4\nfact cgroup 2\nfact memory_kib 8000000\nfact disk_free_kib 30000000\nfact swap 1\n\
-                 fact apt apt-get\nfact hostname pi-1\nfact clock 1000.5\nfact containerd 1.7.24\nfact cluster other\n\
+                 fact apt apt-get\nfact hostname pi-1\nfact clock 1000.5\nfact runtime_version 1.7.24\nfact cluster other\n\
                  address 192.168.1.11 eth0 1500 02:00:00:00:00:01\nroute 192.168.1.0/24 eth0\njournal kernel 1f2e3d 2026\n\
                  image registry.k8s.io/pause:3.10\nunknown ctr images ls\n";
     let cluster = fleet::cluster(KEY, Path::new("key"), Path::new("bundle"));

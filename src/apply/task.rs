@@ -58,13 +58,15 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     if has_other_values {
         world.record.update(Box::new(|state| state.cilium_values = Some(String::new()))).await.map_err(Failure::Record)?;
     }
-    if task.points() || is_customizing || task.configures() || matches!(task, NodeTask::Registries | NodeTask::VirtualIp) {
+    let is_noted_first = matches!(task, NodeTask::Registries | NodeTask::VirtualIp | NodeTask::ChangeRuntime);
+    if task.points() || is_customizing || task.configures() || is_noted_first {
         // Until it is done nobody knows what the machine has.
         let (slot, begun) = (slot.to_owned(), told.clone().map(|told| Told { live: String::new(), ..told }));
         let edit = move |state: &mut State| {
             if let Some(node) = state.nodes.get_mut(&slot) {
                 match task {
                     NodeTask::Configure | NodeTask::AcceptIssuer => node.settings = begun,
+                    NodeTask::ChangeRuntime => node.settings = begun.map(|told| Told { lasting: String::new(), ..told }),
                     NodeTask::Registries => node.registries = Some(String::new()),
                     NodeTask::Prepare | NodeTask::Customize => node.customized = Some(String::new()),
                     NodeTask::VirtualIp => node.virtual_ip = Some(Default::default()),

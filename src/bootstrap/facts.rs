@@ -3,6 +3,7 @@
 mod host;
 mod judge;
 mod programs;
+mod runtime;
 mod script;
 
 pub use host::HostFacts;
@@ -12,6 +13,8 @@ pub use programs::{advice, missing};
 pub(super) use script::script;
 
 use std::collections::{BTreeMap, BTreeSet};
+
+use crate::cluster::Runtime;
 
 /// What the facts script found. Numbers that it could not find are 0.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -36,9 +39,11 @@ pub struct Facts {
     pub package_lock: String,
     /// Active swap areas.
     pub swap: u64,
-    /// Empty: not installed.
-    pub containerd: String,
-    /// Programs that it does not have, of those that some kubeadm wants.
+    /// The container runtime that kubewright has set up; the default where it has set up none.
+    pub runtime: Runtime,
+    /// The version of the runtime of its group. Empty: not installed.
+    pub runtime_version: String,
+    /// Programs that it does not have, of those that some kubeadm or runtime wants.
     pub lacks: Vec<String>,
     pub apt: bool,
     /// What is sent to it may be compressed.
@@ -115,7 +120,8 @@ impl Facts {
             cloud_init: text("cloud_init"),
             package_lock: text("package_lock"),
             swap: number("swap"),
-            containerd: text("containerd"),
+            runtime: Runtime::ALL.into_iter().find(|runtime| runtime.as_str() == text("runtime")).unwrap_or_default(),
+            runtime_version: text("runtime_version"),
             lacks: text("lacks").split_whitespace().map(Into::into).collect(),
             apt: !text("apt").is_empty(),
             zstd: text("zstd") == "yes",
@@ -138,7 +144,7 @@ mod tests {
 
     const GOOD: &str = "fact root yes\nfact os_id debian\nfact os_version 12\nfact os_name Debian GNU/Linux 12\nfact arch x86_64\nfact kernel 6.1\n\
         fact hostname i-1\nfact systemd yes\nfact container none\nfact cpus 2\nfact memory_kib 3900000\nfact cgroup 2\nfact cloud_init done\n\
-        fact package_lock \nfact disk_free_kib 18000000\nfact swap 0\nfact containerd 1.6.20~ds1\nfact apt /usr/bin/apt-get\nfact source yes\nfact cluster \n\
+        fact package_lock \nfact disk_free_kib 18000000\nfact swap 0\nfact runtime_version 1.6.20~ds1\nfact apt /usr/bin/apt-get\nfact source yes\nfact cluster \n\
         fact kubernetes \njournal hostname aaa 2026-01-01T00:00:00Z\njournal hostname bbb 2026-01-02T00:00:00Z\njournal cut\nhave 00  bin/kubeadm\nroute 10.20.0.0/24 ens5\n\
         route 169.254.0.0/16 ens5\nroute 172.31.0.0/16 ens6\nroute 192.168.3.0/24 flannel.1\nroute 192.168.4.0/24 cni0\nroute 0.0.0.0/0 ens5\nfact clock 1000.5\n";
 
@@ -206,7 +212,7 @@ mod tests {
             ("disk_free_kib 18000000", "disk_free_kib 90000", "/var/lib"),
             ("fact cgroup 2", "fact cgroup 1", "cgroup v1"),
             ("fact cloud_init done", "fact cloud_init error", "cloud-init"),
-            ("containerd 1.6.20~ds1", "containerd 1.5.9", "1.5.9"),
+            ("runtime_version 1.6.20~ds1", "runtime_version 1.5.9", "1.5.9"),
             ("fact source yes", "fact source no", "package source"),
             ("fact cluster ", "fact cluster other sha256:1", "other"),
             ("fact kubernetes ", "fact kubernetes /etc/kubernetes/admin.conf", "admin.conf"),

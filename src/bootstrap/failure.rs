@@ -43,7 +43,7 @@ impl Failure {
             }
             NodeTask::BeforeLeave => "the machine is drained and still runs; the same command continues with it",
             NodeTask::VirtualIp => "the cluster runs, since its nodes do not use the virtual IP",
-            NodeTask::Refresh => "the host stays out of service; the same command continues with it",
+            NodeTask::ChangeRuntime | NodeTask::Refresh => "the host stays out of service; the same command continues with it",
             NodeTask::Reset => "the host is out of the cluster and partly reset; the same command continues with it",
             NodeTask::Ready => "it serves the API and is an etcd member; its Node is not Ready",
             NodeTask::Label => "the node keeps running with its old labels and taints",

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{EtcdWork, Stage};
 use crate::cluster::scaling::{Federation, Scaling};
-use crate::cluster::{Cluster, Role, VirtualIp};
+use crate::cluster::{Cluster, Role, Runtime, VirtualIp};
 use crate::pki::Pki;
 use crate::recipe::kubeadm::{self, Discovery, Place};
 use crate::recipe::steps;
@@ -43,6 +43,8 @@ pub(super) fn cluster() -> Value {
         "tags": {"cost": "center"},
         "packages": {"apt": {"mirror": "https://mirror.example.com"}},
         "prevent_destroy": false,
+        "registries": [{"name": "docker.io", "mirrors": ["https://hub.example.com"], "credentials_env": null}],
+        "runtime_sources": {"cri_o_mirror": "https://a.example.com", "cri_o_signing_key": "AB", "cri_dockerd": ["https://b.example.com", "00"]},
         "proxy": {"host": "proxy", "port": 3128, "no_proxy": ["direct"], "credentials_env": null, "ca": null},
         "extra_packages": ["nfs-common"], "sysctls": {"vm.swappiness": "1"},
         "hooks": [
@@ -197,6 +199,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::RotateCa,
                 NodeTask::PublishCa,
             ])
+            .chain([NodeTask::ChangeRuntime, NodeTask::Registries])
             .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
@@ -224,7 +227,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
-    scripts += &render("queries/dump.sh.j2", json!({"mark": node, "runtime": "containerd"}))?;
+    scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;
     scripts += &render("steps/resolved.sh.j2", json!({"name": place.cluster.api_internal_name()}))?;
     scripts += &steps::etcd("strays", json!({"addresses": address}))?;
     scripts += steps::init_files(place, &discovery.token)?.expose();
@@ -248,7 +251,13 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
     };
     for (what, cluster) in hostile_clusters() {
         for group in &cluster.groups {
-            check(&what, Place { cluster: &cluster, group, machine: &machine(&group.name) });
+            // Only these strings reach the scripts of the other runtimes.
+            let runtimes = if what.starts_with("/runtime_sources") { &Runtime::ALL[..] } else { &[Runtime::Containerd] };
+            for runtime in runtimes {
+                let mut group = group.clone();
+                group.settings.runtime = *runtime;
+                check(&what, Place { cluster: &cluster, group: &group, machine: &machine(&group.name) });
+            }
         }
     }
     let mut cluster: Cluster = serde_json::from_value(cluster()).unwrap();

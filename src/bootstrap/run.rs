@@ -13,7 +13,7 @@ use super::ssh::{Call, Output, SshError, Stdin};
 use super::{Events, NodeEvent};
 use crate::clean;
 use crate::clock::{Clock, Ids};
-use crate::cluster::UpgradeBy;
+use crate::cluster::{Runtime, UpgradeBy};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::cause;
 use crate::pki::Pki;
@@ -57,6 +57,15 @@ impl<'a> Run<'a> {
             Some(line) => self.gather(line).await?,
             None => Facts::default(),
         };
+        let (has, wanted) = (facts.runtime.as_str(), self.place.group.settings.runtime.as_str());
+        if task.assumes_runtime() && has != wanted {
+            let cause = format!("its container runtime is {has}, and its group has {wanted}: run a rolling update first");
+            return Err(Failure::at("facts", cause));
+        }
+        if task == NodeTask::ChangeRuntime || (task == NodeTask::Prepare && has != wanted) {
+            // Those went into the former runtime.
+            facts.have.retain(|line| !line.contains("  images/"));
+        }
         let spoilt = |facts: &Facts| match task {
             NodeTask::Prepare => spoilt(facts, &steps, self.place, self.bundle).map_err(Failure::plain),
             _ if task.looks_itself() => Ok(steps.iter().map(|step| step.name.as_str()).collect()),
@@ -81,6 +90,10 @@ impl<'a> Run<'a> {
             self.all_images(&facts)?;
             self.advise(&facts, true);
             again = spoilt(&facts)?;
+        }
+        if task == NodeTask::ChangeRuntime {
+            self.same_machine(&facts)?;
+            self.all_programs(&facts)?;
         }
         if task == NodeTask::Fetch {
             // One that is replaced never runs that version.
@@ -130,7 +143,7 @@ impl<'a> Run<'a> {
 
     /// Facts, journal and what the node has of a bundle, in one round trip; changes nothing.
     async fn gather(&self, line: &Line) -> Result<Facts, Failure> {
-        let script = self.environment()? + &facts::script(self.place.cluster, None).map_err(Failure::plain)?;
+        let script = self.environment()? + &facts::script(self.place.cluster, self.place.group, None).map_err(Failure::plain)?;
         line.host_key(&self.waiting()).await?;
         let output = line.script(PROBE, &script, SHORT, &self.waiting()).await?;
         // The script reads the machine's clock last.
@@ -318,7 +331,7 @@ impl<'a> Run<'a> {
 
     /// Telling lines of the node's logs; nothing if they cannot be had.
     pub(super) async fn logs(&self, line: &Line, step: &Step) -> Vec<String> {
-        // These have nothing to do with the kubelet or containerd, whose old messages would mislead.
+        // These have nothing to do with the kubelet or the runtime, whose old messages would mislead.
         let is_apart =
             ["claim", "cloud-init", "hostname", "hosts", "time", "defaults", "kernel", "swap", "packages", "authorized-keys"];
         let is_own = step.name.contains(':') || ["proxy", "sysctls", "cleanup", "extra-packages"].contains(&step.name.as_str());
@@ -416,11 +429,13 @@ fn refused(problems: &[Diagnostic]) -> Result<(), Failure> {
     if list.is_empty() { Ok(()) } else { Err(Failure::at("facts", list.join("; "))) }
 }
 
-/// Steps that the journal calls done, but whose work somebody undid since: containerd's configuration, images.
+/// Steps that the journal calls done, but whose work somebody undid since: the runtime, containerd's configuration, images.
 fn spoilt(facts: &Facts, steps: &[Step], place: Place<'_>, bundle: Option<&Bundle>) -> Result<BTreeSet<&'static str>, String> {
-    let sums = steps::containerd_sums(place.cluster, &place.cluster.containerd(place.group))?;
-    let mut again = BTreeSet::new();
-    if !facts.containerd_config.is_empty() && !sums.contains(&facts.containerd_config) {
+    let (runtime, mut again) = (place.group.settings.runtime, BTreeSet::new());
+    let sums = crate::recipe::runtime::containerd::containerd_sums(place.cluster, &place.cluster.containerd(place.group))?;
+    if facts.runtime != runtime {
+        again.extend(["container-runtime", "packages", "images", "cri", "kubelet"]);
+    } else if runtime == Runtime::Containerd && !facts.containerd_config.is_empty() && !sums.contains(&facts.containerd_config) {
         again.extend(["container-runtime", "cri"]);
     }
     let uploads = steps.iter().filter_map(|step| if let Work::Upload { wanted, .. } = &step.work { Some(wanted) } else { None });

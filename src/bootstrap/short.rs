@@ -47,11 +47,13 @@ impl Run<'_> {
             let have = had(facts, bundle, &wanted);
             wanted.iter().any(|line| line.contains("  images/") && !have.contains(line))
         };
+        let runtimes = [facts.runtime, self.place.group.settings.runtime];
+        let has_containerd = runtimes == [crate::cluster::Runtime::Containerd; 2] && !facts.runtime_version.is_empty();
         match (&step.work, step.name.as_str()) {
             (Work::Now(body), _) => Some(body),
             (Work::Upload { body, .. }, _) if first => Some(body),
             (Work::Unit(body), "cloud-init") if ["absent", "done"].contains(&facts.cloud_init.as_str()) => Some(body),
-            (Work::Unit(body), "container-runtime") if !facts.containerd.is_empty() => Some(body),
+            (Work::Unit(body), "container-runtime") if has_containerd => Some(body),
             (Work::Unit(body), "images") if !imports() => Some(body),
             _ => None,
         }

@@ -102,6 +102,8 @@ words! {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeSettings {
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub runtime: super::Runtime,
     /// Laid over the cluster's [`Components::kubelet`], field by field.
     pub kubelet: Fields,
     /// Flags of the kubelet, without their dashes.
@@ -114,8 +116,11 @@ pub struct NodeSettings {
 }
 
 impl super::Cluster {
-    /// What the spec says to containerd on the machines of a group.
+    /// What the spec says to containerd on the machines of a group; nothing where they have another runtime.
     pub fn containerd(&self, group: &super::InstanceGroup) -> Fields {
+        if group.settings.runtime != super::Runtime::Containerd {
+            return Fields::new();
+        }
         let mut fields = self.components.containerd.clone();
         lay_over(&mut fields, &group.settings.containerd);
         fields

@@ -28,6 +28,7 @@ mod quorum;
 pub mod ranges;
 mod role;
 pub mod rolling;
+pub mod runtime;
 pub mod scaling;
 pub mod serving;
 pub mod size;
@@ -50,6 +51,7 @@ pub use proxy::Proxy;
 pub use quorum::Quorum;
 pub use role::Role;
 pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
+pub use runtime::{Runtime, RuntimeSources};
 pub use scaling::{Federation, Scaling};
 pub use version::KubernetesVersion;
 
@@ -103,6 +105,8 @@ pub struct Cluster {
     /// The spec's values for Cilium's chart.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cilium: Box<Values>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub runtime_sources: Box<RuntimeSources>,
 }
 
 fn one() -> u32 {
@@ -291,6 +295,7 @@ impl Cluster {
         Self {
             registries: Default::default(),
             timeout_factor: 1,
+            runtime_sources: Box::default(),
             hooks: vec![],
             extras: Box::default(),
             proxy: None,

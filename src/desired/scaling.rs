@@ -117,7 +117,9 @@ pub fn bootstrap_digest(cluster: &Cluster) -> Option<String> {
     };
     let groups: Vec<Value> = cluster.scaled().map(|(group, ..)| of(group)).collect();
     let general = json!([cluster.kubernetes, source, checks, cluster.timeout_factor, cluster.hooks]);
-    (!groups.is_empty()).then(|| digest(&json!([general, groups]).to_string()))
+    let mut all = vec![general, json!(groups)];
+    all.extend((!crate::cluster::is_default(&cluster.runtime_sources)).then(|| json!(cluster.runtime_sources)));
+    (!groups.is_empty()).then(|| digest(&Value::from(all).to_string()))
 }
 
 /// By these cluster-autoscaler finds a group, and knows the Node that an empty group would bring.

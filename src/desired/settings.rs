@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::components::lay_over;
-use crate::cluster::{Cluster, Component, Components, Fields, HostPath, InstanceGroup, NodeSettings, Patch, PatchTarget};
+use crate::cluster::{
+    Cluster, Component, Components, Fields, HostPath, InstanceGroup, NodeSettings, Patch, PatchTarget, Runtime,
+};
 use crate::desired::machines::digest;
 
 /// Digests of what the components of a machine were told.
@@ -14,8 +16,17 @@ use crate::desired::machines::digest;
 pub struct Told {
     /// What a machine that lives can be told anew. Empty while that is done: nobody knows how far it came.
     pub live: String,
-    /// What only a new machine takes.
+    /// What only a new machine takes. Empty while a host changes its runtime.
     pub lasting: String,
+    #[serde(default, skip_serializing_if = "crate::cluster::is_default")]
+    pub runtime: Runtime,
+}
+
+impl Told {
+    /// Whether the machine has another runtime than this one, or is on its way from one to another.
+    pub fn lacks(&self, runtime: Runtime) -> bool {
+        self.runtime != runtime || self.lasting.is_empty()
+    }
 }
 
 /// Fields of the kubelet's configuration with which it does not start where its state file was written with others
@@ -48,7 +59,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         ignore_preflight_errors: _,
         signed_kubelets: _,
     } = &cluster.components.spelt_out();
-    let NodeSettings { kubelet: own, kubelet_args, containerd: _, patches: own_patches, ignore_preflight_errors: _ } =
+    let NodeSettings { runtime, kubelet: own, kubelet_args, containerd: _, patches: own_patches, ignore_preflight_errors: _ } =
         &group.settings;
     let serves = group.role.serves_api();
     let runs = |target| match target {
@@ -60,6 +71,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
     let mut both = kubelet.clone();
     lay_over(&mut both, own);
     fields(&mut said, "kubelet", &both);
+    said.extend((*runtime != Runtime::default()).then(|| ("runtime".to_owned(), runtime.as_str().to_owned())));
     fields(&mut said, "containerd", &cluster.containerd(group));
     said.extend(kubelet_args.iter().map(|(flag, value)| (format!("kubelet_args.{flag}"), value.clone())));
     for (table, target) in PATCHED.into_iter().filter(|(_, target)| runs(*target)) {
@@ -116,7 +128,7 @@ pub fn told(cluster: &Cluster, group: &InstanceGroup) -> Told {
     let (lasting, live) = said(cluster, group).into_iter().partition(|(key, _)| is_lasting(key));
     let name =
         |of: Said| digest(&of.iter().map(|(key, value)| format!("{key}={}\n", Value::from(value.as_str()))).collect::<String>());
-    Told { live: name(live), lasting: name(lasting) }
+    Told { live: name(live), lasting: name(lasting), runtime: group.settings.runtime }
 }
 
 /// What a group's machines are to be told, and what the applied spec told them.
@@ -139,7 +151,8 @@ pub fn registries(cluster: &Cluster) -> Option<String> {
 /// Only a new machine takes it.
 pub fn is_lasting(key: &str) -> bool {
     let flags = ["cpu-manager-policy", "memory-manager-policy", "reserved-memory", "reserved-cpus", "root-dir"];
-    key.strip_prefix("kubelet_args.").is_some_and(|flag| flags.contains(&flag))
+    key == "runtime"
+        || key.strip_prefix("kubelet_args.").is_some_and(|flag| flags.contains(&flag))
         || key.strip_prefix("kubelet.").and_then(|key| key.split('.').next()).is_some_and(|field| LASTING.contains(&field))
 }
 

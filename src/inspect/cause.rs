@@ -13,7 +13,7 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["another run of kubewright has taken this node over"], "two runs worked on this node; the later one continues"),
     (&["no space left on device"], "the node's disk is full"),
     (&["has only", "kib left"], "the node's disk is full"),
-    (&["cgroup driver", "is different from"], "containerd on this node does not use the systemd cgroup driver"),
+    (&["cgroup driver", "is different from"], "the container runtime on this node does not use the systemd cgroup driver"),
     (
         &["does not use the systemd cgroup driver"],
         "containerd on this node does not use the systemd cgroup driver: it has to read /etc/containerd/config.toml",
@@ -70,6 +70,9 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["out of memory"], "the node ran out of memory"),
     (&["connection refused", "/run/containerd/containerd.sock"], "containerd is not running"),
     (&["containerd.sock", "no such file"], "containerd is not running"),
+    (&["crio.sock", "connect: "], "CRI-O is not running"),
+    (&["cri-dockerd.sock", "connect: "], "cri-dockerd is not running"),
+    (&["cannot connect to the docker daemon"], "Docker Engine is not running"),
 ];
 
 /// What keeps a machine from joining, and can be taken away at once.

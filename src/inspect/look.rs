@@ -13,6 +13,9 @@ pub const CRASHES: u64 = 3;
 /// Seconds. Clocks that differ more break certificates and leases sooner or later; kubeadm dates its own back by five minutes only.
 pub const CLOCK_LIMIT: f64 = 60.0;
 
+/// The units of the other runtimes. A machine's own text must not become part of a command that is suggested.
+const UNITS: [&str; 3] = ["crio", "docker", "cri-docker"];
+
 /// What the machine said. Texts are empty and numbers `None` where it did not say.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Look {
@@ -23,7 +26,10 @@ pub struct Look {
     pub kubelet_restarts: u64,
     /// `kubelet.conf` is there: a join got as far as that.
     pub joined: bool,
+    /// systemd's ActiveState of the container runtime, whichever that is.
     pub containerd: String,
+    /// The unit that this state is of.
+    pub runtime_unit: String,
     /// Files in `/etc/cni/net.d`.
     pub cni: Option<u64>,
     pub disk_free_kib: Option<u64>,
@@ -67,6 +73,7 @@ impl Look {
             kubelet_restarts: number("kubelet_restarts").unwrap_or_default(),
             joined: text("kubelet_config") == "yes",
             containerd: text("containerd"),
+            runtime_unit: UNITS.into_iter().find(|unit| *unit == text("runtime_unit")).unwrap_or("containerd").into(),
             cni: number("cni"),
             disk_free_kib: number("disk_free_kib"),
             inodes_free: number("inodes_free"),
@@ -129,7 +136,8 @@ impl Look {
             return cause(format!("its clock is {:.0} s {side}", ahead.abs()), "timedatectl");
         }
         if !["", "active"].contains(&self.containerd.as_str()) {
-            return cause(format!("containerd is {}", self.containerd), "systemctl restart containerd");
+            let unit = &self.runtime_unit;
+            return cause(format!("{unit} is {}", self.containerd), &format!("systemctl restart {unit}"));
         }
         // A kubelet that starts with it crashes.
         if self.has_expired() {
@@ -177,6 +185,12 @@ mod tests {
     fn each_fault_is_told_with_what_to_type() {
         for (good, bad, what, fix) in [
             ("fact kubelet active", "fact kubelet inactive", "the kubelet is inactive", "systemctl start kubelet"),
+            (
+                "fact containerd active",
+                "fact containerd failed\nfact runtime_unit crio",
+                "crio is failed",
+                "systemctl restart crio",
+            ),
             ("fact containerd active", "fact containerd inactive", "containerd is inactive", "systemctl restart containerd"),
             ("fact cni 1", "fact cni 0", "/etc/cni/net.d is empty", ""),
             ("44511904", "20480", "20 MiB are free", "df -h"),

@@ -87,6 +87,8 @@ pub struct SeenHost {
     pub dead: Option<String>,
     /// `Debian GNU/Linux 12, aarch64`
     pub system: String,
+    /// The name of its container runtime, if it has joined.
+    pub runtime: Option<&'static str>,
     /// What a roll would mend.
     pub behind: Vec<String>,
     /// What changes on it when it joins, beyond what every host gets.

@@ -39,7 +39,7 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
             let action = Action {
                 reasons: vec!["the spec changed".into()],
                 details: details.clone(),
-                disruptive: restarts.then(|| "restarts containerd; pods keep running".into()),
+                disruptive: restarts.then(|| format!("restarts {}; pods keep running", group.settings.runtime.title())),
                 ..task(NodeTask::Customize, &machine.name, last.clone())
             };
             if number == 0 || group.role != Role::Node {

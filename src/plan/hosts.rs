@@ -9,7 +9,7 @@ use crate::plan::action::{Action, Behind, Call, Plan};
 use crate::plan::builder::{Builder, create};
 use crate::plan::leaving::{release, release_id, retire};
 use crate::plan::nodes::{forced_drain, task, task_id};
-use crate::plan::settings::{Follows, follows};
+use crate::plan::settings::{Follows, follows, other_runtime};
 use crate::plan::{Blocker, machines, peers};
 use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::{self, Fact};
@@ -59,6 +59,10 @@ pub(super) fn take(builder: &mut Builder<'_>) {
             .and_then(|node| node.settings.as_ref());
         let is_untold = has.zip(builder.told.get(machine.group.as_str())).is_some_and(|(has, (wants, _))| has != wants);
         reasons.extend((is_untold || follows(builder, machine) == Follows::Anew).then(|| "settings of the kubelet".to_owned()));
+        // That change brings all the rest.
+        if let Some(runtime) = other_runtime(builder, machine, seen.runtime) {
+            reasons = vec![runtime];
+        }
         if !reasons.is_empty() {
             builder.plan.behind.push(Behind { group: machine.group.clone(), slot: slot.clone(), reasons });
         }

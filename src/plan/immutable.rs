@@ -36,6 +36,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         iam: _,
         registries: _,
         timeout_factor: _,
+        runtime_sources: _,
         hooks: _,
         extras: _,
         proxy: _,

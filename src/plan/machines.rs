@@ -287,9 +287,12 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
         reasons.push(format!("subnet {was} -> {is}"));
     }
     reasons.extend(roles::behind(builder, machine, instance));
+    let runtime = super::settings::other_runtime(builder, machine, None);
+    let is_explained = runtime.is_some();
+    reasons.extend(runtime);
     if let Some(tag) = instance.tags.get(tags::MADE_FROM) {
         // The tag tells only the settings of the first day.
-        let is_live = matches!(follows(builder, machine), Follows::Already | Follows::Live);
+        let is_live = is_explained || matches!(follows(builder, machine), Follows::Already | Follows::Live);
         // Nor does it tell a key that was changed on the running machine.
         let state = builder.input.recorded;
         let is_rekeyed = state

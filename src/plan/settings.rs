@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cluster::rolling::resolve;
 use crate::cluster::{InstanceGroup, Platform, Role};
 use crate::desired::machines::is_made_with;
-use crate::desired::settings::{Difference, differences, said};
+use crate::desired::settings::{Difference, differences, is_lasting, said};
 use crate::desired::{Machine, tags};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
@@ -43,6 +43,16 @@ pub fn follows(builder: &Builder<'_>, machine: &Machine) -> Follows {
         Some(have) if have == want => Follows::Already,
         Some(have) if have.lasting == want.lasting => Follows::Live,
         _ => Follows::Anew,
+    }
+}
+
+/// Why a machine needs a rolling update for its runtime. `seen` is what a host says, which is known better than any record.
+pub fn other_runtime(builder: &Builder<'_>, machine: &Machine, seen: Option<&str>) -> Option<String> {
+    let wanted = builder.group(machine)?.settings.runtime;
+    let told = builder.input.recorded.nodes.get(&machine.name)?.settings.as_ref();
+    match seen.into_iter().chain(told.map(|told| told.runtime.as_str())).find(|has| *has != wanted.as_str()) {
+        Some(has) => Some(format!("runtime {has} -> {}", wanted.as_str())),
+        None => told.filter(|told| told.lacks(wanted)).map(|_| "a change of its runtime is not finished".into()),
     }
 }
 
@@ -181,7 +191,9 @@ fn line(change: &Difference) -> String {
 /// New machines get the settings that the control planes have handed in, so all of those have to take a change.
 fn refuse_left_out(builder: &mut Builder<'_>) {
     let (cluster, applied) = (builder.input.cluster, builder.applied_or_begun());
-    if cluster.groups_of(Role::ControlPlane).all(|group| said(cluster, group) == said(applied, group)) {
+    let is_handed_in = |change: &Difference| !is_lasting(&change.key) && change.component() != "containerd";
+    let changes = |group| differences(said(applied, group), said(cluster, group));
+    if !cluster.groups_of(Role::ControlPlane).flat_map(changes).any(|change| is_handed_in(&change)) {
         return;
     }
     let is_dead = |machine: &&Machine| machine.role.serves_api() && builder.is_dead(&machine.name);

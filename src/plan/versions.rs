@@ -3,7 +3,7 @@
 use crate::cluster::image::UNTESTED;
 use crate::cluster::policy::names::unknown;
 use crate::cluster::policy::{CALICO_TESTED, containerd_of, containerd_recommended, has_old_signatures, newest};
-use crate::cluster::{Cni, ImageAlias, InstanceGroup};
+use crate::cluster::{Cni, ImageAlias, InstanceGroup, Runtime};
 use crate::plan::builder::{Builder, create_id};
 
 /// What cannot work is refused for a new cluster; of one that lives it is told where machines are to be made.
@@ -57,7 +57,7 @@ pub fn check(builder: &mut Builder<'_>) {
     if let Some(wanted) = containerd_recommended(cluster.kubernetes.minor) {
         for alias in ImageAlias::ALL {
             let Some((major, least, patch)) = containerd_of(alias).filter(|has| *has < wanted) else { continue };
-            let old = names(&|group| group.image_alias() == Some(alias));
+            let old = names(&|group| group.image_alias() == Some(alias) && group.settings.runtime == Runtime::Containerd);
             if !old.is_empty() {
                 builder.plan.warnings.push(format!(
                     "{} has containerd {major}.{least}.{patch}, for machines of {old}; for Kubernetes {minor} its \

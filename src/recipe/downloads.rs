@@ -1,7 +1,7 @@
 //! What an air-gapped bundle for a cluster consists of, and where each part is published.
 
 use super::cni::release::{HELM, HELM_BUNDLED, release};
-use crate::cluster::{Chart, ChartSource, Cluster, Cni, Manifest};
+use crate::cluster::{Chart, ChartSource, Cluster, Cni, Manifest, Runtime};
 use crate::desired::addons::wanted;
 
 /// The release of the CNI plugins that the community's `kubernetes-cni` package holds for Kubernetes 1.34.
@@ -52,6 +52,10 @@ pub fn files(cluster: &Cluster, arch: &str) -> Vec<Download> {
     );
     let plugins = format!("{CNI_PLUGINS}/cni-plugins-linux-{arch}-{CNI_PLUGINS}.tgz");
     add(format!("https://github.com/containernetworking/plugins/releases/download/{plugins}"), None, Install::Unpacked("cni"));
+    if cluster.groups.iter().any(|group| group.settings.runtime == Runtime::Docker) {
+        let (url, sha256) = super::runtime::docker::archive(cluster, arch);
+        add(url, Some(&sha256), Install::Member { name: "cri-dockerd/cri-dockerd".into(), path: "bin/cri-dockerd".into() });
+    }
     if let Some(network) = release(cluster.network.cni, cluster.kubernetes.minor) {
         add(network.url.into(), Some(network.sha256), Install::File(network.bundled.into()));
     }

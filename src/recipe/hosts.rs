@@ -39,7 +39,8 @@ pub(super) fn claim(list: &mut List, fleet: &Fleet, place: Place<'_>, bundle: Op
         _ => None,
     };
     let bundled = bundle.into_iter().flat_map(|bundle| bundle.wanted(place.group.role)).filter_map(installed);
-    let paths: BTreeSet<String> = PATHS.split(' ').chain(super::customization::PATHS).map(str::to_owned).chain(bundled).collect();
+    let general = PATHS.split(' ').chain(super::runtime::setup(place.group.settings.runtime).paths.split_whitespace());
+    let paths: BTreeSet<String> = general.chain(super::customization::PATHS).map(str::to_owned).chain(bundled).collect();
     let values = json!({
         "identity": identity(place.cluster, &fleet.pki)?, "uid": fleet.uid, "node": place.machine.node, "paths": paths,
         "sysctls": Vec::from_iter(SYSCTLS.split(' ')), "reset": reset_program(place.cluster)?,
@@ -55,17 +56,36 @@ pub(super) fn reset(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), 
     Ok(())
 }
 
+/// Ends with the kubelet and the static pods on the new runtime.
+pub(super) fn change_runtime(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) -> Result<(), String> {
+    let Place { cluster, group, .. } = place;
+    super::virtual_ip::hand_over(list, place)?;
+    // Those of an earlier version know only containerd.
+    super::timers::timers(list, cluster, group.role)?;
+    super::system::runtime(list, cluster, group)?;
+    super::prepare::kubelet_and_images(list, place, bundle)?;
+    list.add("resume-kubelet", 10 * MINUTE, Work::Now(super::runtime::script("resume-kubelet", cluster, group)?));
+    static_pods_answer(list, place)
+}
+
 pub(super) fn refresh(list: &mut List, place: Place<'_>) -> Result<(), String> {
     super::virtual_ip::hand_over(list, place)?;
     list.0.extend(system(place.cluster, place.group)?);
     list.add("checkpoints", MINUTE, Work::Now(body("checkpoints", json!({}))?));
     configure(list, place)?;
     list.add("reboot", 20 * MINUTE, Work::Reboot(body("reboot", json!({}))?));
+    static_pods_answer(list, place)?;
+    if place.group.role.joins() {
+        list.add("ready", 10 * MINUTE, Work::Registered { ready: place.cluster.network.cni != Cni::None, version: None });
+    }
+    Ok(())
+}
+
+fn static_pods_answer(list: &mut List, place: Place<'_>) -> Result<(), String> {
     match place.group.role {
-        Role::Etcd => return members::ready(list, place),
+        Role::Etcd => members::ready(list, place)?,
         Role::ControlPlane => list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": own_server(place.machine)}))?)),
         Role::Node | Role::Bastion => {}
     }
-    list.add("ready", 10 * MINUTE, Work::Registered { ready: place.cluster.network.cni != Cni::None, version: None });
     Ok(())
 }

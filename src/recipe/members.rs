@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Fleet;
-use super::kubeadm::{CRI_SOCKET, Place, document, etcd_urls, machine_file};
+use super::kubeadm::{Place, document, etcd_urls, machine_file};
 use super::steps::{List, MINUTE, WATCH, Work, body, etcd};
 use super::timers::maintain;
 use crate::cluster::components::lay_over;
@@ -55,7 +55,7 @@ fn kubelet(list: &mut List, place: Place<'_>) -> Result<(), String> {
     lay_over(&mut fields, &place.group.settings.kubelet);
     let own = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "cgroupDriver": "systemd",
-        "containerRuntimeEndpoint": CRI_SOCKET, "staticPodPath": "/etc/kubernetes/manifests", "healthzPort": 10248,
+        "containerRuntimeEndpoint": super::runtime::socket(place.group), "staticPodPath": "/etc/kubernetes/manifests", "healthzPort": 10248,
         "enableServer": false, "readOnlyPort": 0, "serverTLSBootstrap": false, "rotateCertificates": false,
         "authentication": {"anonymous": {"enabled": false}, "webhook": {"enabled": false}}, "authorization": {"mode": "AlwaysAllow"},
     });

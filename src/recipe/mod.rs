@@ -24,6 +24,7 @@ mod peers;
 mod prepare;
 mod registries;
 mod render;
+pub(crate) mod runtime;
 mod scaling;
 #[cfg(test)]
 mod scripts_tests;

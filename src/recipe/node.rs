@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::bundle::Bundle;
 use super::certificates::{encrypt, identify, rekey, renew, serving};
-use super::kubeadm::{self, CRI_SOCKET, Discovery, Place};
+use super::kubeadm::{self, Discovery, Place};
 use super::secrets::Secrets;
 use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
@@ -19,12 +19,13 @@ use crate::task::NodeTask;
 pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
     let cluster = place.cluster;
     let mut list = List(Vec::new());
+    let socket = super::runtime::socket(place.group);
     match task {
         NodeTask::Prepare if !place.group.role.has_kubelet() => {}
         NodeTask::Prepare => prepare::steps(&mut list, place, pki, bundle)?,
         NodeTask::Init => {
             list.named("init", 10 * MINUTE, "kubeadm init --config /etc/kubernetes/kubewright/init.yaml", {
-                Work::Init(body("init", json!({"cri_socket": CRI_SOCKET, "etcd_apart": cluster.has_etcd_apart()}))?)
+                Work::Init(body("init", json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart()}))?)
             });
             list.mix(init_files(place, &redacted())?.expose());
             list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
@@ -44,7 +45,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             let server = format!("https://{}", kubeadm::control_plane_endpoint(cluster));
             let own = kubeadm::own_server(place.machine);
             let values = json!({
-                "cri_socket": CRI_SOCKET, "control_plane": control_plane, "server": server, "own": own, "node": place.machine.node,
+                "cri_socket": socket, "control_plane": control_plane, "server": server, "own": own, "node": place.machine.node,
                 "etcd_apart": control_plane && cluster.has_etcd_apart(),
             });
             list.named("join", 15 * MINUTE, "kubeadm join --config /etc/kubernetes/kubewright/join.yaml", {
@@ -69,7 +70,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Authorize => super::logins::authorize(&mut list, place)?,
         NodeTask::Point => peers::point(&mut list, place)?,
         NodeTask::Divert => peers::planes(&mut list, place, false)?,
-        NodeTask::Registries => registries::write(&mut list, "registries", cluster)?,
+        NodeTask::Registries => registries::write(&mut list, "registries", cluster, None)?,
+        NodeTask::ChangeRuntime => hosts::change_runtime(&mut list, place, bundle)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
         NodeTask::Reset => hosts::reset(&mut list, place, pki)?,
         NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("an etcd member needs the addresses of the others".into()),

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::bundle::{Bundle, needed_images};
-use super::kubeadm::CRI_SOCKET;
+use super::kubeadm::Place;
 use super::steps::{Work, body, digest};
 use crate::cluster::policy::REPOSITORY_KEY;
 use crate::cluster::{Cluster, KubernetesVersion, Packages, Role};
@@ -71,8 +71,8 @@ pub(crate) fn bundled(bundle: &Bundle, cluster: &Cluster, role: Role, held: &[&s
     Ok([Work::Upload { wanted, body: install }, Work::Unit(pinned + &format!("# {}\n", digest(&sums)))])
 }
 
-pub(crate) fn pull(cluster: &Cluster) -> Result<String, String> {
-    body("pull", json!({"version": format!("v{}", cluster.kubernetes), "cri_socket": CRI_SOCKET}))
+pub(crate) fn pull(place: Place<'_>) -> Result<String, String> {
+    body("pull", json!({"version": format!("v{}", place.cluster.kubernetes), "cri_socket": super::runtime::socket(place.group)}))
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@ use serde_json::json;
 use super::bundle::Bundle;
 use super::kubeadm::{self, FOLDER, Place};
 use super::packages::{PROGRAMS, apt_packages, bundled, pull};
+use super::runtime::{self, containerd::defaults};
 use super::steps::{List, MINUTE, Work, body, files, identity, kubelet, own_name};
 use super::system::system;
-use crate::cluster::{Machines, Packages, policy};
+use crate::cluster::{Machines, Packages};
 use crate::pki::Pki;
 
 pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<(), String> {
@@ -25,24 +26,12 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     super::customization::before_packages(list, place)?;
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
     // Before containerd restarts.
-    list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults(place)?));
+    list.add("defaults", 2 * MINUTE, Work::Now(defaults(place)?));
     list.0.extend(system(cluster, place.group)?);
-    match (&cluster.packages, bundle) {
-        (Packages::Apt { .. }, _) => list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(cluster, &PROGRAMS)?)),
-        (Packages::Bundle(_), Some(bundle)) => {
-            let [packages, images] = bundled(bundle, cluster, place.group.role, &[])?;
-            list.add("packages", 15 * MINUTE, packages);
-            list.add("images", 15 * MINUTE, images);
-        }
-        (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
+    if apt {
+        list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(cluster, &PROGRAMS)?));
     }
-    list.add("cri", 2 * MINUTE, Work::Now(body("cri", json!({"pause": policy(cluster.kubernetes).sandbox_image()}))?));
-    super::ecr::provider(list, cluster)?;
-    list.add("kubelet", 3 * MINUTE, Work::Now(kubelet(place, false)?));
-    list.mix(bundle.and_then(|bundle| bundle.sum("bin/kubelet")).unwrap_or_default());
-    if apt && place.group.role.has_static_pods() {
-        list.add("images", 15 * MINUTE, Work::Unit(pull(cluster)?));
-    }
+    kubelet_and_images(list, place, bundle)?;
     if place.group.role.has_static_pods() {
         list.add("certificates", MINUTE, Work::Now(files(None, super::authorities::files_of(pki, place.group.role))?));
     }
@@ -57,4 +46,23 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
         list.add("patches", MINUTE, Work::Now(files(Some(&format!("{FOLDER}/patches")), patches)?));
     }
     super::customization::before_join(list, place)
+}
+
+/// What follows the container runtime.
+pub(super) fn kubelet_and_images(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) -> Result<(), String> {
+    let Place { cluster, group, .. } = place;
+    if let Packages::Bundle(path) = &cluster.packages {
+        let bundle = bundle.ok_or_else(|| format!("the bundle {} is not loaded", path.display()))?;
+        let [packages, images] = bundled(bundle, cluster, group.role, &[])?;
+        list.add("packages", 15 * MINUTE, packages);
+        list.add("images", 15 * MINUTE, images);
+    }
+    list.add("cri", 2 * MINUTE, Work::Now(runtime::script("cri", cluster, group)?));
+    super::ecr::provider(list, cluster)?;
+    list.add("kubelet", 3 * MINUTE, Work::Now(kubelet(place, false)?));
+    list.mix(bundle.and_then(|bundle| bundle.sum("bin/kubelet")).unwrap_or_default());
+    if cluster.has_apt() && group.role.has_static_pods() {
+        list.add("images", 15 * MINUTE, Work::Unit(pull(place)?));
+    }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! Mirrors for containerd, and credentials. A password goes only to those that the spec names it for.
+//! Mirrors for the container runtime, and credentials. A password goes only to those that the spec names it for.
 
 use std::collections::BTreeMap;
 
@@ -6,26 +6,40 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 
+use super::kubeadm::File;
+use super::runtime::{Mirrored, described, setup};
 use super::secrets::credentials;
 use super::steps::{List, MINUTE, Work, body};
-use super::template::render;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Runtime};
+use crate::secret::Secret;
 
-pub(super) fn write(list: &mut List, step: &'static str, cluster: &Cluster) -> Result<(), String> {
-    let (mut files, mut logins) = (vec![], BTreeMap::new());
+/// For the runtime that the machine has, or for `coming`, which it is about to get.
+pub(super) fn write(list: &mut List, step: &'static str, cluster: &Cluster, coming: Option<Runtime>) -> Result<(), String> {
+    let mut all = BTreeMap::new();
+    for runtime in Runtime::ALL {
+        all.insert(runtime.as_str(), described(&files(cluster, runtime)?));
+    }
+    list.add(step, 2 * MINUTE, Work::Now(body("registries", json!({"files": all, "runtime": coming.map(Runtime::as_str)}))?));
+    Ok(())
+}
+
+fn files(cluster: &Cluster, runtime: Runtime) -> Result<Vec<File>, String> {
+    let (mut mirrored, mut logins) = (vec![], BTreeMap::new());
     for registry in &cluster.registries {
-        let login = credentials(registry)?.map(|secret| STANDARD.encode(secret.expose()));
+        let login = credentials(registry)?.map(|secret| Secret::new(STANDARD.encode(secret.expose())));
         if registry.mirrors.is_empty() {
-            logins.extend(login.map(|login| (&registry.name, json!({"auth": login}))));
+            logins.extend(login.map(|login| (&registry.name, json!({"auth": login.expose()}))));
             continue;
         }
-        let values = json!({"mirrors": registry.mirrors, "authorization": login.map(|login| format!("Basic {login}"))});
-        let path = format!("/etc/containerd/certs.d/{}/hosts.toml", registry.name);
-        files.push(json!({"path": path, "text": render("containerd/hosts.toml.j2", values)?}));
+        // The spec suits the runtimes that it names. A machine may still have another.
+        let suits = |url: &&str| runtime.refuses_mirror(&registry.name, url, login.is_some()).is_none();
+        let urls = registry.mirrors.iter().map(String::as_str).filter(suits).collect();
+        mirrored.push(Mirrored { name: &registry.name, urls, login });
     }
+    let mut files = (setup(runtime).mirrors)(&mirrored)?;
     if !logins.is_empty() {
-        files.push(json!({"path": "/var/lib/kubelet/config.json", "text": json!({"auths": logins}).to_string()}));
+        let text = Secret::new(json!({"auths": logins}).to_string());
+        files.push(File { path: "/var/lib/kubelet/config.json".into(), mode: "0600", text });
     }
-    list.add(step, MINUTE, Work::Now(body("registries", json!({"files": files}))?));
-    Ok(())
+    Ok(files)
 }

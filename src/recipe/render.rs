@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use super::cni;
 use super::kubeadm::{self, Discovery, Place};
 use super::packages;
+use super::runtime::{self, containerd};
 use super::steps;
 use super::{Fleet, Machine, addons};
-use crate::cluster::{Cluster, Machines, Packages};
+use crate::cluster::{Cluster, Machines, Packages, Runtime};
 use crate::pki;
 use crate::secret::Secret;
 
@@ -42,16 +43,21 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
             let discovery = Discovery { token: steps::redacted(), ca_cert_hash: ca_cert_hash.clone() };
             put("etc/kubernetes/kubewright/join.yaml", kubeadm::join_file(place, &discovery)?.expose());
         }
-        let [version_2, version_3] = steps::containerd_configs(cluster, &cluster.containerd(group))?;
-        put("etc/systemd/system/containerd.service.d/20-kubewright.conf", &steps::containerd_limits());
+        put("etc/systemd/system/containerd.service.d/20-kubewright.conf", &containerd::containerd_limits());
         match group.machines {
             Machines::Instances(_) => put("var/lib/cloud/instance/user-data.txt", &super::user_data(cluster, group)?),
             Machines::Hosts(_) => {}
         }
-        put("etc/containerd/config.toml (containerd 1)", &version_2);
-        put("etc/containerd/config.toml (containerd 2)", &version_3);
+        if group.settings.runtime == Runtime::Containerd {
+            let [version_2, version_3] = containerd::containerd_configs(cluster, &cluster.containerd(group))?;
+            put("etc/containerd/config.toml (containerd 1)", &version_2);
+            put("etc/containerd/config.toml (containerd 2)", &version_3);
+        }
+        for file in (runtime::setup(group.settings.runtime).files)(cluster)? {
+            put(file.path.trim_start_matches('/'), file.text.expose());
+        }
         put("etc/systemd/system/kubelet.service.d/10-kubeadm.conf", steps::KUBELET_DROP_IN);
-        put("etc/systemd/system/kubelet.service.d/20-kubewright.conf", steps::KUBELET_ORDER);
+        put("etc/systemd/system/kubelet.service.d/20-kubewright.conf", &steps::kubelet_order(group.settings.runtime));
         put("etc/modules-load.d/kubewright.conf", steps::MODULES);
         put("etc/sysctl.d/99-kubewright.conf", steps::SYSCTLS);
         for (path, text) in super::customization::rendered(place)? {

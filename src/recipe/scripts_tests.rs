@@ -76,6 +76,44 @@ fn a_listing_that_fails_ends_the_inventory_or_is_noted_as_unknown() {
     }
 }
 
+#[test]
+fn every_runtime_defines_what_containerd_does() {
+    let of = |name: &str| body(name, json!({})).unwrap();
+    let defined = |text: String| Vec::from_iter(text.lines().filter_map(|line| Some(line.split_once("() ")?.0.to_owned())));
+    let wanted = defined(of("ctr"));
+    assert!(wanted.len() > 15, "{wanted:?}");
+    for other in ["crio", "docker"] {
+        let has = defined(of(other));
+        assert!(wanted.iter().all(|name| has.contains(name)), "{other} has {has:?}");
+        assert!(["RUNTIME_UNITS=", "IMAGE_KIND=", "IMPORT_COMMAND="].iter().all(|name| of(other).contains(name)), "{other}");
+    }
+}
+
+#[test]
+fn docker_lists_images_by_their_whole_names() {
+    let docker = "printf '%s\\n' busybox:1 a/b:2 localhost/c:3 r.test:5000/d/e:4 '<none>:<none>' 'f:<none>'";
+    let listed = run(&[("docker", docker)], 1, &(body("docker", json!({})).unwrap() + "list_images")).1;
+    assert_eq!(listed, "docker.io/library/busybox:1\ndocker.io/a/b:2\nlocalhost/c:3\nr.test:5000/d/e:4\n");
+}
+
+/// dockerd does not start with a flag that `daemon.json` has too.
+#[test]
+fn a_setting_of_daemon_json_replaces_its_flag() {
+    let launcher = body("dockerd", json!({"mirrors": "mirrors"})).unwrap().replace("/etc/docker/", "");
+    for (key, flag) in [
+        ("exec-opts", "--exec-opt"),
+        ("live-restore", "--live-restore"),
+        ("bip", "--bridge"),
+        ("log-opts", "--log-opt"),
+        ("registry-mirrors", "--registry-mirror=https://m.test"),
+    ] {
+        for (config, has_flag) in [("other", true), (key, false)] {
+            let script = format!("echo https://m.test >mirrors; echo '{{\"{config}\": 1}}' >daemon.json\n{launcher}");
+            assert_eq!(run(&[("dockerd", "echo \"$@\"")], 1, &script).1.contains(flag), has_flag, "{key}");
+        }
+    }
+}
+
 /// systemd 257 calls `swapoff` without a device for a unit that was masked first.
 #[test]
 fn swap_is_off_before_its_units_are_masked() {
@@ -102,7 +140,7 @@ fn settings_of_containerd_are_merged_into_the_version_of_the_file_that_they_are_
     let cases = [("io.containerd.grpc.v1.cri", 2), ("io.containerd.cri.v1.images", 3), ("io.containerd.gc.v1.scheduler", 2)];
     for (plugin, version) in cases {
         let settings = json!({"plugins": {plugin: {"own": 1}}}).as_object().unwrap().clone();
-        for text in super::steps::containerd_configs(&cluster, &settings).unwrap() {
+        for text in super::runtime::containerd::containerd_configs(&cluster, &settings).unwrap() {
             let read: serde_json::Value = toml::from_str(&text).unwrap();
             assert_eq!((&read["version"], &read["plugins"][plugin]["own"]), (&json!(version), &json!(1)));
             assert!(text.contains("SystemdCgroup = true") && text.contains("/opt/cni/bin"), "{text}");

@@ -11,7 +11,7 @@ use super::secrets::Secrets;
 use super::steps::{List, MINUTE, WATCH, Work, body, etcd, files, kubelet};
 use super::upgrade::has_others;
 use super::{Bundle, cni, members};
-use crate::cluster::{Cluster, Cni, Role};
+use crate::cluster::{Cluster, Cni, Role, Runtime};
 
 pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let control_plane = place.group.role.serves_api();
@@ -19,8 +19,10 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
     read.extend(kubeadm::component_files(place.cluster).into_iter().filter(|_| control_plane));
     let read = files(Some(&format!("{FOLDER}/patches")), read)?;
     list.add("patches", MINUTE, Work::Now(read.clone()));
-    let containerd = super::steps::containerd_settings(place.cluster, place.group)?;
-    list.named("containerd", 5 * MINUTE, "systemctl restart containerd", Work::Now(containerd));
+    if place.group.settings.runtime == Runtime::Containerd {
+        let containerd = super::runtime::containerd::containerd_settings(place.cluster, place.group)?;
+        list.named("containerd", 5 * MINUTE, "systemctl restart containerd", Work::Now(containerd));
+    }
     if place.group.role == Role::Etcd {
         return members::configure(list, place, false);
     }

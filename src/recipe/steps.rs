@@ -1,6 +1,5 @@
 //! What a step is, and the scripts that several tasks are made of.
 
-mod containerd;
 pub(super) mod drain;
 pub(super) mod updates;
 
@@ -9,13 +8,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-pub(crate) use self::containerd::{
-    container_runtime, containerd_configs, containerd_limits, containerd_settings, containerd_sums, defaults,
-};
 use super::Machine;
 use super::kubeadm::{self, Discovery, File, Place};
 use super::template::render;
-use crate::cluster::{Cluster, KubernetesVersion, Role};
+use crate::cluster::{Cluster, KubernetesVersion, Role, Runtime};
 use crate::digest::sha256;
 use crate::pki::{self, Pki};
 use crate::secret::Secret;
@@ -206,7 +202,7 @@ pub(crate) fn join_files(place: Place<'_>, discovery: &Discovery, through: &Mach
     body("join-files", json!({"endpoint": endpoint, "config": config.expose()})).map(Secret::new)
 }
 
-/// The kubelet's systemd drop-ins: kubeadm's, and one with the order after containerd that also keeps its requests from a proxy.
+/// The kubelet's systemd drop-ins: kubeadm's, and one with the order after the runtime that also keeps its requests from a proxy.
 pub(crate) const KUBELET_DROP_IN: &str = r#"# Written by kubewright; changes are overwritten.
 [Service]
 Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"
@@ -216,8 +212,14 @@ EnvironmentFile=-/etc/default/kubelet
 ExecStart=
 ExecStart=/usr/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_RESOLVER_ARGS $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 "#;
-pub(crate) const KUBELET_ORDER: &str = "[Unit]\nWants=containerd.service\nAfter=containerd.service\n\n\
-[Service]\nUnsetEnvironment=http_proxy HTTP_PROXY https_proxy HTTPS_PROXY all_proxy ALL_PROXY\n";
+
+pub(crate) fn kubelet_order(runtime: Runtime) -> String {
+    let unit = super::runtime::setup(runtime).unit;
+    format!(
+        "[Unit]\nWants={unit}\nAfter={unit}\n\n\
+         [Service]\nUnsetEnvironment=http_proxy HTTP_PROXY https_proxy HTTPS_PROXY all_proxy ALL_PROXY\n"
+    )
+}
 
 /// `held`: the program of this version is put in place by a later step.
 pub(crate) fn kubelet(place: Place<'_>, held: bool) -> Result<String, String> {
@@ -225,8 +227,8 @@ pub(crate) fn kubelet(place: Place<'_>, held: bool) -> Result<String, String> {
     // A flag would win over the spec's own field.
     let resolver =
         ![&place.cluster.components.kubelet, &place.group.settings.kubelet].iter().any(|of| of.contains_key("resolvConf"));
-    let values =
-        json!({"drop_in": KUBELET_DROP_IN, "order": KUBELET_ORDER, "version": version, "held": held, "resolver": resolver});
+    let order = kubelet_order(place.group.settings.runtime);
+    let values = json!({"drop_in": KUBELET_DROP_IN, "order": order, "version": version, "held": held, "resolver": resolver});
     body("kubelet", values)
 }
 

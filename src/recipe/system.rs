@@ -6,8 +6,8 @@
 
 use serde_json::json;
 
-use super::steps::{List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, container_runtime, digest};
-use crate::cluster::{Cluster, InstanceGroup, Platform, policy};
+use super::steps::{List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, digest};
+use crate::cluster::{Cluster, InstanceGroup, Platform, Runtime, policy};
 
 /// What released versions wrote into journals for revision 1 of `container-runtime`: by sandbox image, with apt and with a bundle.
 const RELEASED_RUNTIMES: [(&str, [&str; 2]); 4] = [
@@ -37,12 +37,18 @@ pub(crate) fn system(cluster: &Cluster, group: &InstanceGroup) -> Result<Vec<Ste
     Ok(list.0)
 }
 
-/// The step that an upgrade repeats, since the sandbox image follows the version.
+/// The step that an upgrade repeats, since the sandbox image and CRI-O follow the version.
 pub(super) fn runtime(list: &mut List, cluster: &Cluster, group: &InstanceGroup) -> Result<(), String> {
     let pause = policy(cluster.kubernetes).sandbox_image();
-    list.add("container-runtime", 15 * MINUTE, Work::Unit(container_runtime(cluster, group)?));
-    let released = RELEASED_RUNTIMES.iter().find(|(image, _)| *image == pause).map_or(&[][..], |(_, hashes)| hashes);
-    revise(list, 1, &pause, released);
+    list.add("container-runtime", 15 * MINUTE, Work::Unit(super::runtime::script("container-runtime", cluster, group)?));
+    let runtime = group.settings.runtime;
+    if runtime == Runtime::default() {
+        let released = RELEASED_RUNTIMES.iter().find(|(image, _)| *image == pause).map_or(&[][..], |(_, hashes)| hashes);
+        revise(list, 1, &pause, released);
+    } else {
+        let minor = super::runtime::setup(runtime).follows_kubernetes.then_some(cluster.kubernetes.minor);
+        revise(list, 1, &format!("{pause} {} {}", runtime.as_str(), minor.unwrap_or_default()), &[]);
+    }
     Ok(())
 }
 
@@ -68,7 +74,7 @@ fn released_order(units: &str) -> String {
 mod tests {
     use super::*;
     use crate::cluster::KubernetesVersion;
-    use crate::recipe::steps::containerd_sums;
+    use crate::recipe::runtime::containerd::containerd_sums;
 
     fn on_hosts(minor: u32) -> Cluster {
         let mut cluster = crate::desired::fixture::cluster();

@@ -13,7 +13,9 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     let has_registries = !cluster.registries.is_empty() && group.role.has_kubelet();
     match (&group.machines, task) {
         // A later bundle may bring further programs.
-        (Machines::Hosts(_), NodeTask::Prepare | NodeTask::Fetch) => hosts::claim(&mut list, fleet, place, bundle)?,
+        (Machines::Hosts(_), NodeTask::Prepare | NodeTask::Fetch | NodeTask::ChangeRuntime) => {
+            hosts::claim(&mut list, fleet, place, bundle)?
+        }
         // The reset of an earlier version does not know what this one adds.
         (Machines::Hosts(_), NodeTask::Maintain | NodeTask::Customize) => hosts::claim(&mut list, fleet, place, None)?,
         (Machines::Hosts(_), NodeTask::VirtualIp) if place.machine.virtual_ip.is_some() => {
@@ -22,8 +24,8 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         (_, NodeTask::JoinWorker) if !cluster.has_zone() => peers::planes(&mut list, place, false)?,
         (Machines::Hosts(_) | Machines::Instances(_), _) => {}
     }
-    if task == NodeTask::Prepare && has_registries {
-        registries::write(&mut list, "mirrors", cluster)?;
+    if matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) && has_registries {
+        registries::write(&mut list, "mirrors", cluster, Some(group.settings.runtime))?;
     }
     match task {
         NodeTask::Addons | NodeTask::AllAddons => return addons::steps(fleet, task == NodeTask::AllAddons),
@@ -39,7 +41,7 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     }
     // A join that is tried again empties the kubelet's folder.
     if task.joins() && has_registries && group.role.joins() {
-        registries::write(&mut list, "registries", cluster)?;
+        registries::write(&mut list, "registries", cluster, None)?;
     }
     if task.ends_join() {
         customization::at(&mut list, place, When::AfterJoin)?;

@@ -21,7 +21,7 @@ pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> 
     if !place.group.role.has_kubelet() {
         return Ok(());
     }
-    list.add("defaults", 2 * MINUTE, Work::Now(super::steps::defaults(place)?));
+    list.add("defaults", 2 * MINUTE, Work::Now(super::runtime::containerd::defaults(place)?));
     timers(list, place.cluster, place.group.role)
 }
 

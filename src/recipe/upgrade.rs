@@ -12,7 +12,7 @@ use super::kubeadm::{self, FOLDER, Place};
 use super::members;
 use super::packages::{apt_packages, bundled, pull};
 use super::steps::{List, MINUTE, Work, body, kubelet};
-use crate::cluster::{Cluster, Cni, Packages, Role, policy};
+use crate::cluster::{Cluster, Cni, Packages, Role};
 
 /// Programs that follow kubeadm.
 const LATER: [&str; 2] = ["kubelet", "kubectl"];
@@ -45,13 +45,13 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
             list.add("packages", 15 * MINUTE, Work::Unit(packages(&["kubeadm"])?));
             late = packages(&LATER)?.replacen("main()", "programs()", 1);
             if place.group.role.has_static_pods() {
-                list.add("images", 15 * MINUTE, Work::Unit(pull(cluster)?));
+                list.add("images", 15 * MINUTE, Work::Unit(pull(place)?));
             }
         }
         (Packages::Bundle(_), Some(_)) => fetch(list, place, bundle)?,
         (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
     }
-    list.add("cri", 2 * MINUTE, Work::Now(body("cri", json!({"pause": policy(cluster.kubernetes).sandbox_image()}))?));
+    list.add("cri", 2 * MINUTE, Work::Now(super::runtime::script("cri", cluster, place.group)?));
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, true)?));
     let programs = Work::Unit(late + &body("upgrade-kubelet", json!({"version": version, "apt": apt}))?);
     if place.group.role == Role::Etcd {

@@ -107,6 +107,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         node_ports: cidrs(&spec.node_ports.as_ref()?.value.access)?,
         tags: tags(&spec.tags)?,
         packages: packages?,
+        runtime_sources: Box::new(components::runtime_sources(&spec.packages.as_ref()?.value)),
         components: Box::new(components),
         prevent_destroy: value(&spec.prevent_destroy)?,
         timeout_factor: value(&spec.timeout_factor)?.0,

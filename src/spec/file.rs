@@ -17,7 +17,7 @@ use super::problem::{Code, Fault, Findings};
 use super::public_key::AuthorizedKey;
 use super::read::{Fields, Int, List, Map};
 use super::table::{Ground, Key, Shape, table};
-use super::values::account::{KmsKey, SecurityGroupName, SubnetName, VpcName};
+use super::values::account::{KmsKey, SecurityGroupName, Sha256, SubnetName, VpcName};
 use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
@@ -29,6 +29,7 @@ use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, Ta
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
 use super::values::net::{Cidr, MirrorUrl, Region, Zone};
 use super::values::words::{Reach, SchemaVersion, Source};
+use crate::cluster::Runtime;
 use crate::cluster::{
     Amount, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, Scheme, SshAddress,
     Taint, UpgradeBy,
@@ -218,6 +219,14 @@ table! {
         signing_key: Fingerprint = optional;
         /// With `apt`: a file with the ASCII-armored key that signs the repository, instead of its `Release.key`.
         signing_key_file: PathText = optional;
+        /// With `apt`: https address of a mirror of `https://download.opensuse.org/repositories`, for CRI-O.
+        cri_o_mirror: MirrorUrl = optional;
+        /// With `cri_o_mirror`: fingerprint of the key that signs it. Default: that of CRI-O's key.
+        cri_o_signing_key: Fingerprint = optional;
+        /// https address of an archive of cri-dockerd, instead of the release that kubewright pins.
+        cri_dockerd_url: MirrorUrl = optional;
+        /// With `cri_dockerd_url`: the SHA-256 of that archive.
+        cri_dockerd_sha256: Sha256 = optional;
         /// With `bundle`: the directory, relative to this file.
         bundle: PathText = optional;
         /// Extra packages for every machine, from its own repositories.
@@ -279,6 +288,8 @@ table! {
         kubelet: FreeFields = default({});
         /// Flags of the kubelet, without their dashes.
         kubelet_args: Map<FlagName, FlagValue> = default({});
+        /// The container runtime; `docker` is Docker Engine with cri-dockerd. A live group changes it by a rolling update.
+        runtime: Runtime = default("containerd");
         /// Fields of containerd's config.toml for this group; they override the cluster's.
         containerd: FreeFields = default({});
         /// Extra packages for this group, in addition to `packages.extra`.

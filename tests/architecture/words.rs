@@ -56,11 +56,13 @@ fn the_platform_is_taken_apart_by_exhaustive_matches() {
 }
 
 #[test]
-fn only_their_own_directories_call_apt_and_containerd() {
+fn only_their_own_directories_call_package_managers_and_runtimes() {
     let owners = [
         ("templates/apt", &["apt-get ", "apt-cache ", "apt-config ", "apt-mark ", "dpkg ", "dpkg-query "][..]),
         ("templates/dnf", &["dnf -", "rpm -"]),
         ("templates/containerd", &["ctr "]),
+        ("templates/cri-o", &["crio ", "skopeo -"]),
+        ("templates/docker", &[" docker ", "(docker ", "dockerd -"]),
     ];
     let mut findings = Vec::new();
     for path in files("templates") {

@@ -47,6 +47,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         cilium: Default::default(),
         registries: Default::default(),
         timeout_factor: 1,
+        runtime_sources: Box::default(),
         schedule: None,
         addons: Default::default(),
         features: Default::default(),

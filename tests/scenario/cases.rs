@@ -450,6 +450,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         registries: _,
         // `tests/promises/edits` changes it, and every key that has no case here.
         timeout_factor: _,
+        runtime_sources: _,
         hooks: _,
         extras: _,
         proxy: _,
@@ -502,7 +503,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             security_groups: _,
             subnets: _,
         } = *launch;
-        let NodeSettings { kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } = settings;
+        let NodeSettings { runtime: _, kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } =
+            settings;
         let Volume { size_gib: _, kind: _, tuning: _ } = volume;
         let RollingUpdate { max_surge: _, max_unavailable: _, drain_timeout: _, on_drain_timeout: _, upgrade: _ } =
             rolling_update;

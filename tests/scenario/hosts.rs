@@ -76,7 +76,7 @@ async fn what_is_wrong_with_hosts_is_named_before_anything_is_changed() {
         ("fact arch riscv64", "amd64 or arm64"),
         ("fact cpus 1", "use a larger machine, or"),
         ("fact disk_free_kib 1", "free some disk space on the machine"),
-        ("fact containerd 1.2.0", "a newer containerd"),
+        ("fact runtime_version 1.2.0", "give the host containerd 1.6"),
         ("address 10.7.0.1 eth1 1500", "it has 10.7.0.1 on eth1"),
         ("fact machine_id 1", "hosts nodes.h4, planes.h1 have the same machine-id 1"),
         ("fact hostname raspberrypi", "the same hostname raspberrypi"),

@@ -44,6 +44,7 @@ mod released;
 mod revisions;
 mod rolling;
 mod rotation;
+mod runtimes;
 mod saved;
 mod scaling;
 mod settings;

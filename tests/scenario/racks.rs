@@ -37,7 +37,9 @@ pub fn replay(asked: &[Asked], dead: &[&str]) -> Result<BTreeSet<String>, String
             NodeTask::Init | NodeTask::InitEtcd => *first.entry(*task).or_insert(slot) != slot,
             NodeTask::RemoveMember | NodeTask::Drain => is_used && !dead.contains(&slot.as_str()),
             NodeTask::Reset => members.contains_key(slot),
-            NodeTask::Refresh => !slot.starts_with("etcd") && (!drained.contains(slot) || (is_used && planes.len() > 1)),
+            NodeTask::ChangeRuntime | NodeTask::Refresh => {
+                !slot.starts_with("etcd") && (!drained.contains(slot) || (is_used && planes.len() > 1))
+            }
             _ => false,
         };
         if wrong {

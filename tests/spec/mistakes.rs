@@ -73,6 +73,13 @@ pub fn errors() -> Vec<Case> {
     let long_label = "x".repeat(64);
     let many_tags: String = (0..41).map(|n| format!("t{n} = ''\n")).collect();
     vec![
+        nodes(Component, "containerd.oom_score = 1", "does not read the settings of containerd").and(NODES, "name = \"nodes\"\nruntime = 'cri-o'\n"),
+        case(Component, NODES, "name = \"other\"\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\nimage = 'debian-12'\nruntime = 'docker'\n[[instance_group]]\nname = \"nodes\"\n", "on Debian 13 only", "runtime"),
+        case(Component, NODES, "name = \"other\"\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\nimage = 'rocky-9'\nruntime = 'cri-o'\n[[instance_group]]\nname = \"nodes\"\n", "on Debian or Ubuntu only", "runtime"),
+        case(Packages, bundle, format!("{bundle}\ncri_o_mirror = 'https://a.example.com'"), "their own CRI-O", "cri_o_mirror"),
+        case(Packages, bundle, format!("{bundle}\ncri_o_signing_key = '{}'", "A".repeat(40)), "its own key", "cri_o_signing_key"),
+        case(Packages, bundle, format!("{bundle}\ncri_dockerd_url = 'https://a.example.com/a.tgz'"), "no checksum", "cri_dockerd_url"),
+        case(Packages, bundle, format!("{bundle}\ncri_dockerd_sha256 = '{}'", "0".repeat(64)), "no `cri_dockerd_url`", "cri_dockerd_sha256"),
         nodes(Code::Host, "hosts = []", "and [aws] exclude each other"),
         case(Code::Registry, "schema = 1", "schema = 1\nregistries = [{ name = 'a.io' }, { name = 'a.io' }]", "twice", "a.io"),
         case(Component, "[network]\n", "[api_server]\nextra_args = { secure-port = \"443\" }\n[network]\n", "cannot be set", "secure-port"),

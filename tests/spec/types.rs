@@ -50,7 +50,9 @@ const ADDITIONS: &str = include_str!("additions.toml");
 const SCALING: &str = include_str!("scaling.toml");
 
 /// These exclude keys of `FULL`.
-const APART: [&str; 12] = [
+const APART: [&str; 14] = [
+    "packages.cri_o_mirror",
+    "packages.cri_o_signing_key",
     "files.source",
     "files.content_env",
     "scripts.file",

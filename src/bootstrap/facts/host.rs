@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use super::runtime::{unavailable, unfit};
 use super::{Facts, judge, missing};
 use crate::clean;
 use crate::cluster::image::UNTESTED;
-use crate::cluster::{Cluster, Cni, Host, InstanceGroup, Packages};
+use crate::cluster::{Cluster, Cni, Host, InstanceGroup, Packages, Runtime};
 use crate::diagnostic::Diagnostic;
 use crate::recipe::Bundle;
-use crate::recipe::steps::containerd_sums;
+use crate::recipe::runtime::containerd::containerd_sums;
 use crate::recipe::system::system;
 
 #[derive(Clone, Debug)]
@@ -153,8 +154,29 @@ impl HostFacts {
             "install the kernel's extra modules (Ubuntu on a Raspberry Pi: linux-modules-extra-raspi), or another kernel".into(),
         );
         problems.extend(self.containerd());
+        problems.extend(self.other_containers(group));
         problems.extend(self.bundle(cluster, group));
         problems
+    }
+
+    /// All that keeps a host that has joined from getting another runtime.
+    pub fn against_change(&self, cluster: &Cluster, group: &InstanceGroup) -> Vec<Diagnostic> {
+        if self.facts.runtime == group.settings.runtime {
+            return vec![];
+        }
+        let own = [unavailable, unfit].into_iter().filter_map(|check| check(&self.facts, cluster, group));
+        own.chain(self.containerd()).chain(self.other_containers(group)).chain(self.bundle(cluster, group)).collect()
+    }
+
+    fn other_containers(&self, group: &InstanceGroup) -> Option<Diagnostic> {
+        let (runtime, names) = (group.settings.runtime, self.said("other_containers"));
+        (self.facts.runtime != runtime && !names.is_empty()).then(|| {
+            Diagnostic::new(format!(
+                "{} has to restart with other settings, which would stop its containers {names}",
+                runtime.title()
+            ))
+            .next(format!("stop them; or remove `runtime` from the group {}: containerd runs beside them", group.name))
+        })
     }
 
     fn bundle(&self, cluster: &Cluster, group: &InstanceGroup) -> Vec<Diagnostic> {
@@ -179,7 +201,7 @@ impl HostFacts {
         let unresolved = (self.said("resolves") == "no")
             .then(|| format!("its hostname {name} does not resolve, which slows sudo; add it to /etc/hosts there"));
         let proxy = (self.facts.source == "proxy" && cluster.proxy.is_none()).then(|| {
-            "it reaches the package source only through apt's proxy, which containerd does not use; name it in [proxy]".to_owned()
+            "it reaches the package source only through apt's proxy, which the container runtime does not use; name it in [proxy]".to_owned()
         });
         // The audit log alone takes up to 1.1 GB.
         let wanted = if group.role.serves_api() { 1500 } else { 400 };
@@ -218,13 +240,17 @@ impl HostFacts {
     }
 
     /// What joining changes here that it does not change on every host. The reset undoes it.
-    pub fn changes(&self) -> Vec<String> {
+    pub fn changes(&self, group: &InstanceGroup) -> Vec<String> {
         let Facts { swap, container, cluster, containerd_config, .. } = &self.facts;
         let swap = (*swap > 0 && matches!(container.as_str(), "" | "none"))
             .then(|| format!("swap is turned off, also in /etc/fstab: {}", self.said("swap_areas")));
         let is_own = cluster.is_empty() && !containerd_config.is_empty() && self.said("containerd_packaged") != "yes";
-        let runtime =
-            is_own.then(|| "containerd's config.toml is replaced; settings that you want to keep belong in [containerd]".into());
+        let runtime = match group.settings.runtime {
+            Runtime::Containerd => is_own
+                .then(|| "containerd's config.toml is replaced; settings that you want to keep belong in [containerd]".into()),
+            Runtime::CriO | Runtime::Docker => (!self.facts.runtime_version.is_empty())
+                .then(|| format!("the kubelet may delete unused images of {}, also your own", group.settings.runtime.title())),
+        };
         let selinux = (self.said("selinux") == "Enforcing").then(|| "SELinux is set to permissive".into());
         let firewall =
             self.opens_firewall().then(|| "firewalld lets in the API, pods, and Kubernetes' ports from the other hosts".into());
@@ -238,7 +264,7 @@ impl HostFacts {
         let is_written = !containerd_config.is_empty() && self.said("containerd_written") == containerd_config;
         let is_edited = !is_written && !containerd_sums(cluster, &Default::default())?.contains(containerd_config);
         let is_undone = |step: &str| match step {
-            "container-runtime" => is_edited,
+            "container-runtime" => is_edited && group.settings.runtime == Runtime::Containerd,
             "swap" => *swap > 0 && matches!(container.as_str(), "" | "none"),
             _ => false,
         };

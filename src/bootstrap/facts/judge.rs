@@ -57,14 +57,7 @@ pub fn suits(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> Vec<Dia
         format!("cgroup v1: the preflight of kubeadm {} refuses it", version.minor_line()),
         &system_with(cluster, "cgroup v2, or name SystemVerification in ignore_preflight_errors of the instance group"),
     );
-    if let Some((major, minor)) = major_minor(&facts.containerd) {
-        let (wanted_major, wanted_minor, _) = policy.containerd_minimum;
-        add(
-            (major, minor) < (wanted_major, wanted_minor),
-            format!("containerd {} is too old; Kubernetes {version} needs {wanted_major}.{wanted_minor}", facts.containerd),
-            &system_with(cluster, "a newer containerd"),
-        );
-    }
+    problems.extend(super::runtime::unfit(facts, cluster, group));
     problems
 }
 
@@ -150,6 +143,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     // Nobody here knows whether that cluster still needs it.
     add(foreign, owner, "remove it from that cluster first, or use another machine");
     problems.extend(suits(facts, cluster, group));
+    problems.extend(super::runtime::unavailable(facts, cluster, group));
     let mut add = |is: bool, what: String, fix: &str| {
         if is {
             problems.push(Diagnostic::new(what).next(fix));
@@ -179,9 +173,8 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
                     );
                 }
             }
-            let is_debian_13 = facts.os_id == "debian" && facts.os_version.parse().is_ok_and(|version: u32| version >= 13);
             add(
-                is_debian_13 && has_old_signatures(cluster),
+                facts.is_debian_13() && has_old_signatures(cluster),
                 format!(
                     "{} refuses the old signatures of the package repository of Kubernetes {}",
                     facts.os_name,
@@ -190,11 +183,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
                 "use Kubernetes 1.31 or newer, or a bundle (packages)",
             );
         }
-        Packages::Bundle(_) => add(
-            facts.containerd.is_empty(),
-            "containerd is missing and an air-gapped bundle does not bring it".into(),
-            &system_with(cluster, "the package containerd"),
-        ),
+        Packages::Bundle(_) => {}
     }
     problems
 }
@@ -208,9 +197,4 @@ fn range_of((destination, interface): &(String, String)) -> Option<Ipv4Net> {
     let own = OF_POD_NETWORKS.iter().any(|name| interface.starts_with(name));
     // VPNs take the default route as two halves.
     net.filter(|net| !own && net.prefix_len() > 1)
-}
-
-fn major_minor(version: &str) -> Option<(u32, u32)> {
-    let mut parts = version.trim_start_matches('v').split('.');
-    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }

@@ -2,7 +2,7 @@
 
 use super::Facts;
 use crate::cluster::policy::{containerd_of, containerd_recommended};
-use crate::cluster::{Cluster, InstanceGroup};
+use crate::cluster::{Cluster, InstanceGroup, Runtime};
 use crate::diagnostic::Diagnostic;
 
 /// Program, the last minor whose kubeadm wants it, and the Debian package that has it (`addExecChecks` in `cmd/kubeadm/app/preflight` of each minor). Of
@@ -28,20 +28,32 @@ pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: 
             ),
         )
     };
-    WANTED.iter().filter(is_wanted).map(problem).collect()
+    let lacks_shim = facts.lacks.iter().any(|program| program == "cri-dockerd") && !brings("cri-dockerd");
+    let shim = (group.settings.runtime == Runtime::Docker && lacks_shim).then(|| {
+        Diagnostic::new("cri-dockerd is neither in the bundle nor on the machine, and Docker Engine needs it")
+            .next("create the bundle again from this spec: kubewright bundle create -f FILE")
+    });
+    WANTED.iter().filter(is_wanted).map(problem).chain(shim).collect()
 }
 
-/// A containerd that is older than recommended; what an alias brings is in the plan already, unless the machine runs since an older version.
+/// A runtime of another version than recommended; what an alias brings is in the plan already, unless the machine runs since an older version.
 pub fn advice(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, is_new: bool) -> Option<String> {
+    let has = facts.runtime_numbers();
+    match group.settings.runtime {
+        Runtime::Containerd => {}
+        Runtime::CriO if !cluster.has_apt() && *has.get(1)? != cluster.kubernetes.minor => {
+            let wanted = cluster.kubernetes.minor_line();
+            return Some(format!("CRI-O {} is of another minor than Kubernetes; install CRI-O {wanted}", facts.runtime_version));
+        }
+        Runtime::CriO | Runtime::Docker => return None,
+    }
     let (major, minor, patch) = containerd_recommended(cluster.kubernetes.minor)?;
     let known = group.image_alias().and_then(containerd_of).is_some();
-    let numbers = facts.containerd.trim_start_matches('v').split(|c: char| !c.is_ascii_digit());
-    let has: Vec<u32> = numbers.take(3).map_while(|number| number.parse().ok()).collect();
     let is_old = has.len() == 3 && has < vec![major, minor, patch];
     (is_old && !(is_new && known)).then(|| {
         format!(
             "containerd {} is older than its maintainers recommend for Kubernetes {}: {major}.{minor}.{patch} or newer",
-            facts.containerd,
+            facts.runtime_version,
             cluster.kubernetes.minor_line()
         )
     })
@@ -94,7 +106,7 @@ mod tests {
             ("1.37.0", "", false),
             ("1.37.0", "unknown", false),
         ] {
-            let (facts, cluster, mut group) = of(version, &format!("fact containerd {containerd}\n"));
+            let (facts, cluster, mut group) = of(version, &format!("fact runtime_version {containerd}\n"));
             for (image, plan_knows) in [(Image::Alias(ImageAlias::Debian12), true), (Image::Ami("ami-1".into()), false)] {
                 group.launch_mut().unwrap().image = image;
                 assert_eq!(advice(&facts, &cluster, &group, true).is_some(), is_old && !plan_knows, "{version} {containerd}");

@@ -2,22 +2,25 @@
 
 use serde_json::json;
 
-use crate::cluster::{Cluster, Packages, Proxy};
+use crate::cluster::{Cluster, InstanceGroup, Packages, Proxy};
 use crate::recipe::packages::repository;
+use crate::recipe::runtime::containerd::containerd_configs;
 use crate::recipe::template::render;
 
-/// With the group of a host and the address of another one, it gathers those of a host as well.
-pub fn script(cluster: &Cluster, host: Option<(&crate::cluster::InstanceGroup, &str)>) -> Result<String, String> {
+/// With the address of another host, it gathers those of a host as well.
+pub fn script(cluster: &Cluster, group: &InstanceGroup, other_host: Option<&str>) -> Result<String, String> {
     let ((source, port), bundle) = match &cluster.packages {
         Packages::Apt { mirror, .. } => (source_of(&repository(cluster, mirror.as_deref())), "no"),
         Packages::Bundle(_) => (Default::default(), "yes"),
     };
     let (source, port) = way_out(cluster).map_or((source, port), |proxy| (proxy.host.clone(), proxy.port.to_string()));
-    let configs =
-        host.map(|(group, _)| crate::recipe::steps::containerd_configs(cluster, &cluster.containerd(group))).transpose()?;
-    let host = host
-        .map(|(_, other)| json!({"other": other, "after": cluster.network.underlay.after, "virtual_ip": cluster.virtual_ip()}));
-    let values = json!({"source_host": source, "source_port": port, "bundle": bundle, "host": host, "configs": configs});
+    let configs = other_host.map(|_| containerd_configs(cluster, &cluster.containerd(group))).transpose()?;
+    let host = other_host
+        .map(|other| json!({"other": other, "after": cluster.network.underlay.after, "virtual_ip": cluster.virtual_ip()}));
+    let values = json!({
+        "source_host": source, "source_port": port, "bundle": bundle, "host": host, "configs": configs,
+        "runtime": group.settings.runtime.as_str(),
+    });
     render("queries/facts.sh.j2", values)
 }
 

@@ -1,7 +1,8 @@
 //! What hosts of the stand-in say of themselves: a fresh Debian, with what tasks and tests have written on it.
 
 use super::FakeNodes;
-use crate::recipe::steps::{containerd_sums, identity};
+use crate::recipe::runtime::containerd::containerd_sums;
+use crate::recipe::steps::identity;
 use crate::recipe::system::system;
 use crate::recipe::{Fleet, Machine};
 use crate::task::NodeTask;
@@ -13,6 +14,9 @@ pub(super) struct Disk(String);
 impl Disk {
     pub(super) fn write(&mut self, task: NodeTask, fleet: &Fleet, machine: &Machine) {
         let Some(group) = fleet.group_of(machine) else { return };
+        if matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) {
+            self.0 += &format!("fact runtime {}\n", group.settings.runtime.as_str());
+        }
         match task {
             NodeTask::Prepare | NodeTask::Refresh | NodeTask::Upgrade | NodeTask::UpgradeFirst => {
                 let [config, _] = containerd_sums(&fleet.cluster, &Default::default()).unwrap_or_default();

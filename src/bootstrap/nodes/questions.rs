@@ -75,7 +75,9 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Host => {
             let other = fleet.cluster.hosts().map(|(_, host)| host).find(|host| host.name != machine.node);
             let other = other.map_or("", |host| host.private_address.as_ref().unwrap_or(&host.ssh.address));
-            return facts::script(&fleet.cluster, fleet.group_of(machine).map(|group| (group, other)));
+            // One that has left the spec is asked only who it is.
+            let (own, any) = (fleet.group_of(machine), fleet.cluster.groups.first());
+            return facts::script(&fleet.cluster, own.or(any).ok_or("the spec has no instance group")?, own.map(|_| other));
         }
         Query::Endpoint(server) => return render("queries/ask-endpoint.sh.j2", serde_json::json!({"server": server})),
         Query::Reach(targets) => return render("queries/reach.sh.j2", serde_json::json!({"targets": targets})),
@@ -86,7 +88,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::Version => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/version",
         Query::Pods => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get pods -A -o json",
-        Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK, "runtime": "containerd"})),
+        Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),
         Query::Look => return with_certificates("look"),

@@ -120,6 +120,9 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::VirtualIp, .. }, _) => {
             of("configuring keepalived on", "configured keepalived on", "given its virtual IP settings")
         }
+        (Work::Node { task: NodeTask::ChangeRuntime, .. }, _) => {
+            of("changing its runtime", "runtime changed", "moved to another runtime")
+        }
         (Work::Node { task: NodeTask::Refresh, .. }, _) => of("refreshing", "refreshed", "refreshed"),
         (Work::Node { task: NodeTask::Reset, .. }, _) => of("resetting", "reset", "reset"),
         (Work::Calls(calls), Verb::Create) if *calls == [Call::Complete] => of("adding", "added", "added"),

@@ -119,6 +119,10 @@ impl HostReport {
             Some(what) => self.refuse(asked, what, format!("kubewright update {} --yes", cluster.name)),
             None if asked.has_joined() => {
                 seen.behind = said.behind(cluster, group).map_err(OperationError::Failed)?;
+                seen.runtime = Some(facts.runtime.as_str());
+                for problem in said.against_change(cluster, group) {
+                    self.refuse(asked, &problem.what, problem.advice());
+                }
                 self.warnings.extend(said.containerd().map(|problem| of_host(format!("{}; {}", problem.what, problem.advice()))));
             }
             None if is_ours && !is_known && said.has_joined() => {
@@ -129,7 +133,7 @@ impl HostReport {
                 let problems = said.problems(cluster, group, &self.identity);
                 problems.into_iter().for_each(|problem| self.refuse(asked, &problem.what, problem.advice()));
                 self.warnings.extend(said.warnings(cluster, group).into_iter().map(of_host));
-                seen.changes = said.changes();
+                seen.changes = said.changes(group);
             }
         }
         Ok(seen)

@@ -1,8 +1,11 @@
 //! What keeps a roll from beginning.
 
 use super::RollRequest;
-use crate::cluster::{Cluster, InstanceGroup};
+use super::rollout::Rollout;
+use crate::cluster::{Cluster, InstanceGroup, Packages};
+use crate::diagnostic::Diagnostic;
 use crate::plan::{Plan, unset_variable};
+use crate::recipe::Bundle;
 use crate::recorded::{NodePhase, State};
 use crate::run::OperationError;
 use crate::task::Needs;
@@ -14,10 +17,36 @@ pub(super) fn refuse_hosts(plan: &Plan) -> Result<(), OperationError> {
 
 /// A machine must not be launched, or drained, for steps that then cannot be sent.
 pub(super) fn refuse_unset(cluster: &Cluster) -> Result<(), OperationError> {
-    let unset = crate::recipe::secrets::unset(cluster)
-        .into_iter()
-        .filter(|(needs, _)| matches!(needs, Needs::Customization | Needs::Leaving));
-    let errors: Vec<_> = unset.map(|(_, what)| unset_variable(&what)).collect();
+    refuse(unset(cluster, &[Needs::Customization, Needs::Leaving]))
+}
+
+/// A host that changes its runtime gets its mirrors and the images of the bundle again.
+pub(super) fn refuse_runtime_change(cluster: &Cluster) -> Result<(), OperationError> {
+    let mut errors = unset(cluster, &[Needs::Registries]);
+    if let Packages::Bundle(directory) = &cluster.packages
+        && let Err(why) = Bundle::version(directory)
+    {
+        errors.push(Diagnostic::new(format!("no host can change its runtime: {why}")).next("give its path: --bundle DIR"));
+    }
+    refuse(errors)
+}
+
+/// An upgrade in place sets a machine up for the runtime of its group.
+pub(super) fn refuse_other_runtimes(rollout: &Rollout, state: &State) -> Result<(), OperationError> {
+    let serving = state.nodes.iter().filter(|(_, node)| node.phase.serves());
+    let other = serving.map(|(slot, _)| slot).find(|slot| rollout.changes_runtime(state, slot));
+    refuse(Vec::from_iter(other.map(|slot| {
+        Diagnostic::new(format!("{slot} does not have the container runtime of its group yet"))
+            .next(format!("first:  kubewright rolling-update {} --yes", state.cluster))
+    })))
+}
+
+fn unset(cluster: &Cluster, wanted: &[Needs]) -> Vec<Diagnostic> {
+    let unset = crate::recipe::secrets::unset(cluster).into_iter().filter(|(needs, _)| wanted.contains(needs));
+    unset.map(|(_, what)| unset_variable(&what)).collect()
+}
+
+fn refuse(errors: Vec<Diagnostic>) -> Result<(), OperationError> {
     if errors.is_empty() { Ok(()) } else { Err(OperationError::Refused(errors)) }
 }
 

@@ -85,11 +85,23 @@ impl Rollout {
         if replaces && !request.abort && !rollout.refreshes() {
             refuse_unset(cluster)?;
         }
+        if rollout.refreshes() && plan.behind.iter().any(|behind| rollout.changes_runtime(state, &behind.slot)) {
+            super::refusals::refuse_runtime_change(cluster)?;
+        }
         let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
         let bastions = plan.behind.iter().filter(|behind| of_bastions(&behind.group)).map(|behind| behind.slot.clone()).collect();
         let stopped = rollout.observed.instances.iter().filter(|one| one.is_stopped()).map(|one| one.id.clone()).collect();
         (rollout.behind, rollout.stopped, rollout.bastions) = (behind, stopped, bastions);
         Ok(rollout)
+    }
+
+    /// Whether a machine has another runtime than its group, or has begun to change it.
+    pub fn changes_runtime(&self, state: &State, slot: &str) -> bool {
+        let group = Slot::read(slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
+        let Some(wanted) = group.map(|group| group.settings.runtime) else { return false };
+        let (seen, told) = (self.observed.hosts.get(slot), state.nodes.get(slot).and_then(|node| node.settings.as_ref()));
+        seen.and_then(|seen| seen.runtime).is_some_and(|has| has != wanted.as_str())
+            || told.is_some_and(|told| told.lacks(wanted))
     }
 
     /// Machines stay where they are, and come back.

@@ -258,6 +258,7 @@ async fn way(
     // Before anybody is asked: what is refused anyway is refused at once.
     course(cluster, applied.kubernetes, None, request.to, &request.via, &known).map_err(no_way)?;
     let rollout = rollout(cluster, request, (cluster.kubernetes, None), observed.clone())?;
+    super::refusals::refuse_other_runtimes(&rollout, state)?;
     let inputs = Arc::new(NodeInputs { cluster: cluster.clone(), pki, in_place: true });
     let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let mut memory = Memory::default();

@@ -12,7 +12,6 @@ use crate::cluster::{API_PORT, Cluster, Fields, InstanceGroup, KubeadmApi, Machi
 use crate::recipe::Machine;
 use crate::secret::Secret;
 
-pub const CRI_SOCKET: &str = "unix:///run/containerd/containerd.sock";
 /// A folder that is not there.
 const NO_CERTIFICATES: &str = "/etc/kubernetes/kubewright/no-certificates";
 
@@ -167,7 +166,7 @@ fn registration(place: Place<'_>, api: KubeadmApi) -> NodeRegistration {
         .collect();
     NodeRegistration {
         name: place.machine.node.clone(),
-        cri_socket: CRI_SOCKET,
+        cri_socket: crate::recipe::runtime::socket(place.group),
         image_pull_policy: "IfNotPresent",
         taints: wanted.collect(),
         kubelet_extra_args: ExtraArgs::new(api, args, &place.group.settings.kubelet_args),

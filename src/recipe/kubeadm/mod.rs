@@ -12,7 +12,7 @@ mod timeouts;
 
 pub use api_server::{api_server_files, encryption_file};
 pub use build::{
-    CRI_SOCKET, Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_file, join_file, join_file_without_token,
+    Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_file, join_file, join_file_without_token,
     machine_file, own_server,
 };
 pub(crate) use check::document;

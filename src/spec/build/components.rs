@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{Surroundings, resolve, value};
-use crate::cluster::{Component, Components, Fields, HostPath, NodeSettings, Patch};
-use crate::spec::file::{ComponentKeys, GroupKeys, HostPathKeys, PatchKeys, SpecFile};
+use crate::cluster::{Component, Components, Fields, HostPath, NodeSettings, Patch, RuntimeSources};
+use crate::spec::file::{ComponentKeys, GroupKeys, HostPathKeys, PackageKeys, PatchKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{List, Map};
@@ -39,12 +39,21 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
 pub(super) fn of_group(keys: &GroupKeys, around: &Surroundings, findings: &mut Findings) -> Option<NodeSettings> {
     let patches = patches(&keys.patches, around, findings);
     Some(NodeSettings {
+        runtime: value(&keys.runtime)?,
         kubelet: fields(&keys.kubelet)?,
         kubelet_args: args(&keys.kubelet_args)?,
         containerd: fields(&keys.containerd)?,
         patches: patches?,
         ignore_preflight_errors: checks(&keys.ignore_preflight_errors)?,
     })
+}
+
+pub(super) fn runtime_sources(keys: &PackageKeys) -> RuntimeSources {
+    RuntimeSources {
+        cri_o_mirror: value(&keys.cri_o_mirror).map(|url| url.0),
+        cri_o_signing_key: value(&keys.cri_o_signing_key).map(|key| key.0),
+        cri_dockerd: value(&keys.cri_dockerd_url).zip(value(&keys.cri_dockerd_sha256)).map(|(url, sum)| (url.0, sum.0)),
+    }
 }
 
 fn component(keys: &Option<At<ComponentKeys>>, around: &Surroundings, findings: &mut Findings) -> Option<Component> {

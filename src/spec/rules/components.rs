@@ -143,6 +143,7 @@ fn of_a_node(group: &GroupKeys, has_etcd_apart: bool, findings: &mut Findings) {
             group.kubelet.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span),
             group.kubelet_args.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span),
             group.containerd.as_ref().filter(|at| !at.value.0.is_empty()).map(|at| &at.span),
+            group.runtime.as_ref().filter(|at| at.value != crate::cluster::Runtime::default()).map(|at| &at.span),
             group.patches.as_ref().filter(|at| at.value.written > 0).map(|at| &at.span),
             group.ignore_preflight_errors.as_ref().filter(|at| at.value.written > 0).map(|at| &at.span),
         ];

@@ -15,6 +15,7 @@ mod hosts;
 mod login;
 mod network;
 mod registries;
+mod runtime;
 mod scaling;
 mod snapshots;
 mod volume;
@@ -32,6 +33,7 @@ pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     groups::check(spec, findings);
     scaling::check(spec, findings);
     components::check(spec, findings);
+    runtime::check(spec, findings);
     existing::check(spec, findings);
     features::check(spec, findings);
     charts::check(spec, findings);

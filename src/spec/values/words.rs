@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, Scheme, SshAddress, UpgradeBy, When};
+use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, Runtime, Scheme, SshAddress, UpgradeBy, When};
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{Read, Text};
 
@@ -48,6 +48,7 @@ words! {
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
     When, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-leave" = When::BeforeLeave;
+    Runtime, "\"containerd\", \"cri-o\" or \"docker\"": "containerd" = Runtime::Containerd, "cri-o" = Runtime::CriO, "docker" = Runtime::Docker;
     Source, "\"apt\" or \"bundle\"": "apt" = Source::Apt, "bundle" = Source::Bundle;
     Role, "\"control-plane\", \"node\", \"etcd\" or \"bastion\"": "control-plane" = Role::ControlPlane, "node" = Role::Node, "etcd" = Role::Etcd, "bastion" = Role::Bastion;
 }
@@ -57,6 +58,7 @@ fn unknown(text: &str, what: &str, words: &[&str]) -> Fault {
     let meant = match text {
         "master" | "controlplane" | "server" => Some("control-plane"),
         "worker" | "agent" => Some("node"),
+        "cri-dockerd" | "dockerd" | "moby" => Some("docker"),
         "single" | "shared" => Some("one"),
         "internet-facing" => Some("public"),
         "private" => Some("internal"),

@@ -2,15 +2,33 @@
 
 use serde_json::{Value, json};
 
-use super::body;
+use super::{Mirrored, OPEN_FILES, Setup, file};
 use crate::cluster::components::lay_over;
 use crate::cluster::{Cluster, Fields, InstanceGroup, policy};
 use crate::digest::sha256;
-use crate::recipe::kubeadm::{CRI_SOCKET, Place};
+use crate::recipe::kubeadm::{File, Place};
+use crate::recipe::steps::body;
 use crate::recipe::template::render;
 
-/// The limit of open files that pods inherit, as kops and Docker's packages set it.
-const OPEN_FILES: u32 = 1_048_576;
+/// Every host may have its paths, so they are among the general ones.
+pub(super) const SETUP: Setup = Setup {
+    socket: "unix:///run/containerd/containerd.sock",
+    unit: "containerd.service",
+    paths: "",
+    follows_kubernetes: false,
+    // The machine chooses among the versions of config.toml.
+    files: |_| Ok(vec![]),
+    values,
+    mirrors,
+};
+
+fn mirrors(registries: &[Mirrored<'_>]) -> Result<Vec<File>, String> {
+    let one = |Mirrored { name, urls, login }: &Mirrored<'_>| {
+        let values = json!({"mirrors": urls, "authorization": login.as_ref().map(|login| format!("Basic {}", login.expose()))});
+        Ok(file(format!("/etc/containerd/certs.d/{name}/hosts.toml"), "0600", render("containerd/hosts.toml.j2", values)?))
+    };
+    registries.iter().map(one).collect()
+}
 
 /// `/etc/containerd/config.toml` for containerd 1.x and 2.x, with these settings of the spec.
 pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields) -> Result<[String; 2], String> {
@@ -34,12 +52,7 @@ fn values(cluster: &Cluster, group: &InstanceGroup) -> Result<Value, String> {
     let (major, minor, _) = policy(cluster.kubernetes).containerd_minimum;
     Ok(json!({
         "configs": containerd_configs(cluster, &settings)?, "has_settings": !settings.is_empty(), "minimum": [major, minor],
-        "apt": cluster.has_apt(), "crictl": format!("runtime-endpoint: {CRI_SOCKET}\nimage-endpoint: {CRI_SOCKET}\n"),
     }))
-}
-
-pub(crate) fn container_runtime(cluster: &Cluster, group: &InstanceGroup) -> Result<String, String> {
-    body("container-runtime", values(cluster, group)?)
 }
 
 /// For a machine that has joined.

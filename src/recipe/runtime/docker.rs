@@ -1,0 +1,63 @@
+//! Debian's Docker Engine, with cri-dockerd between it and the kubelet.
+
+use serde_json::{Value, json};
+
+use super::{DROP_IN, Mirrored, Setup, file};
+use crate::cluster::{Cluster, InstanceGroup, policy};
+use crate::recipe::kubeadm::File;
+use crate::recipe::template::render;
+
+pub(super) const SETUP: Setup = Setup {
+    socket: "unix:///run/cri-dockerd.sock",
+    unit: "cri-docker.service",
+    paths: "/etc/systemd/system/cri-docker.service /etc/systemd/system/docker.service.d /usr/bin/cri-dockerd /var/lib/cri-dockerd",
+    follows_kubernetes: false,
+    files,
+    values,
+    mirrors,
+};
+
+const VERSION: &str = "0.3.25";
+/// The project publishes no checksums. These are kubespray's (`roles/kubespray_defaults/vars/main/checksums.yml`).
+const AMD64: &str = "adb9b9785dc10fe49107f5d9e6a62c4271d268a214b9813f5dce251afc9d78ff";
+const ARM64: &str = "7eda6e815ed80ddf28095587038a8c48cb9af2060f7b45f9d8e68603c42caa67";
+
+const LAUNCHER: &str = "/usr/local/lib/kubewright/dockerd";
+const ENGINE: &str = "/etc/systemd/system/docker.service.d/20-kubewright.conf";
+const UNIT: &str = "/etc/systemd/system/cri-docker.service";
+const MIRRORS: &str = "/var/lib/kubewright/docker-mirrors";
+
+/// The URL and the SHA-256 of cri-dockerd's archive. `arch` is `amd64` or `arm64`.
+pub(crate) fn archive(cluster: &Cluster, arch: &str) -> (String, String) {
+    cluster.runtime_sources.cri_dockerd.clone().unwrap_or_else(|| {
+        let url =
+            format!("https://github.com/Mirantis/cri-dockerd/releases/download/v{VERSION}/cri-dockerd-{VERSION}.{arch}.tgz");
+        (url, if arch == "arm64" { ARM64 } else { AMD64 }.into())
+    })
+}
+
+fn files(cluster: &Cluster) -> Result<Vec<File>, String> {
+    let engine = format!("{DROP_IN}ExecStart=\nExecStart={LAUNCHER} -H fd:// --containerd=/run/containerd/containerd.sock\n");
+    // Its server for `kubectl exec` checks no credentials, and listens on all addresses unless it is told otherwise.
+    let unit = format!(
+        "# Written by kubewright; changes are overwritten.\n[Unit]\nDescription=The CRI of Docker Engine\n\
+         Wants=docker.service\nAfter=docker.service\nStartLimitIntervalSec=0\n\n[Service]\nType=notify\n\
+         ExecStart=cri-dockerd --container-runtime-endpoint={} --pod-infra-container-image={} --streaming-bind-addr=127.0.0.1\n\
+         Restart=always\nRestartSec=2\n\n[Install]\nWantedBy=multi-user.target\n",
+        SETUP.socket,
+        policy(cluster.kubernetes).sandbox_image()
+    );
+    let launcher = render("docker/dockerd.sh.j2", json!({"mirrors": MIRRORS}))?;
+    Ok(vec![file(LAUNCHER, "0755", launcher), file(ENGINE, "0644", engine), file(UNIT, "0644", unit)])
+}
+
+fn values(cluster: &Cluster, _: &InstanceGroup) -> Result<Value, String> {
+    let [amd64, arm64] =
+        ["amd64", "arm64"].map(|arch| archive(cluster, arch)).map(|(url, sum)| json!({"url": url, "sha256": sum}));
+    Ok(json!({"amd64": amd64, "arm64": arm64, "launcher": LAUNCHER, "drop_in": ENGINE, "unit": UNIT}))
+}
+
+fn mirrors(registries: &[Mirrored<'_>]) -> Result<Vec<File>, String> {
+    let lines: String = registries.iter().flat_map(|registry| &registry.urls).map(|url| format!("{url}\n")).collect();
+    Ok(Vec::from_iter((!lines.is_empty()).then(|| file(MIRRORS, "0600", lines))))
+}

@@ -1,0 +1,118 @@
+//! Groups with CRI-O or Docker Engine, and groups that change their runtime.
+
+use kubewright::task::NodeTask;
+
+use crate::members::{killed_anywhere, updated};
+use crate::racks::rack;
+use crate::upgrade_kills::forked;
+use crate::world::*;
+
+/// The spec with this runtime in every group.
+fn with(spec: &str, runtime: &str) -> String {
+    spec.replace("debian-12", "debian-13")
+        .replace("[[instance_group]]\n", &format!("[[instance_group]]\nruntime = '{runtime}'\n"))
+}
+
+fn changed_hosts(world: &World) -> usize {
+    world.nodes.inner.tasks().iter().filter(|(task, _)| *task == NodeTask::ChangeRuntime).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_change_from_every_runtime_to_every_other_wherever_the_roll_is_killed() {
+    let spec = rack("containerd.oom_score = -500", &[], &[1], &[4]);
+    let world = World::of(&spec).await;
+    ["h1", "h4"].into_iter().for_each(|host| world.nodes.inner.tell(host, "fact os_version 13"));
+    let way = ["containerd", "cri-o", "docker", "containerd", "docker", "cri-o", "containerd"];
+    for (from, to) in way.iter().zip(&way[1..]) {
+        let before = changed_hosts(&world);
+        let _ = updated(&world, &with(&spec, to)).await.says(&[&format!("runtime {from} -> {to}")]);
+        assert_eq!(changed_hosts(&world), before, "an update drains nobody");
+        let _ = killed_anywhere(&world, &["rolling-update"], &[], 1).await.says(&["2 hosts refreshed"]);
+        assert_eq!(changed_hosts(&world), before + 2);
+        let _ = world.settled().await.silent_about("runtime");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_was_begun_is_finished_also_if_the_spec_is_reverted() {
+    let spec = rack("", &[], &[1], &[4]);
+    let world = World::of(&spec).await;
+    let _ = updated(&world, &format!("{spec}runtime = 'cri-o'\n")).await;
+    let (base, stored, start) = (forked(&world), world.dump().await, world.nodes.calls());
+    let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+    let mut begun = 0;
+    for point in (0..world.nodes.calls() - start).flat_map(|n| [(n, false), (n, true)]) {
+        let world = forked(&base);
+        world.restore(&stored).await;
+        *world.nodes.hang.lock().unwrap() = Some(point);
+        tokio::select! {
+            ran = world.run(&["rolling-update", "--yes"]) => panic!("{point:?}: it ended by itself\n{ran}"),
+            () = world.nodes.hung.notified() => {}
+        }
+        let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
+        let before = changed_hosts(&world);
+        let _ = updated(&world, &spec).await;
+        let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+        assert!(before == 0 || changed_hosts(&world) == before + 1, "{point:?}");
+        begun += before;
+        let _ = world.settled().await.silent_about("runtime");
+    }
+    assert!(begun > 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn instances_are_replaced_and_no_upgrade_begins_before_that() {
+    for runtime in ["cri-o", "docker"] {
+        let world = World::of(&with(SMALL, "containerd")).await;
+        let file = world.spec(&with(SMALL, runtime));
+        let reason = format!("runtime containerd -> {runtime}");
+        let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(0).says(&[&reason]).silent_about("settings none");
+        let upgrade = ["upgrade", "--to", "1.35.4", "--yes"];
+        let _ = world.run(&upgrade).await.expect(5).says(&["does not have the container runtime", "rolling-update"]);
+        let _ = world.run(&["rolling-update", "--yes"]).await.expect(0).says(&["2 created, 2 deleted"]);
+        let _ = world.run(&upgrade).await.expect(0);
+        let _ = world.settled().await.silent_about("runtime");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_cannot_have_the_runtime_is_refused_before_it_joins_or_is_drained() {
+    for (runtime, facts, says) in [
+        ("docker", "fact os_version 12", "sets up Docker Engine on Debian 13 only"),
+        ("docker", "fact os_version 13\nfact other_containers jellyfin", "would stop its containers jellyfin"),
+        ("cri-o", "fact os_id rocky\nfact os_version 9.6", "sets up CRI-O on Debian or Ubuntu only"),
+    ] {
+        let spec = rack("", &[], &[1], &[4]);
+        for (world, verb) in [(World::new(), "create"), (World::of(&spec).await, "update")] {
+            world.nodes.inner.tell("h4", facts);
+            let (file, before) = (world.spec(&format!("{spec}runtime = '{runtime}'\n")), world.nodes.calls());
+            let _ = world.run(&[verb, "-f", &file, "--yes"]).await.expect(5).says(&[says]);
+            assert_eq!(world.nodes.calls(), before);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mirror_that_the_runtime_cannot_use_is_refused() {
+    for (runtime, registry, says) in [
+        ("docker", "name = 'ghcr.io', mirrors = ['https://m.test']", Some("for docker.io only")),
+        ("docker", "name = 'docker.io', mirrors = ['https://m.test/v2/hub']", Some("no mirror with a path")),
+        ("docker", "name = 'docker.io', mirrors = ['https://m.test'], credentials_env = 'A'", Some("no credentials")),
+        ("docker", "name = 'docker.io', mirrors = ['https://m.test']", None),
+        ("cri-o", "name = 'ghcr.io', mirrors = ['https://m.test/cache']", Some("a path before /v2")),
+        ("cri-o", "name = 'ghcr.io', mirrors = ['https://m.test/v2/ghcr']", None),
+    ] {
+        let world = World::new();
+        let file = world.spec(&format!("registries = [{{ {registry} }}]\n{}", with(SMALL, runtime)));
+        let ran = world.run(&["create", "-f", &file]).await;
+        assert_eq!(ran.code == 0, says.is_none(), "{ran}");
+        let _ = ran.says(says.as_slice());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_control_plane_group_takes_a_setting_that_only_new_machines_get() {
+    let world = World::of(SMALL).await;
+    let spec = SMALL.replace("role = \"control-plane\"", "role = \"control-plane\"\nkubelet.cpuManagerPolicy = 'static'");
+    let _ = world.run(&["update", "-f", &world.spec(&spec), "--yes"]).await.expect(0).says(&["rolling-update"]);
+}
