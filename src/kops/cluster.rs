@@ -159,6 +159,10 @@ fn features(import: &mut Import, cluster: Object<'_>, options: &Options) {
     ] {
         import.draft.set(key, spec.take(field, Node::flag).filter(|enabled| *enabled));
     }
+    import.draft.set("registries", registries(spec));
+}
+
+pub(super) fn registries(spec: &Node) -> Vec<Value> {
     let mut registries = Map::new();
     registries.extend(spec.take("docker.registryMirrors", Node::texts).map(|mirrors| ("docker.io".to_owned(), mirrors.into())));
     // containerd's `*` has no counterpart, and stays unread.
@@ -166,8 +170,5 @@ fn features(import: &mut Import, cluster: Object<'_>, options: &Options) {
     {
         registries.extend(node.texts().inspect(|_| node.mark()).map(|mirrors| (name.clone(), mirrors.into())));
     }
-    import.draft.set(
-        "registries",
-        Vec::from_iter(registries.into_iter().map(|(name, mirrors)| json!({"name": name, "mirrors": mirrors}))),
-    );
+    registries.into_iter().map(|(name, mirrors)| json!({"name": name, "mirrors": mirrors})).collect()
 }

@@ -8,7 +8,7 @@ use super::machines::{self, Named};
 use super::network::Layout;
 use super::yaml::Node;
 use super::{Import, Kind, Object, cluster, components};
-use crate::cluster::ImageAlias;
+use crate::cluster::{ImageAlias, Runtime};
 
 const LONGEST_NAME: usize = 40;
 
@@ -26,7 +26,12 @@ pub fn image(name: &str) -> Option<(String, Option<&'static str>)> {
     ImageAlias::ALL.into_iter().find(is_meant).map(|alias| (alias.as_str().to_owned(), None))
 }
 
-pub(super) fn carry_over<'a>(import: &mut Import, objects: &[Object<'a>], layout: &Layout) -> Vec<Named<'a>> {
+pub(super) fn carry_over<'a>(
+    import: &mut Import,
+    cluster: Object<'_>,
+    objects: &[Object<'a>],
+    layout: &Layout,
+) -> Vec<Named<'a>> {
     let (mut groups, named): (Vec<Value>, Vec<Named<'a>>) =
         objects.iter().filter_map(|object| group(import, *object, layout)).unzip();
     let zone = layout.zones.first();
@@ -48,8 +53,43 @@ pub(super) fn carry_over<'a>(import: &mut Import, objects: &[Object<'a>], layout
             "kubewright needs SSH to the machines, so a bastion was added; remove it if you have a VPN",
         );
     }
+    runtime(import, cluster, &mut groups);
     import.draft.set("instance_group", groups);
     named
+}
+
+/// kops has one runtime for the cluster. A group whose image does not go with it keeps containerd.
+fn runtime(import: &mut Import, cluster: Object<'_>, groups: &mut [Value]) {
+    let read = |node: &Node| match node.text()?.as_str() {
+        "docker" => Some(Runtime::Docker),
+        "crio" | "cri-o" => Some(Runtime::CriO),
+        _ => None,
+    };
+    let Some(runtime) = cluster.spec.take("containerRuntime", read) else { return };
+    let refuses = |registry: &Value| {
+        let mut urls = registry["mirrors"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        urls.any(|url| runtime.refuses_mirror(registry["name"].as_str().unwrap_or_default(), url, false).is_some())
+    };
+    if cluster::registries(cluster.spec).iter().any(refuses) {
+        let text = format!("the runtime is containerd, because {} cannot use these mirrors", runtime.title());
+        return import.note(Kind::Differs, cluster, "containerRuntime", &text);
+    }
+    let mut kept = vec![];
+    for group in groups.iter_mut().filter_map(Value::as_object_mut).filter(|group| group.get("role") != Some(&json!("bastion"))) {
+        let image = group.get("image").and_then(Value::as_str).unwrap_or(ImageAlias::Debian13.as_str());
+        // Nothing is known of an AMI.
+        let alias = ImageAlias::ALL.into_iter().find(|alias| alias.as_str() == image);
+        match alias.filter(|alias| runtime.needs((*alias).into()).is_none()) {
+            Some(_) => drop(group.insert("runtime".into(), runtime.as_str().into())),
+            None => kept.extend(group.get("name").and_then(Value::as_str).map(str::to_owned)),
+        }
+    }
+    if !kept.is_empty() {
+        let (groups, name) = (kept.join(", "), runtime.as_str());
+        let text =
+            format!("the runtime of {groups} is containerd; or write image = \"debian-13\" and runtime = \"{name}\" there");
+        import.note(Kind::Differs, cluster, "containerRuntime", &text);
+    }
 }
 
 fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option<(Value, Named<'a>)> {

@@ -136,7 +136,7 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     cluster::carry_over(&mut import, *cluster, options, &keys);
     let layout = network::carry_over(&mut import, *cluster, &groups);
     components::carry_over(&mut import, *cluster);
-    let named = groups::carry_over(&mut import, &groups, &layout);
+    let named = groups::carry_over(&mut import, *cluster, &groups, &layout);
     machines::carry_over(&mut import, *cluster, &named);
     scaling::carry_over(&mut import, *cluster, &named);
     unread::report(&mut import, *cluster, &groups);

@@ -67,6 +67,7 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
         ("cloudLabels: {Team: 7, kubernetes.io/cluster/shop: owned}", "", "/tags", json!({"Team": "7"})),
         ("containerd: {registryMirrors: {docker.io: ['https://m.example.com']}}", "", "/registries/0/name", json!("docker.io")),
         ("clusterAutoscaler: {enabled: false, expander: random}", "minSize: 4", "/instance_group/1/count", json!(4)),
+        ("containerRuntime: crio", "", "/instance_group/0/runtime", json!("cri-o")),
         ("sysctlParameters: ['vm.a = 1']", "", "/sysctls", json!({"vm.a": "1"})),
         ("", "packages: [nfs-common]", "/instance_group/1/extra_packages", json!(["nfs-common"])),
         (
@@ -203,4 +204,12 @@ fn a_range_or_spot_instances_make_an_auto_scaling_group_where_one_can_work() {
     assert_eq!((&spec["features"]["cluster_autoscaler"], placed(&scaled)), (&json!(true), vec![]));
     let without_zone = of(CLUSTER);
     assert!(without_zone.spec.contains("count = 1") && placed(&without_zone).iter().any(|note| note.2 == "maxSize"));
+}
+
+#[test]
+fn docker_is_carried_over_to_the_groups_whose_image_has_it() {
+    let imported = with("containerRuntime: docker", "image: debian/debian-13-amd64-20261101");
+    let spec: serde_json::Value = toml::from_str(&imported.spec).unwrap();
+    assert_eq!([0, 1].map(|group| spec["instance_group"][group]["runtime"].as_str()), [None, Some("docker")]);
+    assert_eq!(placed(&imported), [(Kind::Differs, 15, "containerRuntime")]);
 }
