@@ -108,7 +108,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 63] = [
+pub const LIVES: [Life; 64] = [
     Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
     Life {
         name: "scale-scaled",
@@ -219,6 +219,13 @@ pub const LIVES: [Life; 63] = [
         verb: "update",
     },
     Life { name: "roll-hosts", before: Some(hosts), after: || None, hand: Hand::Reboots("h1"), verb: "rolling-update" },
+    Life {
+        name: "change-runtime",
+        before: Some(hosts),
+        after: || None,
+        hand: Hand::Outdates(|| hosts().replace("hosts = [", "runtime = 'cri-o'\nhosts = [")),
+        verb: "rolling-update",
+    },
     Life { name: "delete-hosts", before: Some(hosts), after: || None, hand: Hand::Keeps, verb: "delete" },
     Life { name: "create-1+1", before: None, after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "create" },
     Life { name: "create-3+3", before: None, after: || Some(LARGE.into()), hand: Hand::Keeps, verb: "create" },

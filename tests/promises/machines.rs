@@ -17,6 +17,7 @@ pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {
         NodeTask::PublishCa,
         NodeTask::Encrypt,
         NodeTask::Network,
+        NodeTask::ChangeRuntime,
         NodeTask::Refresh,
         NodeTask::Registries,
         NodeTask::Customize,
