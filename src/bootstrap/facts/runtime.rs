@@ -59,3 +59,23 @@ pub(super) fn unfit(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> 
     let what = format!("{} {} {wrong}; Kubernetes {kubernetes} needs {wanted}", runtime.title(), facts.runtime_version);
     Some(Diagnostic::new(what).next(system_with(cluster, &format!("{} {wanted}", runtime.title()))))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::Packages;
+
+    #[test]
+    fn with_a_bundle_cri_o_may_be_one_minor_away_and_apt_installs_the_right_one() {
+        let mut cluster = crate::desired::fixture::cluster();
+        let mut group = cluster.groups.remove(0);
+        (cluster.kubernetes.minor, group.settings.runtime) = (34, Runtime::CriO);
+        let bundled = Cluster { packages: Packages::Bundle("/b".into()), ..cluster.clone() };
+        for minor in 31..=37 {
+            let facts = Facts::parse(&format!("fact runtime_version 1.{minor}.2\n"), 0.0);
+            assert_eq!(unfit(&facts, &bundled, &group).is_none(), (33..=35).contains(&minor), "{minor}");
+            assert_eq!(super::super::advice(&facts, &bundled, &group, true).is_none(), minor == 34, "{minor}");
+            assert_eq!(unfit(&facts, &cluster, &group), None);
+        }
+    }
+}

@@ -61,3 +61,22 @@ fn mirrors(registries: &[Mirrored<'_>]) -> Result<Vec<File>, String> {
     let lines: String = registries.iter().flat_map(|registry| &registry.urls).map(|url| format!("{url}\n")).collect();
     Ok(Vec::from_iter((!lines.is_empty()).then(|| file(MIRRORS, "0600", lines))))
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::cluster::Runtime;
+    use crate::recipe::downloads::files;
+
+    #[test]
+    fn a_bundle_gets_cri_dockerd_with_its_checksum_only_for_a_group_that_needs_it() {
+        let mut cluster = crate::desired::fixture::cluster();
+        for runtime in Runtime::ALL {
+            cluster.groups[0].settings.runtime = runtime;
+            for (arch, sum) in [("amd64", super::AMD64), ("arm64", super::ARM64)] {
+                let found =
+                    files(&cluster, arch).into_iter().find(|file| file.url.ends_with(&format!("{}.{arch}.tgz", super::VERSION)));
+                assert_eq!(found.and_then(|file| file.sha256).as_deref(), (runtime == Runtime::Docker).then_some(sum));
+            }
+        }
+    }
+}
