@@ -33,8 +33,14 @@ const NETWORK: &str = r"\[sig-network\].*\[Conformance\]";
 /// `./test all` can spare the time for one kind of machines; `./test conformance` takes both.
 #[test]
 fn kubernetes_own_tests_pass() {
-    let on_hosts = std::env::var_os("KUBEWRIGHT_REAL").map(|_| lab::run(|lab| judge("hosts", &Site::on_hosts(lab))));
-    if let Err(failed) = on_hosts.unwrap_or(Ok(())).and_then(|()| lab::run(|lab| judge("EC2", &Site::on_ec2(lab)))) {
+    let on_hosts = |runtime: &str| lab::run(|lab| judge(&format!("hosts with {runtime}"), &Site::on_hosts(lab, runtime)));
+    let on_ec2 = |()| lab::run(|lab| judge("EC2", &Site::on_ec2(lab)));
+    let outcome = match (std::env::var("KUBEWRIGHT_RUNTIME"), std::env::var_os("KUBEWRIGHT_REAL")) {
+        (Ok(runtime), _) => on_hosts(&runtime),
+        (_, Some(_)) => on_hosts("containerd").and_then(on_ec2),
+        _ => on_ec2(()),
+    };
+    if let Err(failed) = outcome {
         panic!("{}", failed.message().unwrap_or_default());
     }
 }

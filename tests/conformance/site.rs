@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::cluster::{Cluster, Done, MINIMAL, Spec};
 use crate::lab::{Lab, finish, until, wait};
 use crate::machine::{machine, machines};
-use crate::rack::{HOME_LAB, rack};
+use crate::rack::{HOME_LAB, install, rack, rack_for_runtimes};
 use crate::report::Part;
 
 /// Where each part leaves what it said, `PART.log`, and its report, `PART.json`.
@@ -19,6 +19,10 @@ pub const LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/target/conformance"
 const AT_ONCE: u32 = 4;
 /// Much longer than all conformance tests take together.
 const LIMIT: Duration = Duration::from_secs(3 * 3600);
+
+/// kubeadm does not choose among the sockets of several runtimes.
+const SOCKET: &str =
+    "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, nodeRegistration: {criSocket: 'unix:///dev/null'}}";
 
 pub struct Site<'a> {
     cluster: Cluster<'a>,
@@ -35,15 +39,21 @@ impl<'a> Site<'a> {
         Self::new(cluster, &spec, "control-plane-us-east-1a-1")
     }
 
-    /// The same, and etcd on the fourth host of the home lab.
-    pub fn on_hosts(lab: &'a Lab) -> Self {
+    /// The same, and etcd on the fourth host of the home lab. All have this runtime.
+    pub fn on_hosts(lab: &'a Lab, runtime: &str) -> Self {
         let mut cluster = Cluster::real(lab, "conformance", false);
-        rack(&mut cluster, ["pi-1", "pi-2", "pi-3", "nuc"]);
+        let names = ["pi-1", "pi-2", "pi-3", "nuc"];
+        if runtime == "containerd" {
+            rack(&mut cluster, names);
+        } else {
+            let (hosts, sources) = rack_for_runtimes(&mut cluster, names);
+            hosts.iter().for_each(|host| install(host, &sources, &[runtime]));
+        }
         let spec = [("pi-2", "etcd"), ("pi-3", "node")].iter().fold(cluster.spec(HOME_LAB).0, |spec, (host, role)| {
             let line = format!("{{ name = \"{host}\"");
             spec.replace(&line, &format!("]\n[[instance_group]]\nname = '{role}'\nrole = '{role}'\nhosts = [\n{line}"))
         });
-        Self::new(cluster, &Spec(spec), "pi-1")
+        Self::new(cluster, &Spec(spec.replace("\nhosts = [", &format!("\nruntime = '{runtime}'\nhosts = ["))), "pi-1")
     }
 
     /// With the images of the tests as if they had been pulled.
@@ -83,7 +93,7 @@ impl<'a> Site<'a> {
             "-o",
             "jsonpath={.data.ClusterConfiguration}",
         ]);
-        plane.sh(&format!("kubeadm init phase upload-certs --upload-certs --config /dev/stdin <<'END'\n{config}\nEND"));
+        plane.sh(&format!("kubeadm init phase upload-certs --upload-certs --config /dev/stdin <<'END'\n{config}\n{SOCKET}\nEND"));
         let signed = ["-n", "kube-public", "get", "configmap", "cluster-info", "-o", "jsonpath={.data}"];
         until("a signature by the token", Duration::from_secs(60), || {
             self.cluster.try_kubectl(&signed).out.contains("jws-kubeconfig-")

@@ -65,7 +65,7 @@ impl Machine {
     pub fn import(&self, archive: &Path) {
         let done = Command::new("nsenter")
             .args(["-t", &self.first_process(), "-m", "-u", "-i", "-n", "-p", "--"])
-            .args(["ctr", "--namespace", "k8s.io", "images", "import", "-"])
+            .args(["sh", "-ec", IMPORT])
             .stdin(fs::File::open(archive).expect("an archive"))
             .output()
             .expect("nsenter");
@@ -106,3 +106,10 @@ impl Machine {
         (self.first_process(), self.journal(), self.logins())
     }
 }
+
+/// Gives the archive on stdin to the machine's runtime.
+const IMPORT: &str = "case $(cat /var/lib/kubewright/runtime 2>/dev/null) in
+    cri-o) cat >/var/tmp/image.tar; /usr/local/lib/kubewright/crio-import /var/tmp/image.tar; rm /var/tmp/image.tar ;;
+    docker) docker load ;;
+    *) ctr --namespace k8s.io images import - ;;
+    esac";

@@ -38,6 +38,7 @@ mod rack;
 mod rolling;
 mod rpm;
 mod rules;
+mod runtimes;
 mod scaling;
 mod settings;
 mod snapshots;
@@ -126,6 +127,12 @@ const VM: &[(&str, Test)] = &[
     ("vm::an_instance_takes_the_user_data_and_shows_its_host_keys_at_every_boot", vm::instance),
 ];
 
+/// With the release archives of CRI-O and cri-dockerd: `./test runtimes`.
+const RUNTIMES: &[(&str, Test)] = &[
+    ("runtimes::air_gapped_hosts_are_restored_change_their_runtimes_and_are_reset", runtimes::from_a_bundle),
+    ("runtimes::they_are_installed_through_a_proxy_pull_from_mirrors_and_are_upgraded", runtimes::from_apt),
+];
+
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
@@ -142,6 +149,9 @@ fn main() -> ExitCode {
     all.extend(lab::real(real));
     if std::env::var_os("KUBEWRIGHT_VM").is_some() {
         all.extend(trials(VM));
+    }
+    if std::env::var_os("KUBEWRIGHT_RUNTIMES").is_some() {
+        all.extend(trials(RUNTIMES));
     }
     if std::env::var_os("KUBEWRIGHT_MINORS").is_some() {
         all.extend(minors::trials());

@@ -22,7 +22,7 @@ pub fn trials() -> Vec<Trial> {
 }
 
 /// Gives the lab its own version of Kubernetes back when a test ends.
-struct Restored<'a>(&'a Lab);
+pub struct Restored<'a>(pub &'a Lab);
 
 impl Drop for Restored<'_> {
     fn drop(&mut self) {
@@ -31,7 +31,7 @@ impl Drop for Restored<'_> {
 }
 
 /// The repository gets this version's packages, and new machines get its images. The first time takes minutes.
-fn provide(lab: &Lab, version: &str) {
+pub fn provide(lab: &Lab, version: &str) {
     assert!(lab.command(&["up", "--kubernetes", version]).status().expect("the lab").success(), "the lab has no {version}");
 }
 
@@ -83,6 +83,17 @@ fn runs(lab: &Lab, version: &str) {
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
 }
 
+/// The archives of the lab's bundle, and that of the etcd which an upgrade to this version needs first.
+pub fn images(cluster: &Cluster<'_>, version: &str) -> Vec<std::path::PathBuf> {
+    let images = std::fs::read_dir(cluster.bundle().join("images")).expect("images").flatten().map(|image| image.path());
+    let patched_etcd = bridge(version.parse().expect("a version")).map(|bridge| {
+        let made = cluster.lab.command(&["etcd", bridge.tag]).output().expect("the lab");
+        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        String::from_utf8_lossy(&made.stdout).trim().into()
+    });
+    images.chain(patched_etcd).collect()
+}
+
 fn upgrades(lab: &Lab, first: &str) {
     let (cluster, mut spec) = create(lab, first);
     cluster.kubectl(&["create", "secret", "generic", "first", "--from-literal=word=kept"]);
@@ -93,13 +104,7 @@ fn upgrades(lab: &Lab, first: &str) {
         spec = spec.set("schema", "kubernetes", &format!("{version:?}"));
         provide(lab, version);
         // The lab has no registry to pull from.
-        let images = std::fs::read_dir(cluster.bundle().join("images")).expect("images").flatten().map(|image| image.path());
-        let patched_etcd = bridge(version.parse().expect("a version")).map(|bridge| {
-            let made = lab.command(&["etcd", bridge.tag]).output().expect("the lab");
-            assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
-            String::from_utf8_lossy(&made.stdout).trim().into()
-        });
-        for image in images.chain(patched_etcd) {
+        for image in images(&cluster, version) {
             machines(lab).iter().for_each(|machine| machine.import(&image));
         }
         done(&cluster, &["upgrade", "--to", version], &[]).says(&[&format!("Upgraded to {version}")]);

@@ -11,7 +11,7 @@ subnet = ec2.create_subnet(VpcId=vpc, CidrBlock="192.168.1.0/24", AvailabilityZo
 group = ec2.create_security_group(VpcId=vpc, GroupName="open", Description="open")["GroupId"]
 ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=[{"IpProtocol": "-1", "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}])
 ec2.import_key_pair(KeyName="own", PublicKeyMaterial=open(os.path.expanduser("~/.ssh/id_ed25519.pub"), "rb").read())
-image = ec2.describe_images(Owners=["136693071363"], Filters=[{"Name": "name", "Values": ["debian-12-amd64-*"]}])["Images"][0]["ImageId"]
+image = ec2.describe_images(Owners=["136693071363"], Filters=[{"Name": "name", "Values": [os.environ.get("RELEASE", "debian-12") + "-amd64-*"]}])["Images"][0]["ImageId"]
 for number, name in enumerate(sys.argv[1:], 11):
     ec2.run_instances(
         ImageId=os.environ.get(f"IMAGE_{name}", image), InstanceType="t3.medium", MinCount=1, MaxCount=1, KeyName="own", SubnetId=subnet, SecurityGroupIds=[group],

@@ -1,7 +1,10 @@
 //! The machines of `clusters/home-lab.toml`, at its addresses. The operator is in their network, and has their keys in `known_hosts`.
 
 use std::collections::BTreeSet;
+use std::process::Stdio;
 use std::time::Duration;
+
+use serde_json::Value;
 
 use crate::cluster::{Cluster, Done};
 use crate::lab::{Lab, until};
@@ -10,10 +13,40 @@ use crate::machine::{Machine, machine};
 pub const HOME_LAB: &str = include_str!("../../clusters/home-lab.toml");
 
 pub fn rack<const N: usize>(cluster: &mut Cluster<'_>, names: [&str; N]) -> [Machine; N] {
+    rack_of("debian-12", cluster, names)
+}
+
+/// Hosts of Debian 13 that can install CRI-O and Docker Engine, and the keys for that in a spec's `[packages]`.
+pub fn rack_for_runtimes<const N: usize>(cluster: &mut Cluster<'_>, names: [&str; N]) -> ([Machine; N], Value) {
+    let lab = cluster.lab;
+    let made = lab.command(&["runtimes"]).stderr(Stdio::inherit()).output().expect("the lab");
+    let mut sources: Value = serde_json::from_slice(&made.stdout).expect("the lab has no runtimes; why stands above");
+    let hosts = rack_of("debian-13", cluster, names);
+    hosts.iter().for_each(|host| drop(host.sh(&format!("echo {} >/etc/apt/sources.list", sources["debian"]))));
+    (hosts, sources["packages"].take())
+}
+
+/// Installs these runtimes as the owner of an air-gapped host would.
+pub fn install(host: &Machine, sources: &Value, runtimes: &[&str]) {
+    let (mirror, shim) = (&sources["cri_o_mirror"], &sources["cri_dockerd_url"]);
+    let apt = "DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends";
+    host.sh(&format!(
+        "echo deb [trusted=yes] {mirror}/isv:/cri-o:/stable:/v1.34/deb/ / >>/etc/apt/sources.list; apt-get -qq update"
+    ));
+    for runtime in runtimes {
+        host.sh(&match *runtime {
+            "cri-o" => format!("{apt} cri-o skopeo"),
+            _ => format!("{apt} docker.io docker-cli && curl -fsS {shim} | tar -xzC /usr/local/bin --strip-components 1"),
+        });
+    }
+}
+
+fn rack_of<const N: usize>(release: &str, cluster: &mut Cluster<'_>, names: [&str; N]) -> [Machine; N] {
     let lab = cluster.lab;
     cluster.way = "vpn";
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();
-    Done::of(lab.exec(&[&[&python, "-c", include_str!("rack.py")], &names[..]].concat())).expect(0);
+    Done::of(lab.exec(&[&["env", &format!("RELEASE={release}"), &python, "-c", include_str!("rack.py")], &names[..]].concat()))
+        .expect(0);
     for number in 11..11 + N {
         until("sshd", Duration::from_secs(180), || lab.reaches_from("vpn", &format!("192.168.1.{number}"), 22));
     }
