@@ -2,12 +2,12 @@
 //!
 //! Names, lifetimes and usages are kubeadm's (`cmd/kubeadm/app/phases/certs`), so that kubeadm takes them for its own.
 
-mod authorities;
+mod ca_keys;
 mod keyring;
 mod own;
 mod rotation;
 
-pub use authorities::Authorities;
+pub use ca_keys::CaKeys;
 pub use keyring::{Keyring, Phase};
 pub use own::OwnCas;
 pub use rotation::{CaPhase, Rotated};
@@ -29,7 +29,7 @@ use crate::secret::Secret;
 #[derive(Clone, Debug)]
 pub struct Pki {
     /// What kubeadm signs with on the machines.
-    pub signers: Authorities,
+    pub signers: CaKeys,
     /// `None`: the CAs have never been rotated.
     pub rotated: Option<Box<Rotated>>,
     /// Encrypts Secrets in etcd.
@@ -42,8 +42,8 @@ const BACKDATED: Duration = Duration::from_secs(300);
 impl Pki {
     /// Every private key.
     pub fn secrets(&self) -> Vec<Secret> {
-        let of_authorities = [&self.signers].into_iter().chain(self.other()).flat_map(Authorities::keys);
-        of_authorities.chain(self.encryption.keys()).cloned().collect()
+        let of_cas = [&self.signers].into_iter().chain(self.other()).flat_map(CaKeys::keys);
+        of_cas.chain(self.encryption.keys()).cloned().collect()
     }
 
     pub fn generate(now: jiff::Timestamp) -> Result<Self, String> {
@@ -52,7 +52,7 @@ impl Pki {
 
     /// The keys of a new cluster. What `own` lacks is generated.
     pub fn with(own: &OwnCas, now: jiff::Timestamp) -> Result<Self, String> {
-        Ok(Self { signers: Authorities::generate(own, 1, now)?, rotated: None, encryption: Keyring::generate()? })
+        Ok(Self { signers: CaKeys::generate(own, 1, now)?, rotated: None, encryption: Keyring::generate()? })
     }
 
     /// Named PEM files for the store's `secrets/`.
@@ -70,7 +70,7 @@ impl Pki {
     pub fn from_files(mut read: impl FnMut(&str) -> Option<Secret>) -> Result<Self, String> {
         let (signers, rotated) = match Rotated::from_files(&mut read)? {
             Some((signers, rotated)) => (signers, Some(Box::new(rotated))),
-            None => (Authorities::from_files("", &mut read)?, None),
+            None => (CaKeys::from_files("", &mut read)?, None),
         };
         Ok(Self { signers, rotated, encryption: Keyring::from_files(&mut read)? })
     }
@@ -115,7 +115,7 @@ const ADMINISTRATOR: &str = "kubernetes-admin";
 
 /// A client certificate of the cluster's authority, and its key.
 pub fn client_pair(pki: &Pki, now: jiff::Timestamp, holder: &Holder) -> Result<(String, Secret), String> {
-    let Authorities { ca_cert, ca_key, .. } = pki.for_clients();
+    let CaKeys { ca_cert, ca_key, .. } = pki.for_clients();
     let issuer = Issuer::from_ca_cert_pem(ca_cert, key_pair(ca_key)?.0)
         .map_err(|error| format!("the cluster's CA cannot be read: {error}"))?;
     let mut subject = DistinguishedName::new();
@@ -187,7 +187,7 @@ impl Pki {
         use base64::Engine as _;
         use sha2::Digest as _;
         let text = |bytes: &[u8]| base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(bytes);
-        let one = |of: &Authorities| {
+        let one = |of: &CaKeys| {
             let (key, info) = key_pair(&of.sa_key)?;
             let point = key.public_key_raw().get(1..).filter(|point| point.len() == 64);
             let (x, y) = point.ok_or("the key of service accounts is not one of P-256")?.split_at(32);

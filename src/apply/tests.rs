@@ -175,7 +175,7 @@ impl Lab {
 
 fn pki() -> Pki {
     let none = || Secret::new("");
-    let signers = crate::pki::Authorities {
+    let signers = crate::pki::CaKeys {
         ca_cert: String::new(),
         ca_key: none(),
         etcd_ca_cert: String::new(),

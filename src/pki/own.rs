@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use x509_parser::pem::Pem;
 
-use super::{Authorities, key_pair, public_key};
+use super::{CaKeys, key_pair, public_key};
 use crate::secret::Secret;
 
 /// The name of each CA, and the path of its two files without their endings.
@@ -50,12 +50,12 @@ impl OwnCas {
     }
 
     /// Whether each of these is the CA of its name there.
-    pub fn are_in(&self, there: &Authorities) -> bool {
+    pub fn are_in(&self, there: &CaKeys) -> bool {
         there.cas().iter().all(|(name, cert, _)| self.0.get(name).is_none_or(|(own, _)| own == *cert))
     }
 
     /// The name of one whose key is in use there.
-    pub fn reused(&self, there: &Authorities) -> Option<&'static str> {
+    pub fn reused(&self, there: &CaKeys) -> Option<&'static str> {
         let is_there = |own: &str| there.cas().iter().any(|(_, cert, _)| public_key(cert) == public_key(own));
         self.0.iter().find(|(_, (own, _))| is_there(own)).map(|(name, _)| *name)
     }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::{Authorities, OwnCas, Pki};
+use super::{CaKeys, OwnCas, Pki};
 use crate::secret::Secret;
 
 /// A phase is stored before the first machine gets it. Machines that are one phase apart trust each other.
@@ -44,7 +44,7 @@ pub struct Rotated {
     /// The certificate of the first CA, by which machines know their cluster.
     first_ca: String,
     /// With the generation that is not [`Pki::signers`]: the new one until [`CaPhase::Serve`], then the old one.
-    under_way: Option<(CaPhase, Authorities)>,
+    under_way: Option<(CaPhase, CaKeys)>,
 }
 
 /// Holds the generation and the phase. With it all other files have a prefix, so that a kubewright without rotations refuses them.
@@ -55,7 +55,7 @@ const OTHER: &str = "other/";
 const AT_REST: &str = "done";
 
 impl Rotated {
-    pub(super) fn to_files(&self, signers: &Authorities) -> Vec<(String, Secret)> {
+    pub(super) fn to_files(&self, signers: &CaKeys) -> Vec<(String, Secret)> {
         let phase = self.under_way.as_ref().map_or(AT_REST, |(phase, _)| phase.as_str());
         let own = [(GENERATION, format!("{} {phase}", self.generation)), (FIRST_CA, self.first_ca.clone())];
         let other = self.under_way.iter().flat_map(|(_, other)| other.to_files(OTHER));
@@ -66,7 +66,7 @@ impl Rotated {
             .collect()
     }
 
-    pub(super) fn from_files(read: &mut impl FnMut(&str) -> Option<Secret>) -> Result<Option<(Authorities, Self)>, String> {
+    pub(super) fn from_files(read: &mut impl FnMut(&str) -> Option<Secret>) -> Result<Option<(CaKeys, Self)>, String> {
         let Some(text) = read(GENERATION) else { return Ok(None) };
         let (number, word) = text.expose().split_once(' ').unwrap_or_default();
         let phase = CaPhase::ALL.into_iter().find(|phase| phase.as_str() == word);
@@ -74,8 +74,8 @@ impl Rotated {
         let generation = generation.ok_or(format!("the secret {GENERATION} is damaged: it is not a number and a phase"))?;
         let first_ca = read(FIRST_CA).map(|text| text.expose().to_owned()).filter(|text| super::public_key(text).is_ok());
         let first_ca = first_ca.ok_or(format!("the secret {FIRST_CA} is missing or damaged"))?;
-        let under_way = phase.map(|phase| Authorities::from_files(OTHER, read).map(|other| (phase, other))).transpose()?;
-        Ok(Some((Authorities::from_files(SIGNERS, read)?, Self { generation, first_ca, under_way })))
+        let under_way = phase.map(|phase| CaKeys::from_files(OTHER, read).map(|other| (phase, other))).transpose()?;
+        Ok(Some((CaKeys::from_files(SIGNERS, read)?, Self { generation, first_ca, under_way })))
     }
 }
 
@@ -93,22 +93,22 @@ impl Pki {
         self.rotated.as_ref().map_or(&self.signers.ca_cert, |rotated| &rotated.first_ca)
     }
 
-    pub(super) fn other(&self) -> Option<&Authorities> {
+    pub(super) fn other(&self) -> Option<&CaKeys> {
         Some(&self.rotated.as_ref()?.under_way.as_ref()?.1)
     }
 
     /// What is left when no rotation is under way any more.
-    pub fn newest(&self) -> &Authorities {
+    pub fn newest(&self) -> &CaKeys {
         self.other().filter(|_| self.ca_phase() < Some(CaPhase::Serve)).unwrap_or(&self.signers)
     }
 
     /// Signs tokens, kubeconfigs and the requests of kubelets.
-    pub fn for_clients(&self) -> &Authorities {
+    pub fn for_clients(&self) -> &CaKeys {
         if self.ca_phase() == Some(CaPhase::Add) { &self.signers } else { self.newest() }
     }
 
     /// The signers come first: kubeadm takes the first certificate of a file.
-    pub fn trusted(&self) -> impl Iterator<Item = &Authorities> {
+    pub fn trusted(&self) -> impl Iterator<Item = &CaKeys> {
         [&self.signers].into_iter().chain(self.other().filter(|_| self.ca_phase() != Some(CaPhase::Retire)))
     }
 
@@ -136,7 +136,7 @@ impl Pki {
     /// The first phase of another rotation.
     pub fn rotating_to(&self, own: &OwnCas, now: Timestamp) -> Result<Self, String> {
         let generation = self.generation().saturating_add(1);
-        let under_way = Some((CaPhase::Add, Authorities::generate(own, generation, now)?));
+        let under_way = Some((CaPhase::Add, CaKeys::generate(own, generation, now)?));
         Ok(Self { rotated: Some(Box::new(Rotated { generation, first_ca: self.first_ca().into(), under_way })), ..self.clone() })
     }
 

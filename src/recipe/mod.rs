@@ -2,8 +2,8 @@
 
 pub(crate) mod addons;
 mod archive;
-mod authorities;
 pub mod bundle;
+mod cas;
 pub(crate) mod certificates;
 pub mod cni;
 mod customization;

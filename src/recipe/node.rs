@@ -10,7 +10,7 @@ use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
-use super::{authorities, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use super::{cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::{self, Pki};
 use crate::task::NodeTask;
@@ -78,8 +78,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Renew => renew(&mut list, cluster, place.group.role)?,
         NodeTask::Identify => identify(&mut list),
         NodeTask::Rekey => rekey(&mut list, place.cluster, &pki.encryption)?,
-        NodeTask::RotateCa => authorities::rotate(&mut list, place, pki)?,
-        NodeTask::PublishCa => authorities::publish(&mut list, cluster, pki)?,
+        NodeTask::RotateCa => cas::rotate(&mut list, place, pki)?,
+        NodeTask::PublishCa => cas::publish(&mut list, cluster, pki)?,
         NodeTask::Encrypt => encrypt(&mut list, &pki.encryption)?,
         NodeTask::Network => network(&mut list, cluster, bundle)?,
         NodeTask::Configure => configure(&mut list, place)?,

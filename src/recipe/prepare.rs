@@ -33,7 +33,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     }
     kubelet_and_images(list, place, bundle)?;
     if place.group.role.has_static_pods() {
-        list.add("certificates", MINUTE, Work::Now(files(None, super::authorities::files_of(pki, place.group.role))?));
+        list.add("certificates", MINUTE, Work::Now(files(None, super::cas::files_of(pki, place.group.role))?));
     }
     if place.group.role.serves_api() {
         let mut read = kubeadm::api_server_files(&pki.encryption)?;

@@ -213,7 +213,7 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
         site.run(&locked, NodeTask::Point, slot).await?;
     }
     let (removed, registered) = run.nodes().await?;
-    run.authorities().await?;
+    run.cas().await?;
     let unready = run.settled().await;
     run.settings().await;
     run.addons().await;

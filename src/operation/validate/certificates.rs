@@ -58,7 +58,7 @@ const LATE: i64 = 30 * 86_400;
 
 impl Examination<'_> {
     /// Nobody renews a CA. One that expires within half a year is a warning, and within a month a problem.
-    pub(super) fn authorities(&self, problems: &mut Vec<Diagnostic>, warnings: &mut Vec<String>) {
+    pub(super) fn cas(&self, problems: &mut Vec<Diagnostic>, warnings: &mut Vec<String>) {
         let (pki, now) = (&self.fleet.pki, self.env.clock.now());
         let rotate = format!("kubewright certs rotate ca {}", self.state.cluster);
         let ends = pki.signers.cas().into_iter().filter_map(|(name, cert, _)| Some((crate::pki::expiry(cert).ok()?, name)));

@@ -185,7 +185,7 @@ impl Examination<'_> {
         }
         let mut warnings = vec![];
         let mut problems = self.ended(&certificates);
-        self.authorities(&mut problems, &mut warnings);
+        self.cas(&mut problems, &mut warnings);
         problems.extend(machines(self.state, self.observed));
         problems.extend(self.members().await);
         let mut rows = self.rows(None);

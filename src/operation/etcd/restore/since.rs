@@ -27,7 +27,7 @@ impl Restoring<'_> {
     }
 
     /// The snapshot holds the CAs of its time. Its pods may have started with those, before the controller manager replaced them.
-    pub(super) async fn authorities(&self) -> Result<(), OperationError> {
+    pub(super) async fn cas(&self) -> Result<(), OperationError> {
         let pki = &self.site.fleet.pki;
         let Some(slot) = self.site.planes().first().filter(|_| pki.rotated.is_some()) else { return Ok(()) };
         self.site.run(self.locked, NodeTask::PublishCa, slot).await?;

@@ -12,7 +12,7 @@ const LIFE: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// All in PEM.
 #[derive(Clone, Debug)]
-pub struct Authorities {
+pub struct CaKeys {
     pub ca_cert: String,
     pub ca_key: Secret,
     pub etcd_ca_cert: String,
@@ -23,11 +23,11 @@ pub struct Authorities {
     pub sa_key: Secret,
 }
 
-impl Authorities {
+impl CaKeys {
     /// CAs that `own` lacks are ECDSA P-256, and valid for ten years. Those of later generations have its number in their names.
     pub(super) fn generate(own: &OwnCas, generation: u32, now: Timestamp) -> Result<Self, String> {
         let suffix = if generation > 1 { format!("-{generation}") } else { String::new() };
-        let pair = |name: &str, subject: &str| own.get(name).map_or_else(|| authority(&format!("{subject}{suffix}"), now), Ok);
+        let pair = |name: &str, subject: &str| own.get(name).map_or_else(|| new_ca(&format!("{subject}{suffix}"), now), Ok);
         let (ca_cert, ca_key) = pair("ca", "kubernetes")?;
         let (etcd_ca_cert, etcd_ca_key) = pair("etcd-ca", "etcd-ca")?;
         let (front_proxy_ca_cert, front_proxy_ca_key) = pair("front-proxy-ca", "front-proxy-ca")?;
@@ -86,7 +86,7 @@ impl Authorities {
     }
 }
 
-fn authority(name: &str, now: Timestamp) -> Result<(String, Secret), String> {
+fn new_ca(name: &str, now: Timestamp) -> Result<(String, Secret), String> {
     let mut params = dated(now, LIFE)?;
     let mut subject = DistinguishedName::new();
     subject.push(DnType::CommonName, name);

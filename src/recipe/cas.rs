@@ -8,7 +8,7 @@ use super::certificates::{identify, serving};
 use super::kubeadm::{File, Place};
 use super::steps::{List, MINUTE, Work, body, etcd, files, restart};
 use crate::cluster::{Cluster, Role};
-use crate::pki::{Authorities, CaPhase, Pki};
+use crate::pki::{CaKeys, CaPhase, Pki};
 use crate::secret::Secret;
 
 /// A worker gets the CA's certificate alone, and a machine of etcd gets etcd's CA alone.
@@ -17,8 +17,7 @@ pub(super) fn files_of(pki: &Pki, role: Role) -> Vec<File> {
     if !role.has_static_pods() {
         return vec![file("ca.crt", "0644", Secret::new(pki.ca_bundle()))];
     }
-    let public =
-        |path: &str, of: fn(&Authorities) -> &str| file(path, "0644", Secret::new(pki.trusted().map(of).collect::<String>()));
+    let public = |path: &str, of: fn(&CaKeys) -> &str| file(path, "0644", Secret::new(pki.trusted().map(of).collect::<String>()));
     let private = |path: &str, text: &Secret| file(path, "0600", text.clone());
     let (signers, for_clients) = (&pki.signers, pki.for_clients());
     let mut all = vec![
