@@ -22,7 +22,7 @@ const LIMIT: Duration = Duration::from_secs(3 * 3600);
 
 /// kubeadm does not choose among the sockets of several runtimes.
 const SOCKET: &str =
-    "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, nodeRegistration: {criSocket: 'unix:///dev/null'}}";
+    "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nnodeRegistration: {criSocket: 'unix:///dev/null'}";
 
 pub struct Site<'a> {
     cluster: Cluster<'a>,
