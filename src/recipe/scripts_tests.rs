@@ -89,6 +89,33 @@ fn every_runtime_defines_what_containerd_does() {
     }
 }
 
+/// The machine's own note still names the former runtime if the new one did not start.
+#[test]
+fn a_kubelet_is_resumed_on_the_runtime_of_its_group_wherever_it_points_and_keeps_other_sockets() {
+    use crate::cluster::Runtime;
+    let files = |runtime: Runtime| {
+        let socket = super::runtime::setup(runtime).socket;
+        [
+            format!("ARGS=\"--container-runtime-endpoint={socket} --other=unix:///run/a.sock\"\n"),
+            format!("containerRuntimeEndpoint: {socket}\ntracing:\n  endpoint: unix:///run/otel.sock\n"),
+            format!("containerRuntimeEndpoint: \"{socket}\"\n"),
+        ]
+    };
+    let cluster = crate::desired::fixture::cluster();
+    for (from, to) in Runtime::ALL.into_iter().flat_map(|from| Runtime::ALL.map(|to| (from, to))) {
+        let mut group = cluster.groups[0].clone();
+        group.settings.runtime = to;
+        let step = super::runtime::script("resume-kubelet", &cluster, &group).unwrap();
+        let step = step.replace("/var/lib/kubelet/", "").replace("/etc/kubernetes/", "");
+        let [flags, config, own] = files(from);
+        let names = "kubeadm-flags.env config.yaml instance-config.yaml";
+        let script = format!(
+            "printf %s '{flags}' >kubeadm-flags.env; printf %s '{config}' >config.yaml; printf %s '{own}' >instance-config.yaml\n{step}main"
+        );
+        assert_eq!(run(&[("systemctl", &format!("cat {names}"))], 1, &script), (true, files(to).concat()), "{from:?} {to:?}");
+    }
+}
+
 #[test]
 fn docker_lists_images_by_their_whole_names() {
     let docker = "printf '%s\\n' busybox:1 a/b:2 localhost/c:3 r.test:5000/d/e:4 '<none>:<none>' 'f:<none>'";
