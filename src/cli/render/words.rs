@@ -121,7 +121,7 @@ pub fn tense(action: &Action) -> Tense {
             of("configuring keepalived on", "configured keepalived on", "given its virtual IP settings")
         }
         (Work::Node { task: NodeTask::ChangeRuntime, .. }, _) => {
-            of("changing its runtime", "runtime changed", "moved to another runtime")
+            of("changing the runtime of", "changed the runtime of", "moved to another runtime")
         }
         (Work::Node { task: NodeTask::Refresh, .. }, _) => of("refreshing", "refreshed", "refreshed"),
         (Work::Node { task: NodeTask::Reset, .. }, _) => of("resetting", "reset", "reset"),
