@@ -30,16 +30,18 @@ pub fn key(module: &Module) -> String {
     for (name, content) in module.files.iter().chain(module.programs) {
         text.push_str(&format!("{name}\n{content}\n"));
     }
-    text.extend(shortcut(module));
+    text.extend(compiler_flags(module));
     digest::of(text.as_bytes())[..12].to_owned()
 }
 
 /// No path of this machine and no state of a repository gets into a program.
 const FLAGS: [&str; 6] = ["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-tags", "netgo,osusergo"];
 
-/// Karpenter has the whole client of EC2 in it, and no test needs it to be fast: it is compiled without optimization.
-fn shortcut(module: &Module) -> Option<&'static str> {
-    (module.name == KARPENTER.name).then_some("-gcflags=all=-N -l -dwarf=false")
+/// The compiler spends much of its time on inlining Kubernetes' client and on debug information, which the linker drops.
+/// Go's runtime and cryptography keep their inlining. Karpenter has the whole client of EC2 in it, so it is not optimized at all.
+fn compiler_flags(module: &Module) -> [&'static str; 2] {
+    let all = if module.name == KARPENTER.name { "-gcflags=all=-N -l -dwarf=false" } else { "-gcflags=all=-l -dwarf=false" };
+    [all, "-gcflags=std=-dwarf=false"]
 }
 
 /// The first words of `go` for a program: tests become one by `go test -c`, whose convention the name is.
@@ -91,12 +93,14 @@ fn build(lab: &Lab, target: &Target, place: &str) -> Result<()> {
         &format!("{place}: go {} {program} {}", words(program)[0], module.version),
         go(&sources)
             .args(words(program))
-            .args(shortcut(module))
+            .args(compiler_flags(module))
             .arg("-ldflags")
             .arg(format!("-s -w -extldflags -static {}", stamp(module)))
             .arg("-o")
             .arg(&part)
             .arg(package)
+            // The compiler collects its garbage less often.
+            .envs([("GOGC", "400"), ("GOMEMLIMIT", "3GiB")])
             .env("CGO_ENABLED", if module.c { "1" } else { "0" }),
         &lab.cache().join("components").join(format!("{}.log", module.name)),
         Duration::from_secs(3600),
@@ -109,9 +113,10 @@ fn build(lab: &Lab, target: &Target, place: &str) -> Result<()> {
     Ok(())
 }
 
+/// Cargo goes first. It waits minutes for single crates, during which Go has the other processors.
 fn go(sources: &Path) -> Command {
-    let mut command = Command::new("go");
-    command.current_dir(sources).env("GOWORK", "off");
+    let mut command = Command::new("nice");
+    command.arg("go").current_dir(sources).env("GOWORK", "off");
     command
 }
 
