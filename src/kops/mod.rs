@@ -121,6 +121,7 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
             Some("Cluster") if root.is_kops() => clusters.push(object),
             Some("InstanceGroup") if root.is_kops() => groups.push(object),
             Some("SSHCredential") => keys.extend(object.spec.take("publicKey", Node::text)),
+            Some("Keyset") => import.note_at(Kind::Differs, file, root.line, "Keyset", unread::NEW_CAS),
             _ if root.fields().is_empty() && root.items().is_empty() => {}
             other => {
                 let text = "not imported: name a manifest in [[addons]], and a component's configuration in its `files`";

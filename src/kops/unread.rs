@@ -21,7 +21,7 @@ const fn differs(text: &'static str) -> Option<(Kind, &'static str)> {
 
 const CLUSTER: &[Rule] = &[
     (
-        "channel cloudProvider=aws configBase keyStore secretStore masterInternalName authorization.rbac iam.legacy api.dns \
+        "channel cloudProvider=aws configBase secretStore masterInternalName authorization.rbac iam.legacy api.dns \
          containerRuntime=containerd kubeDNS.provider=CoreDNS kubelet.anonymousAuth=false kubelet.authenticationTokenWebhook=true \
          kubelet.authorizationMode=Webhook kubeProxy.enabled=true subnets.cidr topology.masters topology.nodes metricsServer.insecure \
          etcdClusters.name etcdClusters.cpuRequest etcdClusters.memoryRequest etcdClusters.provider etcdClusters.etcdMembers.name \
@@ -31,6 +31,7 @@ const CLUSTER: &[Rule] = &[
         DROPPED,
     ),
     ("authorization.alwaysAllow", differs("RBAC is always on")),
+    ("keyStore", differs(NEW_CAS)),
     ("containerRuntime", differs("the runtime is containerd")),
     ("kubeProxy.enabled networking.cilium.enableNodePort", differs("kube-proxy runs, also beside Cilium")),
     ("networking.flannel.backend", differs("Flannel uses VXLAN")),
@@ -117,6 +118,7 @@ const GROUP: &[Rule] = &[
     ("kubelet.*", differs(FIELDS)),
 ];
 
+pub(super) const NEW_CAS: &str = "the new cluster gets new CAs; `create cluster --ca-dir` takes your own";
 const FIELDS: &str = "not carried over: write the field of KubeletConfiguration or KubeProxyConfiguration into the spec";
 const UNKNOWN: &str = "left out: kubewright does not know this field, or cannot read its value";
 

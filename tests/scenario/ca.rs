@@ -121,3 +121,10 @@ async fn an_own_ca_is_taken_at_create_or_by_a_rotation_and_validate_tells_when_i
     assert!(keys(&world).await.contains(&serde_json::json!(std::fs::read_to_string(next.join("ca.key")).unwrap()).to_string()));
     let _ = world.run(&["validate"]).await.expect(0).silent_about("the CA `ca`");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_commands_of_kops_name_the_rotation() {
+    for verb in ["promote", "distrust"] {
+        let _ = World::new().run(&[verb, "keypair", "all"]).await.expect(64).says(&["kubewright certs rotate ca"]);
+    }
+}

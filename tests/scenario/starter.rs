@@ -42,6 +42,7 @@ async fn each_flag_reaches_the_spec_and_gives_a_clean_plan() {
         ("--admin-access 10.0.0.0/8 --ssh-access 10.1.0.0/16", "access = [\"10.1.0.0/16\"]"),
         ("--cloud-labels Team=a,cost.center=\"7\"", "\"cost.center\" = \"7\""),
         ("--api-loadbalancer-type Internal", "load_balancer = \"internal\""),
+        ("--set iam.issuer=s3://issuers/a", "issuer = \"s3://issuers/a\""),
         ("--set kubelet.maxPods=60 --unset features.volumes", "[kubelet]\nmaxPods = 60"),
     ] {
         let command = format!("create cluster --name a.k8s.example.com --zones us-east-1a,us-east-1b {flags}");
@@ -57,7 +58,7 @@ async fn what_cannot_work_is_refused_by_name_and_leaves_no_file() {
     for (flags, code, says) in [
         ("--zones us-east-1", 64, "such as us-east-1a"),
         ("--target terraform", 64, "`export terraform`"),
-        ("--discovery-store s3://a", 64, "IRSA"),
+        ("--discovery-store s3://a", 64, "--set iam.issuer="),
         ("--networking weave", 64, "use cilium"),
         ("--kubernetes-version 1.8.7", 64, "1.29 to"),
         ("--image amazon/al2023", 64, "no alias"),

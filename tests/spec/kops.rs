@@ -68,6 +68,9 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
         ("containerd: {registryMirrors: {docker.io: ['https://m.example.com']}}", "", "/registries/0/name", json!("docker.io")),
         ("clusterAutoscaler: {enabled: false, expander: random}", "minSize: 4", "/instance_group/1/count", json!(4)),
         ("containerRuntime: crio", "", "/instance_group/0/runtime", json!("cri-o")),
+        ("", "image: 137112412989/al2023-ami-2023.6.1-kernel-6.1-x86_64", "/instance_group/1/image", json!("amazon-linux-2023")),
+        ("", "image: 792107900819/Rocky-9-EC2-Base-9.5-20241118.0.aarch64", "/instance_group/1/image", json!("rocky-9")),
+        ("", "image: 764336703387/AlmaLinux OS 9.5.20241122 x86_64", "/instance_group/1/image", json!("almalinux-9")),
         ("sysctlParameters: ['vm.a = 1']", "", "/sysctls", json!({"vm.a": "1"})),
         ("", "packages: [nfs-common]", "/instance_group/1/extra_packages", json!(["nfs-common"])),
         (
@@ -133,6 +136,16 @@ fn every_other_field_is_named_with_its_line() {
         assert_eq!(placed(&with(of_cluster, of_group)), [(kind, if of_group.is_empty() { 15 } else { 32 }, field)]);
     }
     assert_eq!(placed(&with("", "taints: [nonsense]"))[0].0, Kind::Invalid);
+}
+
+#[test]
+fn cas_are_not_imported_and_the_notes_name_the_flag_for_own_ones() {
+    let keyset = "---\napiVersion: kops.k8s.io/v1alpha2\nkind: Keyset\nspec:\n  keys: [{privateMaterial: c2VjcmV0}]\n";
+    let imported = imported(&format!("{CLUSTER}  keyStore: s3://a/pki\n{keyset}")).unwrap();
+    let mut named = Vec::from_iter(imported.notes.iter().filter(|note| note.text.contains("--ca-dir")).map(|note| &note.field));
+    named.sort();
+    assert_eq!(named, ["Keyset", "keyStore"]);
+    assert!(!format!("{imported:?}").contains("c2VjcmV0"));
 }
 
 #[test]

@@ -114,9 +114,9 @@ pub enum Dns {
 }
 
 /// Flags and commands of kops that kubewright lacks, separated by spaces, and the nearest way.
-const OF_KOPS: [(&str, &str); 14] = [
+const OF_KOPS: [(&str, &str); 15] = [
     ("--target --out", "kubewright creates the instances itself; `export terraform` writes the network as a module"),
-    ("--discovery-store", "there are no IAM roles for pods (IRSA); --set iam.node_policies=ARN gives all workers a policy"),
+    ("--discovery-store", "--set iam.issuer=s3://BUCKET/PREFIX publishes the issuer of IAM roles for pods (IRSA)"),
     ("--encrypt-etcd-storage --etcd-storage-type --etcd-clusters", "etcd uses the root volume, which is always encrypted"),
     ("--api-loadbalancer-class", "the load balancer is always a Network Load Balancer; remove the flag"),
     (
@@ -131,6 +131,7 @@ const OF_KOPS: [(&str, &str); 14] = [
     ("--admin kubecfg", "`kubewright export kubeconfig` issues an administrator's certificate; --valid sets its lifetime"),
     ("--cloudonly", "nodes are always drained; --force proceeds in an unhealthy cluster"),
     ("replace reconcile", "use `kubewright update -f FILE`, then `kubewright rolling-update`"),
+    ("promote distrust", "`kubewright certs rotate ca` adds and promotes new CAs, and its --finish retires the old ones"),
     ("toolbox", "`kubewright dump` writes a support archive"),
 ];
 
