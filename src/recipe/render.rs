@@ -8,7 +8,7 @@ use super::packages;
 use super::runtime::{self, containerd};
 use super::steps;
 use super::{Fleet, Machine, addons};
-use crate::cluster::{Cluster, Machines, Packages, Runtime};
+use crate::cluster::{Cluster, Image, Machines, Packages, Runtime};
 use crate::pki;
 use crate::secret::Secret;
 
@@ -76,7 +76,8 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
         }
         hosts.extend(machine.peers.planes.iter().map(|address| format!("{address} {}\n", cluster.api_internal_name())));
         put("etc/hosts (added)", &hosts);
-        if let Packages::Apt { mirror, .. } = &cluster.packages {
+        let has_dnf = group.launch().is_some_and(|launch| matches!(launch.image, Image::Alias(alias) if alias.is_rpm()));
+        if let (Packages::Apt { mirror, .. }, false) = (&cluster.packages, has_dnf) {
             put("etc/apt/sources.list.d/kubernetes.list", &packages::apt_source(cluster, mirror.as_deref()));
         }
     }

@@ -91,3 +91,14 @@ async fn a_saved_plan_takes_the_images_that_it_shows_or_none() {
     }
     let _ = world.run(&["update", "--new-images", "--plan", plan]).await.expect(64);
 }
+
+#[tokio::test(start_paused = true)]
+async fn render_shows_an_apt_source_only_for_images_with_apt() {
+    for alias in kubewright::cluster::ImageAlias::ALL.map(|alias| alias.as_str()) {
+        let world = World::new();
+        let (spec, out) = (world.spec(&SMALL.replace("debian-12", alias)), world.home.path().join("out"));
+        let _ = world.run(&["render", "-f", &spec, "--out", out.to_str().unwrap()]).await.expect(0);
+        let has_apt = alias.starts_with("debian") || alias.starts_with("ubuntu");
+        assert_eq!(out.join("nodes-us-east-1a-1/etc/apt").exists(), has_apt, "{alias}");
+    }
+}
