@@ -24,6 +24,7 @@ use std::ffi::OsString;
 
 use clap::Parser;
 use clap::error::{ContextKind, ErrorKind};
+use futures::future::LocalBoxFuture;
 
 use args::{Cli, Color, Command, LogFormat};
 use outside::Outside;
@@ -192,12 +193,17 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
 }
 
 /// A whole command in this process, for tests: the exit code, with what it wrote in `streams`.
-pub async fn run(args: &[&str], streams: Streams, outside: &dyn Outside) -> u8 {
+///
+/// The future is boxed here. Otherwise every test binary would compile all commands again, without optimisation.
+#[inline(never)]
+pub fn run<'a>(args: &[&str], streams: Streams, outside: &'a dyn Outside) -> LocalBoxFuture<'a, u8> {
     let args = std::iter::once("kubewright").chain(args.iter().copied()).map(OsString::from).collect();
-    match parse(args, streams, outside) {
-        Ok(parsed) => parsed.run(outside).await,
-        Err(code) => code,
-    }
+    Box::pin(async move {
+        match parse(args, streams, outside) {
+            Ok(parsed) => parsed.run(outside).await,
+            Err(code) => code,
+        }
+    })
 }
 
 /// The program.

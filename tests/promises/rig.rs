@@ -125,7 +125,7 @@ impl Rig {
         let process = self.process(Arc::clone(&gate));
         let (streams, captured) = Streams::captured();
         // Boxed: two of these in one future are too much for a thread's stack.
-        let run: futures::future::LocalBoxFuture<'_, u8> = Box::pin(kubewright::cli::run(args, streams, &process));
+        let run = kubewright::cli::run(args, streams, &process);
         let run = std::panic::AssertUnwindSafe(run).catch_unwind();
         let limited = tokio::time::timeout(DEADLINE, run);
         let ended = tokio::select! {

@@ -49,7 +49,7 @@ impl Outside for Colleague<'_> {
 async fn edit_with(world: &World, editor: &str, args: &[&str]) -> Ran {
     let colleague = Colleague { world, editor: editor.into() };
     let (streams, captured) = Streams::captured();
-    let code = Box::pin(kubewright::cli::run(args, streams, &colleague)).await;
+    let code = kubewright::cli::run(args, streams, &colleague).await;
     Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() }
 }
 

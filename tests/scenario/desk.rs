@@ -40,7 +40,7 @@ impl Desk {
     /// Words are separated by spaces.
     pub async fn run(&self, line: &str) -> Ran {
         let ((streams, captured), args) = (Streams::captured(), Vec::from_iter(line.split(' ')));
-        let code = Box::pin(kubewright::cli::run(&args, streams, self)).await;
+        let code = kubewright::cli::run(&args, streams, self).await;
         Ran { command: line.into(), code, out: captured.out.text(), err: captured.err.text() }
     }
 

@@ -121,7 +121,7 @@ async fn a_restore_gives_a_node_what_changed_since_the_snapshot_and_one_that_reg
     world.nodes.inner.answer(Query::Nodes, plane, Ok(&known));
     let (streams, captured) = Streams::captured();
     let args = ["etcd", "restore", "latest", "--yes"];
-    let code = Box::pin(kubewright::cli::run(&args, streams, &Labelled(&world))).await;
+    let code = kubewright::cli::run(&args, streams, &Labelled(&world)).await;
     assert_eq!(code, 0, "{}{}", captured.out.text(), captured.err.text());
     assert_eq!(of(&world, OLD), ("b".into(), vec!["dedicated".into()]), "the driver's taint stays away");
     assert_eq!(of(&world, NEW), ("b".into(), vec!["dedicated".into(), "example.com/starting".into()]));

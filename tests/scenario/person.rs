@@ -167,7 +167,7 @@ impl<'a> Person<'a> {
         let spec = self.at("clusters/demo.toml");
         let args: Vec<&str> = args.iter().map(|word| if *word == "SPEC" { spec.to_str().unwrap() } else { word }).collect();
         let (streams, captured) = Streams::captured();
-        let code = Box::pin(kubewright::cli::run(&args, streams, self)).await;
+        let code = kubewright::cli::run(&args, streams, self).await;
         Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() }
     }
 

@@ -85,7 +85,7 @@ async fn create(world: &World, spec: &str, boots: u64) -> (u8, String) {
     world.cloud.set_console(move |instance| (clock.now() >= ready).then(|| console_text(instance)));
     let (streams, captured) = Streams::captured();
     let file = world.spec(spec);
-    let code = Box::pin(kubewright::cli::run(&["create", "-f", &file, "--yes"], streams, &Booting(world))).await;
+    let code = kubewright::cli::run(&["create", "-f", &file, "--yes"], streams, &Booting(world)).await;
     (code, captured.err.text())
 }
 

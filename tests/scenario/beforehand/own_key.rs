@@ -81,7 +81,7 @@ impl Outside for Keyed<'_> {
 
 async fn typed(world: &World, args: &[&str]) -> Ran {
     let (streams, captured) = Streams::captured();
-    let code = Box::pin(kubewright::cli::run(args, streams, &Keyed(world))).await;
+    let code = kubewright::cli::run(args, streams, &Keyed(world)).await;
     let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
     ran.is_decent(false);
     ran
