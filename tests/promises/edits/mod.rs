@@ -1,12 +1,14 @@
 //! P21: every edit of a spec is refused with nothing changed, or it is safe at every moment and ends as a fresh create does.
 //!
-//! A cluster A gets the spec B by `update --yes`, and then whatever `Next:` says. This runs again with launches and with joins that fail.
+//! A cluster A gets the spec B by `update --yes`, and then whatever `Next:` says. This runs again with launches and with joins that fail,
+//! and in the pause of a rotation of the CAs.
 
 mod specs;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
+use std::sync::LazyLock;
 
 use futures::FutureExt;
 use kubewright::apply::{Addresses, NodeInputs, fleet_of};
@@ -16,8 +18,8 @@ use kubewright::cluster::rolling::resolve;
 use kubewright::cluster::{Cluster, Role};
 use kubewright::pki::Pki;
 
-use self::specs::{OTHERS, STRUCTURAL, Spec, clusters, keys, spelled};
-use self::watch::{Failing, Truth, Watched, bare};
+use self::specs::{KEYS, OTHERS, STRUCTURAL, Spec, clusters, spelled};
+use self::watch::{Failing, NEW_CAS_ONLY, Truth, Watched, bare};
 use crate::beside::{tagged, their_network};
 use crate::tally::{Tally, wanted};
 use crate::world::{Ran, World, flat};
@@ -33,7 +35,11 @@ struct Point {
     name: String,
     from: Spec,
     to: Spec,
+    /// The edit comes between the two halves of a rotation of the CAs.
+    rotates: bool,
 }
+
+static POINTS: LazyLock<Vec<Point>> = LazyLock::new(points);
 
 fn points() -> Vec<Point> {
     let (all, clusters) = (crate::sample::is_whole(), clusters());
@@ -43,9 +49,16 @@ fn points() -> Vec<Point> {
         let mut platforms = BTreeSet::new();
         for (name, from) in &clusters {
             let Some(to) = from.edited(&spelled(edit)).filter(|to| loads(to) || edit.starts_with("schema")) else { continue };
-            if platforms.insert(name.starts_with("hosts")) || all || number < STRUCTURAL.len() {
-                points.push(Point { name: format!("p21 {name} {number} back"), from: to.clone(), to: from.clone() });
-                points.push(Point { name: format!("p21 {name} {number} forth"), from: from.clone(), to });
+            let (is_first, is_structural) = (platforms.insert(name.starts_with("hosts")), number < STRUCTURAL.len());
+            let mut add = |name: String, from: &Spec, to: &Spec, rotates: bool| {
+                points.push(Point { name, from: from.clone(), to: to.clone(), rotates });
+            };
+            if all || is_first || is_structural {
+                add(format!("p21 {name} {number} back"), &to, from, false);
+                add(format!("p21 {name} {number} forth"), from, &to, false);
+            }
+            if all || (is_first && is_structural) {
+                add(format!("p21 rotating {name} {number}"), from, &to, true);
             }
         }
         assert!(!platforms.is_empty(), "no cluster takes the edit {edit}");
@@ -54,7 +67,7 @@ fn points() -> Vec<Point> {
     let pairs = (0..).filter_map(|n: usize| {
         let (one, other, (name, from)) = (n * 37 % STRUCTURAL.len(), n * 101 / 7 % edits.len(), &clusters[n % clusters.len()]);
         let to = from.edited(&spelled(edits[other]))?.edited(&spelled(edits[one])).filter(loads)?;
-        Some(Point { name: format!("p21 {name} {one}+{other}"), from: from.clone(), to })
+        Some(Point { name: format!("p21 {name} {one}+{other}"), from: from.clone(), to, rotates: false })
     });
     points.extend(pairs.take(PAIRS[usize::from(all)]));
     points
@@ -95,14 +108,14 @@ fn loads(spec: &Spec) -> bool {
 
 /// A key that no edit changes fails the test.
 pub fn every_key_has_an_edit() -> Result<(), String> {
-    let edited: BTreeSet<String> = points().iter().flat_map(|point| point.from.differences(&point.to)).collect();
-    let missing: Vec<String> = keys(&kubewright::spec::schema()).into_iter().filter(|key| !edited.contains(key)).collect();
+    let edited: BTreeSet<String> = POINTS.iter().flat_map(|point| point.from.differences(&point.to)).collect();
+    let missing: Vec<&String> = KEYS.iter().filter(|key| !edited.contains(*key)).collect();
     if missing.is_empty() { Ok(()) } else { Err(format!("tests/promises/edits/specs.rs has no edit of {missing:?}")) }
 }
 
 pub async fn p21(part: usize) -> Tally {
     let mut tally = Tally::default();
-    for point in points().iter().skip(part).step_by(PARTS).filter(|point| wanted(&point.name)) {
+    for point in POINTS.iter().skip(part).step_by(PARTS).filter(|point| wanted(&point.name)) {
         for failing in [None, Some(Failing::Launch), Some(Failing::Join)] {
             // The way back from an edit that no cluster can have is no point.
             let Some(watched) = created(&point.from).await else { break };
@@ -143,7 +156,7 @@ async fn created(spec: &Spec) -> Option<Watched> {
 
 async fn run(watched: &Watched, args: &[&str]) -> Ran {
     let (streams, captured) = Streams::captured();
-    let code = Box::pin(kubewright::cli::run(args, streams, watched)).await;
+    let code = kubewright::cli::run(args, streams, watched).await;
     let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
     ran.is_decent(false);
     ran
@@ -167,6 +180,9 @@ fn floors(from: &Cluster, to: &Cluster, is_rolling: bool) -> BTreeMap<String, us
 
 async fn edit(watched: &Watched, point: &Point, failing: Option<Failing>) -> Result<(), String> {
     let (world, truth) = (&watched.world, &watched.machines.truth);
+    if point.rotates {
+        let _ = run(watched, &BEGIN).await.expect(0);
+    }
     let (from, before) = (world.state().model, world.everything().await);
     let to = model(&point.to).unwrap_or_else(|| from.clone());
     let promised = |is_rolling| floors(&from, &to, is_rolling);
@@ -189,12 +205,39 @@ async fn edit(watched: &Watched, point: &Point, failing: Option<Failing>) -> Res
         }
         let next = next(&ran).ok_or_else(|| format!("no next command\n{ran}"))?;
         if next[0] == "validate" {
+            if point.rotates {
+                finish_rotation(watched, &to).await?;
+            }
             return ends_as_new(watched, point, (&from, &to), &said).await;
         }
         truth.lock().unwrap().floors = promised(next[0] == "rolling-update");
         ran = run(watched, &Vec::from_iter(next.iter().map(String::as_str))).await;
     }
     Err(format!("the next commands lead nowhere\n{ran}"))
+}
+
+const BEGIN: [&str; 4] = ["certs", "rotate", "ca", "--yes"];
+const FINISH: [&str; 5] = ["certs", "rotate", "ca", "--finish", "--yes"];
+
+/// One half of a rotation, which Auto Scaling groups follow by a roll.
+async fn rotate(watched: &Watched, cluster: &Cluster, half: &[&str]) {
+    let _ = run(watched, half).await.expect(0);
+    if cluster.scaled().next().is_some() {
+        for command in ["update", "rolling-update"] {
+            let _ = run(watched, &[command, "--yes"]).await.expect(0);
+        }
+    }
+}
+
+/// The second half reaches every machine, whenever it has joined.
+async fn finish_rotation(watched: &Watched, cluster: &Cluster) -> Result<(), String> {
+    rotate(watched, cluster, &FINISH).await;
+    let truth = watched.machines.truth.lock().unwrap();
+    match (truth.violations.first(), truth.ca_steps()) {
+        (Some(violation), _) => Err(violation.clone()),
+        (None, steps) if steps.iter().eq([&NEW_CAS_ONLY]) => Ok(()),
+        (None, steps) => Err(format!("after the rotation, machines are at its steps {steps:?}")),
+    }
 }
 
 /// The words of the command that a run ends with.
@@ -235,6 +278,11 @@ async fn ends_as_new(watched: &Watched, point: &Point, (from, to): (&Cluster, &C
         let needs_bundle = to.hosts().next().is_some() && matches!(to.packages, kubewright::cluster::Packages::Bundle(_));
         return if needs_bundle { Ok(()) } else { Err("no cluster can be created of this spec".into()) };
     };
+    // The name of a launch template depends on the generation of the CAs.
+    if point.rotates && to.scaled().next().is_some() {
+        rotate(&fresh, to, &BEGIN).await;
+        rotate(&fresh, to, &FINISH).await;
+    }
     // A lower `min` leaves the desired capacity as it is.
     for (group, _, scaling) in to.scaled() {
         let had = from.group(&group.name).and_then(|group| group.scaling()).map_or(0, |before| before.min);

@@ -1,6 +1,7 @@
 //! The clusters that are edited, the edits, and which keys of the schema they reach.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
@@ -45,8 +46,7 @@ impl Spec {
 
     /// The keys of the schema in which two specs differ.
     pub fn differences(&self, other: &Self) -> BTreeSet<String> {
-        let schema = kubewright::spec::schema();
-        keys(&schema).into_iter().filter(|key| values(&self.0, key) != values(&other.0, key)).collect()
+        KEYS.iter().filter(|key| values(&self.0, key) != values(&other.0, key)).cloned().collect()
     }
 }
 
@@ -66,8 +66,10 @@ fn values<'a>(tree: &'a Value, key: &str) -> Vec<&'a Value> {
     }
 }
 
-/// Every key of a schema that holds a value: `instance_group.volume.size_gib`.
-pub fn keys(schema: &Value) -> Vec<String> {
+/// Every key of the schema that holds a value: `instance_group.volume.size_gib`.
+pub static KEYS: LazyLock<Vec<String>> = LazyLock::new(|| keys(&kubewright::spec::schema()));
+
+fn keys(schema: &Value) -> Vec<String> {
     let table = schema.get("items").unwrap_or(schema);
     let each = table["properties"].as_object().into_iter().flatten().flat_map(|(name, schema)| match keys(schema) {
         below if below.is_empty() => vec![name.clone()],

@@ -12,6 +12,7 @@ use kubewright::clock::Clock;
 use kubewright::cloud::fake::{Call, FakeCloud, Fault};
 use kubewright::cluster::Role;
 use kubewright::inspect::Query;
+use kubewright::pki::{CaPhase, Pki};
 use kubewright::recipe::{Fleet, Machine};
 use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
@@ -26,6 +27,19 @@ pub enum Failing {
     Join,
 }
 
+pub const NEW_CAS_ONLY: u8 = 4;
+
+/// How far these keys are in the first rotation of the CAs. Machines trust each other while they are at most one step apart.
+fn ca_step(pki: &Pki) -> u8 {
+    match pki.ca_phase() {
+        None if pki.generation() == 1 => 0,
+        Some(CaPhase::Add) => 1,
+        Some(CaPhase::Promote | CaPhase::Wait) => 2,
+        Some(CaPhase::Serve) => 3,
+        Some(CaPhase::Retire) | None => NEW_CAS_ONLY,
+    }
+}
+
 /// The machines as they are, by instance. Nothing here is read from kubewright's state.
 #[derive(Clone, Default)]
 pub struct Truth {
@@ -36,6 +50,8 @@ pub struct Truth {
     cordoned: BTreeSet<String>,
     members: BTreeSet<String>,
     gone: BTreeSet<String>,
+    /// The [`ca_step`] of the keys that a machine got last.
+    cas: BTreeMap<String, u8>,
     /// The fewest Ready workers that a group may have; the empty name stands for the cluster.
     pub floors: BTreeMap<String, usize>,
     pub failing: Option<Failing>,
@@ -55,7 +71,15 @@ impl Truth {
         ready.filter(|(_, of)| group.is_empty() || *of == group).count()
     }
 
+    pub fn ca_steps(&self) -> BTreeSet<u8> {
+        self.cas.iter().filter(|(instance, _)| self.is_live(instance)).map(|(_, step)| *step).collect()
+    }
+
     fn check(&mut self, after: &str) {
+        let steps = self.ca_steps();
+        if steps.first().zip(steps.last()).is_some_and(|(first, last)| last - first > 1) {
+            self.violations.insert(format!("machines are at the steps {steps:?} of the CAs' rotation after {after}"));
+        }
         for (group, floor) in self.floors.clone() {
             let ready = self.ready(&group);
             if ready < floor {
@@ -88,6 +112,9 @@ impl Truth {
         if task.joins() || task == NodeTask::Uncordon {
             self.cordoned.remove(&instance);
             self.gone.remove(&instance);
+        }
+        if task.joins() || task == NodeTask::RotateCa {
+            self.cas.insert(instance.clone(), ca_step(&fleet.pki));
         }
         match task {
             NodeTask::JoinWorker | NodeTask::Label if role == Some(Role::Node) => {
