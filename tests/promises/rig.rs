@@ -124,7 +124,6 @@ impl Rig {
     pub async fn run_through(&self, args: &[&str], gate: Arc<Gate>) -> (Ended, Arc<Gate>) {
         let process = self.process(Arc::clone(&gate));
         let (streams, captured) = Streams::captured();
-        // Boxed: two of these in one future are too much for a thread's stack.
         let run = kubewright::cli::run(args, streams, &process);
         let run = std::panic::AssertUnwindSafe(run).catch_unwind();
         let limited = tokio::time::timeout(DEADLINE, run);
