@@ -13,7 +13,8 @@ use crate::apply::work::{self, Performed, Shared};
 use crate::apply::world::{Addresses, NodeInputs, World};
 use crate::desired::ResourceId;
 use crate::observed::{Instance, Observed};
-use crate::plan::{Action, Plan};
+use crate::plan::{Action, Plan, Work};
+use crate::task::NodeTask;
 
 #[derive(Clone, Debug)]
 pub struct Done {
@@ -74,7 +75,9 @@ impl Outcome {
 /// Runs a plan to its end, or as far as failures and interrupts let it. What does not depend on a failed action still runs,
 /// except after [`Failure::Record`]: then nothing may be started any more.
 pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>, observed: &Observed) -> Outcome {
+    let (votes, mut voters) = tokio::sync::mpsc::unbounded_channel();
     let shared = Arc::new(Shared {
+        votes,
         node_permits: Semaphore::new(world.node_limit.max(1)),
         watch: Default::default(),
         balancer: Default::default(),
@@ -95,7 +98,17 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
                 running.push(timed(Arc::clone(&shared), action.clone()));
             }
         }
-        let Some((action, result, seconds)) = running.next().await else { break };
+        let finished = tokio::select! {
+            biased;
+            Some(slot) = voters.recv() => {
+                if let Some((join, next)) = overlapping_joins(plan, &slot) {
+                    graph.overlap(&join.id, &next.id);
+                }
+                continue;
+            }
+            finished = running.next() => finished,
+        };
+        let Some((action, result, seconds)) = finished else { break };
         match result {
             Ok(Performed::Untouched) | Err(Failure::Stopped) => {
                 (world.events)(Event::ActionUntouched(action.clone()));
@@ -133,6 +146,18 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
     outcome.skipped = untouched.into_iter().chain(skipped).collect();
     outcome.stopped = world.stop.is_cancelled() && !outcome.skipped.is_empty();
     outcome
+}
+
+/// The join of this control-plane node, and the one that may start as soon as its etcd member votes. Only those of a new cluster
+/// overlap: a cluster that has users keeps proving each node before it takes the next.
+fn overlapping_joins<'a>(plan: &'a Plan, voter: &str) -> Option<(&'a Action, &'a Action)> {
+    let of = |wanted: NodeTask| {
+        plan.actions.iter().filter(move |action| matches!(action.work, Work::Node { task, .. } if task == wanted))
+    };
+    of(NodeTask::Init).next()?;
+    let voter = ResourceId::Instance(voter.to_owned());
+    let mut joins = of(NodeTask::JoinControlPlane).skip_while(|join| join.resource != voter);
+    joins.next().zip(joins.next())
 }
 
 async fn timed(shared: Arc<Shared>, action: Action) -> (Action, Result<Performed, Failure>, f64) {

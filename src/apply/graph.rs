@@ -13,6 +13,10 @@ pub struct Graph<'a> {
     open: Vec<usize>,
     ready: BTreeSet<usize>,
     started: Vec<bool>,
+    /// By unfinished action, the one that was allowed to overlap with it.
+    overlaps: BTreeMap<usize, usize>,
+    /// Those that finished before the action with which they overlap.
+    held: BTreeSet<usize>,
 }
 
 impl<'a> Graph<'a> {
@@ -31,7 +35,8 @@ impl<'a> Graph<'a> {
             }
         }
         let ready = open.iter().enumerate().filter(|(_, open)| **open == 0).map(|(n, _)| n).collect();
-        Self { actions, index, behind, open, ready, started: vec![false; actions.len()] }
+        let started = vec![false; actions.len()];
+        Self { actions, index, behind, open, ready, started, overlaps: BTreeMap::new(), held: BTreeSet::new() }
     }
 
     /// All that wait for nothing, in the order of the plan; each is given out once.
@@ -45,14 +50,35 @@ impl<'a> Graph<'a> {
         ready.into_iter().filter_map(|n| self.actions.get(n)).collect()
     }
 
+    /// `next` no longer waits for `first`. What waits for `next` still does.
+    pub fn overlap(&mut self, first: &str, next: &str) {
+        let (Some(&first), Some(&next)) = (self.index.get(first), self.index.get(next)) else { return };
+        let Some(behind) = self.behind.get_mut(first).filter(|behind| behind.contains(&next)) else { return };
+        behind.retain(|n| *n != next);
+        self.overlaps.insert(first, next);
+        self.release(next);
+    }
+
     pub fn done(&mut self, id: &str) {
-        let Some(behind) = self.index.get(id).and_then(|n| self.behind.get_mut(*n)) else { return };
-        for n in std::mem::take(behind) {
-            if let Some(open) = self.open.get_mut(n) {
-                *open = open.saturating_sub(1);
-                if *open == 0 {
-                    self.ready.insert(n);
-                }
+        let mut done = self.index.get(id).copied();
+        while let Some(n) = done {
+            if self.overlaps.values().any(|next| *next == n) {
+                self.held.insert(n);
+                return;
+            }
+            for behind in self.behind.get_mut(n).map(std::mem::take).unwrap_or_default() {
+                self.release(behind);
+            }
+            done = self.overlaps.remove(&n).filter(|next| self.held.remove(next));
+        }
+    }
+
+    /// The action waits for one less.
+    fn release(&mut self, n: usize) {
+        if let Some(open) = self.open.get_mut(n) {
+            *open = open.saturating_sub(1);
+            if *open == 0 {
+                self.ready.insert(n);
             }
         }
     }
@@ -110,6 +136,25 @@ mod tests {
         graph.done("c");
         assert!(graph.start().is_empty(), "nobody does what d waits for");
         assert_eq!(graph.not_started(&BTreeSet::new()), [(&actions[3], None)]);
+    }
+
+    #[test]
+    fn what_follows_overlapping_actions_waits_for_all_of_them_in_whatever_order_they_finish() {
+        let actions = [action("a", &[]), action("b", &["a"]), action("c", &["b"]), action("d", &["c"])];
+        for order in ["a b c", "a c b", "b a c", "b c a", "c a b", "c b a"] {
+            let mut graph = Graph::new(&actions);
+            assert_eq!(ids(graph.start()), ["a"]);
+            for (first, next) in [("a", "b"), ("b", "c")] {
+                graph.overlap(first, next);
+                assert_eq!(ids(graph.start()), [next]);
+                graph.overlap(first, next);
+            }
+            for id in order.split(' ') {
+                assert!(graph.start().is_empty(), "{order}: before {id}");
+                graph.done(id);
+            }
+            assert_eq!(ids(graph.start()), ["d"], "{order}");
+        }
     }
 
     #[test]

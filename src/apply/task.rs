@@ -94,7 +94,11 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     let last_step = Arc::new(Mutex::new(CONNECT.to_owned()));
     let events = {
         let (world, slot, last_step) = (Arc::clone(world), slot.to_owned(), Arc::clone(&last_step));
+        let votes = shared.votes.clone();
         Arc::new(move |event: NodeEvent| {
+            if event == NodeEvent::MemberVotes {
+                let _ = votes.send(slot.clone());
+            }
             if let NodeEvent::HostKeys(keys) = &event {
                 // The receiver lives as long as the task; a failed send has nobody left to tell.
                 let _ = send.send(keys.clone());

@@ -28,6 +28,8 @@ pub struct Shared {
     /// The one that this run has made.
     pub balancer: OnceLock<LoadBalancer>,
     pub node_permits: tokio::sync::Semaphore,
+    /// Takes the slot of a joining control-plane node when its etcd member votes.
+    pub votes: tokio::sync::mpsc::UnboundedSender<String>,
 }
 
 /// How an action ended that did not fail.

@@ -198,6 +198,13 @@ impl FakeNodes {
         self.lock().most_at_once
     }
 
+    async fn pass(&self, duration: Duration) {
+        match &self.clock {
+            Some(clock) => clock.wait(duration).await,
+            None => tokio::task::yield_now().await,
+        }
+    }
+
     fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -331,9 +338,14 @@ impl Nodes for FakeNodes {
         }
         let step = format!("{task:?}").to_lowercase();
         events(NodeEvent::StepStarted { step: step.clone(), index: 0, total: 1 });
-        match &self.clock {
-            Some(clock) => clock.wait(duration).await,
-            None => tokio::task::yield_now().await,
+        // The etcd member votes halfway through a join. Only a fault of the step `api` comes later.
+        let failing_step = self.lock().faults.get(&(task, slot.to_string())).and_then(|all| Some(all.first()?.step.clone()));
+        if task == NodeTask::JoinControlPlane && failing_step.is_none_or(|step| step == "api") {
+            self.pass(duration / 2).await;
+            events(NodeEvent::MemberVotes);
+            self.pass(duration / 2).await;
+        } else {
+            self.pass(duration).await;
         }
         let mut inner = self.lock();
         inner.working -= 1;

@@ -130,7 +130,7 @@ fn hostile_machines(group: &str) -> Vec<Machine> {
     .concat()
 }
 
-fn sh(args: &[&str], script: &str) -> (bool, Vec<u8>) {
+pub(super) fn sh(args: &[&str], script: &str) -> (bool, Vec<u8>) {
     let mut child =
         Command::new("sh").args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
@@ -229,7 +229,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;
     scripts += &render("steps/resolved.sh.j2", json!({"name": place.cluster.api_internal_name()}))?;
-    scripts += &steps::etcd("strays", json!({"addresses": address}))?;
+    scripts += &steps::etcd("strays", json!({"addresses": address, "address": address}))?;
     scripts += steps::init_files(place, &discovery.token)?.expose();
     scripts += steps::join_files(place, &discovery, place.machine)?.expose();
     kubeadm::init_file(place, &discovery.token)?;

@@ -17,9 +17,6 @@ const TRIES: u32 = 3;
 
 impl Run<'_> {
     pub(super) async fn join(&mut self, step: &Step, body: &str) -> Result<(), Failure> {
-        if self.place.group.role == self.place.cluster.etcd_role() {
-            self.remove_strays(step).await?;
-        }
         for _ in 1..TRIES {
             let Err(failure) = self.try_join(step, body).await else { return Ok(()) };
             let Some(obstacle) = cause::obstacle(&failure.stderr) else { return Err(failure) };
@@ -31,6 +28,9 @@ impl Run<'_> {
 
     /// One try, with a token of its own.
     async fn try_join(&mut self, step: &Step, body: &str) -> Result<(), Failure> {
+        if self.place.group.role == self.place.cluster.etcd_role() {
+            self.remove_strays(step).await?;
+        }
         let line = self.own_line()?;
         let (through, _) = self.control_line()?;
         let mint = self.part("token", json!({}))?;
@@ -65,10 +65,10 @@ impl Run<'_> {
     }
 
     /// etcd takes one new member at a time: one of a machine that is gone, or whose own join comes later, would keep every other out.
-    /// Control planes join one after the other, so none of these is about to start.
+    /// The next node starts to join only when this one's member votes, so until then none of these is about to start.
     async fn remove_strays(&self, step: &Step) -> Result<(), Failure> {
-        let addresses = self.members.join(" ");
-        let body = steps::etcd("strays", json!({"addresses": addresses})).map_err(Failure::plain)?;
+        let values = json!({"addresses": self.members.join(" "), "address": self.place.machine.private_address});
+        let body = steps::etcd("strays", values).map_err(Failure::plain)?;
         let removed = self.on_control_plane(step, &body).await?;
         for url in String::from_utf8_lossy(&removed).lines().filter(|line| line.starts_with("http")) {
             (self.events)(NodeEvent::Warning(format!(
@@ -77,5 +77,55 @@ impl Run<'_> {
             )));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::bootstrap::hostile::sh;
+    use crate::recipe::steps::body;
+
+    #[test]
+    fn a_member_votes_once_kubeadm_is_past_its_wait_for_etcd() {
+        let added = "[check-etcd] Checking that the etcd cluster is healthy\n[kubelet-start] Starting the kubelet\n\
+            [etcd] Announced new etcd member joining to the existing etcd cluster\n";
+        let waiting = format!("{added}[etcd] Waiting for the new etcd member to join the cluster. This can take up to 40s\n");
+        let directory = tempfile::tempdir().unwrap();
+        for (printed, votes) in [
+            ("", false),
+            (added, false),
+            (&waiting, false),
+            (&format!("{waiting}[kubelet-check] Initial timeout of 40s passed.\n"), false),
+            (&format!("{waiting}[kubelet-check] Waiting for a healthy kubelet at http://127.0.0.1:10248/healthz\n"), true),
+            (&format!("{waiting}[mark-control-plane] Marking the node a as control-plane\n"), true),
+            ("[control-plane-join] Using external etcd - no local stacked instance added\n", true),
+        ] {
+            std::fs::write(directory.path().join("join.out"), printed).unwrap();
+            for awaits_member in [false, true] {
+                let poll = body("poll", json!({"unit": "join", "awaits_member": awaits_member})).unwrap();
+                let poll = poll.replace("/var/lib/kubewright/run", directory.path().to_str().unwrap());
+                let (_, said) = sh(&["-s"], &format!("systemctl() {{ :; }}\nsleep() {{ :; }}\n{poll}"));
+                let wanted = if votes && awaits_member { "running votes\n" } else { "running\n" };
+                assert!(said.starts_with(wanted.as_bytes()), "{printed}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_learner_of_another_node_is_removed_only_until_this_nodes_member_votes() {
+        let strays = body("strays", json!({"addresses": "10.0.0.1 10.0.0.2", "address": "10.0.0.2"})).unwrap();
+        let member = |last: u8, learns: bool| {
+            format!("{last}, started, n, https://10.0.0.{last}:2380, https://10.0.0.{last}:2379, {learns}\n")
+        };
+        for (second, removes) in
+            [(String::new(), true), (member(2, true), true), (member(22, false), true), (member(2, false), false)]
+        {
+            let members = [member(1, false), second, member(3, true)].concat();
+            let (ok, said) = sh(&["-eus"], &format!("here() {{ printf %s '{members}'; }}\n{strays}\nmain"));
+            let wanted = if removes { "https://10.0.0.3:2380\n" } else { "" };
+            assert_eq!((ok, said.as_slice()), (true, wanted.as_bytes()), "{members}");
+        }
     }
 }

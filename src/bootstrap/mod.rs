@@ -52,6 +52,8 @@ pub enum NodeEvent {
         step: String,
         skipped: bool,
     },
+    /// A joining control-plane node has nothing left to change in etcd's list of members.
+    MemberVotes,
     /// What is being waited for, shown beside the step.
     Waiting(String),
     Warning(String),

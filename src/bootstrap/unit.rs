@@ -9,7 +9,7 @@ use super::run::{Run, SHORT};
 use super::ssh::Output;
 use crate::clean;
 use crate::inspect::cause;
-use crate::recipe::steps::Step;
+use crate::recipe::steps::{Step, Work};
 use crate::secret::Secret;
 
 /// How often a unit that vanished (a reboot, a kill) is started again.
@@ -29,7 +29,8 @@ impl Run<'_> {
         let fence = if fence { "yes" } else { "no" };
         let mut wait = self.patience(step);
         let program = self.prelude_for_unit(step)? + body + &self.part("unit", json!({"unit": unit, "fence": fence}))?;
-        let poll = self.part("poll", json!({"unit": unit}))?;
+        let awaits_member = matches!(step.work, Work::Join(_)) && self.place.group.role.serves_api();
+        let mut poll = self.part("poll", json!({"unit": unit, "awaits_member": awaits_member}))?;
         for _ in 0..=RESTARTS {
             let values = json!({"unit": unit, "attempt": self.ids.fresh(), "fence": fence, "script": program});
             let launch = self.prelude(step)? + before.expose() + &self.part("launch", values)? + &poll;
@@ -43,6 +44,10 @@ impl Run<'_> {
                     ("done", status) => {
                         let output = Output { status: status.parse().ok(), stdout: rest.into(), stderr: output.stderr };
                         return self.judge_output(line, step, &output).await;
+                    }
+                    ("running", "votes") => {
+                        (self.events)(NodeEvent::MemberVotes);
+                        poll = self.part("poll", json!({"unit": unit, "awaits_member": false}))?;
                     }
                     ("running", _) => self.tell_progress(rest),
                     ("gone", _) => break,

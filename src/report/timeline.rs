@@ -186,7 +186,7 @@ fn of_node(bar: &mut Bar, event: &NodeEvent, at: f64) {
                 begin_wait(&mut step.waits, step.from, what.clone(), at);
             }
         }
-        NodeEvent::HostKeys(_) | NodeEvent::Warning(_) => {}
+        NodeEvent::HostKeys(_) | NodeEvent::MemberVotes | NodeEvent::Warning(_) => {}
     }
 }
 

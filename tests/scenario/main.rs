@@ -26,6 +26,7 @@ mod faults;
 mod flags;
 mod hooks;
 mod hosts;
+mod joins;
 mod life;
 mod lost;
 mod members;

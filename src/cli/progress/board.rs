@@ -117,7 +117,7 @@ impl Board {
     fn node(&mut self, slot: &str, event: &NodeEvent, now: Timestamp) -> Vec<Fact> {
         let task = self.nodes.get_mut(slot);
         match event {
-            NodeEvent::HostKeys(_) => vec![],
+            NodeEvent::HostKeys(_) | NodeEvent::MemberVotes => vec![],
             NodeEvent::StepStarted { step, index, total } => {
                 if let Some(task) = task {
                     task.step = Some((step.clone(), *index, *total));
