@@ -1,10 +1,13 @@
 //! Rust sources as the rules look at them: without comments, without the text of strings, without tests.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use crate::{files, read};
 
 /// A source file.
+#[derive(Clone)]
 pub struct Source {
     pub path: PathBuf,
     /// As it is.
@@ -16,7 +19,13 @@ pub struct Source {
 }
 
 impl Source {
+    /// Each file is parsed once for all rules.
     fn new(path: PathBuf) -> Self {
+        static PARSED: Mutex<BTreeMap<PathBuf, Source>> = Mutex::new(BTreeMap::new());
+        PARSED.lock().unwrap().entry(path.clone()).or_insert_with(|| Self::parse(path)).clone()
+    }
+
+    fn parse(path: PathBuf) -> Self {
         let text = read(&path);
         let code = blank(&text);
         let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
