@@ -232,10 +232,8 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment.set_formatter(write_escaped);
     environment.add_filter("key", yaml_key);
     environment.add_filter("spaces", |depth: usize| Value::from_safe_string("  ".repeat(depth)));
-    for (name, text) in TEMPLATES {
-        // A template that does not parse stays unknown, and the test that loads all of them fails.
-        let _ = environment.add_template(name, text);
-    }
+    // A template is compiled at its first use: a plan needs few of them.
+    environment.set_loader(|name| Ok(TEMPLATES.iter().find(|(path, _)| *path == name).map(|(_, text)| (*text).to_owned())));
     environment
 });
 
@@ -247,7 +245,9 @@ pub(crate) fn render(name: &str, values: impl Serialize) -> Result<String, Strin
     if let (Some(directory), Ok(text)) = (std::env::var_os("KUBEWRIGHT_RENDERED"), &rendered) {
         // For `.ci/lint`. Scripts of the same length have taken the same branches, so one of them is enough.
         let file = format!("{}.{}", name.replace('/', "-"), text.lines().count());
-        std::fs::write(std::path::Path::new(&directory).join(file), text).expect("KUBEWRIGHT_RENDERED is a directory");
+        if let Ok(mut file) = std::fs::File::create_new(std::path::Path::new(&directory).join(file)) {
+            std::io::Write::write_all(&mut file, text.as_bytes()).expect("the disk has room");
+        }
     }
     rendered
 }
