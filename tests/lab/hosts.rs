@@ -101,8 +101,15 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
     worker.sh("for name in kubepods $(seq -f kubepods-%g 20) $(seq -f kubepods-%g-pod 20); do \
          busctl call org.freedesktop.systemd1 /org/freedesktop/systemd1 org.freedesktop.systemd1.Manager \
          StartTransientUnit 'ssa(sv)a(sa(sv))' $name.slice replace 0 0; done; systemctl daemon-reload");
+    // What Calico and kube-proxy's IPVS mode leave, beside a set of the host's own.
+    worker.sh("for set in cali40this-host cali40s:9gK_d9 KUBE-CLUSTER-IP california; do ipset create $set hash:ip; done; \
+         mkdir /run/nodeagent; sysctl -qw net.netfilter.nf_conntrack_acct=1");
     applied(&cluster, "update", &without(&spec, "nuc"), &[]).says(&["1 released"]);
     assert_as_before(worker, &before[1]);
+    assert_eq!(
+        worker.sh("ipset list -n; sysctl -n net.netfilter.nf_conntrack_acct; test ! -e /run/nodeagent"),
+        "california\n0\n"
+    );
     assert_eq!(worker.sh("systemctl list-units --no-legend 'kubepods*'"), "");
     plane.sh("! test -e /etc/containerd/certs.d/docker.io/hosts.toml");
     done(&cluster, &["delete", "cluster", &cluster.name], &[]).says(&["1 host released, 0 remain"]);
