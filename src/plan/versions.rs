@@ -80,7 +80,7 @@ pub fn check(builder: &mut Builder<'_>) {
             the control-plane group";
         builder.plan.warnings.push(text.into());
     }
-    if builder.input.previous.is_none() && !groups.is_empty() && cluster.network.cni == Cni::Calico {
+    if builder.input.previous.is_none() && cluster.network.cni == Cni::Calico {
         let text = "Calico, the default pod network, has not run in kubewright's tests; Flannel and Cilium have (in [network]: \
                 cni = \"cilium\")";
         builder.plan.warnings.push(text.into());

@@ -132,3 +132,11 @@ async fn a_flag_or_gate_that_a_component_does_not_know_is_refused_before_it_coul
         let _ = world.run(&[&["upgrade", "--to", "1.37.0"], yes].concat()).await.expect(5).says(&says);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_on_hosts_is_told_which_networks_have_run() {
+    let world = World::new();
+    let spec = world.spec(&crate::racks::rack("", &[], &[1], &[2]));
+    let _ = world.run(&["create", "-f", &spec, "--yes"]).await.expect(0).says(&["Flannel and Cilium have"]);
+    let _ = world.settled().await.silent_about("Calico");
+}
