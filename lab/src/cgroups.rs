@@ -71,13 +71,24 @@ pub fn enter(name: &str) -> Result<Vec<PathBuf>> {
     if controllers(root).is_none() {
         let groups = own()?.into_iter().map(|(_, own)| make(&own.join(name))).collect::<Result<Vec<_>>>()?;
         join(&groups, std::process::id())?;
+        groups.iter().for_each(|group| prefer(group));
         return Ok(groups);
     }
     delegate(root)?;
     let group = make(&root.join(name))?;
     join(&[make(&group.join("supervisor"))?], std::process::id())?;
     delegate(&group)?;
+    prefer(&group);
     Ok(vec![group])
+}
+
+/// Gives the lab three times the usual CPU weight. `nice` has no effect across groups, so a build or a test beside the lab would
+/// take half of the processors from all its machines together.
+fn prefer(group: &Path) {
+    for (file, weight) in [("cpu.shares", "3072"), ("cpu.weight", "300")] {
+        // A hierarchy has at most one of the two.
+        fs::write(group.join(file), weight).ok();
+    }
 }
 
 /// Makes one group below each of `parents`.

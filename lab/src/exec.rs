@@ -38,6 +38,7 @@ pub fn run(lab: &Lab, command: &[String]) -> Result<ExitCode> {
         .arg(own)
         .args(command)
         .env_remove("AWS_PROFILE")
+        .env_remove("AWS_CA_BUNDLE")
         .env_remove("AWS_SESSION_TOKEN")
         .envs(with_overrides(environment(lab)))
         .exec();
