@@ -3,12 +3,13 @@
 
 plain=$PWD/.lab/plain
 venv=$PWD/.lab/cache/venv
+moto=$(cat lab/emulator/requirements.txt)
+
+has_moto() { [ "$(cat "$venv/lab-ready" 2>/dev/null)" = "$moto" ]; }
 
 # Starts the emulator, and points every later command at it. Their home directory is a new one.
 start_plain() {
-  local moto
-  moto=$(cat lab/emulator/requirements.txt)
-  if [ "$(cat "$venv/lab-ready" 2>/dev/null)" != "$moto" ]; then
+  if ! has_moto; then
     echo "Installing $moto"
     python3 -m venv --clear "$venv"
     "$venv/bin/python" -m pip install -q "$moto"

@@ -12,11 +12,12 @@ say() { printf '\033[1m%s\033[0m\n' "$*"; }
 
 # Why the lab's machines cannot run here; empty if they can.
 obstacle=$(lab_obstacle)
+# On Linux the lab's tests are compiled and linted even where they cannot run, so one build serves with and without root.
 features=kubewright/lab
-[ -z "$obstacle" ] || features=kubewright/stand-ins
+[ "$(uname -s)" = Linux ] || features=kubewright/stand-ins
 
 export KUBEWRIGHT_LAB_DIR="$PWD/.lab"
-export KUBEWRIGHT_LAB_BIN="$PWD/target/debug/lab"
+[ -n "$obstacle" ] || export KUBEWRIGHT_LAB_BIN="$PWD/target/debug/lab"
 export CARGO_TARGET_DIR="$PWD/target"
 export PATH="$PWD/target/debug:$PATH"
 unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL
@@ -51,8 +52,8 @@ wait_beside() {
 }
 stop_beside() { [ -z "$besides" ] || kill -- "-$besides" 2>/dev/null || true; }
 
-# build [TARGETS...]: compiles the programs, or these targets. Meanwhile the lab downloads and builds what it needs.
-build() {
+# compile [TARGETS...]: compiles the programs, or these targets. Meanwhile the lab downloads and builds what it needs.
+compile() {
   require_build_tools
   [ -x target/debug/kubewright ] || say "Building; the first time this takes some minutes, most of them for the AWS SDK"
   local cargo=(cargo build --locked --workspace --features "$features")
@@ -67,9 +68,18 @@ build() {
   "${cargo[@]}" --bin lab --test emulator
   beside target/prepare.log lab prepare --kubernetes "$(kubernetes)"
   "${cargo[@]}" "$@"
-  if kill -0 "$besides" 2>/dev/null; then
-    say "Waiting for the lab's downloads and builds; target/prepare.log shows their progress"
-  fi
+}
+
+lab_is_preparing() { [ -n "$besides" ] && kill -0 "$besides" 2>/dev/null; }
+
+wait_for_lab() {
+  [ -n "$besides" ] || return 0
+  ! lab_is_preparing || say "Waiting for the lab's downloads and builds; target/prepare.log shows their progress"
   # `lab up` tries again whatever has failed, and reports it.
   wait_beside || true
+}
+
+build() {
+  compile "$@"
+  wait_for_lab
 }

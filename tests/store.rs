@@ -37,6 +37,7 @@ fn main() -> ExitCode {
         return folder::task(&task);
     }
     if cfg!(feature = "lab")
+        && std::env::var_os("KUBEWRIGHT_LAB_BIN").is_some()
         && s3::endpoint().is_none()
         && let Some(well) = inside::ran_whole()
     {
@@ -47,7 +48,7 @@ fn main() -> ExitCode {
     conformance::add(&mut trials, "file", || Box::pin(async { rig::file() }));
     match s3::endpoint() {
         Some(_) => conformance::add(&mut trials, "s3", s3::bucket),
-        None => eprintln!("not run: store::s3::*; they need the lab (--features lab)"),
+        None => eprintln!("not run: store::s3::*; they need the lab (./test store, as root)"),
     }
     document::add(&mut trials);
     faults::add(&mut trials);

@@ -1,5 +1,5 @@
 //! Which points are tried. Most calls recur in every life: each place meets each trouble once, and its repeats are drawn.
-//! `KUBEWRIGHT_POINTS=all` tries them all. `KUBEWRIGHT_POINTS=few`, as in `./test`, draws a fifth of every promise's points.
+//! That is `KUBEWRIGHT_POINTS=more`, as in `./test slow`. `all` tries them all. `few`, the default, draws a fifth of those of `more`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -35,7 +35,7 @@ pub fn is_whole() -> bool {
 }
 
 pub fn is_few() -> bool {
-    std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "few") && !is_whole()
+    !std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "more") && !is_whole()
 }
 
 /// Whether `few` leaves this point out. It leaves out the same ones in every run.
