@@ -1,18 +1,45 @@
 #!/usr/bin/env bash
-# Makes the disk of the lab's virtual machines in the current directory: disk.raw, vmlinuz and initrd.img.
+# vm-image.sh amd64|arm64: makes the disk of the lab's virtual machines in the current directory: disk.raw, vmlinuz and initrd.img.
 #
 # It is Debian 13 with what its cloud image has, and with what an installed server has: a swap partition, a swap file and a firewall.
 set -euo pipefail
+architecture=$1
+
+# emulating_arm64 COMMAND...: runs it in a user namespace with a binfmt_misc of its own. This machine's stays as it is.
+emulating_arm64() {
+  local holder
+  local magic='\x7fELF\x02\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\xb7\x00'
+  local mask='\xff\xff\xff\xff\xff\xff\xff\x00\xff\xff\xff\xff\xff\xff\xff\xff\xfe\xff\xff\xff'
+  # It is only unpacked, because an installed QEMU registers itself for the whole machine.
+  mmdebstrap --variant=extract --include=qemu-user trixie qemu
+  coproc unshare --user sh -c 'echo $$; exec cat'
+  read -r holder <&"${COPROC[0]}"
+  echo '0 0 65536' | tee "/proc/$holder/uid_map" >"/proc/$holder/gid_map"
+  # shellcheck disable=SC2016
+  QEMU_CPU=cortex-a72 nsenter --user --target "$holder" unshare --mount --pid --fork --kill-child --mount-proc sh -ec '
+    mkdir qemu/formats
+    mount -t binfmt_misc none qemu/formats || { echo "the arm64 image needs Linux 6.7 or newer, with binfmt_misc" >&2; exit 1; }
+    printf %s "$0" >qemu/formats/register
+    "$@"' ":arm64:M::$magic:$mask:$PWD/qemu/usr/bin/qemu-aarch64:FP" "$@"
+  rm -rf --one-file-system qemu
+}
 
 packages=(
-  linux-image-cloud-amd64 initramfs-tools udev systemd systemd-sysv systemd-resolved systemd-timesyncd dbus libpam-systemd
+  "linux-image-cloud-$architecture" initramfs-tools udev systemd systemd-sysv systemd-resolved systemd-timesyncd dbus libpam-systemd
   cloud-init netplan.io openssh-server sudo apparmor nftables unattended-upgrades tzdata e2fsprogs
   # A node cannot reach Debian's servers, so it has what kubewright would install.
   ca-certificates curl gpg kmod iproute2 procps zstd containerd runc iptables conntrack socat ethtool
-  # With these the lab itself runs inside.
-  systemd-container debootstrap gpg-agent
 )
-mmdebstrap --mode=root --variant=apt --include="${packages[*]}" --dpkgopt=force-unsafe-io \
+if [ "$architecture" = arm64 ]; then
+  install=(emulating_arm64 mmdebstrap --skip=check/qemu)
+  # The bundle of stand-ins takes its arm64 programs from here.
+  mmdebstrap --variant=extract --architectures=arm64 --include='containernetworking-plugins catatonit' trixie programs
+else
+  install=(mmdebstrap)
+  # With these the lab itself runs inside.
+  packages+=(systemd-container debootstrap gpg-agent)
+fi
+"${install[@]}" --architectures="$architecture" --mode=root --variant=apt --include="${packages[*]}" --dpkgopt=force-unsafe-io \
   --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
   trixie root
 

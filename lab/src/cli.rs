@@ -70,7 +70,11 @@ enum Command {
         from: Option<PathBuf>,
     },
     /// Make the image of virtual machines, once: from then on instances of acme/debian-13-vm boot in QEMU
-    Vm,
+    Vm {
+        /// The arm64 image, in place of the amd64 one
+        #[arg(long)]
+        arm64: bool,
+    },
     /// Whether the lab is up, and its nodes
     Status {
         #[arg(short, long, value_enum, default_value = "text")]
@@ -124,6 +128,9 @@ enum Command {
         /// Small programs in place of Kubernetes, in a folder of their own
         #[arg(long)]
         stand_ins: bool,
+        /// With stand-ins for arm64 machines too; it needs `lab vm --arm64`
+        #[arg(long, requires = "stand_ins")]
+        arm64: bool,
         /// In `bundle-VERSION`, beside the bundle of `up`
         #[arg(long, conflicts_with = "stand_ins")]
         beside: bool,
@@ -217,7 +224,7 @@ pub fn run() -> Result<ExitCode> {
             println!("{}", packages::debian::provide(&lab, &selection)?);
         }
         Command::Runtimes { from } => println!("{}", packages::runtimes::provide(&lab, from.as_deref())?),
-        Command::Vm => vm::make(&lab)?,
+        Command::Vm { arm64 } => vm::make(&lab, if arm64 { &vm::ARM64 } else { &vm::AMD64 })?,
         Command::Status { output } => return status::run(&lab, output),
         Command::Reset => up::reset(&lab)?,
         Command::Exec { command } => {
@@ -234,8 +241,9 @@ pub fn run() -> Result<ExitCode> {
         Command::Fault(command) => fault::run(&lab, command)?,
         Command::Limits(limits) => limits::run(&lab, &limits)?,
         Command::Iam(command) => iam::run(&lab, command)?,
-        Command::Bundle { kubernetes, stand_ins, beside, addons, cilium, company } => {
+        Command::Bundle { kubernetes, stand_ins, arm64, beside, addons, cilium, company } => {
             let kind = match (stand_ins, beside) {
+                _ if arm64 => bundle::Kind::StandInsWithArm64,
                 (true, _) => bundle::Kind::StandIns,
                 (_, true) => bundle::Kind::Beside,
                 _ if addons => bundle::Kind::Addons,

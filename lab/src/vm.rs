@@ -14,8 +14,7 @@ use crate::world::Instance;
 use crate::{cache, digest, hub, requirements, run};
 
 const IMAGE_SCRIPT: &str = include_str!("../base/vm-image.sh");
-const TOOLS: [(&str, &str); 6] = [
-    ("qemu-system-x86_64", "qemu-system-x86"),
+const TOOLS: [(&str, &str); 5] = [
     ("qemu-img", "qemu-utils"),
     ("mmdebstrap", "mmdebstrap"),
     ("sfdisk", "fdisk"),
@@ -23,45 +22,89 @@ const TOOLS: [(&str, &str); 6] = [
     ("systemctl", "systemd"),
 ];
 /// Without the two timeouts, services fail under emulation and restart forever. Fixed addresses let QEMU reuse translated code.
-const KERNEL_ARGUMENTS: &str = "root=/dev/vda2 ro console=ttyS0 mitigations=off no_timer_check tsc=reliable norandmaps \
+const KERNEL_ARGUMENTS: &str = "root=/dev/vda2 ro mitigations=off no_timer_check tsc=reliable norandmaps \
     systemd.default_timeout_start_sec=900 systemd.default_device_timeout_sec=900";
+
+/// A processor architecture, and how QEMU emulates it.
+pub struct Architecture {
+    /// Debian's name.
+    name: &'static str,
+    /// The program and its package.
+    qemu: (&'static str, &'static str),
+    machine: &'static str,
+    cpu: &'static str,
+    console: &'static str,
+}
+
+pub const AMD64: Architecture = Architecture {
+    name: "amd64",
+    qemu: ("qemu-system-x86_64", "qemu-system-x86"),
+    machine: "q35",
+    cpu: "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+cx16,+aes,+pclmulqdq",
+    console: "ttyS0",
+};
+
+/// The processor of a Raspberry Pi 4 and of the first Graviton.
+pub const ARM64: Architecture = Architecture {
+    name: "arm64",
+    qemu: ("qemu-system-aarch64", "qemu-system-arm"),
+    machine: "virt",
+    cpu: "cortex-a72",
+    console: "ttyAMA0",
+};
+
+impl Architecture {
+    fn of(instance: &Instance) -> &'static Self {
+        if instance.image.contains(ARM64.name) { &ARM64 } else { &AMD64 }
+    }
+
+    fn directory(&self, lab: &Lab) -> PathBuf {
+        lab.cache().join(format!("vm-{}", self.name))
+    }
+
+    /// The directory of its finished image.
+    pub fn image(&self, lab: &Lab) -> Result<PathBuf> {
+        let directory = self.directory(lab);
+        ensure!(directory.join("key").exists(), "there is no {} image of virtual machines; see `lab vm --help`", self.name);
+        Ok(directory)
+    }
+}
 
 /// Whether the instance's image is the one of virtual machines.
 pub fn is_one(instance: &Instance) -> bool {
     instance.image.contains("-vm-")
 }
 
-fn image(lab: &Lab) -> PathBuf {
-    lab.cache().join("vm")
-}
-
 /// `lab vm`: makes the image, unless it is in the cache.
-pub fn make(lab: &Lab) -> Result<()> {
+pub fn make(lab: &Lab, architecture: &Architecture) -> Result<()> {
     requirements::check()?;
     fs::create_dir_all(lab.cache())?;
-    requirements::install(lab, &TOOLS)?;
-    let (image, key) = (image(lab), digest::of(IMAGE_SCRIPT.as_bytes()));
+    requirements::install(lab, &[TOOLS.as_slice(), &[architecture.qemu]].concat())?;
+    let (image, key) = (architecture.directory(lab), digest::of(IMAGE_SCRIPT.as_bytes()));
     if fs::read_to_string(image.join("key")).ok().as_ref() != Some(&key) {
         if image.exists() {
             fs::remove_dir_all(&image)?;
         }
         fs::create_dir_all(&image)?;
         let mut command = Command::new("unshare");
-        command.args(cache::PRIVATE_MOUNTS).args(["bash", "-c", IMAGE_SCRIPT]).current_dir(&image);
-        run::step("mmdebstrap Debian 13", &mut command, &lab.cache().join("vm.log"), Duration::from_secs(1800))?;
+        command
+            .args(cache::PRIVATE_MOUNTS)
+            .args(["bash", "-c", IMAGE_SCRIPT, "vm-image.sh", architecture.name])
+            .current_dir(&image);
+        run::step("mmdebstrap Debian 13", &mut command, &lab.cache().join("vm.log"), Duration::from_secs(3600))?;
         fs::write(image.join("key"), key)?;
     }
-    eprintln!("new nodes of the image acme/debian-13-vm are virtual machines");
+    eprintln!("new nodes of the image acme/debian-13-vm-{} are virtual machines", architecture.name);
     Ok(())
 }
 
 /// Creates a machine's disk and cloud-init's seed in `directory`, once. A stopped instance keeps both.
 pub fn prepare(lab: &Lab, directory: &Path, instance: &Instance, network: &serde_json::Value) -> Result<()> {
-    let (disk, seed, base) = (directory.join("disk.qcow2"), directory.join("seed"), image(lab).join("disk.raw"));
+    let (disk, seed) = (directory.join("disk.qcow2"), directory.join("seed"));
     if disk.exists() {
         return Ok(());
     }
-    ensure!(image(lab).join("key").exists(), "there is no image of virtual machines; `lab vm` makes it");
+    let base = Architecture::of(instance).image(lab)?.join("disk.raw");
     fs::create_dir_all(&seed)?;
     let keys: Vec<&str> = instance.public_key.iter().map(|key| key.trim()).collect();
     let metadata = json!({"instance-id": instance.id, "local-hostname": crate::node::host_name(instance), "public-keys": keys});
@@ -87,18 +130,19 @@ pub fn network(address: &str, router: &str) -> serde_json::Value {
 /// QEMU's command line, for the directory of [`prepare`] as the working directory. The console is its standard output.
 pub fn command(lab: &Lab, instance: &Instance, tap: &str) -> Vec<String> {
     let mac = instance.mac.as_ref().map(|mac| format!(",mac={mac}")).unwrap_or_default();
-    let file = |name: &str| image(lab).join(name).to_string_lossy().into_owned();
+    let architecture = Architecture::of(instance);
+    let file = |name: &str| architecture.directory(lab).join(name).to_string_lossy().into_owned();
     let options = [
         ("-accel", "tcg,thread=multi,tb-size=1024"),
-        ("-machine", "q35"),
-        ("-cpu", "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+cx16,+aes,+pclmulqdq"),
+        ("-machine", architecture.machine),
+        ("-cpu", architecture.cpu),
         ("-smp", "2"),
         ("-m", "4096"),
         ("-display", "none"),
         ("-serial", "stdio"),
         ("-kernel", &file("vmlinuz")),
         ("-initrd", &file("initrd.img")),
-        ("-append", KERNEL_ARGUMENTS),
+        ("-append", &format!("{KERNEL_ARGUMENTS} console={}", architecture.console)),
         ("-drive", "file=disk.qcow2,if=none,id=disk,cache=unsafe"),
         ("-device", "virtio-blk-pci,drive=disk"),
         ("-blockdev", "driver=vvfat,node-name=seed,dir=seed,label=CIDATA,read-only=on"),
@@ -108,5 +152,5 @@ pub fn command(lab: &Lab, instance: &Instance, tap: &str) -> Vec<String> {
         ("-device", "virtio-rng-pci"),
     ];
     let options = options.into_iter().flat_map(|(option, value)| [option, value]);
-    ["qemu-system-x86_64", "-nodefaults"].into_iter().chain(options).map(str::to_owned).collect()
+    [architecture.qemu.0, "-nodefaults"].into_iter().chain(options).map(str::to_owned).collect()
 }

@@ -125,6 +125,7 @@ const ON_CGROUP_V1: &[(&str, Test)] =
 const VM: &[(&str, Test)] = &[
     ("vm::a_host_with_swap_and_a_firewall_joins_reboots_and_is_reset", vm::host),
     ("vm::an_instance_takes_the_user_data_and_shows_its_host_keys_at_every_boot", vm::instance),
+    ("vm::an_arm64_host_joins_an_amd64_control_plane_and_is_reset", vm::arm64),
 ];
 
 /// With the release archives of CRI-O and cri-dockerd: `./test runtimes`.

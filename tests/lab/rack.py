@@ -14,6 +14,6 @@ ec2.import_key_pair(KeyName="own", PublicKeyMaterial=open(os.path.expanduser("~/
 image = ec2.describe_images(Owners=["136693071363"], Filters=[{"Name": "name", "Values": [os.environ.get("RELEASE", "debian-12") + "-amd64-*"]}])["Images"][0]["ImageId"]
 for number, name in enumerate(sys.argv[1:], 11):
     ec2.run_instances(
-        ImageId=os.environ.get(f"IMAGE_{name}", image), InstanceType="t3.medium", MinCount=1, MaxCount=1, KeyName="own", SubnetId=subnet, SecurityGroupIds=[group],
+        ImageId=os.environ.get(f"IMAGE_{name}", image), InstanceType=os.environ.get(f"TYPE_{name}", "t3.medium"), MinCount=1, MaxCount=1, KeyName="own", SubnetId=subnet, SecurityGroupIds=[group],
         PrivateIpAddress=f"192.168.1.{number}", TagSpecifications=[{"ResourceType": "instance", "Tags": [{"Key": "Name", "Value": name}]}],
     )

@@ -12,6 +12,7 @@ use crate::rack::know;
 
 /// `acme/debian-13-vm-amd64-20261103` of the emulator.
 const IMAGE: &str = "ami-0c3d1320261103860";
+const ARM64_IMAGE: &str = "ami-0c3d1320261103640";
 const BOOT: Duration = Duration::from_secs(900);
 
 /// Emulation is about twenty times slower than a processor.
@@ -42,25 +43,43 @@ const NODE: &str = "grep -c '^br_netfilter \\|^overlay ' /proc/modules; stat -fc
                     systemctl is-active containerd kubelet nftables";
 const IS_A_NODE: &str = "2\ncgroup2fs\n1\n1\nY\nactive\nactive\nactive\n";
 
-/// On real Kubernetes. The worker is the virtual machine, and the control plane is a container.
-pub fn host(lab: &Lab) {
-    let mut cluster = Cluster::real(lab, "home", false);
+/// Boots two hosts, and returns the worker and their spec. The worker is the virtual machine, and the control plane is a container.
+fn rack(cluster: &mut Cluster<'_>, image: &str, machine_type: &str) -> (Machine, Spec) {
+    let lab = cluster.lab;
     cluster.way = "vpn";
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();
-    Done::of(lab.exec(&["env", &format!("IMAGE_nuc={IMAGE}"), &python, "-c", include_str!("rack.py"), "pi-1", "nuc"])).expect(0);
+    let (image, machine_type) = (format!("IMAGE_nuc={image}"), format!("TYPE_nuc={machine_type}"));
+    Done::of(lab.exec(&["env", &image, &machine_type, &python, "-c", include_str!("rack.py"), "pi-1", "nuc"])).expect(0);
     until("the machines", BOOT, || machines(lab).len() == 2);
     let host = machine(lab, "nuc");
     until("its host keys", BOOT, || !host_keys(&console(lab, &host)).is_empty());
     let key = host_keys(&console(lab, &host)).pop().expect("a key");
-    let on_host = |script: &str| sh(&cluster, &host, script);
     know(lab, &[machine(lab, "pi-1")]);
-    on_host("cloud-init status --wait");
-    let own =
-        format!("{SWAP}; cat /etc/fstab /etc/cloud/templates/hosts.debian.tmpl; nft list table inet own; ls /etc/systemd/system");
-    let before = on_host(&own);
+    sh(cluster, &host, "cloud-init status --wait");
+
+    // The lab's kubelet settings go to the container alone. Those of kube-proxy cannot differ between nodes.
+    let spec = two_hosts(cluster).0.replace("zone =", &format!("host_key = {key:?}, zone ="));
+    let settings = include_str!("../../lab/settings.toml");
+    let kubelet = &settings[settings.find("[kubelet]").expect("the table")..];
+    let workers = "[[instance_group]]\nname = \"nodes\"";
+    let of_group = kubelet.replace("[kubelet]", "[instance_group.kubelet]") + workers;
+    (host, patient(&Spec(spec.replace(kubelet, "").replace(workers, &of_group))))
+}
+
+/// What a reset has to restore.
+fn own_settings(cluster: &Cluster<'_>, host: &Machine) -> String {
+    let files = "cat /etc/fstab /etc/cloud/templates/hosts.debian.tmpl; ls /etc/systemd/system";
+    sh(cluster, host, &format!("{SWAP}; {files}; nft list table inet own"))
+}
+
+/// On real Kubernetes.
+pub fn host(lab: &Lab) {
+    let mut cluster = Cluster::real(lab, "home", false);
+    let (host, spec) = rack(&mut cluster, IMAGE, "t3.medium");
+    let on_host = |script: &str| sh(&cluster, &host, script);
+    let before = own_settings(&cluster, &host);
     assert!(before.starts_with("/dev/vda1\n/swapfile\n"), "{before}");
 
-    let spec = patient(&Spec(two_hosts(&cluster).0.replace("zone =", &format!("host_key = {key:?}, zone ="))));
     applied(&cluster, "create", &spec, &[]).says(&["swap is turned off", "the firewall nftables is on", "2 of 2 nodes joined"]);
     assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
 
@@ -74,7 +93,31 @@ pub fn host(lab: &Lab) {
     cluster.ok(&["update", "--detailed-exitcode"]);
 
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released"]);
-    assert_eq!(on_host(&own), before);
+    assert_eq!(own_settings(&cluster, &host), before);
+}
+
+/// Kubernetes is a stand-in. The kernel, containerd and the CNI plugins are arm64's own.
+pub fn arm64(lab: &Lab) {
+    let make = |words: &[&str]| assert!(lab.command(words).status().expect("the lab").success(), "lab {words:?} failed");
+    make(&["vm", "--arm64"]);
+    let mut cluster = Cluster::new(lab, "home", false);
+    let (host, spec) = rack(&mut cluster, ARM64_IMAGE, "t4g.medium");
+    // The stand-in kubelet is called like its machine.
+    let spec = Spec(spec.0.replace("\"pi-1\"", "\"ip-192-168-1-11\"").replace("\"nuc\"", "\"ip-192-168-1-12\""));
+    let on_host = |script: &str| sh(&cluster, &host, script);
+    let before = own_settings(&cluster, &host);
+
+    let plan = cluster.run_within(&["create", "-f", &cluster.write("spec.toml", &spec)], BOOT);
+    plan.expect(5).says(&["is for x86_64, the host is aarch64", "the directory arm64"]);
+    make(&["bundle", "--kubernetes", &lab.kubernetes(), "--stand-ins", "--arm64"]);
+    applied(&cluster, "create", &spec, &[]).says(&["aarch64", "x86_64", "2 of 2 nodes joined"]);
+    assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
+    assert!(on_host("CNI_COMMAND=VERSION /opt/cni/bin/bridge </dev/null").contains("supportedVersions"));
+    assert!(on_host("ctr -n k8s.io images ls | grep /pause:").contains("linux/arm64"));
+    cluster.ok(&["update", "--detailed-exitcode"]);
+
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released"]);
+    assert_eq!(own_settings(&cluster, &host), before);
 }
 
 /// Kubernetes is a stand-in: a control plane is too slow under emulation.

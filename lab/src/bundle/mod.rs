@@ -16,7 +16,7 @@ use crate::components::Servers;
 use crate::components::catalogue::CRICTL;
 use crate::kubernetes::Release;
 use crate::state::Lab;
-use crate::{components, digest, kubernetes};
+use crate::{components, digest, kubernetes, vm};
 
 /// The folders whose files have a checksum.
 const FOLDERS: [&str; 5] = ["bin", "cni", "images", "systemd", "manifests"];
@@ -36,16 +36,24 @@ pub enum Kind {
     /// The same with Helm and local-path-provisioner.
     Company,
     StandIns,
+    /// The same with a second bundle inside, for arm64.
+    StandInsWithArm64,
 }
 
 pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()> {
     let start = Instant::now();
     components::check_version(version)?;
     ensure!(lab.base_image().exists(), "the bundle takes its CNI plugins from the nodes' base image; run `lab up` first");
-    let (dir, what) = if kind == Kind::StandIns {
+    let (dir, what) = if matches!(kind, Kind::StandIns | Kind::StandInsWithArm64) {
         let crictl = components::shared(lab, servers, &CRICTL)?;
         let dir = empty(&lab.stand_in_bundle())?;
-        stand_ins::fill(lab, &dir, version, crictl.path("crictl")?)?;
+        stand_ins::fill(lab, &dir, version, "amd64", &kubernetes::pause(lab)?)?;
+        fs::copy(crictl.path("crictl")?, dir.join("bin/crictl"))?;
+        if kind == Kind::StandInsWithArm64 {
+            let (inner, programs) = (empty(&dir.join("arm64"))?, vm::ARM64.image(lab)?.join("programs"));
+            stand_ins::fill(lab, &inner, version, "arm64", &programs.join("usr/bin/catatonit"))?;
+            complete(&inner, version, &programs)?;
+        }
         (dir, "bundle of STAND-INS for")
     } else {
         let release = kubernetes::assemble(lab, servers, version)?;
@@ -62,17 +70,23 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
             Kind::Addons => addons::fill(lab, servers, &dir, version)?,
             Kind::Cilium => cilium::fill(lab, servers, &dir)?,
             Kind::Company => company::fill(lab, servers, &dir)?,
-            Kind::Real | Kind::Beside | Kind::StandIns => {}
+            Kind::Real | Kind::Beside | Kind::StandIns | Kind::StandInsWithArm64 => {}
         }
         (dir, "bundle of")
     };
-    for entry in fs::read_dir(lab.base_image().join("usr/lib/cni"))?.flatten() {
+    complete(&dir, version, &lab.base_image())?;
+    eprintln!("{what} Kubernetes {version} in {} ({:.1} s)", dir.display(), start.elapsed().as_secs_f64());
+    Ok(())
+}
+
+/// Adds what every bundle has. The CNI plugins come from this tree of Debian's packages.
+fn complete(dir: &Path, version: &str, debian: &Path) -> Result<()> {
+    for entry in fs::read_dir(debian.join("usr/lib/cni"))?.flatten() {
         fs::copy(entry.path(), dir.join("cni").join(entry.file_name()))?;
     }
     fs::write(dir.join("systemd/kubelet.service"), UNIT)?;
     fs::write(dir.join("VERSION"), version)?;
-    fs::write(dir.join("SHA256SUMS"), sums(&dir)?)?;
-    eprintln!("{what} Kubernetes {version} in {} ({:.1} s)", dir.display(), start.elapsed().as_secs_f64());
+    fs::write(dir.join("SHA256SUMS"), sums(dir)?)?;
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::program;
 use crate::image::Image;
-use crate::kubernetes::{self, PAUSE};
+use crate::kubernetes::PAUSE;
 use crate::state::Lab;
 
 const STAND_INS: [(&str, &str); 3] = [
@@ -18,18 +18,17 @@ const STAND_INS: [(&str, &str); 3] = [
 
 const MANIFEST: &str = include_str!("../../stand-ins/manifest.yml");
 
-pub fn fill(lab: &Lab, dir: &Path, version: &str, crictl: &Path) -> Result<()> {
+/// `pause` is a static program of this architecture.
+pub fn fill(lab: &Lab, dir: &Path, version: &str, architecture: &'static str, pause: &Path) -> Result<()> {
     for (name, text) in STAND_INS {
         program(&dir.join("bin").join(name), text.replace("@VERSION@", &format!("v{version}")).as_bytes())?;
     }
-    fs::copy(crictl, dir.join("bin/crictl"))?;
-    let pause = kubernetes::pause(lab)?;
-    Image::new(&PAUSE, &["/pause"]).file(&pause, "/pause").write(&dir.join("images/pause.tar"))?;
+    Image::new(&PAUSE, &["/pause"]).architecture(architecture).file(pause, "/pause").write(&dir.join("images/pause.tar"))?;
     // Nothing runs them: they have the names of what a cluster needs.
     let own = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"];
     let mut names: Vec<String> = own.iter().map(|name| format!("registry.k8s.io/{name}:v{version}")).collect();
     names.extend(["etcd", "coredns/coredns"].map(|name| format!("registry.k8s.io/{name}:stand-in")));
-    Image::new(&names, &["/pause"]).file(&pause, "/pause").write(&dir.join("images/kubernetes.tar"))?;
+    Image::new(&names, &["/pause"]).architecture(architecture).file(pause, "/pause").write(&dir.join("images/kubernetes.tar"))?;
     for network in ["calico", "flannel"] {
         fs::write(dir.join(format!("manifests/{network}.yml")), MANIFEST.replace("@NAME@", network))?;
     }

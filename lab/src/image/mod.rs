@@ -33,6 +33,7 @@ pub struct Image {
     /// What follows the entry point where a pod says nothing.
     command: Vec<String>,
     user: String,
+    architecture: &'static str,
     env: Vec<String>,
     entries: BTreeMap<String, Entry>,
 }
@@ -58,6 +59,7 @@ impl Image {
             entry_point: owned(entry_point),
             command: Vec::new(),
             user: String::new(),
+            architecture: "amd64",
             env: owned(&[PATH]),
             entries,
         }
@@ -70,6 +72,10 @@ impl Image {
     pub fn env(mut self, variable: &str) -> Self {
         self.env.push(variable.to_owned());
         self
+    }
+
+    pub fn architecture(self, architecture: &'static str) -> Self {
+        Self { architecture, ..self }
     }
 
     pub fn user(self, user: &str) -> Self {
@@ -132,7 +138,7 @@ impl Image {
         drop(written);
 
         let configuration = json!({
-            "architecture": "amd64",
+            "architecture": self.architecture,
             "os": "linux",
             "config": {"Entrypoint": self.entry_point, "Cmd": self.command, "User": self.user, "Env": self.env},
             "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{diff}")]},
