@@ -1,6 +1,6 @@
 //! Work on nodes beside what others would use for it: from running machines to a cluster beside a plain script of the same kubeadm commands, and 12
 //! machines up to the point before kubeadm beside a plain parallel script and Ansible. In the lab; the nodes share this machine's processors.
-//! Arguments choose: `cluster`, `prepare` (without Ansible, which takes ten minutes), `ansible` (with it).
+//! Arguments choose: `cluster` (or one size, `1+1` or `3+3`), `prepare` (without Ansible, which takes ten minutes), `ansible` (with it).
 
 mod support;
 
@@ -40,8 +40,10 @@ fn main() -> ExitCode {
     let bench = Bench { lab, folder: folder.into() };
     let wanted = |word: &str| arguments.is_empty() || arguments.iter().any(|argument| argument == word);
     println!("nodes, {}; of {ROUNDS} rounds in which both sides took turns, the median of each", profile());
-    if wanted("cluster") {
-        bench.clusters();
+    for size in [1, 3] {
+        if wanted("cluster") || wanted(&format!("{size}+{size}")) {
+            bench.cluster(size, size);
+        }
     }
     if wanted("prepare") || wanted("ansible") {
         bench.prepares(wanted("ansible"));
@@ -238,23 +240,21 @@ impl Bench {
         command
     }
 
-    fn clusters(&self) {
-        for (control_planes, workers) in [(1, 1), (3, 3)] {
-            head(&format!("from running machines to all Ready, {control_planes} + {workers}"));
-            let ours = || {
-                let (spec, ..) = self.machines(control_planes, workers);
-                let timeline = self.folder.join(format!("bench-{control_planes}-{workers}.svg")).display().to_string();
-                let program = env!("CARGO_BIN_EXE_kubewright");
-                [self.measure("kubewright", self.inside(&[program, "update", "-f", &spec, "--yes", "--timeline", &timeline]))]
-            };
-            let theirs = || {
-                let (_, lines, rendered) = self.machines(control_planes, workers);
-                [self.measure("plain script", self.plain("cluster", &lines, &rendered))]
-            };
-            let [[theirs], [ours]] = rounds(theirs, ours);
-            theirs.show("plain script", None);
-            ours.show("kubewright, with all its checks", Some(&theirs));
-        }
+    fn cluster(&self, control_planes: u32, workers: u32) {
+        head(&format!("from running machines to all Ready, {control_planes} + {workers}"));
+        let ours = || {
+            let (spec, ..) = self.machines(control_planes, workers);
+            let timeline = self.folder.join(format!("bench-{control_planes}-{workers}.svg")).display().to_string();
+            let program = env!("CARGO_BIN_EXE_kubewright");
+            [self.measure("kubewright", self.inside(&[program, "update", "-f", &spec, "--yes", "--timeline", &timeline]))]
+        };
+        let theirs = || {
+            let (_, lines, rendered) = self.machines(control_planes, workers);
+            [self.measure("plain script", self.plain("cluster", &lines, &rendered))]
+        };
+        let [[theirs], [ours]] = rounds(theirs, ours);
+        theirs.show("plain script", None);
+        ours.show("kubewright, with all its checks", Some(&theirs));
     }
 
     fn prepares(&self, ansible: bool) {
