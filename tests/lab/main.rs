@@ -21,6 +21,7 @@ mod etcd;
 mod hardening;
 mod hooks;
 mod hosts;
+mod joins;
 mod kubernetes;
 mod lab;
 mod lifecycle;
@@ -82,6 +83,7 @@ const TESTS: &[(&str, Test)] = &[
 /// Many minutes on real Kubernetes: `./test real`.
 const REAL: &[(&str, Test)] = &[
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
+    ("control_plane_joins_overlap_and_are_resumed_after_a_kill", joins::overlap),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
     ("hosts_with_dnf_and_firewalld_join_keep_their_versions_and_are_reset", rpm::hosts),
     ("a_company_cluster_behind_a_proxy_is_created_changed_rolled_and_deleted", company::behind_a_proxy),
