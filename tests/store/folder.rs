@@ -264,7 +264,7 @@ async fn read_only(folder: &Path) {
     let store = store_at(folder);
     write_everything(folder).await;
     let before = store.load().await.expect("load").expect("a state");
-    let mounted = Command::new("mount").args(["-o", "remount,ro"]).arg(folder).status().expect("mount");
+    let mounted = Command::new("mount").args(["-o", "remount,bind,ro"]).arg(folder).status().expect("mount");
     assert!(mounted.success());
 
     let mut held = store.load().await.expect("reading needs no writing").expect("a state");
