@@ -14,7 +14,7 @@ use aws_credential_types::provider::error::CredentialsError;
 use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls::{Provider, TlsContext, rustls_provider::CryptoMode};
 use aws_smithy_http_client::{Builder, Connector, ConnectorBuilder};
-use aws_smithy_runtime_api::client::http::{HttpConnectorSettings, SharedHttpClient};
+use aws_smithy_runtime_api::client::http::{HttpClient as _, HttpConnectorSettings, SharedHttpClient, http_client_fn};
 use aws_smithy_runtime_api::client::runtime_components::RuntimeComponents;
 
 use super::classify::{causes, neutral};
@@ -44,18 +44,19 @@ pub struct Connection {
 /// `region`: of the spec; `None` takes it from the environment, the profile or the instance.
 pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
     let region = region.map(|name| Region::new(name.to_owned()));
+    let profiles = profiles().await;
+    let trust = super::trust::context(profiles.as_ref())?;
+    let http = http_client(move |settings, components| connector(trust.clone(), settings, components));
+    let providers = ProviderConfig::default().with_http_client(http.clone());
     // Off EC2 the metadata address answers nothing: two short attempts, not the SDK's four of ten seconds.
     let metadata = aws_config::imds::Client::builder()
+        .configure(&providers)
         .max_attempts(2)
         .connect_timeout(Duration::from_secs(1))
         .read_timeout(Duration::from_secs(1))
         .operation_timeout(Duration::from_secs(5))
         .build();
-    let profiles = profiles().await;
-    let http = http_client(super::trust::context(profiles.as_ref())?);
-    let mut chain = DefaultCredentialsChain::builder()
-        .configure(ProviderConfig::default().with_http_client(http.clone()))
-        .imds_client(metadata);
+    let mut chain = DefaultCredentialsChain::builder().configure(providers).imds_client(metadata);
     chain.set_region(region.clone());
     let mut loader = aws_config::defaults(BehaviorVersion::latest())
         .http_client(http)
@@ -133,10 +134,13 @@ fn no_credentials(code: &str, why: &str) -> CloudError {
     }
 }
 
-/// One for all services, as the SDK makes one for each client: each reads the system's certificates anew, which takes longer than a dry
-/// run's calls.
-fn http_client(trust: TlsContext) -> SharedHttpClient {
-    Builder::new().build_with_connector_fn(move |settings, components| connector(trust.clone(), settings, components))
+/// One HTTP client for all services, which makes its connector at the first request. A connector parses every trusted CA.
+fn http_client(
+    connector: impl Fn(Option<&HttpConnectorSettings>, Option<&RuntimeComponents>) -> Connector + Send + Sync + 'static,
+) -> SharedHttpClient {
+    let client = Builder::new().build_with_connector_fn(connector);
+    // Without this wrapper, each service's client would make one more connector and drop it.
+    http_client_fn(move |settings, components| client.http_connector(settings, components))
 }
 
 pub(super) fn connector(
@@ -167,6 +171,33 @@ mod tests {
     use aws_config::profile::profile_file::{ProfileFileKind, ProfileFiles};
 
     use super::*;
+
+    #[tokio::test]
+    async fn all_services_and_requests_share_one_connector() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+        let (made, connectors) = std::sync::mpsc::channel();
+        let http = http_client(move |_, _| {
+            made.send(()).unwrap();
+            Connector::builder().build_http()
+        });
+        let keys = aws_credential_types::Credentials::new("test", "test", None, None, "test");
+        let sdk = SdkConfig::builder()
+            .behavior_version(BehaviorVersion::latest())
+            .region(Region::new("us-east-1"))
+            .credentials_provider(aws_credential_types::provider::SharedCredentialsProvider::new(keys))
+            .retry_config(RetryConfig::disabled())
+            .timeout_config(timeouts(ATTEMPT_TIMEOUT))
+            .endpoint_url(endpoint)
+            .http_client(http)
+            .build();
+        let (sts, ec2) = (aws_sdk_sts::Client::new(&sdk), aws_sdk_ec2::Client::new(&sdk));
+        assert_eq!(connectors.try_iter().count(), 0);
+        sts.get_caller_identity().send().await.unwrap_err();
+        ec2.describe_vpcs().send().await.unwrap_err();
+        assert_eq!(connectors.try_iter().count(), 1);
+    }
 
     #[tokio::test]
     async fn a_role_that_wants_mfa_is_found_along_its_sources() {
