@@ -347,7 +347,8 @@ pub fn interrupted(run: &Run, (resources, nodes): (usize, usize)) -> String {
 
 fn remark(task: NodeTask) -> Option<&'static str> {
     match task {
-        NodeTask::JoinControlPlane | NodeTask::JoinEtcd => Some("one at a time"),
+        NodeTask::JoinControlPlane => Some("started one at a time"),
+        NodeTask::JoinEtcd => Some("one at a time"),
         NodeTask::Reset => Some("pods and their local data are deleted"),
         NodeTask::Configure => Some("in place"),
         NodeTask::AcceptIssuer => Some("accepts the issuer"),
