@@ -114,6 +114,30 @@ mod tests {
     }
 
     #[test]
+    fn a_joining_kubelet_is_restarted_once_its_api_server_is_ready_unless_it_has_a_certificate() {
+        const STAND_INS: &str = r#"
+            mkdir -p etc/kubernetes/kubewright var/lib/kubelet/pki && touch etc/kubernetes/kubewright/join.yaml calls
+            finished() { false; }; has_static_pods() { false; }; empty_etcd_disk() { :; }; sleep() { :; }
+            kubeadm() { [ "$1" != join ] || touch etc/kubernetes/bootstrap-kubelet.conf; }
+            api_ready() { echo probe >>calls; [ "$(wc -l <calls)" -ge 2 ]; }
+            systemctl() { echo "$*" >>calls; }"#;
+        for (control_plane, before, calls) in [
+            (true, "", "probe\nprobe\ntry-restart kubelet\n"),
+            (true, "touch var/lib/kubelet/pki/kubelet-client-current.pem", "probe\nprobe\n"),
+            (false, "", ""),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            let values = json!({
+                "cri_socket": "s", "control_plane": control_plane, "server": "s", "own": "o", "node": "n", "etcd_apart": false,
+            });
+            let join = body("join", values).unwrap().replace(" /etc/", " etc/").replace(" /var/", " var/");
+            let script = format!("cd \"$1\"\n{join}\n{STAND_INS}\n{before}\nmain\nwait\ncat calls");
+            let (ok, said) = sh(&["-eus", root.path().to_str().unwrap()], &script);
+            assert_eq!((ok, String::from_utf8_lossy(&said).as_ref()), (true, calls));
+        }
+    }
+
+    #[test]
     fn the_learner_of_another_node_is_removed_only_until_this_nodes_member_votes() {
         let strays = body("strays", json!({"addresses": "10.0.0.1 10.0.0.2", "address": "10.0.0.2"})).unwrap();
         let member = |last: u8, learns: bool| {
