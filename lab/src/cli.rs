@@ -161,6 +161,9 @@ enum Command {
     Conformance {
         #[arg(long, value_name = "VERSION", default_value = "1.34.2")]
         kubernetes: String,
+        /// Only kubeadm's tests, which need no images
+        #[arg(long)]
+        kubeadm: bool,
     },
     /// Build Karpenter's controller, once, and print where it is and where its CRDs are
     Karpenter,
@@ -255,7 +258,7 @@ pub fn run() -> Result<ExitCode> {
         }
         Command::Components { kubernetes, only } => components::print(&lab, &servers, &kubernetes, &only)?,
         Command::Etcd { tag } => kubernetes::print_etcd(&lab, &servers, &tag)?,
-        Command::Conformance { kubernetes } => conformance::print(&lab, &servers, &kubernetes)?,
+        Command::Conformance { kubernetes, kubeadm } => conformance::print(&lab, &servers, &kubernetes, kubeadm)?,
         Command::Karpenter => karpenter::print(&lab, &servers)?,
         Command::Tables { folder, minor } => tables::run(&lab, &servers, &folder, &minor)?,
         Command::Kill { instance } => status::order(&lab, &instance, "kill", &Value::Null)?,

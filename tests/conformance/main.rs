@@ -17,6 +17,7 @@ mod machine;
 mod rack;
 mod report;
 mod site;
+mod suite;
 
 use std::io::Write;
 
@@ -62,7 +63,7 @@ fn judge(machines: &str, site: &Site<'_>) {
         failed.is_empty(),
         "{} of Kubernetes' own tests failed; logs are in {}\n{}",
         failed.len(),
-        site::LOGS,
+        suite::LOGS,
         failed.join("\n")
     );
 }

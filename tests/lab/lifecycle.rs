@@ -58,6 +58,7 @@ pub fn minimal(lab: &Lab) {
     cluster.assert_no_op();
 
     crate::workloads::own_addons(&cluster, &spec);
+    passes_kubeadms_own_tests(&cluster);
 
     let deleted = cluster.ok(&["delete", "cluster", name, "--yes", "--purge"]);
     deleted.says(&["Checked again by tag and by state: 0 remain"]);
@@ -153,4 +154,14 @@ fn firewall_inside(lab: &Lab) {
     for port in [2379, 10250] {
         assert!(!lab.reaches(&one.public, port), "port {port} from the operator");
     }
+}
+
+/// The sample of Kubernetes' own tests in `./test`.
+fn passes_kubeadms_own_tests(cluster: &Cluster<'_>) {
+    if !cluster.lab.kubernetes().starts_with("1.34.") {
+        return eprintln!("not run: kubeadm's own tests; the lab has those of Kubernetes 1.34");
+    }
+    let parts = [crate::suite::kubeadm(cluster, "control-plane-us-east-1a-1")];
+    println!("\n{}", crate::report::table(&parts, &[]));
+    assert!(parts[0].failed.is_empty(), "some of kubeadm's own tests failed; their log is in {}", crate::suite::LOGS);
 }

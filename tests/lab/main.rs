@@ -36,6 +36,9 @@ mod private;
 mod probe;
 mod race;
 mod rack;
+#[allow(unused, reason = "the rig of another binary, which uses all of it")]
+#[path = "../conformance/report.rs"]
+mod report;
 mod rolling;
 mod rpm;
 mod rules;
@@ -44,6 +47,8 @@ mod scaling;
 mod settings;
 mod snapshots;
 mod steps;
+#[path = "../conformance/suite.rs"]
+mod suite;
 mod tenant;
 mod terminal;
 mod trouble;

@@ -161,8 +161,13 @@ pub fn etcd(lab: &Lab, servers: &Servers, version: &str) -> Result<Programs> {
 
 /// The programs of one module that every Kubernetes version shares.
 pub fn shared(lab: &Lab, servers: &Servers, module: &'static Module) -> Result<Programs> {
+    some_of(lab, servers, module, &[])
+}
+
+/// The programs of a module that `only` names, or all of them.
+pub fn some_of(lab: &Lab, servers: &Servers, module: &'static Module, only: &[String]) -> Result<Programs> {
     let mut components = Components::default();
-    components.add(lab, servers, &Part::from(module), &[])?;
+    components.add(lab, servers, &Part::from(module), only)?;
     components.build(lab, servers)?;
     Ok(components.programs)
 }

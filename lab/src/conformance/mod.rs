@@ -16,14 +16,19 @@ use crate::{digest, run};
 
 /// From Debian 13: the busybox of Debian 12 crashes where `wget` gets a time limit.
 const PACKAGES: &str = "busybox-static,bash,curl,netcat-openbsd,bind9-dnsutils,bind9-host,iproute2";
+const KUBEADM: &str = "e2e_kubeadm.test";
 /// What runs the tests.
-const RUNNERS: [&str; 3] = ["e2e_kubeadm.test", "e2e.test", "ginkgo"];
+const RUNNERS: [&str; 3] = [KUBEADM, "e2e.test", "ginkgo"];
 
 /// Prints the paths of the programs that run the tests, and of an image archive for each image of their pods.
-pub fn print(lab: &Lab, servers: &Servers, version: &str) -> Result<()> {
+pub fn print(lab: &Lab, servers: &Servers, version: &str, only_kubeadm: bool) -> Result<()> {
     let own = CONFORMANCE.version;
     let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
     ensure!(minor(version) == minor(own), "the lab has the tests of Kubernetes {own}, none of {version}");
+    if only_kubeadm {
+        println!("{}", components::some_of(lab, servers, &CONFORMANCE, &[KUBEADM.into()])?.path(KUBEADM)?.display());
+        return Ok(());
+    }
     let programs = components::shared(lab, servers, &CONFORMANCE)?;
     let archives = archives(lab, servers, &programs)?;
     for program in RUNNERS {
