@@ -34,7 +34,8 @@ pub fn run(program: &Path, args: &[&str]) {
 pub fn keygen(dir: &Path, name: &str, kind: &str, passphrase: &str) -> PathBuf {
     let path = dir.join(name);
     let tool = program("ssh-keygen", "openssh-client");
-    run(&tool, &["-q", "-t", kind, "-N", passphrase, "-C", "test", "-f", path.to_str().unwrap()]);
+    let bits = if kind == "rsa" { "2048" } else { "256" };
+    run(&tool, &["-q", "-t", kind, "-b", bits, "-N", passphrase, "-C", "test", "-f", path.to_str().unwrap()]);
     path
 }
 

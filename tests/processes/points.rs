@@ -1,8 +1,8 @@
 //! Every point: a kind of trouble, a store, and the number of the call that it happens to.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, OnceLock};
 use std::thread;
 
 use libtest_mimic::Failed;
@@ -74,7 +74,13 @@ pub struct Calm {
 }
 
 impl Calm {
-    pub fn of(on_s3: bool) -> Result<Self, String> {
+    /// It runs once for each kind of store, and all tests compare with that.
+    pub fn of(on_s3: bool) -> Result<&'static Self, String> {
+        static BY_STORE: [OnceLock<Result<Calm, String>>; 2] = [OnceLock::new(), OnceLock::new()];
+        BY_STORE[usize::from(on_s3)].get_or_init(|| Self::run(on_s3)).as_ref().map_err(String::clone)
+    }
+
+    fn run(on_s3: bool) -> Result<Self, String> {
         let account = Account::new();
         let cluster = Cluster::new(&account, on_s3);
         let mut calm = Self { changes: BTreeMap::new(), looks: BTreeMap::new() };
@@ -121,7 +127,7 @@ pub fn all() -> Result<(), Failed> {
                     if every && number.is_multiple_of(LANES) {
                         eprintln!("{number} of {} points begun", points.len());
                     }
-                    let broken = life(&account, *point, &calm[usize::from(point.on_s3)]);
+                    let broken = life(&account, *point, calm[usize::from(point.on_s3)]);
                     if let Err((verb, what)) = broken {
                         let name = named(point);
                         table::violation(&row(*point, verb));

@@ -106,7 +106,7 @@ pub fn in_turn(on_s3: bool) -> Result<(), Failed> {
         let Some(place) = runs.iter().position(|run| run.pid() == holder) else {
             return Err(format!("the lock's holder, {holder}, is none of them").into());
         };
-        if let Some(what) = account_differs(&account, &calm) {
+        if let Some(what) = account_differs(&account, calm) {
             return Err(what.into());
         }
         account.forget_calls();
