@@ -41,16 +41,23 @@ beside() {
   shift
   set -m
   "$@" >"$log" 2>&1 </dev/null &
-  besides=$!
+  besides="${besides:+$besides }$!"
   set +m
 }
 wait_beside() {
-  local status=0
-  wait "$besides" || status=$?
+  local status=0 job
+  for job in $besides; do
+    wait "$job" || status=$?
+  done
   besides=
   return "$status"
 }
-stop_beside() { [ -z "$besides" ] || kill -- "-$besides" 2>/dev/null || true; }
+stop_beside() {
+  local job
+  for job in $besides; do
+    kill -- "-$job" 2>/dev/null || true
+  done
+}
 
 # compile [TARGETS...]: compiles the programs, or these targets. Meanwhile the lab downloads and builds what it needs.
 compile() {

@@ -26,6 +26,8 @@ mod rig;
 mod s3;
 #[path = "store/schedules.rs"]
 mod schedules;
+#[path = "promises/size.rs"]
+mod size;
 
 use std::process::ExitCode;
 

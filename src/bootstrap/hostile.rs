@@ -1,5 +1,8 @@
 //! Every string of a spec and of a machine, made hostile: it must come out of YAML and of the shell as it went in.
 
+#[path = "../../tests/promises/size.rs"]
+mod size;
+
 use std::io::Write;
 use std::process::{Command, Stdio};
 
@@ -24,6 +27,11 @@ const HOSTILE: [&str; 6] = [
     " 0o17 \u{1f600}\u{fffd}e\u{301} ",
     "\n\n'EOF'\r\n\\",
 ];
+
+/// What each field is set to. The small sample has all hostile strings in one, and the word that YAML 1.1 reads as a boolean.
+fn texts() -> Vec<String> {
+    if size::is_sampled() { vec![HOSTILE.concat(), "no".into()] } else { HOSTILE.map(String::from).into() }
+}
 
 pub(super) fn cluster() -> Value {
     json!({
@@ -93,7 +101,7 @@ fn hostile_clusters() -> Vec<(String, Cluster)> {
     strings(&cluster(), "", &mut paths);
     let mut all = Vec::new();
     for path in paths {
-        for text in HOSTILE {
+        for text in texts() {
             let mut changed = cluster();
             *changed.pointer_mut(&path).unwrap() = json!(text);
             if let Ok(cluster) = serde_json::from_value::<Cluster>(changed) {
@@ -101,17 +109,18 @@ fn hostile_clusters() -> Vec<(String, Cluster)> {
             }
         }
     }
-    assert!(all.len() > 60, "{}", all.len());
+    assert!(all.len() > 10 * texts().len(), "{}", all.len());
     all
 }
 
 fn hostile_machines(group: &str) -> Vec<Machine> {
     let change = |edit: fn(&mut Machine, String)| {
-        HOSTILE.map(|text| {
+        let edited = |text| {
             let mut machine = machine(group);
-            edit(&mut machine, text.into());
+            edit(&mut machine, text);
             machine
-        })
+        };
+        texts().into_iter().map(edited).collect::<Vec<_>>()
     };
     [
         change(|machine, text| machine.slot = text),

@@ -24,6 +24,7 @@ mod racks;
 mod rig;
 mod sample;
 mod seeds;
+mod size;
 mod spoilt;
 mod tally;
 mod trouble;

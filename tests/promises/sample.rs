@@ -35,7 +35,7 @@ pub fn is_whole() -> bool {
 }
 
 pub fn is_few() -> bool {
-    !std::env::var("KUBEWRIGHT_POINTS").is_ok_and(|which| which == "more") && !is_whole()
+    crate::size::is_sampled() && !is_whole()
 }
 
 /// Whether `few` leaves this point out. It leaves out the same ones in every run.

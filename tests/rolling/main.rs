@@ -12,4 +12,6 @@ mod observe;
 mod rules;
 mod schedule;
 mod schedules;
+#[path = "../promises/size.rs"]
+mod size;
 mod upgrade;

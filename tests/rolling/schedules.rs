@@ -166,13 +166,14 @@ pub fn first_broken(seeds: std::ops::Range<u64>, decide: Decide<'_>) -> (u64, Op
 }
 
 #[test]
-fn a_hundred_thousand_schedules_break_no_rule() {
-    let (decisions, broken) = first_broken(0..SCHEDULES, &next_step);
+fn random_schedules_break_no_rule() {
+    let schedules = if crate::size::is_sampled() { SCHEDULES / 5 } else { SCHEDULES };
+    let (decisions, broken) = first_broken(0..schedules, &next_step);
     if let Some((seed, what)) = broken {
         panic!("schedule {seed}: {what}\n  again: {}", replay(seed));
     }
-    println!("{SCHEDULES} schedules, {decisions} decisions");
-    assert!(decisions > 20 * SCHEDULES, "the schedules have become empty: {decisions} decisions");
+    println!("{schedules} schedules, {decisions} decisions");
+    assert!(decisions > 20 * schedules, "the schedules have become empty: {decisions} decisions");
 }
 
 /// The schedule of `KUBEWRIGHT_SEED`, with all that happens in it; seed 0 without.
