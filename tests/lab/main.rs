@@ -132,8 +132,8 @@ const ON_CGROUP_V1: &[(&str, Test)] =
 const VM: &[(&str, Test)] = &[
     ("vm::a_host_with_swap_and_a_firewall_joins_reboots_and_is_reset", vm::host),
     ("vm::an_instance_takes_the_user_data_and_shows_its_host_keys_at_every_boot", vm::instance),
-    ("vm::an_arm64_host_joins_an_amd64_control_plane_and_is_reset", vm::arm64),
 ];
+const VM_ARM64: &[(&str, Test)] = &[("vm::an_arm64_host_joins_an_amd64_control_plane_and_is_reset", vm::arm64)];
 
 /// With the release archives of CRI-O and cri-dockerd: `./test runtimes`.
 const RUNTIMES: &[(&str, Test)] = &[
@@ -157,6 +157,11 @@ fn main() -> ExitCode {
     all.extend(lab::real(real));
     if std::env::var_os("KUBEWRIGHT_VM").is_some() {
         all.extend(trials(VM));
+        if vm::can_make_arm64_image() {
+            all.extend(trials(VM_ARM64));
+        } else {
+            eprintln!("not run: {}; it needs Linux 6.7 or newer, with binfmt_misc", VM_ARM64[0].0);
+        }
     }
     if std::env::var_os("KUBEWRIGHT_RUNTIMES").is_some() {
         all.extend(trials(RUNTIMES));

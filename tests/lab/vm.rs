@@ -43,6 +43,12 @@ const NODE: &str = "grep -c '^br_netfilter \\|^overlay ' /proc/modules; stat -fc
                     systemctl is-active containerd kubelet nftables";
 const IS_A_NODE: &str = "2\ncgroup2fs\n1\n1\nY\nactive\nactive\nactive\n";
 
+/// All nodes share kube-proxy's configuration. On the container, runc replaces it with flags.
+const KUBE_PROXY_WITHOUT_CONNTRACK_LIMIT: &str = r#"sed -i '/^done$/r /dev/stdin' /usr/sbin/runc <<'END'
+[ ! -f "$bundle/config.json" ] || sed -i 's|"--config=/var/lib/kube-proxy/config.conf"|"--kubeconfig=/var/lib/kube-proxy/kubeconfig.conf","--conntrack-max-per-core=0"|' "$bundle/config.json"
+END"#;
+const CONNTRACK_MAX: &str = "cat /proc/sys/net/netfilter/nf_conntrack_max";
+
 /// Boots two hosts, and returns the worker and their spec. The worker is the virtual machine, and the control plane is a container.
 fn rack(cluster: &mut Cluster<'_>, image: &str, machine_type: &str) -> (Machine, Spec) {
     let lab = cluster.lab;
@@ -57,19 +63,20 @@ fn rack(cluster: &mut Cluster<'_>, image: &str, machine_type: &str) -> (Machine,
     know(lab, &[machine(lab, "pi-1")]);
     sh(cluster, &host, "cloud-init status --wait");
 
-    // The lab's kubelet settings go to the container alone. Those of kube-proxy cannot differ between nodes.
+    // The lab's settings go to the container alone.
+    machine(lab, "pi-1").sh(KUBE_PROXY_WITHOUT_CONNTRACK_LIMIT);
     let spec = two_hosts(cluster).0.replace("zone =", &format!("host_key = {key:?}, zone ="));
     let settings = include_str!("../../lab/settings.toml");
     let kubelet = &settings[settings.find("[kubelet]").expect("the table")..];
     let workers = "[[instance_group]]\nname = \"nodes\"";
     let of_group = kubelet.replace("[kubelet]", "[instance_group.kubelet]") + workers;
-    (host, patient(&Spec(spec.replace(kubelet, "").replace(workers, &of_group))))
+    (host, patient(&Spec(spec.replace(settings, "").replace(workers, &of_group))))
 }
 
 /// What a reset has to restore.
 fn own_settings(cluster: &Cluster<'_>, host: &Machine) -> String {
     let files = "cat /etc/fstab /etc/cloud/templates/hosts.debian.tmpl; ls /etc/systemd/system";
-    sh(cluster, host, &format!("{SWAP}; {files}; nft list table inet own"))
+    sh(cluster, host, &format!("{SWAP}; {CONNTRACK_MAX}; {files}; nft list table inet own"))
 }
 
 /// On real Kubernetes.
@@ -90,10 +97,17 @@ pub fn host(lab: &Lab) {
     assert_eq!(on_host(&format!("{SWAP}; {NODE}")), IS_A_NODE);
 
     cluster.run_within(&["validate", "--wait", "10m", "--network"], BOOT).expect(0).says(&["Pods reach each other"]);
+    assert_eq!(on_host(CONNTRACK_MAX), "131072\n", "kube-proxy's default");
     cluster.ok(&["update", "--detailed-exitcode"]);
 
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released"]);
     assert_eq!(own_settings(&cluster, &host), before);
+}
+
+/// The arm64 image is made in a user namespace with a binfmt_misc of its own, which Linux has from 6.7 on.
+pub fn can_make_arm64_image() -> bool {
+    let mount = ["--user", "--map-root-user", "--mount", "mount", "-t", "binfmt_misc", "none", "/mnt"];
+    std::process::Command::new("unshare").args(mount).output().is_ok_and(|done| done.status.success())
 }
 
 /// Kubernetes is a stand-in. The kernel, containerd and the CNI plugins are arm64's own.
