@@ -128,10 +128,14 @@ fn children(path: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn every_template_is_part_of_the_program() {
-    let texts: Vec<String> = sources("src").into_iter().map(|source: Source| source.text).collect();
+    let mut texts: Vec<String> = sources("src").into_iter().map(|source: Source| source.text).collect();
+    texts.extend(files("templates").iter().map(|path| read(path)));
     let missing = files("templates").into_iter().filter(|path| {
         let name = path.strip_prefix("templates").unwrap_or(path).display().to_string();
-        !texts.iter().any(|text| text.contains(&format!("\"{name}\"")) || text.contains(&format!("templates/{name}\"")))
+        // Steps and add-ons are named without their directory and their ending.
+        let short = path.file_name().unwrap().to_str().unwrap().split('.').next().unwrap();
+        let mentions = [format!("{name}\""), format!("\"{short}\"")];
+        !texts.iter().any(|text| mentions.iter().any(|mention| text.contains(mention)))
     });
     none(missing.map(|path| path.display().to_string()).collect(), "templates that nothing embeds");
 }
