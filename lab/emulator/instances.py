@@ -3,12 +3,15 @@
 import functools
 from datetime import datetime, timezone
 
+import account_defaults
+import terminated
+from moto.core.utils import utcnow
 from moto.ec2 import utils
 from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import EC2Backend, ec2_backends
 from moto.ec2.models.elastic_network_interfaces import NetworkInterface
 from moto.ec2.models.instance_types import INSTANCE_TYPES
-from moto.ec2.models.instances import Instance
+from moto.ec2.models.instances import Instance, StateReason
 
 
 def _check_zone(backend, subnet_id, zone):
@@ -47,11 +50,13 @@ def _check(backend, image_id, kwargs):
 
 
 def stopped_by_itself(instance, region, account="123456789012"):
-    """A node that powered itself off: EC2 shows the instance as stopped."""
+    """A node that powered itself off: EC2 shows the instance as stopped, and does not say since when."""
     backend = ec2_backends[account][region]
     found = backend.get_instance(instance)
     if found.state == "running":
         backend.stop_instances([instance])
+        code = "Client.InstanceInitiatedShutdown"
+        found._reason, found.state_reason = "User initiated", StateReason(f"{code}: Instance initiated shutdown", code)
     return {"state": found.state}
 
 
@@ -165,6 +170,8 @@ def install():
                     "IncorrectInstanceState",
                     f"The instance '{found.id}' is not in a state from which it can be started.",
                 )
+            if found.state == "stopped":
+                found.launch_time = utcnow()
         return start(self, instance_ids)
 
     EC2Backend.run_instances = run_instances
@@ -174,3 +181,5 @@ def install():
     Instance.applies = _applies(Instance.applies)
     NetworkInterface.group_set = property(_group_set)
     EC2Backend.modify_network_interface_attribute = _modify_interface(EC2Backend.modify_network_interface_attribute)
+    account_defaults.install()
+    terminated.install()

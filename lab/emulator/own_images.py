@@ -115,6 +115,7 @@ def captured(image: str, ok: bool) -> Fields:
     for ec2 in _regions():
         if (made := _made(ec2).get(image)) and made.image.state == "pending":
             made.image.state, made.image.ebs_snapshot.status = ("available", "completed") if ok else ("failed", "error")
+            made.image.state_reason = None if ok else {"Code": "Server.InternalError", "Message": "The disk could not be copied."}
     return {}
 
 

@@ -12,7 +12,8 @@ from actions import Fields, Refused, invalid
 LAUNCHING, TERMINATING = "autoscaling:EC2_INSTANCE_LAUNCHING", "autoscaling:EC2_INSTANCE_TERMINATING"
 # A step holds the lock that every call needs.
 LAUNCHES_PER_STEP = 10
-LONGEST_BACK_OFF = 30
+# Seconds from a failed launch to the next, as seen on AWS (RaJiska/terraform-aws-fck-nat#85).
+RETRY_AFTER = 66
 
 Condition = Literal["ok", "interrupted", "impaired", "stopped", "terminated"]
 
@@ -81,7 +82,6 @@ class Group:
     # The newest is the first.
     activities: list[Fields] = field(default_factory=list)
     is_deleting: bool = False
-    failures: int = 0
     retry_at: float = 0
 
     @property
@@ -95,7 +95,7 @@ class Group:
         if "DesiredCapacity" not in changes:
             settings["DesiredCapacity"] = min(max(settings.get("DesiredCapacity", least), least), most)
         check_sizes(least, settings["DesiredCapacity"], most)
-        self.settings, self.failures, self.retry_at = settings, 0, 0
+        self.settings, self.retry_at = settings, 0
 
     def put_hook(self, asked: Fields) -> None:
         name = asked["LifecycleHookName"]
@@ -292,10 +292,9 @@ class Group:
                 message = f"{refused.message.rstrip('.')}. Launching EC2 instance failed."
                 activity = self._begin(f"Launching a new EC2 instance.  Status Reason: {message}", cause, now)
                 self._finish(activity, "Failed", now, message)
-                self.failures += 1
-                self.retry_at = now + min(2**self.failures, LONGEST_BACK_OFF)
+                self.retry_at = now + RETRY_AFTER
                 return
-            self.members[member.id], self.failures = member, 0
+            self.members[member.id] = member
             member.activity = self._begin(f"Launching a new EC2 instance: {member.id}", cause, now)
             self._enter(member, "Pending", LAUNCHING, now)
 

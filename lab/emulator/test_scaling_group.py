@@ -82,8 +82,8 @@ class Groups(unittest.TestCase):
         self.start(0, MixedInstancesPolicy={"LaunchTemplate": {"Overrides": [{"InstanceType": "x"}, {"InstanceType": "y"}]}})
         self.machines.refused_types = {"x", "y"}
         self.group.configure({"DesiredCapacity": 1})
-        self.wait(10)
-        self.assertEqual(["No room. Launching EC2 instance failed."] * 3, [one["StatusMessage"] for one in self.group.activities])
+        self.wait(60)
+        self.assertEqual(["No room. Launching EC2 instance failed."], [one["StatusMessage"] for one in self.group.activities])
         self.machines.refused_types = {"x"}
         self.wait(10)
         self.assertEqual(({"y": 1}, "Successful"), (self.count("machine_type"), self.group.activities[0]["StatusCode"]))
