@@ -1,5 +1,7 @@
 //! Clusters that released versions made (`tests/released`): whoever updates kubewright finds them as they were, and has nothing to do.
 
+mod scaled;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,6 +24,7 @@ use crate::world::*;
 /// What a plan may want of a cluster that an earlier version has finished: how the action's id begins, and why it was put right. **This is the one
 /// place for it.** New machines are never right, nor is one that is behind.
 const PUT_RIGHT: &[(&str, &str)] = &[
+    ("add-ons ", "cluster-autoscaler did not balance groups, and pods with a role and a repeated variable were denied"),
     ("rules security-group/control-plane", "control-plane nodes took nothing from other machines but what was listed"),
     ("permissions iam-role/control-plane", "the cloud controller could make no load balancer in a new account"),
     ("maintain ", "security updates were held back for good, and certificates ended after a year"),
@@ -38,7 +41,9 @@ const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
 ];
 
 /// One folder each.
-pub const CLUSTERS: [&str; 4] = ["0.1.0/public", "0.1.0/private", "e871d52/features", "e871d52/hosts"];
+pub const CLUSTERS: [&str; 6] = ["0.1.0/public", "0.1.0/private", "e871d52/features", "e871d52/hosts", SCALED, STOPPED];
+const SCALED: &str = "5f9f559/scaled";
+const STOPPED: &str = "5f9f559/stopped";
 
 /// What people type who have such a cluster, with the exit code. `HOME` is their home, `SPEC` a spec of its name, `OTHER` of another one.
 const COMMANDS: &[(&[&str], u8)] = &[
@@ -60,9 +65,9 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["ssh", "unknown"], 64),
     (&["logs", "unknown"], 64),
     (&["proxy", "--port", "0"], 1),
-    // They have no Auto Scaling groups.
-    (&["bake", "nodes"], 64),
-    (&["export", "karpenter", "nodes"], 64),
+    // That is no Auto Scaling group.
+    (&["bake", "control-plane"], 64),
+    (&["export", "karpenter", "control-plane"], 64),
     (&["status"], 0),
     (&["lock", "status"], 0),
     (&["validate"], 0),
@@ -79,7 +84,7 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["update", "--yes"], 0),
     (&["rolling-update"], 0),
     (&["rolling-update", "--yes"], 0),
-    (&["upgrade", "--to", "1.34.2"], 0),
+    (&["upgrade", "--to", "VERSION"], 0),
     (&["etcd", "snapshot"], 0),
     (&["etcd", "import", "file:///backup"], 0),
     (&["etcd", "restore", "latest"], 0),
@@ -116,8 +121,16 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
     found
 }
 
-/// The store, the account and the machines of a released cluster, in the year after.
+/// The store, the account and the machines of a released cluster, in the year after. A stopped one is started.
 pub async fn released(of: &str) -> World {
+    let world = restore_released(of).await;
+    if of == STOPPED {
+        let _ = world.run(&["start", "--yes"]).await.expect(0);
+    }
+    world
+}
+
+async fn restore_released(of: &str) -> World {
     let world = World::new();
     tokio::time::sleep(std::time::Duration::from_secs(400 * 24 * 3600)).await;
     world.restore(&files(&folder(of).join("store"))).await;
@@ -130,6 +143,9 @@ pub async fn released(of: &str) -> World {
         let key = keys.remove("encryption.key").unwrap();
         keys.insert("encryption.keys".into(), format!("done\n{key}\n{key}"));
     }
+    if of == SCALED {
+        keys = scaled::rotate_keys(keys);
+    }
     world.restore(&[(format!("{NAME}/secrets/pki.json"), serde_json::to_vec(&keys).unwrap())].into()).await;
 
     if world.state().model.hosts().next().is_some() {
@@ -141,6 +157,8 @@ pub async fn released(of: &str) -> World {
     let state = world.state();
     world.cloud.edit(|account| {
         account.hosted_zones.clear();
+        account.account = state.account.clone();
+        scaled::fill_account(account, &listing, &state);
         account.fill(listing);
         // A listing does not store which profile an instance has.
         for instance in account.instances.values_mut().map(|instance| &mut instance.seen) {
@@ -155,6 +173,7 @@ pub async fn released(of: &str) -> World {
         }
     });
     join(&world, pki).await;
+    scaled::wait_for_members(&world).await;
     world
 }
 
@@ -198,8 +217,11 @@ async fn type_it(world: &World, args: &[&str]) -> Ran {
     let home = world.home.path().to_str().unwrap();
     let name = if args.contains(&"OTHER") { "other.k8s.example.com" } else { NAME };
     let spec = world.spec(&SMALL.replace(NAME, name));
-    let args: Vec<String> =
-        args.iter().map(|word| word.replace("HOME", home).replace("SPEC", &spec).replace("OTHER", &spec)).collect();
+    let version = world.state().model.kubernetes.to_string();
+    let args: Vec<String> = args
+        .iter()
+        .map(|word| word.replace("VERSION", &version).replace("HOME", home).replace("SPEC", &spec).replace("OTHER", &spec))
+        .collect();
     world.run(&args.iter().map(String::as_str).collect::<Vec<_>>()).await
 }
 
@@ -306,7 +328,7 @@ async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    for version in ["0.1.0", "e871d52"] {
+    for version in ["0.1.0", "e871d52", "5f9f559"] {
         let allowed = allowed_by(version);
         let _ = all_commands(version, move |action| !allowed.contains(action)).await;
     }
@@ -383,4 +405,14 @@ async fn a_lost_state_is_recovered_from_the_tags_that_a_released_version_set() {
         assert_eq!(after.nodes.keys().collect::<Vec<_>>(), before.nodes.keys().collect::<Vec<_>>(), "{of}");
         let _ = world.settled().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cluster_that_a_released_version_stopped_starts_with_its_machines() {
+    let world = restore_released(STOPPED).await;
+    let machines = || Vec::from_iter(world.state().nodes.into_values().map(|node| node.instance));
+    let before = machines();
+    let _ = world.run(&["status"]).await.expect(0).says(&["the cluster is stopped"]);
+    let _ = world.run(&["start", "--yes"]).await.expect(0).says(&["2 nodes Ready"]);
+    assert_eq!(machines(), before);
 }

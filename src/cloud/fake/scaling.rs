@@ -24,6 +24,8 @@ pub struct FakeScaling {
     pub activities: BTreeMap<String, Activity>,
     /// The account's switch for tokens of STS is off.
     pub has_no_issuer: bool,
+    /// The issuer of those tokens, if it is not the usual one.
+    pub issuer: Option<String>,
     /// KMS keys by the name that a spec gives.
     pub keys: BTreeMap<String, crate::observed::KmsKey>,
 }
