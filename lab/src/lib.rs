@@ -34,6 +34,10 @@ mod kubernetes;
 mod limits;
 mod node;
 mod packages;
+mod pin_report;
+#[allow(dead_code, reason = "kubewright uses the rest")]
+#[path = "../../src/cluster/pins.rs"]
+mod pins;
 mod proxy;
 mod requirements;
 mod run;

@@ -1,5 +1,4 @@
-//! `lab tables`: what kubewright knows of each minor as data, made anew out of what Go's module proxy has: the newest patches, and the flags and
-//! feature gates in the source of each component. Nothing of Kubernetes is compiled.
+//! `lab tables`: the flags and feature gates of each minor, read from the sources that Go's module proxy has. Nothing of Kubernetes is compiled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,8 +9,8 @@ use anyhow::{Context, Result, ensure};
 
 use crate::components::catalogue::Module;
 use crate::components::{Servers, shared};
-use crate::run;
 use crate::state::Lab;
+use crate::{pins, run};
 
 /// Reads flags and feature gates out of sources.
 const NAMES: Module = Module {
@@ -46,23 +45,17 @@ const OLDEST_ETCD: u32 = 5;
 /// Names by what has them (`kubelet flags`) and by minor.
 type Names = BTreeMap<String, BTreeMap<u32, BTreeSet<String>>>;
 
-/// Writes `patches.txt` and `names.txt` in `folder`, for the minors that stand there and for `further` ones.
-pub fn run(lab: &Lab, servers: &Servers, folder: &Path, further: &[u32]) -> Result<()> {
-    let path = folder.join("patches.txt");
-    let old = fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
-    let known = old.lines().filter_map(|line| newer(line.trim(), 1));
-    let mut patches: BTreeMap<u32, u32> = further.iter().map(|minor| (*minor, 0)).chain(known).collect();
-    // One that is known already stays where the proxy does not list it.
-    let listed = newest("k8s.io/api", 0)?;
-    patches.iter_mut().for_each(|(minor, patch)| *patch = listed.get(minor).copied().unwrap_or(0).max(*patch));
-    let lines = patches.iter().map(|(minor, patch)| format!("1.{minor}.{patch}\n"));
-    fs::write(&path, lines.collect::<String>())?;
-
+/// Updates `names.txt` in `folder`, for the minors of `only`, or else for all pinned ones.
+pub fn run(lab: &Lab, servers: &Servers, folder: &Path, only: &[u32]) -> Result<()> {
+    let path = folder.join("names.txt");
+    let mut names = parse_names(&fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?);
     let program = shared(lab, servers, &NAMES)?;
-    let mut names = Names::new();
-    let sources = newest("k8s.io/kubernetes", 1)?;
-    for minor in patches.keys() {
-        let patch = sources.get(minor).with_context(|| format!("the module proxy has no source of Kubernetes 1.{minor}"))?;
+    let pinned: Vec<u32> = pins::KUBERNETES.pins.iter().map(|pin| pin.from_minor).collect();
+    // The list is ascending, and has a release candidate before its release.
+    let sources = go(&["list", "-m", "-versions", "k8s.io/kubernetes"])?;
+    for minor in if only.is_empty() { &pinned } else { only } {
+        let patch = sources.split_whitespace().rev().find_map(|version| version.strip_prefix(&format!("v1.{minor}.")));
+        let patch = patch.with_context(|| format!("the module proxy has no source of Kubernetes 1.{minor}"))?;
         eprintln!("Kubernetes 1.{minor}.{patch}");
         let staging = STAGING.iter().map(|module| (format!("k8s.io/{module}"), format!("v0.{minor}.{patch}")));
         let modules = [("k8s.io/kubernetes".to_owned(), format!("v1.{minor}.{patch}"))].into_iter().chain(staging).collect();
@@ -75,7 +68,6 @@ pub fn run(lab: &Lab, servers: &Servers, folder: &Path, further: &[u32]) -> Resu
         let roots = [("etcd", "go.etcd.io/etcd/server/v3".to_owned())];
         read(program.path("names")?, modules, &roots, ("etcd", minor), &mut names)?;
     }
-    let path = folder.join("names.txt");
     fs::write(&path, text(&names)).with_context(|| format!("writing {}", path.display()))
 }
 
@@ -101,7 +93,7 @@ fn newest(module: &str, major: u32) -> Result<BTreeMap<u32, u32>> {
 }
 
 /// Outside of any module: only the proxy is asked.
-fn go(args: &[&str]) -> Result<String> {
+pub fn go(args: &[&str]) -> Result<String> {
     let output = Command::new("go")
         .args(args)
         .current_dir(std::env::temp_dir())
@@ -148,6 +140,21 @@ fn read(
     Ok(())
 }
 
+/// Reads what [`text`] has written.
+fn parse_names(text: &str) -> Names {
+    let mut names = Names::new();
+    for line in text.lines() {
+        let Some((head, listed)) = line.split_once(": ") else { continue };
+        let Some((key, span)) = head.rsplit_once(' ') else { continue };
+        let bounds: Vec<u32> = span.split('-').filter_map(|minor| minor.parse().ok()).collect();
+        let [first, last] = bounds[..] else { continue };
+        for minor in first..=last {
+            names.entry(key.to_owned()).or_default().entry(minor).or_default().extend(listed.split(' ').map(str::to_owned));
+        }
+    }
+    names
+}
+
 /// A line for all names that came and went together: `kubelet flags 29-33: cloud-config ...`
 fn text(names: &Names) -> String {
     let mut text = "# Flags and feature gates, by the first and the last minor that knows them.\n".to_owned();
@@ -185,6 +192,7 @@ mod tests {
         let minors = [(29, "both old"), (30, "back both old"), (31, "both new"), (32, "back both new")];
         let minors = minors.map(|(minor, names)| (minor, names.split(' ').map(str::to_owned).collect()));
         let text = text(&Names::from([("kubelet flags".to_owned(), minors.into())]));
+        assert_eq!(super::text(&parse_names(&text)), text);
         let lines: Vec<&str> = text.lines().skip(1).collect();
         let want = ["29-30: old", "29-32: both", "30-30: back", "31-32: new", "32-32: back"];
         assert_eq!(lines, want.map(|line| format!("kubelet flags {line}")));

@@ -1,6 +1,7 @@
 //! The Go modules under `lab/components`: which programs each has, and how its version gets into them.
 
 use super::releases::{self, Project};
+use crate::pins;
 
 /// One Go module of the lab's own. It has no source of its own where a program's main package can be built as it is.
 pub struct Module {
@@ -66,6 +67,26 @@ pub const KUBERNETES: &[Module] = &[
         release: Some(&releases::KUBERNETES),
     },
     Module {
+        name: "kubernetes-1.36",
+        version: "1.36.8",
+        files: files!("kubernetes-1.36": "go.mod" "go.sum"),
+        programs: ALL,
+        stamp: KUBERNETES_STAMP,
+        c: false,
+        with: &[&ETCD[8], &COREDNS[2]],
+        release: Some(&releases::KUBERNETES),
+    },
+    Module {
+        name: "kubernetes-1.37",
+        version: "1.37.3",
+        files: files!("kubernetes-1.37": "go.mod" "go.sum"),
+        programs: ALL,
+        stamp: KUBERNETES_STAMP,
+        c: false,
+        with: &[&ETCD[9], &COREDNS[2]],
+        release: Some(&releases::KUBERNETES),
+    },
+    Module {
         name: "kubeadm-1.29",
         version: "1.29.6",
         files: files!("kubeadm-1.29": "go.mod" "go.sum"),
@@ -108,7 +129,7 @@ macro_rules! etcd {
     };
 }
 
-/// Those of Kubernetes 1.34, 1.35 and 1.34.0, then those of conda-forge's patches of 1.29 to 1.33.
+/// Those of Kubernetes 1.34, 1.35 and 1.34.0, then those of conda-forge's patches of 1.29 to 1.33, then those of 1.36 and 1.37.
 pub const ETCD: &[Module] = &[
     etcd!("etcd", "3.6.5"),
     etcd!("etcd-3.6.6", "3.6.6"),
@@ -118,6 +139,8 @@ pub const ETCD: &[Module] = &[
     etcd!("etcd-3.5.16", "3.5.16"),
     etcd!("etcd-3.5.21", "3.5.21"),
     etcd!("etcd-3.5.32", "3.5.32"),
+    etcd!("etcd-3.6.8", "3.6.8"),
+    etcd!("etcd-3.7.0", "3.7.0"),
 ];
 
 pub const COREDNS: &[Module] = &[
@@ -135,6 +158,16 @@ pub const COREDNS: &[Module] = &[
         name: "coredns-1.13.1",
         version: "1.13.1",
         files: files!("coredns-1.13.1": "go.mod" "go.sum" "main.go"),
+        programs: &[(".", "coredns")],
+        stamp: "-X github.com/coredns/coredns/coremain.GitCommit=lab",
+        c: false,
+        with: &[],
+        release: Some(&releases::COREDNS),
+    },
+    Module {
+        name: "coredns-1.14.6",
+        version: "1.14.6",
+        files: files!("coredns-1.14.6": "go.mod" "go.sum" "main.go"),
         programs: &[(".", "coredns")],
         stamp: "-X github.com/coredns/coredns/coremain.GitCommit=lab",
         c: false,
@@ -266,12 +299,22 @@ pub const CLOUD_CONTROLLERS: &[Module] = &[
         with: &[],
         release: None,
     },
+    Module {
+        name: "cloud-controller-1.37",
+        version: "1.37.0",
+        files: files!("cloud-controller-1.37": "go.mod" "go.sum"),
+        programs: &[("k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager", "cloud-controller-manager")],
+        stamp: KUBERNETES_STAMP,
+        c: false,
+        with: &[],
+        release: None,
+    },
 ];
 
 /// The release that kubewright pins.
 pub const CILIUM: Module = Module {
     name: "cilium",
-    version: "1.19.6",
+    version: pins::CILIUM.newest().version,
     files: files!("cilium": "go.mod" "go.sum"),
     programs: &[
         ("github.com/cilium/cilium/daemon", "cilium-agent"),
@@ -292,7 +335,7 @@ pub const CILIUM: Module = Module {
 /// The release that kubewright pins.
 pub const HELM: Module = Module {
     name: "helm",
-    version: "3.18.4",
+    version: pins::HELM.newest().version,
     files: files!("helm": "go.mod" "go.sum"),
     programs: &[("helm.sh/helm/v3/cmd/helm", "helm")],
     stamp: "-X helm.sh/helm/v3/internal/version.version=vVERSION",
