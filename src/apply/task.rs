@@ -58,6 +58,10 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     if has_other_values {
         world.record.update(Box::new(|state| state.cilium_values = Some(String::new()))).await.map_err(Failure::Record)?;
     }
+    let network_release = fleet.cluster.releases.pod_network.as_ref().map(|release| release.sha256.clone());
+    if task == NodeTask::Network && world.record.state().network_release.is_some() {
+        world.record.update(Box::new(|state| state.network_release = None)).await.map_err(Failure::Record)?;
+    }
     let is_noted_first = matches!(task, NodeTask::Registries | NodeTask::VirtualIp | NodeTask::ChangeRuntime);
     if task.points() || is_customizing || task.configures() || is_noted_first {
         // Until it is done nobody knows what the machine has.
@@ -198,6 +202,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         }
         if matches!(task, NodeTask::Init | NodeTask::Network) {
             state.cilium_values = cilium;
+            state.network_release = network_release;
         }
         if matches!(task, NodeTask::Snapshot | NodeTask::Configure) {
             // The last one counts, and two may be of the same moment.

@@ -19,6 +19,7 @@ pub mod image;
 mod login;
 mod marks;
 mod peers;
+pub mod pins;
 mod platform;
 pub mod pod_roles;
 pub mod policy;
@@ -26,6 +27,7 @@ pub mod ports;
 mod proxy;
 mod quorum;
 pub mod ranges;
+pub mod releases;
 mod role;
 pub mod rolling;
 pub mod runtime;
@@ -107,6 +109,8 @@ pub struct Cluster {
     pub cilium: Box<Values>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub runtime_sources: Box<RuntimeSources>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub releases: Box<releases::Releases>,
 }
 
 fn one() -> u32 {
@@ -296,6 +300,7 @@ impl Cluster {
             registries: Default::default(),
             timeout_factor: 1,
             runtime_sources: Box::default(),
+            releases: Box::default(),
             hooks: vec![],
             extras: Box::default(),
             proxy: None,

@@ -1,16 +1,17 @@
 //! What each Kubernetes minor asks for, as a table. A new minor is one more row, and a wider
 //! [`KubernetesVersion::SUPPORTED_MINORS`].
 //!
-//! Sources: `cmd/kubeadm/app/constants/constants.go` of v1.29.15, v1.30.14, v1.31.14, v1.32.13, v1.33.13, v1.34.10, v1.35.7, v1.36.3
-//! and v1.37.0 (`PauseVersion`, `DefaultEtcdVersion`, `MinExternalEtcdVersion`, `CoreDNSVersion`); CHANGELOG-1.31 and CHANGELOG-1.37
+//! Sources: `cmd/kubeadm/app/constants/constants.go` of v1.29.15, v1.30.14, v1.31.14, v1.32.13, v1.33.13, v1.34.10, v1.35.7, v1.36.8,
+//! v1.37.3 and v1.38.0-rc.0 (`PauseVersion`, `DefaultEtcdVersion`, `MinExternalEtcdVersion`, `CoreDNSVersion`); CHANGELOG-1.31 and CHANGELOG-1.37
 //! (`v1beta4` added, `v1beta3` removed); CHANGELOG-1.35 (`failCgroupV1`, `--pod-infra-container-image` removed). The kubelet has
 //! asked for CRI v1 since 1.26, which containerd has from 1.6.0 on; the fallback for runtimes without `RuntimeConfig`
-//! (containerd 1.x) stays until 1.38 (KEP-4033).
+//! (containerd 1.x) is still in v1.38.0-rc.0 (KEP-4033).
 
-use super::{ImageAlias, KubernetesVersion};
+use super::{ImageAlias, KubernetesVersion, pins};
 
 pub mod etcd;
 pub mod names;
+pub mod support;
 
 /// `apiVersion` of kubeadm's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +66,7 @@ const fn row(minor: u32, pause: &'static str, etcd: &'static str, coredns: &'sta
 }
 
 /// Ascending, without gaps.
-const TABLE: [Policy; 9] = [
+const TABLE: [Policy; 10] = [
     row(29, "3.9", "3.5.16-0", "v1.11.1"),
     row(30, "3.9", "3.5.15-0", "v1.11.3"),
     row(31, "3.10", "3.5.24-0", "v1.11.3"),
@@ -75,6 +76,7 @@ const TABLE: [Policy; 9] = [
     row(35, "3.10.1", "3.6.6-0", "v1.13.1"),
     row(36, "3.10.2", "3.6.8-0", "v1.14.2"),
     row(37, "3.10.2", "3.7.0-0", "v1.14.6"),
+    row(38, "3.10.2", "3.7.3-0", "v1.15.0"),
 ];
 
 impl Policy {
@@ -96,17 +98,13 @@ pub fn etcd_version(text: &str) -> Option<EtcdVersion> {
     Some((numbers.next()??, numbers.next()??, numbers.next()??))
 }
 
-/// The newest patch of a minor: what an upgrade takes on its way. `lab tables` writes them down.
+/// The newest patch of a minor: what an upgrade takes on its way.
 pub fn newest(minor: u32) -> Option<KubernetesVersion> {
-    let mut all = include_str!("policy/patches.txt").lines().filter_map(|line| line.parse::<KubernetesVersion>().ok());
-    all.find(|version| version.minor == minor)
+    pins::KUBERNETES.pins.iter().find(|pin| pin.from_minor == minor)?.version.parse().ok()
 }
 
 /// Fingerprint of the key that signs the community's per-minor repositories (the `isv:kubernetes` project).
-pub const REPOSITORY_KEY: &str = "DE15B14486CD377B9E876E1A234654DA9A296436";
-
-/// Minors with which a release of Calico that new clusters get was tested.
-pub const CALICO_TESTED: std::ops::RangeInclusive<u32> = 29..=36;
+pub const REPOSITORY_KEY: &str = pins::KUBERNETES_KEY.newest().version;
 
 /// What its makers recommend at least for a minor (containerd's RELEASES.md), `(major, minor, patch)`.
 pub fn containerd_recommended(minor: u32) -> Option<(u32, u32, u32)> {

@@ -15,6 +15,7 @@ pub fn cluster() -> Cluster {
         registries: Default::default(),
         timeout_factor: 1,
         runtime_sources: Box::default(),
+        releases: Box::default(),
         name: "demo.k8s.example.com".into(),
         kubernetes: KubernetesVersion { major: 1, minor: 34, patch: 2 },
         platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: zones.clone() }),

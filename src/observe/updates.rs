@@ -10,13 +10,14 @@ use crate::desired::machines::node_name;
 use crate::inspect::{self, News, Query, certificates};
 use crate::observed::Observed;
 use crate::plan::pod_network::way;
-use crate::recipe::cni::release::release;
 use crate::recorded::State;
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};
 
 /// A dry run does not wait long for machines.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// It has the fix of cilium/cilium#48016.
+const FIRST_CILIUM_FOR_LINUX_7_2: &str = "1.19.8";
 /// Machines that a sentence names.
 const NAMED: usize = 3;
 
@@ -102,7 +103,10 @@ fn network(news: &News, cluster: &Cluster) -> Option<String> {
         Cni::Flannel => "kube-flannel-ds",
         Cni::None => return None,
     })?;
-    let newest = release(cni, cluster.kubernetes.minor)?.version;
+    let newest = cluster.network_pin()?.version;
     let is_older = inspect::release(runs)? < inspect::release(newest)?;
-    is_older.then(|| format!("The pod network is {} {runs}, and new clusters get {newest}: {}.", cni.as_str(), way(cluster)))
+    let exits = cni == Cni::Cilium && inspect::release(runs)? < inspect::release(FIRST_CILIUM_FOR_LINUX_7_2)?;
+    let problem = if exits { ", whose agent exits on Linux 7.2 and newer" } else { "" };
+    is_older
+        .then(|| format!("The pod network is {} {runs}{problem}, and new clusters get {newest}: {}.", cni.as_str(), way(cluster)))
 }

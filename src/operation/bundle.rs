@@ -14,6 +14,7 @@ use crate::cluster::{Chart, Cluster};
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::recipe::bundle::DIRECTORIES;
+use crate::recipe::cni::release::{bundled_file, read_images};
 use crate::recipe::downloads::{self, Download, Install, KUBELET_UNIT};
 use crate::recipe::{Bundle, copy_summed};
 use crate::shell::word;
@@ -94,7 +95,7 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
-    fn assemble(&self, images: Vec<String>) -> Result<(), Diagnostic> {
+    fn assemble(&self, mut images: Vec<String>) -> Result<(), Diagnostic> {
         let BundleRequest { cluster, arch, .. } = *self.request;
         if self.root.exists() {
             fs::remove_dir_all(&self.root).map_err(|error| unwritable(&self.root, &error))?;
@@ -105,6 +106,7 @@ impl Work<'_> {
         for download in downloads::files(cluster, arch) {
             self.install(&self.fetch(&download)?, &download.install)?;
         }
+        images.extend(self.read_network_images()?);
         let own_arch = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
         for chart in downloads::pulled_charts(cluster) {
             self.install(&self.pull_chart(chart, own_arch)?, &downloads::chart_file(chart))?;
@@ -163,9 +165,20 @@ impl Work<'_> {
         })
     }
 
-    /// With the pinned Helm, and with the logins of the user's own.
+    fn read_network_images(&self) -> Result<Vec<String>, Diagnostic> {
+        let cni = self.request.cluster.network.cni;
+        let Some(path) = bundled_file(cni).map(|file| self.root.join(file)) else { return Ok(vec![]) };
+        let images = std::fs::read(&path).ok().and_then(|file| read_images(cni, &file));
+        images.map(Vec::from_iter).ok_or_else(|| {
+            Diagnostic::new(format!("{} names no images of {}", path.display(), cni.as_str()))
+                .next("check `releases.pod_network` in the spec")
+        })
+    }
+
+    /// With the cluster's Helm, and with the logins of the user's own.
     fn pull_chart(&self, chart: &Chart, own_arch: &str) -> Result<PathBuf, Diagnostic> {
-        let helm = downloads::helm(own_arch).ok_or_else(|| Diagnostic::new(format!("there is no Helm for {own_arch}")))?;
+        let helm = downloads::helm(self.request.cluster, own_arch)
+            .ok_or_else(|| Diagnostic::new(format!("there is no Helm for {own_arch}")))?;
         let (archive, words) = (self.fetch(&helm)?, chart.source.pull());
         let name = words.first().cloned().unwrap_or_default();
         self.cached(&chart.sha256, &name, |part| {

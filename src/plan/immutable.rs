@@ -37,6 +37,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         registries: _,
         timeout_factor: _,
         runtime_sources: _,
+        releases: _,
         hooks: _,
         extras: _,
         proxy: _,

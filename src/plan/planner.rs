@@ -68,7 +68,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     nodes::labels(builder);
     nodes::upkeep(builder);
     peers::registries(builder);
-    pod_network::follow_values(builder);
+    pod_network::follow_spec(builder);
     scaling::follow(builder);
     addons::follow(builder);
     publishing

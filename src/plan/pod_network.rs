@@ -13,23 +13,23 @@ use crate::task::NodeTask;
 pub fn way(cluster: &Cluster) -> String {
     match cluster.network.cni {
         Cni::Flannel => format!("`kubewright update {} --new-network` installs it", cluster.name),
-        Cni::Calico => {
-            "on a control-plane node, put its manifest into /etc/kubernetes/kubewright/cni/release.yaml and apply that \
-            directory with kubectl apply --server-side --force-conflicts -k; skip at most one minor"
-                .into()
-        }
+        Cni::Calico => "name it in [releases] of the spec; skip at most one minor".into(),
         Cni::Cilium => format!(
-            "`kubewright update {} --new-network` installs a newer patch; for another minor, follow Cilium's upgrade guide first",
+            "`kubewright update {} --new-network` installs a newer patch; for another minor, read Cilium's upgrade guide and name it in [releases]",
             cluster.name
         ),
         Cni::None => "follow the steps of the pod network that you installed".into(),
     }
 }
 
-/// Other values for Cilium's chart, after all other work on machines. A new cluster gets them with the chart.
-pub(super) fn follow_values(builder: &mut Builder<'_>) {
+/// The spec's release and Cilium's values, after all other work on machines. A new cluster gets them when it is initialised.
+/// A release that is no longer named stays.
+pub(super) fn follow_spec(builder: &mut Builder<'_>) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
-    if cluster.network.cni != Cni::Cilium || cilium_values(cluster) == state.cilium_values {
+    let has_other_values = cluster.network.cni == Cni::Cilium && cilium_values(cluster) != state.cilium_values;
+    let has_other_release =
+        cluster.releases.pod_network.as_ref().is_some_and(|named| state.network_release.as_ref() != Some(&named.sha256));
+    if !has_other_values && !has_other_release {
         return;
     }
     let planes = builder.control_planes();
@@ -37,18 +37,21 @@ pub(super) fn follow_values(builder: &mut Builder<'_>) {
     if builder.has(&task_id(NodeTask::Init, &plane.name)) {
         return;
     }
-    fetch_all(builder, "Cilium's chart is in the bundle");
+    fetch_all(builder, "the pod network's release is in the bundle");
     let of_machines = builder.plan.actions.iter().filter(|action| matches!(action.work, Work::Node { .. }));
     let mut action = task(NodeTask::Network, &plane.name, of_machines.map(|action| action.id.clone()).collect());
     action.reasons = vec!["the spec changed".into()];
-    action.details = vec!["~ values of Cilium, in the release that a new cluster gets".into()];
+    action.details = Vec::from_iter(has_other_values.then(|| "~ values of Cilium".into()));
+    action.details.push(describe_release(cluster));
     action.disruptive = Some("its agents restart one at a time; pods keep running".into());
     builder.add(action);
 }
 
-/// `--new-network`: if the plan has no other work, the pod network moves to the release that a new cluster gets.
+/// `--new-network`: if the plan has no other work, the pod network moves to its pinned release.
 pub(super) fn move_to_new_release(builder: &mut Builder<'_>) {
-    let Some(version) = builder.input.options.new_network else { return };
+    if !builder.input.options.new_network {
+        return;
+    }
     let (cluster, state, plan) = (builder.input.cluster, builder.input.recorded, &mut builder.plan);
     let (what, next) = match serving(cluster, state) {
         _ if !matches!(cluster.network.cni, Cni::Flannel | Cni::Cilium) => {
@@ -57,8 +60,7 @@ pub(super) fn move_to_new_release(builder: &mut Builder<'_>) {
         Some(plane) if plan.is_empty() => {
             plan.actions = fetches(cluster, state);
             let mut action = task(NodeTask::Network, plane, plan.actions.iter().map(|action| action.id.clone()).collect());
-            let name = if cluster.network.cni == Cni::Cilium { "Cilium" } else { "Flannel" };
-            action.details = vec![format!("{name} {version}")];
+            action.details = vec![describe_release(cluster)];
             action.disruptive = Some("its agents restart one at a time, if they differ; pods keep running".into());
             return plan.actions.push(action);
         }
@@ -68,4 +70,14 @@ pub(super) fn move_to_new_release(builder: &mut Builder<'_>) {
         ),
     };
     plan.errors.push(Diagnostic::new(what).next(next));
+}
+
+fn describe_release(cluster: &Cluster) -> String {
+    let name = cluster.network.cni.project().map_or("", |project| project.name);
+    let versions: Vec<String> = cluster.network_updates().iter().map(|release| format!("v{}", release.version)).collect();
+    match versions.as_slice() {
+        [version] => format!("{name} {version}"),
+        _ if !cluster.has_apt() => format!("{name} of the bundle, if it is of the minor that runs"),
+        _ => format!("{name} {}, whichever is of the minor that runs", versions.join(" or ")),
+    }
 }

@@ -11,8 +11,8 @@ use crate::task::{Needs, NodeTask};
 /// The flags of `update` that change a plan. The default asks for nothing extra and refuses nothing extra.
 #[derive(Clone, Copy, Default)]
 pub struct Options<'a> {
-    /// `--new-network`: the release of the pod network to move to.
-    pub new_network: Option<&'a str>,
+    /// `--new-network`: move the pod network to its pinned release.
+    pub new_network: bool,
     /// `--all-addons`: apply every add-on, changed or not.
     pub all_addons: bool,
     /// Without `--retry`: refuse to launch instances like those that AWS terminated before they ran.
@@ -38,6 +38,8 @@ pub struct Findings {
     pub unset_variables: Vec<(Needs, String)>,
     /// What add-ons need and the bundle lacks. It matters if add-ons are applied.
     pub unbundled_addons: Option<String>,
+    /// Why the bundle cannot install the named release of the pod network. It matters if that is installed.
+    pub unbundled_network: Option<String>,
     /// Why the operator cannot log in to the machines.
     pub login_error: Option<Diagnostic>,
     /// The URL under which STS signs the account's tokens, if that was asked. An empty one: it signs none.
@@ -58,12 +60,16 @@ pub(super) fn add_findings(builder: &mut Builder<'_>) {
         plan.actions.iter().any(|action| matches!(action.work, Work::Node { task, .. } if wanted(task)))
     };
     let joins = has(&NodeTask::joins);
+    let installs_network = has(&|task| matches!(task, NodeTask::Init | NodeTask::Network));
     let unset = findings.unset_variables.iter().filter(|(secrets, _)| has(&|task| task.needs(*secrets)));
     let unset: BTreeSet<&String> = unset.map(|(_, what)| what).collect();
 
     plan.errors.splice(0..0, findings.host_errors.iter().cloned());
     if let Some(why) = findings.unreadable_bundle.as_ref().filter(|_| joins) {
         plan.errors.push(Diagnostic::new(format!("no machine can be set up: {why}")).next("give its path: --bundle DIR"));
+    }
+    if let Some(what) = findings.unbundled_network.as_ref().filter(|_| installs_network) {
+        plan.errors.push(Diagnostic::new(what).next("make a new bundle of this spec, or remove `releases.pod_network`"));
     }
     plan.errors.extend(unset.into_iter().map(|what| unset_variable(what)));
     plan.errors.extend(findings.login_error.clone());

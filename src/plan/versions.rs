@@ -2,8 +2,9 @@
 
 use crate::cluster::image::UNTESTED;
 use crate::cluster::policy::names::unknown;
-use crate::cluster::policy::{CALICO_TESTED, containerd_of, containerd_recommended, has_old_signatures, newest};
-use crate::cluster::{Cni, ImageAlias, InstanceGroup, Runtime};
+use crate::cluster::policy::support::warn_of_untested_minor;
+use crate::cluster::policy::{containerd_of, containerd_recommended, has_old_signatures, newest};
+use crate::cluster::{Cluster, Cni, ImageAlias, InstanceGroup, Runtime};
 use crate::plan::builder::{Builder, create_id};
 
 /// What cannot work is refused for a new cluster; of one that lives it is told where machines are to be made.
@@ -84,8 +85,17 @@ pub fn check(builder: &mut Builder<'_>) {
         let text = "Calico, the default pod network, has not run in kubewright's tests; Flannel and Cilium have (in [network]: \
                 cni = \"cilium\")";
         builder.plan.warnings.push(text.into());
-        if !CALICO_TESTED.contains(&cluster.kubernetes.minor) {
-            builder.plan.warnings.push(format!("no release of Calico that kubewright knows was tested with Kubernetes {minor}"));
-        }
     }
+    if builder.input.previous.is_none() {
+        builder.plan.warnings.extend(warn_of_untested_minor(cluster.kubernetes));
+        builder.plan.warnings.extend(warn_of_untested_network(cluster));
+    }
+}
+
+fn warn_of_untested_network(cluster: &Cluster) -> Option<String> {
+    let (oldest, newest) = cluster.network_pin()?.tested?;
+    let (name, minor) = (cluster.network.cni.project()?.name, cluster.kubernetes.minor_line());
+    (!(oldest..=newest).contains(&cluster.kubernetes.minor)).then(|| {
+        format!("no release of {name} that kubewright knows was tested with Kubernetes {minor}; [releases] can name another")
+    })
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::cni::release::{HELM, HELM_BUNDLED};
+use super::cni::release::{HELM_BUNDLED, helm_archives};
 use super::secrets::Secrets;
 use super::steps::{List, MINUTE, Step, Work, body};
 use super::template::render;
@@ -22,7 +22,7 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
             "addons": addons, "all": all, "controller": CLOUD_CONTROLLER, "driver": VOLUMES, "provisioner": LOCAL_VOLUMES,
             // Without a pod network no pod starts until some add-on, or somebody, brings one.
             "waits": cluster.network.cni != Cni::None,
-            "helm": helm::program(cluster, &HELM),
+            "helm": helm::program(cluster, &helm_archives(cluster)),
         });
         body("addons", values)
     };
@@ -109,7 +109,9 @@ mod tests {
         let bucket = Some(Bucket { name: odd.into(), prefix: String::new(), kms_key: None });
         cluster.schedule = Some(Schedule { every: 300, bucket, to: None });
         let proxy = Proxy { host: odd.into(), port: 3128, no_proxy: vec![odd.into()], credentials_env: None, ca: None };
-        for (minor, volume_snapshots) in (29..=37).flat_map(|minor| [(minor, false), (minor, true)]) {
+        for (minor, volume_snapshots) in
+            crate::cluster::KubernetesVersion::SUPPORTED_MINORS.flat_map(|minor| [(minor, false), (minor, true)])
+        {
             cluster.kubernetes.minor = minor;
             cluster.proxy = volume_snapshots.then(|| Box::new(proxy.clone()));
             cluster.features = Features {
@@ -168,6 +170,24 @@ mod tests {
         let Work::Unit(script) = steps(&fleet, false).unwrap().remove(0).work else { panic!("no unit") };
         assert_eq!(script.matches("NOT_SET_ANYWHERE is not set").count(), 1);
         assert!(std::process::Command::new("sh").args(["-nc", &script]).status().unwrap().success());
+    }
+
+    #[test]
+    fn the_autoscaler_is_a_patched_one_of_the_minor_and_ignores_our_labels_when_it_balances() {
+        let mut cluster = crate::desired::fixture::cluster();
+        cluster.features.cluster_autoscaler = true;
+        let quoted = include_str!("../../templates/scaling/admit.py").split('"');
+        let labels: Vec<_> =
+            quoted.filter(|text| text.starts_with("node-restriction.") || text.ends_with("/instance-group")).collect();
+        assert!(labels.len() >= 3, "{labels:?}");
+        for minor in 29..=36 {
+            cluster.kubernetes.minor = minor;
+            let (_, text) = rendered(&cluster).unwrap().pop().unwrap();
+            assert!(text.contains(&format!("autoscaler:v1.{minor}.")) && !text.contains(&format!("v1.{minor}.0")), "{text}");
+            for label in &labels {
+                assert!(text.contains(&format!("\"--balancing-ignore-label={label}\"")), "{label}: {text}");
+            }
+        }
     }
 
     #[test]

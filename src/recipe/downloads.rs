@@ -1,11 +1,8 @@
 //! What an air-gapped bundle for a cluster consists of, and where each part is published.
 
-use super::cni::release::{HELM, HELM_BUNDLED, release};
-use crate::cluster::{Chart, ChartSource, Cluster, Cni, Manifest, Runtime};
+use super::cni::release::{HELM_BUNDLED, bundled_file, helm_archives};
+use crate::cluster::{Chart, ChartSource, Cluster, Cni, Manifest, Runtime, pins};
 use crate::desired::addons::wanted;
-
-/// The release of the CNI plugins that the community's `kubernetes-cni` package holds for Kubernetes 1.34.
-const CNI_PLUGINS: &str = "v1.7.1";
 
 /// The kubelet's unit, as in the community's package. kubewright writes the drop-in itself.
 pub const KUBELET_UNIT: &str = "[Unit]\nDescription=kubelet: The Kubernetes Node Agent\nWants=network-online.target\n\
@@ -50,16 +47,17 @@ pub fn files(cluster: &Cluster, arch: &str) -> Vec<Download> {
         None,
         Install::Member { name: "crictl".into(), path: "bin/crictl".into() },
     );
-    let plugins = format!("{CNI_PLUGINS}/cni-plugins-linux-{arch}-{CNI_PLUGINS}.tgz");
+    let version = pins::CNI_PLUGINS.for_minor(cluster.kubernetes.minor).version;
+    let plugins = format!("{version}/cni-plugins-linux-{arch}-{version}.tgz");
     add(format!("https://github.com/containernetworking/plugins/releases/download/{plugins}"), None, Install::Unpacked("cni"));
     if cluster.groups.iter().any(|group| group.settings.runtime == Runtime::Docker) {
         let (url, sha256) = super::runtime::docker::archive(cluster, arch);
         add(url, Some(&sha256), Install::Member { name: "cri-dockerd/cri-dockerd".into(), path: "bin/cri-dockerd".into() });
     }
-    if let Some(network) = release(cluster.network.cni, cluster.kubernetes.minor) {
-        add(network.url.into(), Some(network.sha256), Install::File(network.bundled.into()));
+    if let Some((network, path)) = cluster.network_release().zip(bundled_file(cluster.network.cni)) {
+        add(network.url, Some(&network.sha256), Install::File(path.into()));
     }
-    if let Some(helm) = helm(arch).filter(|_| cluster.network.cni == Cni::Cilium || cluster.has_charts()) {
+    if let Some(helm) = helm(cluster, arch).filter(|_| cluster.network.cni == Cni::Cilium || cluster.has_charts()) {
         add(helm.url, helm.sha256.as_deref(), helm.install);
     }
     for manifest in wanted(cluster, "").into_iter().flat_map(|addon| addon.manifests) {
@@ -88,18 +86,16 @@ pub fn pulled_charts(cluster: &Cluster) -> impl Iterator<Item = &Chart> {
     })
 }
 
-/// The pinned Helm for a machine of this kind, and the program's path in that archive.
-pub fn helm(arch: &str) -> Option<Download> {
-    let helm = HELM.iter().find(|helm| helm.folder.ends_with(arch))?;
+/// Helm for a machine of this kind, and the program's path in that archive.
+pub fn helm(cluster: &Cluster, arch: &str) -> Option<Download> {
+    let helm = helm_archives(cluster).into_iter().find(|helm| helm.folder.ends_with(arch))?;
     let install = Install::Member { name: format!("{}/helm", helm.folder), path: HELM_BUNDLED.into() };
-    Some(Download { url: helm.url.into(), sha256: Some(helm.sha256.into()), install })
+    Some(Download { url: helm.url, sha256: Some(helm.sha256), install })
 }
 
-/// The images of the pod network and of the features. Only kubeadm of the cluster's version can list its own.
+/// The images of the features. Only kubeadm and the pod network's release can list their own.
 pub fn images(cluster: &Cluster) -> Vec<String> {
-    let network = release(cluster.network.cni, cluster.kubernetes.minor).into_iter().flat_map(|release| release.images);
-    let features = wanted(cluster, "").into_iter().flat_map(|addon| addon.images.into_values());
-    network.map(|image| (*image).to_owned()).chain(features).collect()
+    wanted(cluster, "").into_iter().flat_map(|addon| addon.images.into_values()).collect()
 }
 
 /// The path of an image's archive. It leaves out the registry, because the start of the name decides which machines get the archive.

@@ -48,20 +48,23 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
     Ok(script + &body("settings", values)?)
 }
 
-/// The pod network's release that a new cluster gets, for one that has an older one.
+/// Installs the release of the pod network that the spec names, or a pinned one, in a live cluster.
 pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle>) -> Result<(), String> {
     const UNSUPPORTED: &str = "kubewright upgrades only Flannel and Cilium";
     let (command, install) = cni::step(cluster, bundle, Secrets::Read)?.ok_or(UNSUPPORTED)?;
-    let (name, namespace, daemon_set, release) = match cluster.network.cni {
-        Cni::Flannel => ("Flannel", "kube-flannel", "kube-flannel-ds", &cni::release::FLANNEL),
-        Cni::Cilium => ("Cilium", "kube-system", "cilium", &cni::release::CILIUM),
+    let is_named = cluster.releases.pod_network.is_some();
+    // Another minor of Cilium or Calico may need steps of its upgrade guide, so the user has to name it.
+    let (name, namespace, daemon_set, minors_apart) = match cluster.network.cni {
+        Cni::Flannel => ("Flannel", "kube-flannel", "kube-flannel-ds", None),
+        Cni::Cilium => ("Cilium", "kube-system", "cilium", Some(u32::from(is_named))),
+        Cni::Calico if is_named => ("Calico", "kube-system", "calico-node", Some(2)),
         Cni::Calico | Cni::None => return Err(UNSUPPORTED.into()),
     };
     let values = json!({
         "name": name, "namespace": namespace, "daemon_set": daemon_set, "patience": rollout(cluster).as_secs(),
-        "version": format!("v{}", release.version.trim_start_matches('v')),
-        // Another minor of Cilium needs its preflight check and `upgradeCompatibility`.
-        "chart": cluster.network.cni == Cni::Cilium,
+        "version": cluster.network_release().ok_or(UNSUPPORTED)?.version, "releases": cluster.network_updates(),
+        "is_named": is_named, "minors_apart": minors_apart, "chart": cluster.network.cni == Cni::Cilium,
+        "bundled": cni::release::bundled_file(cluster.network.cni).filter(|_| !cluster.has_apt()),
     });
     let script = install.replacen("main()", "apply_release()", 1) + &body("network", values)?;
     list.named("network", 10 * MINUTE + rollout(cluster), command, Work::Unit(script));

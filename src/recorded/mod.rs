@@ -57,6 +57,9 @@ pub struct State {
     /// The digest of the spec's values that Cilium has. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cilium_values: Option<String>,
+    /// The checksum of the pod network's release, if the spec named it and it was installed completely.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_release: Option<String>,
     /// Whose tokens the API servers take from the machines of Auto Scaling groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<crate::cluster::Federation>,
@@ -114,6 +117,7 @@ impl State {
             last_run: None,
             addons: BTreeMap::new(),
             cilium_values: None,
+            network_release: None,
             federation: None,
             bootstrap_data: None,
             trust: None,

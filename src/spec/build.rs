@@ -9,6 +9,7 @@ mod features;
 mod hooks;
 mod hosts;
 mod lost_nodes;
+mod releases;
 
 use super::SpecFiles;
 use super::file::{ApiKeys, GroupKeys, PackageKeys, SpecFile, SshKeys};
@@ -44,6 +45,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let addons = features::addons(spec, around, findings);
     let (all_hooks, proxy) = (hooks::all(spec, around, findings), hooks::proxy(spec, around, findings));
     let cilium = charts::cilium(spec, around, findings);
+    let releases = releases::build_releases(spec, findings);
     let settings: Vec<_> = spec
         .instance_group
         .iter()
@@ -117,6 +119,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         extras: Box::new(hooks::extras(&spec.packages.as_ref()?.value.extra, &spec.sysctls)),
         proxy: proxy?,
         cilium: Box::new(cilium?),
+        releases: Box::new(releases),
         features,
         addons: addons?,
         iam: features::iam(spec)?,

@@ -4,10 +4,12 @@
 //! `kubewright schema > clusters/kubewright.schema.json`.
 
 mod additions;
+mod releases;
 mod roles;
 mod scaling;
 
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
+pub(crate) use releases::ReleaseKeys;
 pub(crate) use roles::{IamKeys, PodRoleKeys};
 use scaling::ScaleKeys;
 use toml::de::DeTable;
@@ -86,6 +88,8 @@ table! {
         features: FeatureKeys = default({});
         /// Values for Cilium's chart; they override kubewright's.
         cilium: CiliumKeys = optional;
+        /// Other releases of the pod network and of Helm than those that kubewright pins.
+        releases: ReleaseKeys = default({});
         /// Manifests and Helm charts of your own, applied in this order after the features.
         addons: List<AddonKeys> = default([]);
         /// IAM roles of the machines. A role is created only if a feature or a policy needs it.

@@ -48,6 +48,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         registries: Default::default(),
         timeout_factor: 1,
         runtime_sources: Box::default(),
+        releases: Box::default(),
         schedule: None,
         addons: Default::default(),
         features: Default::default(),

@@ -14,8 +14,9 @@ use std::process::{Command, ExitCode};
 use kubewright::cloud::permissions::{
     balancer_policy, iam_policy, issuer_policy, leftovers_policy, roles_policy, scaling_policy,
 };
+use kubewright::cluster::releases::NetworkRelease;
 use kubewright::cluster::{Cni, KubernetesVersion};
-use kubewright::recipe::cni::release::{HELM, HELM_BUNDLED, release};
+use kubewright::recipe::cni::release::{HELM_BUNDLED, bundled_file, helm_archives};
 use libtest_mimic::{Arguments, Failed, Trial};
 use serde_json::Value;
 
@@ -82,16 +83,19 @@ fn pod_networks() -> Result<(), String> {
     let page = read(NETWORKS);
     let networks = [Cni::Calico, Cni::Cilium, Cni::Flannel, Cni::None];
     for (cni, minor) in KubernetesVersion::SUPPORTED_MINORS.flat_map(|minor| networks.map(|cni| (cni, minor))) {
-        let release = release(cni, minor);
+        let release = cni.project().map(|project| project.for_minor(minor));
         let start =
             format!("| `{}` | {}", cni.as_str(), release.map(|release| format!("[{}]", release.version)).unwrap_or_default());
         let row = page.lines().find(|line| line.starts_with(&start)).ok_or(format!("{NETWORKS} has no row {start}"))?;
         let Some(release) = release else { continue };
-        let mut wanted = vec![format!("[{}]({})", release.version, release.url), format!("`{}`", release.bundled)];
+        let url = NetworkRelease::pinned(cni, &release).unwrap().url;
+        let mut wanted = vec![format!("[{}]({url})", release.version), format!("`{}`", bundled_file(cni).unwrap())];
         wanted.extend(release.images.iter().map(|image| format!("`{image}`")));
         if cni == Cni::Cilium {
             wanted.push(format!("`{HELM_BUNDLED}`"));
-            wanted.extend(HELM.iter().map(|helm| format!("({})", helm.url)));
+            for helm in helm_archives(&kubewright::cluster::Cluster::unknown("")) {
+                assert!(page.contains(&format!("({})", helm.url)), "{NETWORKS} lacks {}", helm.url);
+            }
         }
         let missing: Vec<String> = wanted.into_iter().filter(|part| !row.contains(part.as_str())).collect();
         if !missing.is_empty() {
@@ -186,8 +190,8 @@ fn exit_codes() -> Result<(), String> {
 fn policy() -> Result<(), String> {
     one_policy("clusters/iam-policy.json", iam_policy(Some("STATE-BUCKET"), "HOSTED-ZONE-ID"))?;
     one_policy("clusters/iam-policy-roles.json", roles_policy("BOUNDARY-ARN"))?;
-    one_policy("clusters/iam-policy-scaling.json", scaling_policy())?;
-    one_policy("clusters/iam-policy-issuer.json", issuer_policy("ISSUER-BUCKET"))?;
+    one_policy("clusters/iam-policy-scaling.json", scaling_policy("CLUSTER-NAME"))?;
+    one_policy("clusters/iam-policy-issuer.json", issuer_policy("ISSUER-BUCKET.s3.*", "ISSUER-BUCKET", "*"))?;
     one_policy("clusters/iam-policy-api.json", balancer_policy())?;
     one_policy("clusters/iam-policy-leftovers.json", leftovers_policy("CLUSTER-NAME"))
 }

@@ -451,6 +451,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         // `tests/promises/edits` changes it, and every key that has no case here.
         timeout_factor: _,
         runtime_sources: _,
+        releases: _,
         hooks: _,
         extras: _,
         proxy: _,

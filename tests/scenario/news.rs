@@ -37,7 +37,7 @@ async fn a_plan_needs_no_answer_and_a_roll_of_outdated_machines_does() {
 async fn an_older_pod_network_is_told_with_its_way_and_calico_is_not_upgraded() {
     for (cni, agent, way, code) in [
         ("flannel", "kube-flannel-ds", "--new-network", 0),
-        ("calico", "calico-node", "--server-side", 5),
+        ("calico", "calico-node", "[releases]", 5),
         ("cilium", "cilium", "--new-network", 0),
     ] {
         let world = World::of(&edit(EXAMPLES[1].1, "cni = \"cilium\"", &format!("cni = \"{cni}\""))).await;
@@ -52,6 +52,7 @@ async fn an_older_pod_network_is_told_with_its_way_and_calico_is_not_upgraded() 
         let _ = world.settled().await.silent_about("pod network");
         runs("v0.1.0");
         let _ = world.settled().await.says(&[&format!("{cni} v0.1.0"), way]);
+        assert_eq!(flat(&world.settled().await.to_string()).contains("exits on Linux 7.2"), cni == "cilium");
         let _ = world.run(&["update", "--new-network", "--yes"]).await.expect(code);
         assert_eq!(world.nodes.inner.tasks().contains(&(NodeTask::Network, PLANE.into())), code == 0);
     }

@@ -2,6 +2,7 @@
 
 use super::{EtcdVersion, etcd_version, policy};
 use crate::cluster::KubernetesVersion;
+use crate::cluster::pins::ETCD_BEFORE_UPGRADE;
 
 /// A patch that all members need before the first of them gets the next minor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,10 +15,14 @@ pub struct Bridge {
     pub or: &'static str,
 }
 
-/// Sources: etcd.io/blog/2025/zombie_members_upgrade and etcd.io/docs/v3.7/upgrades/upgrade_3_7; the images that kubernetes/k8s.io#9672 published.
+/// Sources: etcd.io/blog/2025/zombie_members_upgrade and etcd.io/docs/v3.7/upgrades/upgrade_3_7.
 const BRIDGES: [Bridge; 2] = [
-    Bridge { least: (3, 5, 26), tag: "3.5.32-0", or: "members that were removed may come back" },
-    Bridge { least: (3, 6, 11), tag: "3.6.13-0", or: "its members may be incompatible with newer ones" },
+    Bridge { least: (3, 5, 26), tag: ETCD_BEFORE_UPGRADE.for_minor(34).version, or: "members that were removed may come back" },
+    Bridge {
+        least: (3, 6, 11),
+        tag: ETCD_BEFORE_UPGRADE.for_minor(37).version,
+        or: "its members may be incompatible with newer ones",
+    },
 ];
 
 /// What members need before a version of Kubernetes that brings the next minor of etcd; `None`: it brings none.

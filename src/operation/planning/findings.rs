@@ -1,6 +1,7 @@
 //! The checks before a plan that need I/O: of the bundle, the environment, DNS delegation and the state store.
 
 use crate::cluster::Packages;
+use crate::cluster::policy::support::warn_of_end_of_life;
 use crate::diagnostic::Diagnostic;
 use crate::observe::{delegation, scaling};
 use crate::observed::Observed;
@@ -8,6 +9,7 @@ use crate::operation::login::Obstacle;
 use crate::plan::Findings;
 use crate::recipe::Bundle;
 use crate::recipe::addons::unbundled;
+use crate::recipe::cni::find_unbundled_release;
 use crate::recipe::secrets::unset;
 use crate::recorded::State;
 use crate::run::opened::Opened;
@@ -24,6 +26,7 @@ pub(super) async fn gather(
 ) -> Result<Findings, OperationError> {
     let cluster = &opened.cluster;
     warnings.extend(opened.given.warnings.clone());
+    warnings.extend(warn_of_end_of_life(cluster, opened.held.is_none(), env.clock.now()));
     let had_zone = state.applied > 0 && state.applied_model.as_ref().is_none_or(|applied| applied.has_zone());
     if let Some(zone) = observed.hosted_zones.iter().find(|zone| !zone.private).filter(|_| !had_zone) {
         warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);
@@ -50,6 +53,7 @@ pub(super) async fn gather(
         } else {
             unbundled(cluster)
         },
+        unbundled_network: find_unbundled_release(cluster),
         login_error: None,
         warnings,
     })

@@ -22,7 +22,6 @@ use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
 use crate::plan::images::newer::Images;
 use crate::plan::{Input, Options, Plan, plan};
-use crate::recipe::cni::release::release;
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
@@ -210,9 +209,7 @@ pub(super) async fn make_plan(
     // Whoever applies a saved plan has read it, so it needs no further consent.
     let asks_for_consent = request.saved.is_none();
     let options = Options {
-        new_network: request
-            .new_network
-            .then(|| release(cluster.network.cni, cluster.kubernetes.minor).map_or("", |release| release.version)),
+        new_network: request.new_network,
         all_addons: request.all_addons,
         refuse_failed_launches: asks_for_consent && !request.retry && purpose != Purpose::Roll,
         abandon_command: (asks_for_consent && !request.abandon).then_some(&abandon_command),

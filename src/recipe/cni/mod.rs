@@ -6,16 +6,19 @@ mod model;
 pub mod release;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod update_tests;
 
 use serde_json::json;
 
+use crate::cluster::releases::NetworkRelease;
 use crate::cluster::{Cluster, Cni, Packages};
 use crate::recipe::bundle::Bundle;
 use crate::recipe::helm;
 use crate::recipe::kubeadm::document;
 use crate::recipe::secrets::Secrets;
 use crate::recipe::template::render;
-use release::{HELM, Helm, Release};
+use release::{Helm, bundled_file, helm_archives};
 
 /// Where the release and what belongs to it lie on the first control plane.
 pub(crate) const FOLDER: &str = "/etc/kubernetes/kubewright/cni";
@@ -49,13 +52,14 @@ pub(crate) fn step(
     bundle: Option<&Bundle>,
     secrets: Secrets,
 ) -> Result<Option<(&'static str, String)>, String> {
-    let Some(release) = release::release(cluster.network.cni, cluster.kubernetes.minor) else { return Ok(None) };
+    let (Some(release), Some(path)) = (cluster.network_release(), bundled_file(cluster.network.cni)) else { return Ok(None) };
+    let helm = helm_archives(cluster);
     let source = match (&cluster.packages, bundle) {
-        (Packages::Apt { .. }, _) => Source::Download { release, helm: &HELM },
+        (Packages::Apt { .. }, _) => Source::Download { release: &release, helm: &helm },
         (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
         (Packages::Bundle(_), Some(bundle)) => {
-            let sum = bundle.sum(release.bundled).ok_or_else(|| format!("the bundle does not hold {}", release.bundled))?;
-            Source::Bundle { path: release.bundled, sum }
+            let sum = bundle.sum(path).ok_or_else(|| format!("the bundle does not hold {path}"))?;
+            Source::Bundle { path, sum }
         }
     };
     let command = match cluster.network.cni {
@@ -65,11 +69,19 @@ pub(crate) fn step(
     Ok(Some((command, script(cluster, source, FOLDER, secrets)?)))
 }
 
+/// Why the cluster's bundle cannot install the release that the spec names.
+pub(crate) fn find_unbundled_release(cluster: &Cluster) -> Option<String> {
+    let Packages::Bundle(directory) = &cluster.packages else { return None };
+    let NetworkRelease { version, sha256, .. } = cluster.releases.pod_network.as_ref()?;
+    let is_bundled = Bundle::manifests(directory)?.contains(sha256);
+    (!is_bundled).then(|| format!("the bundle lacks release {version} of the pod network, with the checksum {sha256}"))
+}
+
 /// Where the release comes from.
 #[derive(Clone, Copy)]
 enum Source<'a> {
     Download {
-        release: &'a Release,
+        release: &'a NetworkRelease,
         helm: &'a [Helm],
     },
     /// What the step `packages` has put on the machine.
@@ -82,12 +94,12 @@ enum Source<'a> {
 fn script(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets) -> Result<String, String> {
     let chart = cluster.network.cni == Cni::Cilium;
     let (url, path, sum) = match source {
-        Source::Download { release, .. } => (release.url, "", release.sha256),
+        Source::Download { release, .. } => (release.url.as_str(), "", release.sha256.as_str()),
         Source::Bundle { path, sum } => ("", path, sum),
     };
     let downloads = match source {
         Source::Download { helm, .. } => helm,
-        Source::Bundle { .. } => &HELM,
+        Source::Bundle { .. } => &helm_archives(cluster),
     };
     let files: Vec<_> = files(cluster)?.into_iter().map(|(name, text)| json!({"name": name, "text": text})).collect();
     let values = json!({

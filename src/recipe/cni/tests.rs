@@ -8,7 +8,6 @@ use ipnet::Ipv4Net;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::release::{CILIUM, FLANNEL, Helm, Release};
 use super::*;
 use crate::cluster::Role;
 use crate::desired::fixture;
@@ -19,6 +18,10 @@ use crate::recipe::kubeadm::Place;
 use crate::task::NodeTask;
 
 const NETWORKS: [Cni; 4] = [Cni::Calico, Cni::Cilium, Cni::Flannel, Cni::None];
+
+fn pinned(cni: Cni) -> NetworkRelease {
+    cluster(cni).network_release().unwrap()
+}
 
 fn cluster(cni: Cni) -> Cluster {
     let mut cluster = fixture::cluster();
@@ -137,13 +140,17 @@ fn the_step_is_another_one_when_pods_or_release_change() {
         assert!(cni == Cni::None || before != hash(&cluster), "{cni:?}");
     }
     let flannel = cluster(Cni::Flannel);
-    let text = |release: &Release| script(&flannel, Source::Download { release, helm: &HELM }, FOLDER, Secrets::Read).unwrap();
-    for other in [Release { url: "https://example.com/v2", ..FLANNEL }, Release { sha256: CILIUM.sha256, ..FLANNEL }] {
-        assert_ne!(text(&FLANNEL), text(&other));
+    let text =
+        |release: &NetworkRelease| script(&flannel, Source::Download { release, helm: &[] }, FOLDER, Secrets::Read).unwrap();
+    for other in [
+        NetworkRelease { url: "https://example.com/v2".into(), ..pinned(Cni::Flannel) },
+        NetworkRelease { sha256: pinned(Cni::Cilium).sha256, ..pinned(Cni::Flannel) },
+    ] {
+        assert_ne!(text(&pinned(Cni::Flannel)), text(&other));
     }
     let text =
         |sum: &str| script(&flannel, Source::Bundle { path: "manifests/flannel.yml", sum }, FOLDER, Secrets::Read).unwrap();
-    assert_ne!(text(FLANNEL.sha256), text(CILIUM.sha256));
+    assert_ne!(text(&pinned(Cni::Flannel).sha256), text(&pinned(Cni::Cilium).sha256));
 }
 
 /// A machine of sorts: `kubectl` and `helm` write down how they are called.
@@ -205,7 +212,7 @@ impl Site {
 fn a_release_is_downloaded_once_compared_and_applied_with_the_settings() {
     let (site, cluster) = (Site::new(), cluster(Cni::Flannel));
     let sum: &'static str = site.put("release/flannel.yml", b"kind: ConfigMap\n").leak();
-    let release = Release { url: site.url("release/flannel.yml"), sha256: sum, ..FLANNEL };
+    let release = NetworkRelease { url: site.url("release/flannel.yml").into(), sha256: sum.into(), ..pinned(Cni::Flannel) };
     let source = Source::Download { release: &release, helm: &[] };
     let (ok, said) = site.run(&cluster, source);
     assert!(ok && said.contains("downloading file://") && said.contains("waiting for the API server"), "{said}");
@@ -220,7 +227,7 @@ fn a_release_is_downloaded_once_compared_and_applied_with_the_settings() {
     assert!(!site.calls().is_empty());
     site.put("cni/release.yaml", b"changed");
     let (ok, said) = site.run(&cluster, source);
-    assert!(!ok && said.contains("cannot be downloaded") && said.contains(release.url) && site.calls().is_empty(), "{said}");
+    assert!(!ok && said.contains("cannot be downloaded") && said.contains(&release.url) && site.calls().is_empty(), "{said}");
 }
 
 #[test]
@@ -228,9 +235,9 @@ fn a_release_with_another_checksum_is_refused_and_nothing_of_it_stays() {
     for cni in [Cni::Calico, Cni::Cilium, Cni::Flannel] {
         let (site, cluster) = (Site::new(), cluster(cni));
         let sum = site.put("release/file", b"something else");
-        let release = Release { url: site.url("release/file"), ..FLANNEL };
-        let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &HELM });
-        assert!(!ok && said.contains(&sum) && said.contains(release.sha256) && said.contains(release.url), "{said}");
+        let release = NetworkRelease { url: site.url("release/file").into(), ..pinned(Cni::Flannel) };
+        let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &helm_archives(&cluster) });
+        assert!(!ok && said.contains(&sum) && said.contains(&release.sha256) && said.contains(&release.url), "{said}");
         assert_eq!(site.calls(), "");
         assert_eq!(std::fs::read_dir(site.path("cni")).unwrap().count(), 0);
     }
@@ -260,13 +267,13 @@ fn a_chart_is_installed_by_the_pinned_helm_and_by_no_other() {
     let packed = Command::new("tar").args(["-czf", &site.path("helm.tar.gz"), "-C", &site.path("pack"), "linux/helm"]).status();
     assert!(packed.unwrap().success());
     let sum: &'static str = sha256(std::fs::read(site.path("helm.tar.gz")).unwrap()).leak();
-    let release = Release { url: site.url("release/cilium.tgz"), sha256: chart, ..CILIUM };
+    let release = NetworkRelease { url: site.url("release/cilium.tgz").into(), sha256: chart.into(), ..pinned(Cni::Cilium) };
     let machine: &'static str = {
         let uname = Command::new("uname").arg("-m").output().unwrap().stdout;
         String::from_utf8(uname).unwrap().trim().to_string().leak()
     };
-    let helm = Helm { machine, folder: "linux", url: site.url("helm.tar.gz"), sha256: sum };
-    let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &[helm] });
+    let helm = Helm { machine, folder: "linux", url: site.url("helm.tar.gz").into(), sha256: sum.into() };
+    let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: std::slice::from_ref(&helm) });
     assert!(ok, "{said}");
     let (folder, admin) = (site.path("cni"), "/etc/kubernetes/admin.conf");
     let calls = site.calls();
@@ -277,9 +284,9 @@ fn a_chart_is_installed_by_the_pinned_helm_and_by_no_other() {
     assert!(calls.ends_with(&format!(" --values={folder}/values.yaml\n")), "{calls}");
     assert!(!site.has("state/helm"), "a program that nobody updates does not stay");
 
-    let other = Helm { sha256: FLANNEL.sha256, ..helm };
+    let other = Helm { sha256: pinned(Cni::Flannel).sha256, ..helm.clone() };
     let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &[other] });
-    assert!(!ok && said.contains(sum) && said.contains(FLANNEL.sha256) && site.calls().is_empty(), "{said}");
+    assert!(!ok && said.contains(sum) && said.contains(&pinned(Cni::Flannel).sha256) && site.calls().is_empty(), "{said}");
     let strange = Helm { machine: "pdp11", ..helm };
     let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &[strange] });
     assert!(!ok && said.contains("no helm for a machine") && site.calls().is_empty(), "{said}");

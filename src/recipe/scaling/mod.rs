@@ -8,7 +8,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::cni::release::release;
 use super::kubeadm::{self, FOLDER, File, Place};
 use super::steps::{List, MINUTE, Step, Work, body, digest, files};
 use super::timers::ADDRESS;
@@ -113,7 +112,7 @@ fn baked(steps: &[Step]) -> Vec<String> {
 /// Pulls the images without which no worker is Ready.
 fn pulls(cluster: &Cluster) -> Result<Vec<Step>, String> {
     let own = [policy(cluster.kubernetes).sandbox_image(), format!("registry.k8s.io/kube-proxy:v{}", cluster.kubernetes)];
-    let network = release(cluster.network.cni, cluster.kubernetes.minor).map_or(&[][..], |release| release.images);
+    let network = cluster.network_pin().map_or(&[][..], |pin| pin.images);
     let images: Vec<&str> = own.iter().map(String::as_str).chain(network.iter().copied()).collect();
     let mut list = List(vec![]);
     list.add("bake-images", 10 * MINUTE, Work::Unit(body("bake-images", json!({"images": images}))?));

@@ -253,6 +253,8 @@ pub const OTHERS: &[&str] = &[
     "proxy = { url = 'http://proxy.example.com:3128', no_proxy = ['.example.com'], ca = 'ca.crt' }",
     "proxy = { url = 'http://proxy.example.com:3128', credentials_env = 'NOT_SET_ANYWHERE' }",
     "addons = [{ name = 'own', chart = 'own', repository = 'https://example.com', version = '1.0.0', sha256 = 'SHA256', namespace = 'own', VALUES }]",
+    "releases.pod_network = { version = '1.20.6', sha256 = 'SHA256', url = 'https://example.com/a' }",
+    "releases.helm = { version = '3.22.2', sha256_amd64 = 'SHA256', sha256_arm64 = 'SHA256', mirror = 'https://example.com' }",
     "network.cni = 'cilium'; cilium = { VALUES }",
     "api.endpoint = '10.1.0.100'; api.virtual_ip = true",
     "features.local_volumes = true; features.local_volumes_path = '/srv/volumes'",

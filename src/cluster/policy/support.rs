@@ -1,0 +1,35 @@
+//! Whether a minor of Kubernetes still gets security fixes, and whether it has run with kubewright.
+
+use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::tz::Offset;
+
+use crate::cluster::pins::{DEFAULT_MINOR, KUBERNETES, Pin};
+use crate::cluster::{Cluster, KubernetesVersion};
+
+fn find_past_end(pin: &Pin, now: Timestamp) -> Option<Date> {
+    pin.end_of_life.filter(|end| *end < Offset::UTC.to_datetime(now).date())
+}
+
+/// A warning with the way to a maintained minor, if that of the cluster is past its end of life.
+pub fn warn_of_end_of_life(cluster: &Cluster, is_new: bool, now: Timestamp) -> Option<String> {
+    let end = find_past_end(&KUBERNETES.for_minor(cluster.kubernetes.minor), now).filter(|_| !cluster.is_unknown())?;
+    // An upgrade takes the shortest way.
+    let oldest = if is_new { DEFAULT_MINOR } else { cluster.kubernetes.minor };
+    let maintained = KUBERNETES.pins.iter().find(|pin| pin.from_minor >= oldest && find_past_end(pin, now).is_none());
+    let advice = match maintained.map(|pin| pin.version) {
+        None => "a newer kubewright knows the maintained minors".to_owned(),
+        Some(version) if !cluster.has_apt() => format!("{version} is maintained, and needs another bundle"),
+        Some(version) if is_new => format!("write kubernetes = \"{version}\""),
+        Some(version) => format!("`kubewright upgrade {} --to {version}` shows the upgrade", cluster.name),
+    };
+    let minor = cluster.kubernetes.minor_line();
+    Some(format!("Kubernetes {minor} reached its end of life on {end}, and gets no security fixes; {advice}"))
+}
+
+/// A warning for a minor that is offered on the strength of its source alone.
+pub fn warn_of_untested_minor(version: KubernetesVersion) -> Option<String> {
+    let minor = version.minor_line();
+    (version.minor > DEFAULT_MINOR)
+        .then(|| format!("Kubernetes {minor} has not run in kubewright's tests; 1.{DEFAULT_MINOR} has"))
+}
