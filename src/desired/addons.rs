@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::cluster::pins::{self, Project};
 use crate::cluster::{Bucket, Cluster, Destination, Manifest, Schedule};
 use crate::desired::customization::proxy_digest;
 use crate::desired::machines::digest;
@@ -15,7 +16,13 @@ pub const VOLUMES: &str = "features.volumes";
 pub const LOCAL_VOLUMES: &str = "features.local_volumes";
 pub const AUTOSCALER: &str = "features.cluster_autoscaler";
 
-const NEWEST_AUTOSCALER: u32 = 35;
+/// cluster-autoscaler balances only groups whose Nodes have the same labels, apart from these and a list of its own.
+const LABELS_THAT_DIFFER: [&str; 4] = [
+    "kubewright.io/instance-group",
+    "node-restriction.kubernetes.io/kubewright-address",
+    "node-restriction.kubernetes.io/kubewright-scaled",
+    "topology.k8s.aws/zone-id",
+];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
@@ -29,10 +36,6 @@ pub struct Wanted {
     /// By their names in the template.
     pub images: BTreeMap<&'static str, String>,
 }
-
-/// Patches of the cloud controller, from Kubernetes 1.29 on. Its images are published by hand, some of them never: pin only what
-/// somebody has pulled (kubernetes/k8s.io, `registry.k8s.io/images/k8s-staging-provider-aws`).
-const CONTROLLERS: [u32; 9] = [10, 10, 9, 8, 4, 3, 2, 1, 0];
 
 /// The keys of `features.images`.
 pub const IMAGES: [&str; 12] = [
@@ -50,21 +53,14 @@ pub const IMAGES: [&str; 12] = [
     "snapshot-controller",
 ];
 
-const DEFINITIONS: &str =
-    "https://raw.githubusercontent.com/kubernetes-csi/external-snapshotter/refs/tags/client/v8.6.0/client/config/crd";
-const SNAPSHOT_KINDS: [(&str, &str); 3] = [
-    ("volumesnapshotclasses", "75e6565aac2c0f2949ed13ea884bbaa388cb7be576b558b709cf1168e011828d"),
-    ("volumesnapshotcontents", "895a3c1e73b60f06a0deb566dd123d01bdf1b2efc5d5ff5231ff8bbcf42dafc7"),
-    ("volumesnapshots", "b032116e987fb1d7d93cec7d942833adeb9d95c9bdc7e00c10b280c2fe4a6c33"),
-];
+const SNAPSHOT_CLIENT: &str = "https://raw.githubusercontent.com/kubernetes-csi/external-snapshotter/refs/tags/client";
 
 pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     let (features, minor) = (&cluster.features, cluster.kubernetes.minor);
-    let instead = |pinned: &str| features.images.get(pinned.rsplit('/').next()?.split(':').next()?);
-    let own = |name: &str, template, values: Value, images: &[(&'static str, &str)]| {
+    let instead = |pinned: &Project| features.images.get(pinned.name.rsplit('/').next()?);
+    let own = |name: &str, template, values: Value, images: &[(&'static str, Project)]| {
         let chosen: String = images.iter().filter_map(|(_, image)| instead(image)).map(|image| format!(" {image}")).collect();
-        let registry = |pinned: &str| if pinned.starts_with("docker.io/") { "" } else { "registry.k8s.io/" };
-        let image = |pinned: &str| instead(pinned).cloned().unwrap_or_else(|| format!("{}{pinned}", registry(pinned)));
+        let image = |pinned: &Project| instead(pinned).cloned().unwrap_or_else(|| pinned.image(minor));
         Wanted {
             name: name.to_owned(),
             digest: digest(&format!("{minor} {values}{chosen}")),
@@ -83,29 +79,33 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
         all.push(own("iam.pod_roles", "pod-roles", values, &[]));
     }
     if features.cloud_controller {
-        let patch = (29..).zip(CONTROLLERS).find(|(of, _)| *of == minor).map_or(0, |(_, patch)| patch);
-        let image = format!("provider-aws/cloud-controller-manager:v1.{minor}.{patch}");
         let values = json!({"cluster": cluster.name, "region": cluster.region(), "balancers_have_groups": minor >= 35});
-        all.push(own(CLOUD_CONTROLLER, "cloud-controller", with_proxy(cluster, values), &[("controller", &image)]));
+        all.push(own(
+            CLOUD_CONTROLLER,
+            "cloud-controller",
+            with_proxy(cluster, values),
+            &[("controller", pins::CLOUD_CONTROLLER)],
+        ));
     }
     if features.volume_snapshots {
+        let version = pins::SNAPSHOT_CONTROLLER.for_minor(minor).version;
         let definition = |(kind, sum): (&str, &str)| Manifest::Url {
-            url: format!("{DEFINITIONS}/snapshot.storage.k8s.io_{kind}.yaml"),
+            url: format!("{SNAPSHOT_CLIENT}/{version}/client/config/crd/snapshot.storage.k8s.io_{kind}.yaml"),
             sha256: sum.into(),
         };
-        let images = [("controller", "sig-storage/snapshot-controller:v8.6.0")];
+        let images = [("controller", pins::SNAPSHOT_CONTROLLER)];
         let controller = own("features.volume_snapshots", "volume-snapshots", json!({}), &images);
-        all.push(Wanted { manifests: SNAPSHOT_KINDS.map(definition).into(), ..controller });
+        all.push(Wanted { manifests: pins::SNAPSHOT_CRDS.map(definition).into(), ..controller });
     }
     if features.volumes {
         let mut images = vec![
-            ("driver", "provider-aws/aws-ebs-csi-driver:v1.63.0"),
-            ("provisioner", "sig-storage/csi-provisioner:v6.3.0"),
-            ("attacher", "sig-storage/csi-attacher:v4.12.0"),
-            ("resizer", "sig-storage/csi-resizer:v2.2.0"),
-            ("registrar", "sig-storage/csi-node-driver-registrar:v2.17.0"),
+            ("driver", pins::EBS_DRIVER),
+            ("provisioner", pins::CSI_PROVISIONER),
+            ("attacher", pins::CSI_ATTACHER),
+            ("resizer", pins::CSI_RESIZER),
+            ("registrar", pins::CSI_REGISTRAR),
         ];
-        images.extend(features.volume_snapshots.then_some(("snapshotter", "sig-storage/csi-snapshotter:v8.6.0")));
+        images.extend(features.volume_snapshots.then_some(("snapshotter", pins::CSI_SNAPSHOTTER)));
         let values = json!({
             "cluster": cluster.name, "region": cluster.region(), "tags": volume_tags(cluster, uid), "snapshots": features.volume_snapshots,
         });
@@ -113,24 +113,15 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     }
     if let Some(path) = &features.local_volumes {
         let config = json!({"nodePathMap": [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": [path]}]});
-        let images =
-            [("provisioner", "docker.io/rancher/local-path-provisioner:v0.0.37"), ("helper", "docker.io/library/busybox:1.37.0")];
+        let images = [("provisioner", pins::LOCAL_PATH), ("helper", pins::BUSYBOX)];
         all.push(own(LOCAL_VOLUMES, "local-volumes", json!({"config": config.to_string()}), &images));
     }
     if features.metrics_server {
-        let version = match minor {
-            34.. => "0.9.0",
-            31.. => "0.8.1",
-            _ => "0.7.2",
-        };
-        let image = format!("metrics-server/metrics-server:v{version}");
-        all.push(own("features.metrics_server", "metrics-server", json!({}), &[("server", &image)]));
+        all.push(own("features.metrics_server", "metrics-server", json!({}), &[("server", pins::METRICS_SERVER)]));
     }
     if features.cluster_autoscaler {
-        // Each minor of Kubernetes has its own.
-        let image = format!("autoscaling/cluster-autoscaler:v1.{}.0", minor.min(NEWEST_AUTOSCALER));
-        let values = json!({"cluster": cluster.name, "region": cluster.region()});
-        all.push(own(AUTOSCALER, "cluster-autoscaler", values, &[("autoscaler", &image)]));
+        let values = json!({"cluster": cluster.name, "region": cluster.region(), "ignored_labels": LABELS_THAT_DIFFER});
+        all.push(own(AUTOSCALER, "cluster-autoscaler", values, &[("autoscaler", pins::AUTOSCALER)]));
     }
     all.extend(cluster.addons.iter().map(|addon| {
         let digest = match &addon.manifest {
