@@ -135,7 +135,7 @@ impl Lab {
             include_str!("../lab/settings.toml"),
             include_str!("../lab/packages.toml")
         )
-        .replace("1.34.13", &std::fs::read_to_string(Path::new(&self.folder).join("bundle/VERSION")).unwrap_or_default())
+        .replace("1.37.4", &std::fs::read_to_string(Path::new(&self.folder).join("bundle/VERSION")).unwrap_or_default())
         .replace("\"cilium\"", "\"flannel\"")
         .replace("../.lab/bundle", &format!("{}/bundle", self.folder));
         let (head, tail) = text.rsplit_once("count = 3").unwrap_or((&text, ""));

@@ -184,7 +184,7 @@ impl Bench {
             include_str!("../lab/settings.toml"),
             include_str!("../lab/packages.toml")
         )
-        .replace("1.34.13", &std::fs::read_to_string(self.folder.join(bundle).join("VERSION")).unwrap_or_default())
+        .replace("1.37.4", &std::fs::read_to_string(self.folder.join(bundle).join("VERSION")).unwrap_or_default())
         .replace("\"cilium\"", "\"flannel\"")
         .replace("../.lab/bundle", &self.folder.join(bundle).display().to_string());
         let text = text.replacen("[ssh]\n", "[ssh]\nhost_keys = \"trust-on-first-use\"\n", 1);

@@ -60,7 +60,7 @@ impl Mirror {
         files.push(at("mirror/example.com/own.yaml"));
         executable(&files[5], "kind: Namespace");
         let key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
-        let spec = include_str!("../clusters/minimal.toml").replace("1.34.13", "1.34.3").replace("~/.ssh/id_ed25519.pub", key);
+        let spec = include_str!("../clusters/minimal.toml").replace("1.37.4", "1.34.3").replace("~/.ssh/id_ed25519.pub", key);
         let spec = spec
             .lines()
             .map(|line| if line.starts_with("cni =") { "cni = \"none\"" } else { line })

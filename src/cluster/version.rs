@@ -16,7 +16,7 @@ pub struct KubernetesVersion {
 
 impl KubernetesVersion {
     /// The oldest and the newest minor that kubewright supports.
-    pub const SUPPORTED_MINORS: std::ops::RangeInclusive<u32> = 29..=37;
+    pub const SUPPORTED_MINORS: std::ops::RangeInclusive<u32> = 29..=38;
 
     /// `1.34`
     pub fn minor_line(self) -> String {

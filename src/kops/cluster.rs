@@ -5,11 +5,10 @@ use serde_json::{Map, Value, json};
 use super::yaml::Node;
 use super::{Import, Kind, Object, Options};
 use crate::cluster::KubernetesVersion;
+use crate::cluster::pins::DEFAULT_MINOR;
 use crate::cluster::policy::newest;
 use crate::spec::Draft;
 
-/// The minor of a spec that names none: the one that the tests run most on.
-const DEFAULT_MINOR: u32 = 34;
 const LONGEST_NAME: usize = 53;
 
 /// `v1.32.0`, or `1.32` for its newest patch; without a text, the default. `None`: it is not a supported release.

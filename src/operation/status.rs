@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::cluster::Role;
+use crate::cluster::policy::support::warn_of_end_of_life;
 use crate::desired::Slot;
 use crate::observe::scaling::failed_launches;
 use crate::observed::{Observed, ScalingGroup};
@@ -29,6 +30,9 @@ pub struct Status {
     pub cluster: String,
     pub region: String,
     pub kubernetes: String,
+    /// A warning, if that minor is past its end of life.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub end_of_life: Option<String>,
     pub account: String,
     /// Where the state is.
     pub location: String,
@@ -142,6 +146,7 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         let failed = failed_launches(env.cloud_of(&held.state).await?.as_ref(), groups).await?;
         status.machines.iter_mut().for_each(|phases| phases.add_scaled(groups, &failed));
     }
+    status.end_of_life = warn_of_end_of_life(&held.state.model, false, env.clock.now());
     // Not everybody may read them.
     let keys = stored_pki(&store).await.map_err(|error| error.to_string().replace('\n', "; "));
     let (snapshots, certificates) =
@@ -194,6 +199,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         cluster: state.cluster.clone(),
         region: state.region.clone(),
         kubernetes: state.model.kubernetes.to_string(),
+        end_of_life: None,
         account: state.account.clone(),
         location,
         revision: state.revision,

@@ -62,7 +62,7 @@ fn sshd_is_told_a_port_of_its_own_where_the_image_is_known() {
 
 #[test]
 fn old_minors_get_v1beta3_with_maps_and_new_ones_v1beta4_with_lists() {
-    for minor in 29..=37 {
+    for minor in 29..=38 {
         let mut spec = spec();
         spec.kubernetes = format!("1.{minor}.1").parse().unwrap();
         let files = render(&spec, &machines(), None).unwrap();

@@ -186,7 +186,7 @@ async fn what_cannot_be_is_refused_before_anything_is_touched() {
     for (args, code, says) in [
         (long("1.34.1"), 5, &["1.34.1 is older than 1.34.2", "name 1.34.2 or a later version"][..]),
         (long("1.33.9"), 5, &["is older than 1.34.2"]),
-        (long("1.38.0"), 5, &["1.38.0 is not known", "1.29 to 1.37 are"]),
+        (long("1.39.0"), 5, &["1.39.0 is not known", "1.29 to 1.38 are"]),
         (long("2.34.2"), 5, &["2.34.2 is not known"]),
         (long("1.35"), 64, &["invalid value '1.35'", "write it as 1.34.2"]),
         (long("v1.35.12"), 64, &["write it as 1.34.2"]),

@@ -60,7 +60,7 @@ fn planes(count: i64) -> String {
 pub fn errors() -> Vec<Case> {
     use Code::*;
     let name = "name = \"demo.k8s.example.com\"";
-    let version = "kubernetes = \"1.34.13\"";
+    let version = "kubernetes = \"1.37.4\"";
     let zones = "zones = [\"us-east-1a\", \"us-east-1b\", \"us-east-1c\"]";
     let (cidr, pods, services) = ("cidr = \"10.20.0.0/16\"", "pods = \"192.168.0.0/16\"", "services = \"10.96.0.0/12\"");
     let dns = "dns_zone = \"k8s.example.com\" ";
@@ -102,7 +102,7 @@ pub fn errors() -> Vec<Case> {
         nodes(UnknownKey, "azs = [\"us-east-1a\"]", "did you mean `zones`?"),
         nodes(Existing, "subnets = [\"us-east-1a\"]", "zones belong in `zones`"),
         case(UnknownKey, "schema = 1", "schema = 1\n\"\\u001b[31m\" = 1", "\\u{1b}", "u001b"),
-        case(MissingKey, "kubernetes = \"1.34.13\"\n", "", "`kubernetes` is missing", "schema = 1"),
+        case(MissingKey, "kubernetes = \"1.37.4\"\n", "", "`kubernetes` is missing", "schema = 1"),
         case(MissingKey, "region = \"us-east-1\"\n", "", "`region` is missing in `aws`", "[aws]"),
         case(MissingKey, "role = \"node\"\n", "", "`role` is missing in `instance_group`", "[[instance_group]]"),
         case(SchemaVersion, "schema = 1", "schema = 2", "it reads schema 1", "schema = 2"),
@@ -123,12 +123,12 @@ pub fn errors() -> Vec<Case> {
         case(DnsZone, name, "name = \"demo.example.org\"", "is not in the zone", "dns_zone"),
         case(DnsZone, dns, "dns_zone = \"8s.example.com\"", "is not in the zone", "dns_zone"),
         case(DnsZone, dns, "dns_zone = \"k8s_example\"", "`_` is not allowed in it", "dns_zone"),
-        case(Version, version, "kubernetes = \"v1.34.13\"", "without the `v`: \"1.34.13\"", "kubernetes"),
+        case(Version, version, "kubernetes = \"v1.37.4\"", "without the `v`: \"1.37.4\"", "kubernetes"),
         case(Version, version, "kubernetes = \"1.34\"", "such as \"1.34.0\"", "kubernetes"),
-        case(Version, version, "kubernetes = \"1.28.9\"", "too old; 1.29 to 1.37", "kubernetes"),
-        case(Version, version, "kubernetes = \"1.38.0\"", "too new", "kubernetes"),
+        case(Version, version, "kubernetes = \"1.28.9\"", "too old; 1.29 to 1.38", "kubernetes"),
+        case(Version, version, "kubernetes = \"1.39.0\"", "too new", "kubernetes"),
         case(Version, version, "kubernetes = \"2.0.0\"", "too new", "kubernetes"),
-        case(Version, version, "kubernetes = \"1.34.13-rc.1\"", "pre-releases", "kubernetes"),
+        case(Version, version, "kubernetes = \"1.37.4-rc.1\"", "pre-releases", "kubernetes"),
         case(Version, version, "kubernetes = \"latest\"", "three numbers", "kubernetes"),
         case(WrongType, version, "kubernetes = 1.34", "write \"1.34.0\"", "kubernetes"),
         case(WrongType, zones, "zones = \"us-east-1a\"", "write [\"us-east-1a\"]", "zones"),

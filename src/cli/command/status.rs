@@ -99,6 +99,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         let text = "the scheduled one is overdue; the etcd leader's journal shows why: journalctl -u kubewright-snapshot";
         page.flow(2 + LABEL, 2 + LABEL, vec![ink(Ink::Warn, text)]);
     }
+    if let Some(warning) = &status.end_of_life {
+        page.labelled(2, LABEL, "version", vec![ink(Ink::Warn, warning)]);
+    }
     let (text, soon) = authorities(status, now);
     page.labelled(2, LABEL, "CAs", vec![if soon { ink(Ink::Warn, text) } else { text.into() }]);
     let (text, soon) = certificates(status, now);
