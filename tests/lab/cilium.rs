@@ -88,11 +88,11 @@ fn enforces_policies(cluster: &Cluster<'_>) {
 fn takes_the_pinned_release(cluster: &Cluster<'_>, hosts: &[Machine]) {
     let agents = |words: &[&str]| cluster.kubectl(&[&["-n", "kube-system"], words].concat());
     let image = || agents(&["get", "ds/cilium", "-o", "jsonpath={.spec.template.spec.containers[0].image}"]);
-    let (pinned, old) = (image(), "quay.io/cilium/cilium:v1.19.0");
+    let (pinned, old) = (image(), "quay.io/cilium/cilium:v1.20.0");
     hosts.iter().for_each(|host| drop(host.sh(&format!("ctr -n k8s.io images tag {pinned} {old}"))));
     agents(&["set", "image", "ds/cilium", &format!("cilium-agent={old}")]);
     agents(&["rollout", "status", "ds/cilium", "--timeout=300s"]);
-    cluster.ok(&["update"]).says(&["cilium", "1.19.0", "--new-network"]);
+    cluster.ok(&["update"]).says(&["cilium", "1.20.0", "--new-network"]);
     done(cluster, &["update", "--new-network"], &[]);
     assert_eq!(image(), pinned);
 }

@@ -14,9 +14,11 @@ mod cilium;
 mod cluster;
 mod company;
 mod crash;
+mod credentials;
 mod daily;
 mod dead;
 mod debian;
+mod defaults;
 mod etcd;
 mod hardening;
 mod hooks;
@@ -83,10 +85,15 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::connections_that_are_lost_at_every_step_are_made_again", steps::cut),
     ("slow::a_run_that_is_ended_anywhere_is_gone_on_with", crash::ended),
     ("the_policy_is_enough_and_every_action_of_it_is_named", permissions::policy),
+    ("iam::the_exported_policies_are_enough_for_the_first_cluster_and_no_more", permissions::first_cluster),
+    ("iam::a_credential_process_runs_once_for_a_command", credentials::process_runs_once),
+    ("iam::a_session_of_aws_login_is_used_or_asked_for", credentials::login_session),
+    ("iam::an_untrusted_certificate_names_the_ca_bundle", credentials::untrusted_ca),
 ];
 
 /// Many minutes on real Kubernetes: `./test real`.
 const REAL: &[(&str, Test)] = &[
+    ("the_first_cluster_of_the_readme_works_as_typed", defaults::first_cluster),
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("control_plane_joins_overlap_and_are_resumed_after_a_kill", joins::overlap),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),

@@ -1,4 +1,4 @@
-//! Every minor from 1.29 to 1.35 on real Kubernetes, installed from the lab's apt repository.
+//! Every minor from 1.29 to 1.37 on real Kubernetes, installed from the lab's apt repository.
 
 use kubewright::cluster::policy::etcd::bridge;
 use libtest_mimic::Trial;
@@ -11,14 +11,16 @@ use crate::settings::with;
 use crate::upgrade::{TO, on_cgroup_v1};
 
 /// Up to 1.34 these are the patches that conda-forge has.
-const VERSIONS: [&str; 7] = ["1.29.4", "1.30.3", "1.31.4", "1.32.3", "1.33.4", "1.34.3", TO];
+pub const VERSIONS: [&str; 9] = ["1.29.4", "1.30.3", "1.31.4", "1.32.3", "1.33.4", "1.34.3", TO, "1.36.8", "1.37.3"];
 
 pub fn trials() -> Vec<Trial> {
     let trial = |name: String, test: fn(&Lab, &str), version: &'static str| {
         Trial::test(name, move || lab::run(|lab| test(Restored(lab).0, version)))
     };
     let each = VERSIONS.map(|version| trial(format!("minors::{version}_is_created_changed_renewed_and_restored"), runs, version));
-    each.into_iter().chain([trial("minors::one_cluster_is_upgraded_through_all".into(), upgrades, VERSIONS[0])]).collect()
+    let through_all = trial("minors::one_cluster_is_upgraded_through_all".into(), upgrades, VERSIONS[0]);
+    let last_hop = trial("minors::one_cluster_is_upgraded_to_the_newest".into(), upgrades, VERSIONS[VERSIONS.len() - 2]);
+    each.into_iter().chain([through_all, last_hop]).collect()
 }
 
 /// Gives the lab its own version of Kubernetes back when a test ends.
@@ -54,7 +56,7 @@ pub fn apply_flannel(cluster: &Cluster<'_>) {
 fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
     provide(lab, version);
     let cluster = Cluster::real(lab, "minor", false);
-    let spec = if version == TO { on_cgroup_v1(&cluster.spec(MINIMAL)) } else { cluster.spec(MINIMAL) };
+    let spec = if version >= TO { on_cgroup_v1(&cluster.spec(MINIMAL)) } else { cluster.spec(MINIMAL) };
     let spec = from_apt(lab, &spec).set("schema", "kubernetes", &format!("{version:?}"));
     applied(&cluster, "create", &spec, &[]);
     apply_flannel(&cluster);
@@ -97,7 +99,7 @@ pub fn images(cluster: &Cluster<'_>, version: &str) -> Vec<std::path::PathBuf> {
 fn upgrades(lab: &Lab, first: &str) {
     let (cluster, mut spec) = create(lab, first);
     cluster.kubectl(&["create", "secret", "generic", "first", "--from-literal=word=kept"]);
-    for version in &VERSIONS[1..] {
+    for version in VERSIONS.iter().filter(|version| **version > first) {
         if *version == TO {
             applied(&cluster, "update", &on_cgroup_v1(&spec), &[]);
         }

@@ -39,7 +39,7 @@ fn field(cluster: &Cluster<'_>, object: &str, path: &str) -> String {
 }
 
 /// Through load balancer and web server to the database, whose keys and values are in base64.
-fn shop(cluster: &Cluster<'_>, verb: &str, request: &str, answer: &str) {
+pub fn shop(cluster: &Cluster<'_>, verb: &str, request: &str, answer: &str) {
     eventually(&format!("the shop's answer to {verb}"), || {
         let url = format!("http://{}/v3/kv/{verb}", field(cluster, "service/web", ".status.loadBalancer.ingress[0].hostname"));
         Done::of(cluster.lab.exec(&["curl", "-sm5", "--noproxy", "*", "-d", request, &url])).out.contains(answer)

@@ -3,6 +3,7 @@
 mod addons;
 mod cilium;
 mod company;
+pub mod mirror;
 mod stand_ins;
 
 use std::fs;

@@ -11,6 +11,7 @@ use std::task::{Context as Task, Poll};
 use anyhow::{Context, Result};
 use http_body_util::{Either, Full};
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
+use hyper::header::HeaderValue;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -97,13 +98,16 @@ fn answer<B>(root: &Path, request: &Request<B>) -> Result<Answer, std::convert::
     let path = request.uri().path();
     let found = [Method::GET, Method::HEAD].contains(request.method()).then(|| open(root, path)).flatten();
     let (status, body) = match found {
-        Some(chunks) if request.method() == Method::GET => (StatusCode::OK, Either::Right(chunks)),
-        Some(_) => (StatusCode::OK, Either::Left(Full::default())),
+        // In answer to HEAD, hyper sends only the length.
+        Some(chunks) => (StatusCode::OK, Either::Right(chunks)),
         None => (StatusCode::NOT_FOUND, Either::Left(Full::new(Bytes::from_static(b"not in the lab's apt repositories\n")))),
     };
     tracing::info!("apt repository: {} {path}: {status}", request.method());
     let mut answer = Response::new(body);
     *answer.status_mut() = status;
+    if path.starts_with("/v2/") && path.contains("/manifests/") {
+        answer.headers_mut().insert("content-type", HeaderValue::from_static(crate::bundle::mirror::MANIFEST_TYPE));
+    }
     Ok(answer)
 }
 

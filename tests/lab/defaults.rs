@@ -1,0 +1,156 @@
+//! README's first cluster: its commands, its permissions and all of its defaults.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::process::Stdio;
+use std::time::Instant;
+
+use kubewright::cluster::pins::{CILIUM, CLOUD_CONTROLLER, DEFAULT_MINOR, EBS_DRIVER, HELM};
+use toml::{Table, Value};
+
+use crate::account::account;
+use crate::cluster::{Cluster, Done};
+use crate::lab::{Lab, wait};
+use crate::live::LONG;
+use crate::machine::machines;
+use crate::minors::{Restored, VERSIONS, provide};
+use crate::workloads::shop;
+
+const README: &str = include_str!("../../README.md");
+const CREATE: &str = "kubewright create cluster dev --zones us-east-1a";
+/// What names a mirror, or a file on it. The lab builds Cilium and Helm itself, so their checksums differ too.
+const MIRROR_KEYS: [&str; 8] = [
+    "packages.mirror",
+    "packages.signing_key",
+    "registries",
+    "releases.pod_network.url",
+    "releases.pod_network.sha256",
+    "releases.helm.mirror",
+    "releases.helm.sha256_amd64",
+    "releases.helm.sha256_arm64",
+];
+
+type Keys = BTreeMap<String, Value>;
+
+pub fn first_cluster(lab: &Lab) {
+    let _restored = Restored(lab);
+    let version =
+        VERSIONS.into_iter().find(|version| version.starts_with(&format!("1.{DEFAULT_MINOR}."))).expect("the default minor");
+    provide(lab, version);
+    let differences = list_differences(lab, version);
+    let mut cluster = Cluster::real(lab, "dev", false);
+    grant_permissions(&mut cluster);
+    let before = account(lab);
+
+    type_from_readme(&cluster, CREATE, &[]).says(&["USD a month"]);
+    let as_typed = type_from_readme(&cluster, CREATE, &["--dry-run"]).out;
+    let differences: Vec<&str> = differences.iter().flat_map(|setting| ["--set", setting]).collect();
+    type_from_readme(&cluster, &format!("{CREATE} --yes"), &differences).says(&["2 of 2 nodes joined"]);
+    assert_only_the_lab_differs(&as_typed, &fs::read_to_string(cluster.path("dev.toml")).unwrap(), version);
+    assert_works(&cluster, version);
+
+    let etcd = kubewright::cluster::policy(version.parse().unwrap()).etcd;
+    fs::write(cluster.path("shop.yaml"), include_str!("shop.yaml").replace("3.6.5-0", etcd)).unwrap();
+    cluster.kubectl(&["apply", "-f", &cluster.path("shop.yaml")]);
+    shop(&cluster, "put", r#"{"key": "b3JkZXI=", "value": "cGFpZA=="}"#, "revision");
+    type_from_readme(&cluster, "kubewright update -f dev.toml", &[]).says(&["No changes"]);
+
+    let old = machines(lab);
+    type_from_readme(&cluster, "kubewright rolling-update", &["--all", "--yes"]);
+    assert!(machines(lab).iter().all(|new| old.iter().all(|old| old.instance != new.instance)));
+    assert_works(&cluster, version);
+    shop(&cluster, "range", r#"{"key": "b3JkZXI="}"#, "cGFpZA==");
+
+    type_from_readme(&cluster, "kubewright delete cluster NAME", &["--volumes", "--yes"]).says(&["0 remain"]);
+    account(lab).assert_same_as(&before);
+    println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
+}
+
+/// Runs a line of README in a shell, with further arguments.
+fn type_from_readme(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
+    assert!(README.lines().any(|written| written.split('#').next().unwrap().trim() == line), "README has no line `{line}`");
+    let programs = std::path::Path::new(env!("CARGO_BIN_EXE_kubewright")).parent().unwrap();
+    let path = format!("PATH={}:{}/operator:/usr/bin:/bin", programs.display(), cluster.bundle().display());
+    let kubeconfig = format!("KUBECONFIG={}", cluster.path("kubeconfig"));
+    let script = format!("exec {} \"$@\"", line.replace("NAME", "dev"));
+    let mut command = cluster.lab.command(&["exec", "--", "env", &path, &kubeconfig, "sh", "-c", &script, "sh"]);
+    command.args(more).envs(cluster.env.iter().cloned()).current_dir(cluster.folder.path());
+    let [out, err] = ["out", "err"].map(|name| File::create(cluster.path(name)).unwrap());
+    let begun = Instant::now();
+    let status = wait(&mut command.stdin(Stdio::null()).stdout(out).stderr(err).spawn().unwrap(), LONG);
+    println!("{line}: {:.0?}", begun.elapsed());
+    let [out, err] = ["out", "err"].map(|name| fs::read_to_string(cluster.path(name)).unwrap());
+    Done { code: status.code(), out, err }.expect(0)
+}
+
+/// The lab stands in for `aws cloudformation deploy`. From here on, it denies what those policies do not allow.
+fn grant_permissions(cluster: &mut Cluster<'_>) {
+    let export = README.lines().find(|line| line.starts_with("kubewright export iam-policy")).expect("README's export");
+    type_from_readme(cluster, export.split('#').next().unwrap().trim(), &[]);
+    let keys = cluster.lab.json(&["iam", "user", "alice", "--stack", &cluster.path("iam.json")]);
+    cluster.env = vec![
+        ("KUBEWRIGHT_LAB_KEYS".into(), "keep".into()),
+        ("AWS_ACCESS_KEY_ID".into(), keys["access_key_id"].as_str().unwrap().into()),
+        ("AWS_SECRET_ACCESS_KEY".into(), keys["secret_access_key"].as_str().unwrap().into()),
+    ];
+}
+
+fn read_lab_settings() -> Keys {
+    let mut settings = read_keys(include_str!("../../lab/settings.toml"));
+    if !std::path::Path::new("/sys/fs/cgroup/cgroup.controllers").exists() {
+        settings.extend(read_keys(include_str!("../../lab/settings-cgroup-v1.toml")));
+    }
+    settings
+}
+
+/// The values of `--set`. The first time, the mirror's programs are built, which takes many minutes.
+fn list_differences(lab: &Lab, version: &str) -> Vec<String> {
+    let mirrors = lab.command(&["mirror", "--kubernetes", version]).stderr(Stdio::inherit()).output().unwrap();
+    let mut settings = vec![format!("kubernetes={version}")];
+    settings.extend(Done::of(mirrors).expect(0).out.lines().map(str::to_owned));
+    settings.extend(read_lab_settings().iter().map(|(key, value)| format!("{key}={value}")));
+    settings
+}
+
+/// Every value of a TOML text by its dotted key.
+fn read_keys(text: &str) -> Keys {
+    let mut keys = Keys::new();
+    let mut tables = vec![(String::new(), text.parse::<Table>().unwrap())];
+    while let Some((above, table)) = tables.pop() {
+        for (name, value) in table {
+            let key = format!("{above}{}", toml_edit::Key::new(name));
+            match value {
+                Value::Table(below) => tables.push((format!("{key}."), below)),
+                value => drop(keys.insert(key, value)),
+            }
+        }
+    }
+    keys
+}
+
+fn assert_only_the_lab_differs(as_typed: &str, applied: &str, version: &str) {
+    let (mut expected, mut applied) = (read_keys(as_typed), read_keys(applied));
+    assert!(!expected.contains_key("api.dns_zone"));
+    let default = expected.insert("kubernetes".into(), version.into()).unwrap();
+    assert!(default.as_str().unwrap().starts_with(&format!("1.{DEFAULT_MINOR}.")), "{default}");
+    expected.insert("releases.pod_network.version".into(), CILIUM.for_minor(DEFAULT_MINOR).version.into());
+    expected.insert("releases.helm.version".into(), HELM.newest().version.into());
+    expected.extend(read_lab_settings());
+    applied.retain(|key, _| !MIRROR_KEYS.contains(&key.as_str()));
+    assert_eq!(applied, expected);
+}
+
+fn assert_works(cluster: &Cluster<'_>, version: &str) {
+    type_from_readme(cluster, "kubewright validate --wait 10m", &[]);
+    type_from_readme(cluster, "kubewright export kubeconfig", &[]);
+    assert_eq!(type_from_readme(cluster, "kubectl get nodes", &[]).out.matches(" Ready ").count(), 2);
+    for machine in machines(cluster.lab) {
+        assert!(machine.sh("cat /etc/debian_version").starts_with("13"), "{}", machine.slot);
+        assert!(machine.sh("dpkg-query --show kubelet").contains(version), "{}", machine.slot);
+    }
+    let running = cluster.kubectl(&["get", "pods", "-A", "-o", "jsonpath={.items[*].spec.containers[*].image}"]);
+    let cilium = CILIUM.for_minor(DEFAULT_MINOR).images.iter().map(|image| format!("{image}@sha256:"));
+    for image in cilium.chain([CLOUD_CONTROLLER.image(DEFAULT_MINOR), EBS_DRIVER.image(DEFAULT_MINOR)]) {
+        assert!(running.contains(&image), "no pod runs {image}: {running}");
+    }
+}
