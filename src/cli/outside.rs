@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 use crate::bootstrap::SshNodes;
 use crate::clock::{Clock, Ids, RandomIds, SystemClock};
 use crate::cloud::aws::objects::{Patience, S3Objects};
-use crate::cloud::aws::{AwsCloud, checkip, connect};
+use crate::cloud::aws::{AwsCloud, CredentialsCache, checkip, connect};
 use crate::cloud::{Cloud, CloudError};
 use crate::cost::Item;
 use crate::run::{CloudConsoles, Env, Here, LockOptions, OperationError, SystemResolver};
@@ -59,6 +59,7 @@ pub trait Outside: Send + Sync {
 /// The process itself, its credentials and its disk.
 #[derive(Default)]
 pub struct Process {
+    credentials: CredentialsCache,
     signals: Mutex<Option<(Signal, Signal)>>,
 }
 
@@ -72,9 +73,9 @@ impl Outside for Process {
                 Arc::new(FileObjects::new(path, Arc::clone(&clock)).map_err(failed)?)
             }
             Location::S3 { bucket, prefix } => {
-                let connection = match connect(None).await {
+                let connection = match connect(None, &self.credentials).await {
                     // The bucket's own region is found by its answer.
-                    Err(error) if error.code == "no region" => connect(Some("us-east-1")).await,
+                    Err(error) if error.code == "no region" => connect(Some("us-east-1"), &self.credentials).await,
                     answer => answer,
                 }?;
                 let key = self.variable("KUBEWRIGHT_KMS_KEY");
@@ -87,9 +88,10 @@ impl Outside for Process {
         let (nodes_clock, nodes_ids) = (Arc::clone(&clock), Arc::clone(&ids));
         let openssh = crate::bootstrap::ssh::OpenSsh::new(self.home());
         let resolver = SystemResolver(openssh.clone());
+        let credentials = self.credentials.clone();
         let env = Env {
             objects,
-            connect: Arc::new(|region| Box::pin(open(region))),
+            connect: Arc::new(move |region| Box::pin(open(region, credentials.clone()))),
             accounts: Arc::default(),
             make_nodes: Arc::new(move |cloud, permission| {
                 let consoles = Arc::new(CloudConsoles(cloud));
@@ -134,7 +136,7 @@ impl Outside for Process {
     }
 
     async fn prices(&self, region: &str, items: &[Item]) -> Vec<Option<f64>> {
-        match connect(Some(region)).await {
+        match connect(Some(region), &self.credentials).await {
             Ok(connection) => crate::cloud::aws::prices::prices(&connection, items).await,
             Err(_) => vec![None; items.len()],
         }
@@ -179,8 +181,8 @@ impl Process {
     }
 }
 
-async fn open(region: Option<String>) -> Result<Arc<dyn Cloud>, CloudError> {
-    let connection = connect(region.as_deref()).await?;
+async fn open(region: Option<String>, credentials: CredentialsCache) -> Result<Arc<dyn Cloud>, CloudError> {
+    let connection = connect(region.as_deref(), &credentials).await?;
     Ok(Arc::new(AwsCloud::new(&connection)))
 }
 

@@ -107,7 +107,7 @@ impl StoreError {
             Self::Lost { cluster, .. } => format!("the state of {cluster} was written by somebody else; this run stops"),
             Self::Gone { cluster, .. } => format!("the state of {cluster} was removed while this run was using it"),
             Self::LockBroken { cluster, .. } => format!("this run no longer holds the lock of {cluster}"),
-            Self::NoAnswer { .. } => "the state store does not answer; the write may have happened".into(),
+            Self::NoAnswer { .. } => "the state store does not answer".into(),
             Self::Denied { .. } => "the state store refuses access".into(),
             Self::Failed { .. } => "the state store cannot be used".into(),
             Self::State { cluster, .. } => format!("the state of {cluster} cannot be used"),

@@ -7,6 +7,7 @@ use aws_sdk_ec2::config::http::HttpResponse;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_ec2::operation::RequestId as _;
 
+use super::trust;
 use crate::cloud::calls::{Call, Kind};
 use crate::cloud::{CloudError, ErrorClass, codes};
 
@@ -30,6 +31,8 @@ pub enum Transport {
     NotBuilt,
     /// No connection was made, so AWS never saw it.
     NotConnected,
+    /// The server's certificate was rejected, which no retry changes.
+    Untrusted,
     /// No answer in time.
     TimedOut,
     /// The connection broke, or the answer could not be read.
@@ -49,6 +52,7 @@ where
         _ if unloaded => Transport::NoCredentials,
         SdkError::ConstructionFailure(_) => Transport::NotBuilt,
         SdkError::TimeoutError(_) => Transport::TimedOut,
+        SdkError::DispatchFailure(_) if trust::is_untrusted(&causes) => Transport::Untrusted,
         SdkError::DispatchFailure(_) if never_connected(error) => Transport::NotConnected,
         SdkError::DispatchFailure(failure) if failure.is_timeout() => Transport::TimedOut,
         SdkError::ServiceError(_) => Transport::Answered,
@@ -75,7 +79,7 @@ pub fn classify(call: &Call, failure: Failure) -> CloudError {
     let by_code = failure.code.as_deref().and_then(|code| codes::class(code, &failure.message));
     let class = match (failure.transport, by_code) {
         (Transport::NoCredentials, _) => ErrorClass::Credentials,
-        (Transport::NotBuilt, _) => ErrorClass::Fatal,
+        (Transport::NotBuilt | Transport::Untrusted, _) => ErrorClass::Fatal,
         (Transport::NotConnected, _) => ErrorClass::Retryable,
         (Transport::TimedOut | Transport::Broken, _) => ErrorClass::Ambiguous,
         (Transport::Answered, Some(class)) => class,
@@ -93,6 +97,7 @@ pub fn classify(call: &Call, failure: Failure) -> CloudError {
         Transport::Answered => format!("HTTP {status}"),
         Transport::NotBuilt => "not sent".to_owned(),
         Transport::NotConnected => "not connected".to_owned(),
+        Transport::Untrusted => "untrusted certificate".to_owned(),
         Transport::TimedOut => "timeout".to_owned(),
         Transport::Broken => "no answer".to_owned(),
         Transport::NoCredentials => "no credentials".to_owned(),
@@ -100,6 +105,7 @@ pub fn classify(call: &Call, failure: Failure) -> CloudError {
     let said = neutral(&failure.message);
     let name = call.name();
     let message = match (class, codes::quota(&code)) {
+        _ if failure.transport == Transport::Untrusted => format!("{said}; {}", trust::ADVICE),
         (ErrorClass::Denied, _) => format!("the credentials may not call {name}; AWS says: {said}"),
         _ if let Some((_, next)) = codes::ACCOUNT.iter().find(|(known, _)| *known == code) => {
             format!("AWS does not let this account call {name} with any credentials; {next}; AWS says: {said}")

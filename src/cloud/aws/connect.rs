@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use aws_config::default_provider::credentials::DefaultCredentialsChain;
 use aws_config::identity::IdentityCache;
-use aws_config::profile::ProfileSet;
+use aws_config::profile::{Profile, ProfileSet};
 use aws_config::provider_config::ProviderConfig;
 use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
@@ -18,6 +18,7 @@ use aws_smithy_runtime_api::client::http::{HttpClient as _, HttpConnectorSetting
 use aws_smithy_runtime_api::client::runtime_components::RuntimeComponents;
 
 use super::classify::{causes, neutral};
+use super::credentials::{Cached, CredentialsCache};
 use crate::cloud::codes::WANTS_MFA;
 use crate::cloud::{CloudError, ErrorClass};
 
@@ -38,11 +39,11 @@ pub struct Connection {
     pub region: String,
 }
 
-/// Finds credentials by the SDK's whole chain (environment, profile with SSO, assumed role or `credential_process`, web identity,
+/// Finds credentials by the SDK's whole chain (environment, profile with `aws login`, SSO, assumed role or `credential_process`, web identity,
 /// container, instance metadata) and loads them once, so that a missing login is told at the start.
 ///
 /// `region`: of the spec; `None` takes it from the environment, the profile or the instance.
-pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
+pub async fn connect(region: Option<&str>, cache: &CredentialsCache) -> Result<Connection, CloudError> {
     let region = region.map(|name| Region::new(name.to_owned()));
     let profiles = profiles().await;
     let trust = super::trust::context(profiles.as_ref())?;
@@ -57,10 +58,13 @@ pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
         .operation_timeout(Duration::from_secs(5))
         .build();
     let mut chain = DefaultCredentialsChain::builder().configure(providers).imds_client(metadata);
-    chain.set_region(region.clone());
+    // As with the aws command, a session of `aws login` is refreshed in its profile's region, wherever the cluster is.
+    let login = profiles.as_ref().and_then(|profiles| profile_with(profiles, "login_session"));
+    let login_region = login.and_then(|profile| profile.get("region")).map(|name| Region::new(name.to_owned()));
+    chain.set_region(login_region.or_else(|| region.clone()));
     let mut loader = aws_config::defaults(BehaviorVersion::latest())
         .http_client(http)
-        .credentials_provider(chain.build().await)
+        .credentials_provider(Cached { cache: cache.clone(), source: chain.build().await })
         .identity_cache(IdentityCache::lazy().load_timeout(CREDENTIALS_TIMEOUT).build())
         .timeout_config(timeouts(ATTEMPT_TIMEOUT))
         .retry_config(RetryConfig::standard());
@@ -80,6 +84,7 @@ pub async fn connect(region: Option<&str>) -> Result<Connection, CloudError> {
             request_id: None,
         });
     };
+    let no_credentials = |code: &str, why: &str| no_credentials(code, why, profiles.as_ref());
     let Some(provider) = sdk.credentials_provider() else { return Err(no_credentials("none", "there is no provider")) };
     match tokio::time::timeout(CREDENTIALS_TIMEOUT, provider.provide_credentials()).await {
         Ok(Ok(_)) => Ok(Connection { sdk, region }),
@@ -108,28 +113,36 @@ async fn profiles() -> Option<ProfileSet> {
     aws_config::profile::load(&disk, &variables, &files, None).await.ok()
 }
 
-/// The profile that is in use, or the one that its role is assumed from, where that takes a code of MFA.
 fn profile_with_mfa(profiles: &ProfileSet) -> Option<String> {
-    let mut name = profiles.selected_profile();
-    // A profile may name itself as its source.
-    for _ in profiles.profiles() {
-        let profile = profiles.get_profile(name)?;
-        if profile.get("mfa_serial").is_some() {
-            return Some(name.to_owned());
-        }
-        name = profile.get("source_profile")?;
-    }
-    None
+    profile_with(profiles, "mfa_serial").map(|profile| profile.name().to_owned())
 }
 
-fn no_credentials(code: &str, why: &str) -> CloudError {
+/// The profile that is in use, or one that its role is assumed from, if it has this key.
+fn profile_with<'a>(profiles: &'a ProfileSet, key: &str) -> Option<&'a Profile> {
+    let source = |profile: &&Profile| profiles.get_profile(profile.get("source_profile")?);
+    let chain = std::iter::successors(profiles.get_profile(profiles.selected_profile()), source);
+    // A profile may name itself as its source.
+    chain.take(profiles.profiles().count()).find(|profile| profile.get(key).is_some())
+}
+
+fn advise_login(profiles: Option<&ProfileSet>) -> String {
+    for (key, command) in [("login_session", "login"), ("sso_session", "sso login"), ("sso_start_url", "sso login")] {
+        if let Some(profile) = profiles.and_then(|profiles| profile_with(profiles, key)) {
+            return format!("log in with `aws {command} --profile {}`", crate::shell::word(profile.name()));
+        }
+    }
+    "set AWS_PROFILE, or log in with `aws login` or `aws sso login`".into()
+}
+
+fn no_credentials(code: &str, why: &str, profiles: Option<&ProfileSet>) -> CloudError {
+    let advice = if super::trust::is_untrusted(why) { super::trust::ADVICE.into() } else { advise_login(profiles) };
     // A profile that is misspelt or incomplete looks like none at all to the SDK.
     let profile = std::env::var("AWS_PROFILE").map(|name| format!(" in profile `{name}`")).unwrap_or_default();
     CloudError {
         class: ErrorClass::Credentials,
         action: "credentials".to_owned(),
         code: code.to_owned(),
-        message: neutral(&format!("no AWS credentials{profile}: {why}; set AWS_PROFILE, or log in with `aws sso login`")),
+        message: neutral(&format!("no AWS credentials{profile}: {why}; {advice}")),
         request_id: None,
     }
 }

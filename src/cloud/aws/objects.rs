@@ -31,6 +31,8 @@ use super::publishers::partition;
 use crate::clean::marked;
 use crate::store::{Condition, Object, ObjectError, Objects, Version, check_key, folder_of};
 
+const POLICY: &str = "`export iam-policy` prints that as the policy kubewright-NAME-state";
+
 /// How long one call may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
@@ -169,6 +171,8 @@ impl S3Objects {
         E: ProvideErrorMetadata + std::error::Error + Send + Sync + 'static,
     {
         let chain = || causes(&error);
+        let is_write = action.starts_with("s3:Put") || action.starts_with("s3:Delete");
+        let doubt = if is_write { "; the write may have happened" } else { "" };
         let key = key.to_owned();
         let (answer, meta) = match &error {
             SdkError::ServiceError(answer) => (answer.raw(), answer.err().meta()),
@@ -179,7 +183,10 @@ impl S3Objects {
                 let message = format!("no usable AWS credentials ({})", chain());
                 return Trouble::Error(ObjectError::Denied { key, message });
             }
-            _ => return Trouble::Error(ObjectError::Ambiguous { key, message: chain() }),
+            _ if super::trust::is_untrusted(&chain()) => {
+                return Trouble::Error(ObjectError::Failed { key, message: format!("{}; {}", chain(), super::trust::ADVICE) });
+            }
+            _ => return Trouble::Error(ObjectError::Ambiguous { key, message: chain() + doubt }),
         };
         let status = answer.status().as_u16();
         let code = marked(meta.code().unwrap_or("no code"));
@@ -197,14 +204,16 @@ impl S3Objects {
             (501, _) => {
                 ObjectError::Failed { key, message: format!("the store does not support {action} as required: {code}: {text}") }
             }
-            (500.., _) | (_, "RequestTimeout") => ObjectError::Ambiguous { key, message: format!("{status} {code}: {text}") },
+            (500.., _) | (_, "RequestTimeout") => {
+                ObjectError::Ambiguous { key, message: format!("{status} {code}: {text}{doubt}") }
+            }
             (403, "InvalidAccessKeyId" | "SignatureDoesNotMatch" | "RequestTimeTooSkewed" | "ExpiredToken" | "InvalidToken") => {
                 ObjectError::Denied { key, message: format!("{code}: {text}") }
             }
             (403, _) => {
                 let path = if key.is_empty() { String::new() } else { format!("/{}", self.name(&key)) };
                 let partition = partition(client.config().region().map_or("", |region| region.as_ref()));
-                let message = format!("it needs {action} on arn:{partition}:s3:::{bucket}{path} ({code}: {text})");
+                let message = format!("it needs {action} on arn:{partition}:s3:::{bucket}{path} ({code}: {text}); {POLICY}");
                 ObjectError::Denied { key, message }
             }
             _ => ObjectError::Failed { key, message: format!("{action}: {status} {code}: {text}") },

@@ -7,6 +7,13 @@ use x509_parser::pem::Pem;
 use crate::clean;
 use crate::cloud::{CloudError, ErrorClass};
 
+pub(super) const ADVICE: &str = "if a proxy intercepts TLS, or the server has a private CA, name that CA's file in AWS_CA_BUNDLE";
+
+/// Whether these causes of an error say, in the words of rustls, that the server's certificate was rejected. Nothing was sent then.
+pub(super) fn is_untrusted(causes: &str) -> bool {
+    causes.contains("invalid peer certificate")
+}
+
 /// The system's CAs, and those of the bundle where one is named.
 pub(super) fn context(profiles: Option<&ProfileSet>) -> Result<TlsContext, CloudError> {
     let of_profile = || profiles?.get("ca_bundle").map(|path| ("ca_bundle of the profile", path.to_owned()));
