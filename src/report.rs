@@ -66,11 +66,11 @@ fn of_cloud(what: &str, error: &CloudError) -> Diagnostic {
     if let Some(remedy) = refusals::of(error) {
         return diagnostic.next(remedy);
     }
-    let next = match error.class {
-        ErrorClass::Denied => {
-            format!("allow {} in the IAM policy of these credentials, then run the same command again", error.action)
+    let next: String = match error.class {
+        ErrorClass::Denied => return crate::cloud::permissions::denial::explain(diagnostic, error),
+        ErrorClass::Credentials => {
+            "get valid credentials (AWS_PROFILE, aws login, aws sso login), then run the same command again".into()
         }
-        ErrorClass::Credentials => "get valid credentials (AWS_PROFILE, aws sso login), then run the same command again".into(),
         ErrorClass::Quota => {
             "request a quota increase in Service Quotas, or free some resources, then run the same command again".into()
         }

@@ -12,7 +12,7 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Rotated};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
-pub use export::{CredentialArgs, ExportCommand, HolderArgs, ImportCommand, KubeconfigArgs, TerraformArgs};
+pub use export::{CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, KubeconfigArgs, TerraformArgs};
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
@@ -131,7 +131,7 @@ pub enum Command {
     Logs(LogsArgs),
     Proxy(ProxyArgs),
     Dump(DumpArgs),
-    /// Export a kubeconfig, a Terraform module of the network, or a node class for Karpenter
+    /// Export a kubeconfig, IAM policies, a Terraform module of the network, or a node class for Karpenter
     #[command(
         subcommand,
         arg_required_else_help = true,

@@ -73,6 +73,29 @@ impl SpecFiles for OwnFiles<'_> {
     }
 }
 
+/// A public key that is no machine's.
+pub const ANY_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f";
+
+/// For a spec that is only inspected, by somebody who may lack its SSH key.
+pub struct WithAnyKey<'a>(pub OwnFiles<'a>);
+
+impl SpecFiles for WithAnyKey<'_> {
+    fn read(&self, path: &Path) -> Result<Vec<u8>, String> {
+        match self.0.read(path) {
+            Err(_) if path.extension().is_some_and(|extension| extension == "pub") => Ok(ANY_KEY.into()),
+            read => read,
+        }
+    }
+
+    fn home(&self) -> Option<PathBuf> {
+        self.0.home()
+    }
+
+    fn bundle(&self) -> Option<PathBuf> {
+        self.0.bundle()
+    }
+}
+
 /// UTF-16, as PowerShell and Notepad may save text, becomes UTF-8; everything else stays as it is.
 fn utf8(bytes: Vec<u8>) -> Vec<u8> {
     let (pairs, is_little) = match bytes.as_slice() {

@@ -98,6 +98,11 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
     Ok(draft)
 }
 
+/// Whether a hosted zone is looked for.
+pub fn may_have_zone(name: &str) -> bool {
+    name.contains('.') && !name.ends_with(".k8s.local")
+}
+
 /// The zone without its letter.
 pub fn region(zone: &str) -> &str {
     zone.trim_end_matches(|c: char| c.is_ascii_lowercase())

@@ -54,7 +54,7 @@ pub enum Grant {
 pub enum Part {
     ReadRoles,
     Roles,
-    /// What gives a role permissions.
+    /// What gives a role permissions, or lets somebody assume it.
     Bounded,
     Machines,
     ReadLeftovers,
@@ -156,7 +156,7 @@ calls! {
     DELETE_INTERNET_GATEWAY = Ec2 Change "DeleteInternetGateway" Grant::Owned;
     ALLOCATE_ADDRESS = Ec2 Change "AllocateAddress" creates(&["elastic-ip"], &[]);
     RELEASE_ADDRESS = Ec2 Change "ReleaseAddress" Grant::Owned;
-    CREATE_NAT_GATEWAY = Ec2 Change "CreateNatGateway" creates(&["natgateway"], &["elastic-ip", "subnet"]);
+    CREATE_NAT_GATEWAY = Ec2 Change "CreateNatGateway" creates(&["natgateway"], &["elastic-ip", "subnet", "vpc"]);
     DELETE_NAT_GATEWAY = Ec2 Change "DeleteNatGateway" Grant::Owned;
     CREATE_ROUTE_TABLE = Ec2 Change "CreateRouteTable" creates(&["route-table"], &["vpc"]);
     DELETE_ROUTE_TABLE = Ec2 Change "DeleteRouteTable" Grant::Owned;
@@ -197,7 +197,7 @@ calls! {
     GET_INSTANCE_PROFILE = Iam Read "GetInstanceProfile" Grant::Apart(Part::ReadRoles);
     CREATE_ROLE = Iam Change "CreateRole" Grant::Apart(Part::Bounded);
     DELETE_ROLE = Iam Change "DeleteRole" Grant::Apart(Part::Roles);
-    UPDATE_ASSUME_ROLE_POLICY = Iam Change "UpdateAssumeRolePolicy" Grant::Apart(Part::Roles);
+    UPDATE_ASSUME_ROLE_POLICY = Iam Change "UpdateAssumeRolePolicy" Grant::Apart(Part::Bounded);
     PUT_ROLE_PERMISSIONS_BOUNDARY = Iam Change "PutRolePermissionsBoundary" Grant::Apart(Part::Bounded);
     PUT_ROLE_POLICY = Iam Change "PutRolePolicy" Grant::Apart(Part::Bounded);
     DELETE_ROLE_POLICY = Iam Change "DeleteRolePolicy" Grant::Apart(Part::Roles);
@@ -250,6 +250,7 @@ calls! {
     DESCRIBE_KEY = Kms Read "DescribeKey" Grant::Apart(Part::ReadScaling);
     GET_KEY_POLICY = Kms Read "GetKeyPolicy" Grant::Apart(Part::ReadScaling);
     LIST_GRANTS = Kms Read "ListGrants" Grant::Apart(Part::ReadScaling);
+    GET_DEFAULT_EBS_KEY = Ec2 Read "GetEbsDefaultKmsKeyId" Grant::Apart(Part::ReadScaling);
     GET_FEDERATION_INFO = Iam Read "GetOutboundWebIdentityFederationInfo" Grant::Apart(Part::ReadScaling);
     CREATE_IMAGE = Ec2 Change "CreateImage" Grant::Apart(Part::Images);
     CREATE_LAUNCH_TEMPLATE = Ec2 Change "CreateLaunchTemplate" Grant::Apart(Part::MakeScaling);
@@ -273,6 +274,10 @@ calls! {
     S3_DELETE_OBJECT = S3 Change "DeleteObject" Grant::Objects;
 }
 
+/// Only for writing a first spec, which does without it. No plan or apply makes it, so [`CALLS`] does not list it.
+pub static GET_POLICY: Call =
+    Call { service: Service::Iam, action: "GetPolicy", kind: Kind::Read, grant: Grant::Apart(Part::ReadRoles) };
+
 /// Reads that commands do without ([`super::optional`]), each with what nobody knows then. A policy that was enough for a command stays
 /// enough: what a later version reads besides has its line here.
 pub static OPTIONAL: &[(&Call, &str)] = &[
@@ -280,6 +285,7 @@ pub static OPTIONAL: &[(&Call, &str)] = &[
     (&GET_HOSTED_ZONE, "whether the hosted zone is delegated is not known"),
     (&DESCRIBE_DHCP_OPTIONS, "which DNS servers the machines will ask is not known"),
     (&LIST_HOSTED_ZONES_BY_VPC, "whether a private hosted zone hides the API's name is not known"),
+    (&GET_DEFAULT_EBS_KEY, "whether Auto Scaling groups may use the account's default KMS key for EBS is not known"),
     (&DESCRIBE_NETWORK_INTERFACES, IN_THE_WAY),
     (&DESCRIBE_VPC_ENDPOINTS, IN_THE_WAY),
     (&DESCRIBE_VPC_PEERING_CONNECTIONS, IN_THE_WAY),

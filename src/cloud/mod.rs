@@ -84,7 +84,7 @@ pub trait Cloud: Send + Sync {
     async fn machine_types(&self, names: &[String]) -> Result<Vec<MachineType>, CloudError>;
     /// Images by id; unknown ids are left out.
     async fn images_by_id(&self, ids: &[String]) -> Result<Vec<Image>, CloudError>;
-    /// Available images of an owner whose name matches one of the patterns.
+    /// Available images of an owner whose name matches one of the patterns. Those of `self` are listed in every state.
     async fn images_by_name(&self, owner: &str, patterns: &[String]) -> Result<Vec<Image>, CloudError>;
     /// The console text (`Latest`), decoded; `None` while there is none.
     async fn console_output(&self, instance: &str) -> Result<Option<String>, CloudError>;
@@ -100,6 +100,8 @@ pub trait Cloud: Send + Sync {
     /// An IAM role with its policies: up to four actions.
     async fn role(&self, name: &str) -> Result<Option<IamRole>, CloudError>;
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError>;
+    /// Whether a managed policy exists.
+    async fn has_policy(&self, arn: &str) -> Result<bool, CloudError>;
     /// An OIDC provider by its ARN, without its issuer's documents.
     async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>, CloudError>;
     /// A small object of a bucket, read without credentials; `None`: it is not there, or not public.
@@ -122,6 +124,8 @@ pub trait Cloud: Send + Sync {
     async fn activities(&self, group: &str) -> Result<Vec<Activity>, CloudError>;
     /// A KMS key by its id, ARN or alias, with its policy and grants: three actions.
     async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>, CloudError>;
+    /// The KMS key of volumes that name none; `None`: it is the AWS managed one.
+    async fn default_ebs_key(&self) -> Result<Option<String>, CloudError>;
     /// The URL under which STS signs tokens for the account; `None`: outbound identity federation is off.
     async fn token_issuer(&self) -> Result<Option<String>, CloudError>;
 

@@ -53,6 +53,7 @@ empty! {
     resolves(_: &str) -> bool;
     vpc_dns(_: &str) -> crate::observed::VpcDns;
     role(_: &str) -> Option<IamRole>;
+    has_policy(_: &str) -> bool;
     profile(_: &str) -> Option<InstanceProfile>;
     load_balancer(_: &str) -> Option<LoadBalancer>;
     target_group(_: &str) -> Option<TargetGroup>;
@@ -65,5 +66,6 @@ empty! {
     provider(_: &str) -> Option<crate::observed::OidcProvider>;
     public_object(_: &str, _: &str) -> Option<String>;
     kms_key(_: &str) -> Option<crate::observed::KmsKey>;
+    default_ebs_key() -> Option<String>;
     token_issuer() -> Option<String>;
 }

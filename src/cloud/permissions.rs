@@ -1,5 +1,8 @@
 //! The IAM policies of whoever runs kubewright, made from the list of its calls. The first is for every cluster, the others for features.
 
+pub mod denial;
+pub mod tailored;
+
 use serde_json::{Value, json};
 
 use super::calls::{self, CALLS, Grant, Part};
@@ -13,6 +16,16 @@ pub const PRICES: &str = "pricing:GetProducts";
 /// carry [`tags::CLUSTER_UID`]. A group with an instance profile needs `iam:PassRole` for that profile's role besides; which
 /// role that is, only the user knows.
 pub fn iam_policy(bucket: Option<&str>, hosted_zone: &str) -> Value {
+    let mut statements = [ec2_statements(), zone_statements(hosted_zone, None)].concat();
+    if let Some(bucket) = bucket {
+        let arn = format!("arn:*:s3:::{bucket}");
+        statements.push(allow("Bucket", names(|grant| grant == Grant::Bucket), json!(arn), None));
+        statements.push(allow("Objects", names(|grant| grant == Grant::Objects), json!(format!("{arn}/*")), None));
+    }
+    document(statements)
+}
+
+fn ec2_statements() -> Vec<Value> {
     let requested = json!({ "Null": { format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false" } });
     let mut statements = vec![allow("Everywhere", names(|grant| matches!(grant, Grant::Everywhere(_))), json!("*"), None)];
     statements.push(allow("Prices", vec![PRICES.into()], json!("*"), None));
@@ -31,31 +44,37 @@ pub fn iam_policy(bucket: Option<&str>, hosted_zone: &str) -> Value {
     statements.push(allow("TagWhenCreating", tagging(), json!("*"), Some(in_create)));
     let on_owned = names(|grant| matches!(grant, Grant::Owned | Grant::Tagging));
     statements.push(allow("Owned", on_owned, json!("*"), has(tags::CLUSTER_UID)));
+    statements
+}
+
+fn zone_statements(hosted_zone: &str, condition: Option<Value>) -> Vec<Value> {
     let zone = json!(format!("arn:*:route53:::hostedzone/{hosted_zone}"));
-    statements.push(allow("HostedZone", names(|grant| grant == Grant::HostedZone), zone, None));
-    let changes = json!("arn:*:route53:::change/*");
-    statements.push(allow("RecordChange", names(|grant| grant == Grant::RecordChange), changes, None));
-    if let Some(bucket) = bucket {
-        let arn = format!("arn:*:s3:::{bucket}");
-        statements.push(allow("Bucket", names(|grant| grant == Grant::Bucket), json!(arn), None));
-        statements.push(allow("Objects", names(|grant| grant == Grant::Objects), json!(format!("{arn}/*")), None));
-    }
-    document(statements)
+    vec![
+        allow("HostedZone", names(|grant| grant == Grant::HostedZone), zone, condition),
+        allow("RecordChange", names(|grant| grant == Grant::RecordChange), json!("arn:*:route53:::change/*"), None),
+    ]
 }
 
 /// For clusters whose machines have roles. Whoever may give a role permissions can become an administrator, unless it has a boundary.
 pub fn roles_policy(boundary: &str) -> Value {
-    let own = || json!(["role", "instance-profile"].map(|kind| format!("arn:*:iam::*:{kind}{PATH}*")));
-    let bounded = json!({"StringEquals": {"iam:PermissionsBoundary": boundary}});
-    let to_ec2 = json!({"StringLike": {"iam:PassedToService": "ec2.amazonaws.com*"}});
-    document(vec![
+    let own = json!(["role", "instance-profile"].map(|kind| format!("arn:*:iam::*:{kind}{PATH}*")));
+    document(role_statements(&own, own.clone(), json!({"StringEquals": {"iam:PermissionsBoundary": boundary}})))
+}
+
+fn role_statements(own: &Value, passed: Value, bounded: Value) -> Vec<Value> {
+    vec![
         // A role that does not exist has no path: IAM would refuse to say so.
         allow("ReadRoles", of(Part::ReadRoles), json!("*"), None),
-        allow("Roles", of(Part::Roles), own(), None),
-        allow("WithinBoundary", of(Part::Bounded), own(), Some(bounded)),
-        allow("PassRoles", vec!["iam:PassRole".into()], own(), Some(to_ec2)),
+        allow("Roles", of(Part::Roles), own.clone(), None),
+        allow("WithinBoundary", of(Part::Bounded), own.clone(), Some(bounded)),
+        allow_passing(passed),
         allow("Machines", of(Part::Machines), json!("*"), has(tags::CLUSTER_UID)),
-    ])
+    ]
+}
+
+fn allow_passing(roles: Value) -> Value {
+    let to_ec2 = json!({"StringLike": {"iam:PassedToService": "ec2.amazonaws.com*"}});
+    allow("PassRoles", vec!["iam:PassRole".into()], roles, Some(to_ec2))
 }
 
 /// For the delete of a cluster in which Kubernetes has made load balancers or volumes.
@@ -96,7 +115,9 @@ pub fn balancer_policy() -> Value {
 }
 
 /// For clusters with Auto Scaling groups, besides [`roles_policy`]. AWS checks that whoever makes or changes a group could launch its machines.
-pub fn scaling_policy() -> Value {
+pub fn scaling_policy(cluster: &str) -> Value {
+    let groups = json!(format!("arn:*:autoscaling:*:*:autoScalingGroup:*:autoScalingGroupName/*.{cluster}"));
+    let launched = arns(&["instance", "network-interface", "snapshot", "spot-instances-request", "volume"]);
     let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
     let in_create =
         json!({"StringEquals": {"ec2:CreateAction": [calls::CREATE_LAUNCH_TEMPLATE.action, calls::CREATE_IMAGE.action]}});
@@ -108,9 +129,12 @@ pub fn scaling_policy() -> Value {
     document(vec![
         allow("Read", of(Part::ReadScaling), json!("*"), None),
         allow("ServiceRole", vec!["iam:CreateServiceLinkedRole".into()], json!("*"), Some(of_service)),
-        allow("Make", of(Part::MakeScaling), json!("*"), Some(requested)),
+        allow("Make", of(Part::MakeScaling), json!("*"), Some(requested.clone())),
+        // Auto Scaling has no key for "while creating". Without the name, any group could be tagged and then changed.
+        allow("TagNewGroups", vec![calls::TAG_SCALING_GROUP.name()], groups, Some(requested)),
         allow("TagWhenCreating", vec![calls::CREATE_TAGS.name()], json!("*"), Some(in_create)),
-        allow("Launch", vec![calls::RUN_INSTANCES.name()], json!("*"), Some(from_template)),
+        allow("Launch", vec![calls::RUN_INSTANCES.name()], launched, Some(from_template)),
+        allow("LaunchFrom", vec![calls::RUN_INSTANCES.name()], arns(&["launch-template"]), has(tags::CLUSTER_UID)),
         allow("Owned", of(Part::Scaling), json!("*"), has(tags::CLUSTER_UID)),
         allow("BakeFrom", of(Part::Images), arns(&["instance"]), has(tags::CLUSTER_UID)),
         allow("Bake", of(Part::Images), arns(&["image", "snapshot"]), None),
@@ -119,11 +143,12 @@ pub fn scaling_policy() -> Value {
 }
 
 /// For clusters with roles for pods, besides [`roles_policy`].
-pub fn issuer_policy(bucket: &str) -> Value {
+/// `provider` is the issuer's URL without its scheme, and `keys` a pattern of its objects.
+pub fn issuer_policy(provider: &str, bucket: &str, keys: &str) -> Value {
     let objects = [&calls::S3_PUT_OBJECT, &calls::S3_DELETE_OBJECT].map(calls::Call::name);
     document(vec![
-        allow("Provider", of(Part::Provider), json!(format!("arn:*:iam::*:oidc-provider/{bucket}.s3.*")), None),
-        allow("Documents", objects.into(), json!(format!("arn:*:s3:::{bucket}/*")), None),
+        allow("Provider", of(Part::Provider), json!(format!("arn:*:iam::*:oidc-provider/{provider}")), None),
+        allow("Documents", objects.into(), json!(format!("arn:*:s3:::{bucket}/{keys}")), None),
     ])
 }
 
@@ -178,9 +203,13 @@ mod tests {
         }
         let all: BTreeSet<String> = CALLS.iter().map(|call| call.name()).collect();
         assert_eq!(all.len(), CALLS.len(), "an action twice");
-        let others =
-            format!("{}{}{}{}", roles_policy("boundary"), leftovers_policy("cluster"), balancer_policy(), scaling_policy())
-                + &issuer_policy("bucket").to_string();
+        let others = format!(
+            "{}{}{}{}",
+            roles_policy("boundary"),
+            leftovers_policy("cluster"),
+            balancer_policy(),
+            scaling_policy("cluster")
+        ) + &issuer_policy("provider", "bucket", "*").to_string();
         for call in CALLS {
             let is_apart = matches!(call.grant, Grant::Apart(_));
             assert_eq!(allowed.contains(&call.name()), !is_apart, "{}", call.name());

@@ -2,11 +2,13 @@
 
 pub mod addons;
 pub mod balancer;
+pub mod boundary;
 pub mod customization;
 pub mod dns;
 pub mod firewall;
 #[cfg(test)]
 pub mod fixture;
+mod frozen;
 pub mod id;
 pub mod machines;
 pub mod network;

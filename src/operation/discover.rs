@@ -2,7 +2,9 @@
 
 use ipnet::Ipv4Net;
 
+use crate::cloud::optional::if_allowed;
 use crate::cloud::{ErrorClass, Scope};
+use crate::desired::boundary;
 use crate::diagnostic::Diagnostic;
 use crate::plan::new_subnets::free_range;
 use crate::run::{Env, OperationError};
@@ -54,4 +56,12 @@ pub async fn vpc(env: &Env, region: &str, id: &str, needs_range: bool) -> Result
     let free = free_range(vpc.cidr, &taken)
         .ok_or_else(|| refuse(format!("{id} has no free /24"), "name existing subnets with --subnets".into()))?;
     Ok((vpc.cidr, Some(free)))
+}
+
+/// The ARN of the boundary that `export iam-policy` prints; `None`: it does not exist, or the credentials may not see it.
+pub async fn permissions_boundary(env: &Env, region: &str, cluster: &str) -> Result<Option<String>, OperationError> {
+    let (cloud, account) = env.account_in(Some(region.to_owned())).await?;
+    let arn = boundary::arn(cluster, &account.partition, &account.id);
+    let exists = if_allowed(cloud.has_policy(&arn).await)?;
+    Ok((exists == Some(true)).then_some(arn))
 }

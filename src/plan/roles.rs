@@ -6,7 +6,7 @@ use crate::change::{Change, Iam, Ref};
 use crate::cluster::{Cluster, Role};
 use crate::desired::roles::{self, POLICY, Permissions, ROLES};
 use crate::desired::scaling::FIRST_SLOT;
-use crate::desired::{Machine, ResourceId, Slot, pod_roles, tags};
+use crate::desired::{Machine, ResourceId, Slot, boundary, pod_roles, tags};
 use crate::observed::{IamRole, Instance};
 use crate::plan::action::{Action, Call};
 use crate::plan::addons;
@@ -68,6 +68,7 @@ pub fn stays(builder: &Builder<'_>, role: Role) -> bool {
 }
 
 pub fn grant(builder: &mut Builder<'_>) {
+    warn_of_boundary(builder);
     let cluster = builder.input.cluster;
     for role in ROLES.into_iter().filter(|role| roles::is_wanted(cluster, *role)) {
         if !builder.exists(&ResourceId::IamRole(role)) {
@@ -94,6 +95,25 @@ pub fn withdraw(builder: &mut Builder<'_>) {
         if stays(builder, role) && (addons::only_leave(builder) || !roles::is_wanted(builder.input.cluster, role)) {
             follow(builder, ResourceId::IamRole(role), addons::ids(&builder.plan));
         }
+    }
+}
+
+/// IAM accepts permissions beyond a boundary, and then ignores them.
+fn warn_of_boundary(builder: &mut Builder<'_>) {
+    let cluster = builder.input.cluster;
+    if !boundary::is_named_by(cluster) {
+        return;
+    }
+    for policy in boundary::uncovered_policies(cluster) {
+        builder
+            .plan
+            .warnings
+            .push(format!("the generated boundary does not cover {policy}; set iam.permissions_boundary to a policy that does"));
+    }
+    let Some(before) = builder.input.previous.map(boundary::spec_statements) else { return };
+    if boundary::spec_statements(cluster).iter().any(|statement| !before.contains(statement)) {
+        let warning = "new IAM statements take effect once the boundary has them too; `export iam-policy` prints it";
+        builder.plan.warnings.push(warning.into());
     }
 }
 

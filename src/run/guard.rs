@@ -246,6 +246,10 @@ impl Cloud for Guarded {
         self.cloud.kms_key(name).await
     }
 
+    async fn default_ebs_key(&self) -> Result<Option<String>, CloudError> {
+        self.cloud.default_ebs_key().await
+    }
+
     async fn token_issuer(&self) -> Result<Option<String>, CloudError> {
         self.cloud.token_issuer().await
     }
@@ -264,6 +268,10 @@ impl Cloud for Guarded {
 
     async fn targets(&self, group: &str) -> Result<Vec<Target>, CloudError> {
         self.cloud.targets(group).await
+    }
+
+    async fn has_policy(&self, arn: &str) -> Result<bool, CloudError> {
+        self.cloud.has_policy(arn).await
     }
 
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError> {

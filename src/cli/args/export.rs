@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::{Arg, Args, Subcommand};
 
 use super::duration;
 
@@ -24,6 +24,7 @@ pub enum ImportCommand {
 pub enum ExportCommand {
     Kubeconfig(KubeconfigArgs),
     Credential(CredentialArgs),
+    IamPolicy(Box<IamPolicyArgs>),
     Terraform(TerraformArgs),
     /// Print Karpenter's EC2NodeClass for machines that join as those of an Auto Scaling group do
     #[command(after_help = "Example:\n  kubewright export karpenter batch --name demo.k8s.example.com | kubectl apply -f -")]
@@ -96,4 +97,57 @@ pub struct TerraformArgs {
     /// The directory for main.tf
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
+}
+
+/// Print the IAM policies that a cluster needs, as a CloudFormation template
+///
+/// It takes the flags of `create cluster`, a spec file, or a registered cluster. Flags and files need no credentials. Give it the
+/// --state that the cluster will have.
+#[derive(Debug, Args)]
+#[command(mut_args = hide_spec_flag, after_help = "Examples:\n  kubewright export iam-policy dev --zones us-east-1a --user alice > iam.json\n  \
+                  kubewright export iam-policy -f clusters/ha.toml --out policies")]
+pub struct IamPolicyArgs {
+    /// Name of the cluster
+    #[arg(value_name = "NAME")]
+    pub cluster: Option<String>,
+    /// The spec file
+    #[arg(short, long, value_name = "FILE")]
+    pub file: Option<PathBuf>,
+    /// Attach the policies to this IAM user; may be repeated
+    #[arg(long, value_name = "USER", value_parser = iam_name)]
+    pub user: Vec<String>,
+    /// Attach the policies to this IAM role; may be repeated
+    #[arg(long, value_name = "ROLE", value_parser = iam_name)]
+    pub role: Vec<String>,
+    /// The role in a group's own instance_profile; may be repeated
+    #[arg(long, value_name = "ARN", value_parser = role_arn)]
+    pub pass_role: Vec<String>,
+    /// Write plain policy documents to this directory instead
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["user", "role"])]
+    pub out: Option<PathBuf>,
+    #[command(flatten)]
+    pub set: super::SetArgs,
+    #[command(flatten)]
+    pub flags: super::SpecFlags,
+}
+
+/// The help of `create cluster` describes these flags, which alone have a heading.
+fn hide_spec_flag(arg: Arg) -> Arg {
+    match arg.get_id().as_str() {
+        "zones" => arg.help("Availability zones of a new cluster; the other flags of `create cluster` work too"),
+        // This command has no --yes.
+        "dry_run" => arg.conflicts_with(clap::builder::Resettable::Reset).hide(true),
+        _ if arg.get_help_heading().is_some() => arg.hide(true),
+        _ => arg,
+    }
+}
+
+fn iam_name(text: &str) -> Result<String, &'static str> {
+    let is_valid = (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "+=,.@_-".contains(c));
+    is_valid.then(|| text.to_owned()).ok_or("give the name, not the ARN: up to 64 letters, digits and +=,.@_-")
+}
+
+fn role_arn(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.starts_with("arn:") && text.contains(":role/") && !text.contains(['*', '?']);
+    is_valid.then(|| text.to_owned()).ok_or("give the ARN of one role, such as arn:aws:iam::111122223333:role/nodes")
 }

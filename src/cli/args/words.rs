@@ -28,6 +28,7 @@ impl Command {
             Self::Render(args) => return args.cluster.as_deref(),
             Self::Export(ExportCommand::Kubeconfig(args)) => return args.cluster.as_deref(),
             Self::Export(ExportCommand::Credential(args)) => return args.cluster.as_deref(),
+            Self::Export(ExportCommand::IamPolicy(args)) => return args.cluster.as_deref(),
             Self::Export(ExportCommand::Terraform(_) | ExportCommand::Karpenter { .. }) => return None,
             Self::Certs(CertsCommand::Status(args)) => return args.cluster.as_deref(),
             Self::Certs(CertsCommand::Renew(args)) => return args.cluster.as_deref(),

@@ -6,14 +6,16 @@ use crate::cli::args::{ApplyArgs, CreateArgs, Dns, Output, SpecFlags};
 use crate::cli::command::change;
 use crate::cli::output_file::OutputFile;
 use crate::cli::session::{Refusal, Session};
+use crate::cli::spec_files::{self, OwnFiles, WithAnyKey};
 use crate::cli::ssh_key::{self, GENERATED, Key};
 use crate::cli::starter::{self, Found};
+use crate::desired::{boundary, roles};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{UpdateRequest, discover, prepare_update};
 use crate::report::exit;
 use crate::run::Env;
 use crate::shell::word;
-use crate::spec::{assign, place};
+use crate::spec::{Assignment, assign, place};
 use crate::store::Location;
 
 pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
@@ -36,6 +38,7 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     let draft =
         starter::draft(&name, &args.flags, find(session, &env, &name, &args.flags, key).await?).map_err(Refusal::Usage)?;
     let (bytes, _) = assign(draft.text().as_bytes(), &args.set.edits()).map_err(Refusal::Usage)?;
+    let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
     if args.flags.dry_run {
         match session.global.output {
@@ -90,7 +93,7 @@ async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, k
     let region = zones.first().map_or("", |zone| starter::region(zone));
     let mut dns_zone =
         flags.dns_zone.as_ref().map(|zone| zone.trim_end_matches('.').to_owned()).filter(|_| flags.dns != Some(Dns::None));
-    if dns_zone.is_none() && flags.dns != Some(Dns::None) && !name.ends_with(".k8s.local") && name.contains('.') {
+    if dns_zone.is_none() && flags.dns != Some(Dns::None) && starter::may_have_zone(name) {
         dns_zone = discover::hosted_zone(env, region, name, flags.dns == Some(Dns::Private)).await?;
         session.say(&format!(
             "Hosted zone: {}",
@@ -117,6 +120,33 @@ async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, k
         access.push(format!("{address}/32"));
     }
     Ok(Found { zones, dns_zone, access, vpc, key, state_is_bucket: matches!(session.global.state, Location::S3 { .. }) })
+}
+
+/// The policies of `export iam-policy` allow only roles with their boundary. A spec that is only printed needs no credentials.
+async fn add_boundary(session: &Session<'_>, env: &Env, spec: Vec<u8>, is_only_printed: bool) -> Result<Vec<u8>, Refusal> {
+    // The caller reports what is wrong with the spec.
+    let Ok(loaded) = spec_files::check(Path::new("spec.toml"), &spec, &WithAnyKey(OwnFiles::new(&session.here()))) else {
+        return Ok(spec);
+    };
+    let cluster = loaded.cluster;
+    let has_roles = roles::ROLES.iter().any(|role| roles::is_wanted(&cluster, *role)) || !cluster.iam.pod_roles.is_empty();
+    if !has_roles || cluster.iam.permissions_boundary.is_some() {
+        return Ok(spec);
+    }
+    let name = boundary::name(&cluster.name);
+    match discover::permissions_boundary(env, cluster.region(), &cluster.name).await {
+        Ok(Some(arn)) => {
+            session.say(&format!("Permissions boundary: {name}"));
+            let edit = Assignment::set(&format!("iam.permissions_boundary={arn}")).map_err(Refusal::Usage)?;
+            return Ok(assign(&spec, &[edit]).map_err(Refusal::Usage)?.0);
+        }
+        Ok(None) => session.say(&format!("Permissions boundary: none, since these credentials see no policy {name}.")),
+        Err(_) if is_only_printed => {
+            session.say(&format!("Permissions boundary: none, since AWS did not say whether {name} exists."))
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(spec)
 }
 
 /// An existing file may hold the user's edits.

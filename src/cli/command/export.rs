@@ -22,6 +22,7 @@ pub async fn run(session: &Session<'_>, command: ExportCommand) -> Result<u8, Re
     match command {
         ExportCommand::Kubeconfig(args) => export(session, args).await,
         ExportCommand::Credential(args) => super::credential::run(session, args).await,
+        ExportCommand::IamPolicy(args) => super::iam_policy::run(session, &args).await,
         ExportCommand::Terraform(args) => super::terraform::run(session, &args),
         ExportCommand::Karpenter { group } => {
             let env = session.env().await?;

@@ -14,6 +14,7 @@ pub mod etcd;
 pub mod export;
 pub mod get;
 pub mod history;
+mod iam_policy;
 pub mod import;
 mod interrupt;
 pub mod lock;

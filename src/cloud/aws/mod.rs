@@ -10,6 +10,7 @@ mod catalogue;
 pub mod checkip;
 pub mod classify;
 pub mod connect;
+mod credentials;
 mod dns;
 mod ending;
 mod guests;
@@ -34,6 +35,8 @@ mod vpc_dns;
 mod wire_tests;
 
 pub use connect::{Connection, connect};
+pub use credentials::CredentialsCache;
+pub use publishers::partition;
 
 use crate::change::{Change, Changed};
 use crate::cloud::optional::if_there;
@@ -223,6 +226,10 @@ impl Cloud for AwsCloud {
         self.get_role(name).await
     }
 
+    async fn has_policy(&self, arn: &str) -> Result<bool> {
+        self.find_policy(arn).await
+    }
+
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>> {
         self.get_profile(name).await
     }
@@ -269,6 +276,10 @@ impl Cloud for AwsCloud {
 
     async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>> {
         self.describe_key(name).await
+    }
+
+    async fn default_ebs_key(&self) -> Result<Option<String>> {
+        self.get_default_ebs_key().await
     }
 
     async fn token_issuer(&self) -> Result<Option<String>> {

@@ -54,6 +54,11 @@ impl AwsCloud {
         }))
     }
 
+    pub(super) async fn find_policy(&self, arn: &str) -> Result<bool> {
+        let request = Client::new(&self.sdk).get_policy().policy_arn(arn);
+        Ok(if_there(send(&self.pace, &calls::GET_POLICY, Repeat::Harmless, || request.clone().send()).await)?.is_some())
+    }
+
     pub(super) async fn get_provider(&self, arn: &str) -> Result<Option<OidcProvider>> {
         let request = Client::new(&self.sdk).get_open_id_connect_provider().open_id_connect_provider_arn(arn);
         let answer = if_there(send(&self.pace, &calls::GET_PROVIDER, Repeat::Harmless, || request.clone().send()).await)?;

@@ -150,6 +150,11 @@ impl Cloud for FakeCloud {
         Ok(role)
     }
 
+    async fn has_policy(&self, arn: &str) -> Result<bool> {
+        self.perform("iam:GetPolicy", None, |world| Ok(world.policies.iter().any(|name| arn.ends_with(&format!("/{name}")))))
+            .await
+    }
+
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>> {
         self.perform("iam:GetInstanceProfile", None, |world| Ok(world.profiles.get(name).cloned())).await
     }
@@ -207,7 +212,9 @@ impl Cloud for FakeCloud {
     }
 
     async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
-        let read = |world: &mut World| Ok(world.public_objects.get(&format!("{bucket}/{key}")).cloned());
+        let read = |world: &mut World| {
+            Ok(world.public_objects.get(&format!("{bucket}/{key}")).filter(|_| !world.options.blocks_public_access).cloned())
+        };
         self.perform(&calls::S3_GET_OBJECT.name(), None, read).await
     }
 
@@ -221,8 +228,15 @@ impl Cloud for FakeCloud {
         Ok(Some(KmsKey { policy, grants, ..key }))
     }
 
+    async fn default_ebs_key(&self) -> Result<Option<String>> {
+        self.perform(&calls::GET_DEFAULT_EBS_KEY.name(), None, |world| Ok(world.scaling.default_key.clone())).await
+    }
+
     async fn token_issuer(&self) -> Result<Option<String>> {
-        let issuer = |world: &mut World| Ok((!world.scaling.has_no_issuer).then(|| "https://tokens.example.com".to_owned()));
+        let issuer = |world: &mut World| {
+            let url = world.scaling.issuer.as_deref().unwrap_or("https://tokens.example.com");
+            Ok((!world.scaling.has_no_issuer).then(|| url.to_owned()))
+        };
         self.perform(&calls::GET_FEDERATION_INFO.name(), None, issuer).await
     }
 

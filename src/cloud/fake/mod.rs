@@ -212,6 +212,11 @@ impl FakeCloud {
         self.lock().faults.set(Box::new(choose));
     }
 
+    /// Creates a customer managed policy, as an administrator would.
+    pub fn add_policy(&self, name: &str) {
+        Arc::make_mut(&mut self.lock().world).policies.push(name.to_owned());
+    }
+
     pub fn clear_faults(&self) {
         self.lock().faults.clear();
     }

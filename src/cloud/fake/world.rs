@@ -115,6 +115,8 @@ pub struct World {
     /// By name.
     pub roles: BTreeMap<String, IamRole>,
     pub profiles: BTreeMap<String, InstanceProfile>,
+    /// Names of customer managed policies.
+    pub policies: Vec<String>,
     pub providers: BTreeMap<String, crate::observed::OidcProvider>,
     /// By `BUCKET/KEY`.
     pub public_objects: BTreeMap<String, String>,
@@ -167,6 +169,7 @@ impl World {
             guests: Vec::new(),
             roles: BTreeMap::new(),
             profiles: BTreeMap::new(),
+            policies: vec![],
             providers: BTreeMap::new(),
             public_objects: BTreeMap::new(),
             load_balancers: BTreeMap::new(),

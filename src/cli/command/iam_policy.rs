@@ -1,0 +1,195 @@
+//! `export iam-policy`. For flags and files it calls no AWS API, since its user has no permissions yet.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::{Map, Value, json};
+
+use crate::cli::args::{Dns, IamPolicyArgs, Output, SpecFlags};
+use crate::cli::output_file::OutputFile;
+use crate::cli::session::{Refusal, Session};
+use crate::cli::spec_files::{self, ANY_KEY, OwnFiles, WithAnyKey};
+use crate::cli::ssh_key::Key;
+use crate::cli::starter::{self, Found};
+use crate::cloud::aws::partition;
+use crate::cloud::permissions::tailored::{MAX_SIZE, Needs};
+use crate::cluster::{Bucket, Cluster};
+use crate::desired::boundary;
+use crate::diagnostic::Diagnostic;
+use crate::recorded::State;
+use crate::report::exit;
+use crate::shell::word;
+use crate::spec::assign;
+use crate::store::Location;
+
+const BOUNDARY: &str = "boundary";
+const OWN_BOUNDARY: &str = "set iam.permissions_boundary to a policy of your own that allows all that the roles need";
+
+pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refusal> {
+    let (cluster, state) = load_cluster(session, args).await?;
+    let bucket = state_bucket(session);
+    let existing = state.iter().flat_map(|state| &state.resources).map(|(id, record)| (id.clone(), record.id.clone())).collect();
+    let needs = Needs { cluster: &cluster, state: bucket.as_ref(), existing, passed_roles: &args.pass_role };
+    let mut policies = needs.policies();
+    if policies.is_empty() {
+        session.say(&format!("{} runs on hosts and has its state in a directory, so it needs no IAM policy.", cluster.name));
+        return Ok(exit::DONE);
+    }
+    policies.extend(needs.boundary().map(|policy| (BOUNDARY, policy)));
+    check(&needs, &policies)?;
+    match &args.out {
+        Some(directory) => write_documents(session, directory, &cluster.name, &policies)?,
+        None if session.global.output == Output::Yaml => {
+            session.show(&template(&cluster.name, &policies, args), || session.ui.page())?
+        }
+        None => session.ui.data(&format!("{:#}\n", template(&cluster.name, &policies, args))),
+    }
+    if cluster.has_zone() && needs.zone_id().is_none() {
+        session.say("The policy covers the cluster's records, and VPC associations, in any hosted zone. Name the zone by its id to narrow that.");
+    }
+    if needs.boundary().is_some() && cluster.iam.permissions_boundary.is_none() && args.flags == SpecFlags::default() {
+        let account = state.as_ref().map_or("ACCOUNT-ID", |state| &state.account);
+        let arn = boundary::arn(&cluster.name, partition(cluster.region()), account);
+        session
+            .say(&format!("These policies allow only roles with a boundary. In the spec, set iam.permissions_boundary to {arn}"));
+    }
+    warn_of_wider_boundary(session, &needs);
+    if args.out.is_none() {
+        advise_deploy(session, &cluster.name, args);
+    }
+    Ok(exit::DONE)
+}
+
+async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cluster, Option<State>), Refusal> {
+    let name = session.cluster(args.cluster.as_deref());
+    let (path, bytes) = match (&args.file, args.flags != SpecFlags::default()) {
+        (Some(_), true) => return Err(Refusal::Usage("name a spec with -f FILE, or a new cluster with flags, not both".into())),
+        (Some(path), false) => (path.clone(), spec_files::read(path).map_err(Refusal::Spec)?),
+        (None, true) => {
+            (PathBuf::from("spec.toml"), draft_spec(session, name, &args.flags).map_err(Refusal::Usage)?.into_bytes())
+        }
+        (None, false) if !args.set.edits().is_empty() => {
+            return Err(Refusal::Usage("--set and --unset need -f FILE or --zones".into()));
+        }
+        (None, false) => {
+            let env = session.env().await?;
+            let held = async { env.held(&env.name(name.as_deref()).await?).await }.await;
+            let hint = "For a cluster that does not exist yet, add -f FILE, or its name and --zones ZONE.";
+            let (_, held) = held.inspect_err(|_| session.say(hint))?;
+            return Ok((held.state.model.clone(), Some(held.state)));
+        }
+    };
+    let edits = args.set.edits();
+    let bytes = if edits.is_empty() { bytes } else { assign(&bytes, &edits).map_err(Refusal::Usage)?.0 };
+    let cluster = spec_files::check(&path, &bytes, &WithAnyKey(OwnFiles::new(&session.here()))).map_err(Refusal::Spec)?.cluster;
+    match session.typed.name.as_ref().filter(|name| **name != cluster.name) {
+        Some(name) => Err(Refusal::Usage(format!("{} is the spec of {}, not of {name}", path.display(), cluster.name))),
+        None => Ok((cluster, None)),
+    }
+}
+
+/// The spec that `create cluster` would write, with examples for the addresses that it looks up.
+fn draft_spec(session: &Session<'_>, name: Option<String>, flags: &SpecFlags) -> Result<String, String> {
+    let zones = if flags.zones.is_empty() { &flags.control_plane_zones } else { &flags.zones };
+    let name = name
+        .filter(|_| !zones.is_empty())
+        .ok_or("a new cluster needs a name and a zone:  export iam-policy NAME --zones ZONE")?;
+    starter::check(flags)?;
+    let named_zone = flags.dns_zone.as_ref().map(|zone| zone.trim_end_matches('.').to_owned());
+    let dns_zone = named_zone.or_else(|| starter::may_have_zone(&name).then(|| name.clone()));
+    let found = Found {
+        zones: zones.clone(),
+        dns_zone: dns_zone.filter(|_| flags.dns != Some(Dns::None)),
+        access: vec!["203.0.113.0/24".into()],
+        vpc: flags.network_id.as_ref().and("10.20.0.0/16".parse().ok()).map(|range| (range, Some(range))),
+        key: Key { public: ANY_KEY.into(), private: None },
+        state_is_bucket: state_bucket(session).is_some(),
+    };
+    Ok(starter::draft(&name, flags, found)?.text())
+}
+
+fn state_bucket(session: &Session<'_>) -> Option<Bucket> {
+    let Location::S3 { bucket, prefix } = &session.global.state else { return None };
+    let prefix = prefix.split_terminator('/').flat_map(|part| [part, "/"]).collect();
+    Some(Bucket { name: bucket.clone(), prefix, kms_key: session.outside.variable("KUBEWRIGHT_KMS_KEY") })
+}
+
+/// Refuses policies that would not be enough, or that IAM would reject.
+fn check(needs: &Needs<'_>, policies: &[(&str, Value)]) -> Result<(), Diagnostic> {
+    let own_profile = needs.cluster.launches().find_map(|(_, launch)| launch.instance_profile.as_ref());
+    if let Some(profile) = own_profile.filter(|_| needs.passed_roles.is_empty()) {
+        let name = word(profile.rsplit('/').next().unwrap_or(profile));
+        let next = format!("add --pass-role ARN; this shows it:  aws iam get-instance-profile --instance-profile-name {name}");
+        return Err(Diagnostic::new(format!("the role of instance profile {profile} is unknown")).next(next));
+    }
+    let uncovered = boundary::uncovered_policies(needs.cluster);
+    if needs.boundary().is_some() && !uncovered.is_empty() {
+        let diagnostic = Diagnostic::new("no permissions boundary can be generated for roles with managed policies");
+        return Err(diagnostic.row("why", format!("the content of {} is unknown", uncovered.join(", "))).next(OWN_BOUNDARY));
+    }
+    for (kind, policy) in policies {
+        let size = policy.to_string().len();
+        if size > MAX_SIZE {
+            let next =
+                if *kind == BOUNDARY { OWN_BOUNDARY } else { "use shorter names, or fewer KMS keys and instance profiles" };
+            return Err(Diagnostic::new(format!("the {kind} policy has {size} characters, and IAM allows {MAX_SIZE}")).next(next));
+        }
+    }
+    Ok(())
+}
+
+fn template(cluster: &str, policies: &[(&str, Value)], args: &IamPolicyArgs) -> Value {
+    let mut resources = Map::new();
+    for (kind, policy) in policies {
+        let mut properties = Map::from_iter([("ManagedPolicyName".into(), json!(format!("kubewright-{cluster}-{kind}")))]);
+        for (key, names) in [("Users", &args.user), ("Roles", &args.role)] {
+            if *kind != BOUNDARY && !names.is_empty() {
+                properties.insert(key.into(), json!(names));
+            }
+        }
+        properties.insert("PolicyDocument".into(), policy.clone());
+        resources.insert((*kind).into(), json!({"Type": "AWS::IAM::ManagedPolicy", "Properties": properties}));
+    }
+    json!({"AWSTemplateFormatVersion": "2010-09-09", "Description": format!("kubewright for {cluster}"), "Resources": resources})
+}
+
+fn write_documents(session: &Session<'_>, directory: &Path, cluster: &str, policies: &[(&str, Value)]) -> Result<(), Refusal> {
+    let mut files = Map::new();
+    let mut commands = String::new();
+    for (kind, policy) in policies {
+        let name = format!("kubewright-{cluster}-{kind}");
+        let path = directory.join(format!("{name}.json"));
+        let written =
+            std::fs::create_dir_all(directory).and_then(|()| OutputFile::reserve(&path, 0o644)?.write(&format!("{policy:#}\n")));
+        written.map_err(|error| {
+            Diagnostic::new(format!("{} cannot be written: {error}", path.display())).next("name another directory with --out")
+        })?;
+        let document = word(format!("file://{}", path.display()));
+        commands += &format!("aws iam create-policy --policy-name {name} --policy-document {document}\n");
+        files.insert(name, path.display().to_string().into());
+    }
+    session.say("An administrator creates these policies, and attaches each to your user or role, except for a boundary.");
+    if !session.is_for_people() {
+        return session.show(&json!({"cluster": cluster, "policies": files}), || session.ui.page());
+    }
+    session.ui.data(&commands);
+    Ok(())
+}
+
+fn warn_of_wider_boundary(session: &Session<'_>, needs: &Needs<'_>) {
+    let wider = match (needs.boundary(), &needs.cluster.iam.permissions_boundary) {
+        (None, Some(arn)) => arn.as_str(),
+        (Some(_), _) if !boundary::spec_statements(needs.cluster).is_empty() => "the spec's own IAM statements",
+        _ => return,
+    };
+    session.say(&format!("Review {wider}: through a role, whoever has these policies can do all that is allowed there."));
+}
+
+fn advise_deploy(session: &Session<'_>, cluster: &str, args: &IamPolicyArgs) {
+    if args.user.is_empty() && args.role.is_empty() {
+        session.say("The template attaches the policies to nobody. Add --user or --role for that.");
+    }
+    let stack = format!("kubewright-{}", cluster.replace('.', "--"));
+    let command =
+        format!("aws cloudformation deploy --stack-name {stack} --template-file iam.json --capabilities CAPABILITY_NAMED_IAM");
+    session.next("With this in iam.json, an administrator runs:", &command, None);
+}

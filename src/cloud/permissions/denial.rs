@@ -1,0 +1,46 @@
+//! What a denied call lacks: a policy, or the permissions boundary.
+
+use crate::cloud::CloudError;
+use crate::cloud::calls::{CALLS, Grant, Part, Service};
+use crate::diagnostic::Diagnostic;
+
+/// Adds the policy that allows the call, and what to do.
+pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
+    if error.message.contains("service control policy") || error.message.contains("explicit deny") {
+        let next = format!("no further policy overrides that; ask the account's administrator to permit {}", error.action);
+        return diagnostic.next(next);
+    }
+    // One call can need several actions, such as iam:PassRole for a launch. AWS names the one that is missing.
+    let named = error.message.split_once("not authorized to perform: ").and_then(|(_, rest)| rest.split([' ', '.']).next());
+    let action = named.filter(|action| action.contains(':')).unwrap_or(&error.action);
+    let find = |name: &str| CALLS.iter().find(|call| call.name() == name);
+    let call = find(action).or_else(|| find(&error.action));
+    let policy = match call.map(|call| (call.service, call.grant)) {
+        _ if action == "iam:PassRole" => "roles",
+        // The state store has errors of its own.
+        Some((Service::S3, _)) => "issuer",
+        Some((_, Grant::Apart(part))) => policy_of(part),
+        _ => "cluster",
+    };
+    let file = if policy == "cluster" { String::new() } else { format!("-{policy}") };
+    let mut diagnostic = diagnostic.row("policy", format!("kubewright-NAME-{policy}, or clusters/iam-policy{file}.json"));
+    if call.is_some_and(|call| call.grant == Grant::Apart(Part::Bounded)) {
+        let rule = "that policy allows this only if iam.permissions_boundary of the spec is the boundary that it names, \
+                    such as the ARN of kubewright-NAME-boundary";
+        diagnostic = diagnostic.row("needs", rule);
+    }
+    diagnostic.next(format!(
+        "allow {action} in the IAM policy of these credentials, then run the same command again; \
+         kubewright export iam-policy --help shows how to get all that a cluster needs"
+    ))
+}
+
+fn policy_of(part: Part) -> &'static str {
+    match part {
+        Part::ReadRoles | Part::Roles | Part::Bounded | Part::Machines => "roles",
+        Part::ReadLeftovers | Part::Balancers | Part::Volumes => "leftovers",
+        Part::ReadApi | Part::MakeApi | Part::Api => "api",
+        Part::Provider => "issuer",
+        Part::Images | Part::ReadScaling | Part::MakeScaling | Part::Scaling => "scaling",
+    }
+}

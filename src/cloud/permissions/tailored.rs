@@ -1,0 +1,166 @@
+//! The policies of one cluster: those that its spec needs, filled in, and limited to that cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::{balancer_policy, ec2_statements, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
+use crate::cloud::calls::{self, Grant};
+use crate::cluster::{Bucket, Cluster, Platform};
+use crate::desired::dns::is_zone_id;
+use crate::desired::roles::{self, PATH, ROLES, actions, allow, document};
+use crate::desired::{ResourceId, boundary, tags};
+
+/// IAM's quota for a managed policy, in characters without white space.
+pub const MAX_SIZE: usize = 6144;
+
+/// What the policies depend on.
+pub struct Needs<'a> {
+    pub cluster: &'a Cluster,
+    /// The state store, if that is a bucket.
+    pub state: Option<&'a Bucket>,
+    /// The ids of what a registered cluster has. What its spec has dropped must still be deleted.
+    pub existing: BTreeMap<ResourceId, String>,
+    /// ARNs of the roles in the user's own instance profiles.
+    pub passed_roles: &'a [String],
+}
+
+impl Needs<'_> {
+    /// The operator's policies, each with the last word of its name.
+    pub fn policies(&self) -> Vec<(&'static str, Value)> {
+        let mut all = match self.cluster.platform {
+            Platform::Ec2(_) => self.account_policies(),
+            Platform::Hosts => vec![],
+        };
+        all.extend(self.state.map(|bucket| ("state", state_policy(bucket, &self.cluster.name))));
+        for (_, policy) in &mut all {
+            exclude_other_clusters(policy, &self.cluster.name);
+        }
+        all
+    }
+
+    /// kubewright's boundary; `None`: the cluster has no roles, or a boundary of the user's own.
+    pub fn boundary(&self) -> Option<Value> {
+        let is_generated = self.cluster.iam.permissions_boundary.is_none() || boundary::is_named_by(self.cluster);
+        (self.has_roles() && is_generated).then(|| boundary::policy(self.cluster, self.state))
+    }
+
+    fn has_roles(&self) -> bool {
+        let has_role = |role| roles::is_wanted(self.cluster, role) || self.existing.contains_key(&ResourceId::IamRole(role));
+        ROLES.into_iter().any(has_role) || self.has_pod_roles()
+    }
+
+    fn has_pod_roles(&self) -> bool {
+        !self.cluster.iam.pod_roles.is_empty() || self.existing.keys().any(|id| matches!(id, ResourceId::PodRole(_)))
+    }
+
+    fn account_policies(&self) -> Vec<(&'static str, Value)> {
+        let cluster = self.cluster;
+        let had_groups = self.existing.keys().any(|id| matches!(id, ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_)));
+        let had_balancer = self.existing.contains_key(&ResourceId::TargetGroup);
+        let mut all = vec![("cluster", document([ec2_statements(), self.zone_statements()].concat()))];
+        // Users run controllers of their own too, so any cluster may leave load balancers.
+        all.push(("leftovers", leftovers_policy(&cluster.name)));
+        all.extend(self.has_roles().then(|| ("roles", self.roles_policy())));
+        all.extend((cluster.scales() || had_groups).then(|| ("scaling", scaling_policy(&cluster.name))));
+        all.extend((cluster.api.load_balancer.is_some() || had_balancer).then(|| ("api", balancer_policy())));
+        all.extend(
+            cluster.iam.issuer.as_ref().map(|issuer| ("issuer", issuer_policy(&issuer.0, issuer.bucket(), &issuer.key("*")))),
+        );
+        all.extend(self.machines_policy().map(|policy| ("machines", policy)));
+        all
+    }
+
+    /// The id of the hosted zone, if the spec or the state has it.
+    pub fn zone_id(&self) -> Option<&str> {
+        let named = Some(&self.cluster.api.dns_zone).filter(|zone| is_zone_id(zone));
+        named.or_else(|| self.existing.get(&ResourceId::Records)).map(String::as_str)
+    }
+
+    fn zone_statements(&self) -> Vec<Value> {
+        if !self.cluster.has_zone() {
+            return vec![];
+        }
+        // `ForAllValues` holds for the actions that name no records.
+        let records = format!("*.{}", self.cluster.name);
+        let own = json!({"ForAllValues:StringLike": {"route53:ChangeResourceRecordSetsNormalizedRecordNames": records}});
+        super::zone_statements(self.zone_id().unwrap_or("*"), Some(own))
+    }
+
+    /// Other clusters' roles may have no boundary, so they are neither changed nor passed.
+    fn roles_policy(&self) -> Value {
+        let cluster = self.cluster;
+        let of_machines = ROLES.map(|role| roles::name(&cluster.name, cluster.region(), role));
+        let of_pods = self.has_pod_roles().then(|| format!("*.{:.20}-????????", cluster.name));
+        let arns = |path: &str| {
+            let of_roles = of_machines.iter().chain(&of_pods).map(|name| format!("arn:*:iam::*:role{path}{name}"));
+            let of_profiles = of_machines.iter().map(|name| format!("arn:*:iam::*:instance-profile{path}{name}"));
+            of_roles.chain(of_profiles).collect::<Value>()
+        };
+        let passed = of_machines.iter().map(|name| format!("arn:*:iam::*:role{PATH}{name}")).collect();
+        let generated = boundary::arn(&cluster.name, "*", "*");
+        let required = cluster.iam.permissions_boundary.as_ref().unwrap_or(&generated);
+        let mut statements = role_statements(&arns(PATH), passed, json!({"ArnLike": {"iam:PermissionsBoundary": required}}));
+        // A delete whose answer was lost is repeated, and by then IAM no longer knows the path.
+        statements.push(allow(
+            "DeleteAgain",
+            vec![calls::DELETE_ROLE.name(), calls::DELETE_INSTANCE_PROFILE.name()],
+            arns("/"),
+            None,
+        ));
+        statements.push(allow("FindBoundary", vec![calls::GET_POLICY.name()], json!(generated), None));
+        document(statements)
+    }
+
+    /// For the user's own KMS keys and instance profiles.
+    fn machines_policy(&self) -> Option<Value> {
+        let keys: BTreeSet<_> = self.cluster.launches().filter_map(|(_, launch)| launch.volume.tuning.kms_key.as_ref()).collect();
+        let use_key =
+            |(n, key): (usize, &String)| allow_key(&format!("VolumeKey{n}"), boundary::volume_key_actions(), key, "ec2");
+        let mut statements: Vec<Value> = keys.into_iter().enumerate().map(use_key).collect();
+        if !self.passed_roles.is_empty() {
+            statements.push(super::allow_passing(json!(self.passed_roles)));
+        }
+        (!statements.is_empty()).then(|| document(statements))
+    }
+}
+
+/// The bucket's other clusters have their CAs' keys in it.
+fn state_policy(bucket: &Bucket, cluster: &str) -> Value {
+    let arn = format!("arn:*:s3:::{}", bucket.name);
+    let objects = json!(format!("{arn}/{}{cluster}/*", bucket.prefix));
+    let mut statements = vec![
+        allow("Bucket", names(|grant| grant == Grant::Bucket), json!(arn), None),
+        allow("Objects", names(|grant| grant == Grant::Objects), objects, None),
+        allow(
+            "ListClusters",
+            vec![calls::S3_GET_OBJECT.name()],
+            json!(["state", "lock"].map(|file| format!("{arn}/{}*/{file}.json", bucket.prefix))),
+            None,
+        ),
+    ];
+    statements.extend(bucket.kms_key.iter().map(|key| allow_key("Key", actions("kms", "Decrypt GenerateDataKey"), key, "s3")));
+    document(statements)
+}
+
+/// `key` is an id, an alias, or the ARN of either. An alias is no resource of a policy.
+fn allow_key(sid: &str, actions: Vec<String>, key: &str, service: &str) -> Value {
+    let through = json!({"kms:ViaService": format!("{service}.*")});
+    if let Some((_, alias)) = key.split_once("alias/") {
+        let aliases = json!({"kms:ResourceAliases": format!("alias/{alias}")});
+        return allow(sid, actions, json!("*"), Some(json!({"StringLike": through, "ForAnyValue:StringEquals": aliases})));
+    }
+    let arn = if key.starts_with("arn:") { key.to_owned() } else { format!("arn:*:kms:*:*:key/{key}") };
+    allow(sid, actions, json!(arn), Some(json!({"StringLike": through})))
+}
+
+/// Narrows the statements that accept any cluster's tag. `IfExists` lets `update` restore a name tag that somebody removed.
+fn exclude_other_clusters(policy: &mut Value, cluster: &str) {
+    let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
+    for condition in statements.filter_map(|statement| statement.get_mut("Condition")?.as_object_mut()) {
+        let required = condition.get("Null").and_then(Value::as_object);
+        if required.is_some_and(|keys| keys.keys().any(|key| key.starts_with("aws:ResourceTag/"))) {
+            condition.insert("StringEqualsIfExists".into(), json!({format!("aws:ResourceTag/{}", tags::CLUSTER): cluster}));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! The permissions boundary that `export iam-policy` prints: the most that a role of one cluster may ever do.
+//!
+//! Whoever may write a role's policy gets whatever its boundary allows. So this one allows what kubewright's features need, and
+//! what the spec adds. It covers features that are off too, so that switching one on needs no administrator.
+
+use serde_json::{Value, json};
+
+use crate::cluster::{Bucket, Cluster};
+use crate::desired::roles::{actions, allow, document};
+use crate::desired::{scaling, tags};
+
+pub fn name(cluster: &str) -> String {
+    format!("kubewright-{cluster}-boundary")
+}
+
+pub fn arn(cluster: &str, partition: &str, account: &str) -> String {
+    format!("arn:{partition}:iam::{account}:policy/{}", name(cluster))
+}
+
+/// Whether the spec names this boundary, rather than none or one of the user's own.
+pub fn is_named_by(cluster: &Cluster) -> bool {
+    let ending = format!(":policy/{}", name(&cluster.name));
+    cluster.iam.permissions_boundary.as_ref().is_some_and(|arn| arn.ends_with(&ending))
+}
+
+/// The managed policies that the spec attaches. Their content is unknown, so this boundary cannot cover them.
+pub fn uncovered_policies(cluster: &Cluster) -> Vec<&str> {
+    let iam = &cluster.iam;
+    let of_pods = iam.pod_roles.iter().flat_map(|role| &role.policies);
+    iam.control_plane_policies.iter().chain(&iam.node_policies).chain(of_pods).map(String::as_str).collect()
+}
+
+/// What the spec itself allows its roles. A `Deny` is for one role only, and a `Sid` may occur in several.
+pub fn spec_statements(cluster: &Cluster) -> Vec<Value> {
+    let iam = &cluster.iam;
+    let of_pods = iam.pod_roles.iter().flat_map(|role| &role.statements);
+    let all = iam.control_plane_statements.iter().chain(&iam.node_statements).chain(of_pods);
+    let mut allowed = vec![];
+    for mut statement in all.filter(|statement| statement.get("Effect") == Some(&json!("Allow"))).cloned() {
+        if let Some(fields) = statement.as_object_mut() {
+            fields.shift_remove("Sid");
+        }
+        if !allowed.contains(&statement) {
+            allowed.push(statement);
+        }
+    }
+    allowed
+}
+
+/// `state` is the state store, if that is a bucket.
+pub fn policy(cluster: &Cluster, state: Option<&Bucket>) -> Value {
+    let mut statements = vec![reads()];
+    statements.extend(controllers(&cluster.name));
+    statements.extend(groups(&cluster.name));
+    statements.extend(state.into_iter().flat_map(|bucket| snapshots(bucket, &cluster.name)));
+    statements.extend(spec_statements(cluster));
+    document(statements)
+}
+
+/// `ec2:Describe*` would include the user data of every instance.
+fn reads() -> Value {
+    let of_ec2 = "DescribeAccountAttributes DescribeAddresses DescribeAvailabilityZones DescribeImages DescribeInstances
+        DescribeInstanceTypes DescribeInternetGateways DescribeLaunchTemplateVersions DescribeRegions DescribeRouteTables
+        DescribeSecurityGroups DescribeSnapshots DescribeSubnets DescribeVolume* DescribeVpcs
+        GetInstanceTypesFromInstanceRequirements GetSecurityGroupsForVpc";
+    let all = [
+        actions("ec2", of_ec2),
+        actions("autoscaling", "Describe*"),
+        actions("elasticloadbalancing", "Describe*"),
+        actions("ecr", "BatchCheckLayerAvailability BatchGetImage GetAuthorizationToken GetDownloadUrlForLayer"),
+    ];
+    allow("Read", all.concat(), json!("*"), None)
+}
+
+/// The cloud controller and the EBS CSI driver put Kubernetes' tag of the cluster on what they create.
+fn controllers(cluster: &str) -> Vec<Value> {
+    let both = |ec2, balancing| [actions("ec2", ec2), actions("elasticloadbalancing", balancing)].concat();
+    let tagged = |by: &str| Some(json!({"StringEquals": {format!("aws:{by}/{}", tags::of_kubernetes(cluster)): "owned"}}));
+    let creates = "CopyVolumes CreateSecurityGroup CreateSnapshot CreateVolume";
+    let changes = "AttachVolume AuthorizeSecurityGroupIngress CopyVolumes CreateSnapshot CreateTags CreateVolume
+        DeleteSecurityGroup DeleteSnapshot DeleteTags DeleteVolume DetachVolume EnableFastSnapshotRestores LockSnapshot
+        ModifyVolume RevokeSecurityGroupIngress";
+    let in_create = |service: &str| Some(json!({"Null": {format!("{service}:CreateAction"): "false"}}));
+    let of_service = json!({"StringEquals": {"iam:AWSServiceName": "elasticloadbalancing.amazonaws.com"}});
+    let through_ec2 = json!({"StringLike": {"kms:ViaService": "ec2.*"}});
+    vec![
+        allow("Create", both(creates, "CreateListener CreateLoadBalancer CreateTargetGroup"), json!("*"), tagged("RequestTag")),
+        allow("CreateInVpc", both("CreateSecurityGroup", ""), json!("arn:*:ec2:*:*:vpc/*"), None),
+        allow("Change", both(changes, "*"), json!("*"), tagged("ResourceTag")),
+        allow("TagWhenCreating", both("CreateTags", ""), json!("*"), in_create("ec2")),
+        allow("TagLoadBalancers", both("", "AddTags"), json!("*"), in_create("elasticloadbalancing")),
+        allow("ServiceRole", actions("iam", "CreateServiceLinkedRole"), json!("*"), Some(of_service)),
+        allow("EncryptVolumes", volume_key_actions(), json!("*"), Some(through_ec2)),
+    ]
+}
+
+/// What EBS asks of a customer managed key, in the name of whoever creates or attaches a volume.
+pub fn volume_key_actions() -> Vec<String> {
+    actions("kms", "CreateGrant Decrypt DescribeKey GenerateDataKeyWithoutPlaintext ReEncrypt*")
+}
+
+fn groups(cluster: &str) -> [Value; 2] {
+    let changes = "CompleteLifecycleAction RecordLifecycleActionHeartbeat SetDesiredCapacity SetInstanceHealth
+        TerminateInstanceInAutoScalingGroup";
+    let own = json!({"StringEquals": {format!("aws:ResourceTag/{}", tags::CLUSTER): cluster}});
+    let audience = json!({"ForAllValues:StringEquals": {"sts:IdentityTokenAudience": scaling::audience(cluster)}});
+    [
+        allow("Scale", actions("autoscaling", changes), json!("*"), Some(own)),
+        allow("Join", actions("sts", "GetWebIdentityToken"), json!("*"), Some(audience)),
+    ]
+}
+
+fn snapshots(bucket: &Bucket, cluster: &str) -> [Value; 2] {
+    let arn = format!("arn:*:s3:::{}", bucket.name);
+    let places = json!([arn, format!("{arn}/{}/*", bucket.snapshots(cluster))]);
+    let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": places}});
+    [
+        allow("Snapshots", actions("s3", "DeleteObject ListBucket PutObject"), places, None),
+        allow("EncryptSnapshots", actions("kms", "GenerateDataKey"), json!("*"), Some(of_bucket)),
+    ]
+}

@@ -1,0 +1,147 @@
+//! `export iam-policy`, the boundary, and what a denial says. The lab's simulator judges what the policies allow.
+
+use kubewright::cli::spec_files;
+use kubewright::cloud::calls::{CALLS, Service};
+use kubewright::cloud::fake::{Fault, When};
+use kubewright::cloud::permissions::denial::explain;
+use kubewright::cloud::{CloudError, ErrorClass};
+use kubewright::desired::{boundary, roles};
+use kubewright::diagnostic::Diagnostic;
+use serde_json::{Value, json};
+
+use crate::desk::Desk;
+
+const CREATE: &str = "create cluster dev --zones us-east-1a";
+const EXPORT: &str = "export iam-policy dev --zones us-east-1a -o json";
+
+async fn export(desk: &Desk, command: &str) -> serde_json::Map<String, Value> {
+    let template: Value = serde_json::from_str(&desk.run(command.trim()).await.expect(0).out).unwrap();
+    template["Resources"].as_object().unwrap().clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spec_gets_the_policies_that_it_needs_without_a_call() {
+    let desk = Desk::new();
+    desk.world.cloud.fail_with(|call| panic!("{}", call.action));
+    let scaled =
+        "--unset instance_group.nodes.count --set instance_group.nodes.scale.min=1 --set instance_group.nodes.scale.max=2";
+    for (flags, kinds, filled_in) in [
+        ("", "roles boundary", "policy/kubewright-dev-boundary"),
+        ("--unset features", "", "kubernetes.io/cluster/dev"),
+        ("--topology private", "roles api boundary", "targetgroup/api-"),
+        (scaled, "roles scaling boundary", "autoScalingGroupName/*.dev"),
+        ("--state s3://acme/prod", "roles state boundary", ":::acme/prod/dev/*"),
+        ("--set iam.issuer=s3://issuers/a", "roles issuer boundary", ":::issuers/a/*"),
+        ("--set instance_group.nodes.volume.kms_key=alias/ebs", "roles machines boundary", "alias/ebs"),
+        ("--set iam.permissions_boundary=arn:aws:iam::111122223333:policy/ours", "roles", "policy/ours"),
+    ] {
+        let policies = export(&desk, &format!("{EXPORT} --user alice {flags}")).await;
+        assert_eq!(policies.keys().cloned().collect::<Vec<_>>().join(" "), format!("cluster leftovers {kinds}").trim());
+        assert!(json!(policies).to_string().contains(filled_in), "{flags}");
+        for (kind, policy) in policies {
+            assert_eq!(policy["Properties"]["Users"] == json!(["alice"]), kind != "boundary");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_longest_names_fit_into_managed_policies() {
+    let (name, bucket) = (format!("{}.example.com", "n".repeat(51)), "b".repeat(63));
+    let command =
+        format!("export iam-policy {name} --zones us-east-1a --topology private --state s3://{bucket}/{bucket} -o json");
+    for (kind, policy) in export(&Desk::new(), &command).await {
+        assert!(policy["Properties"]["PolicyDocument"].to_string().len() <= 6144, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn flags_a_file_and_a_registered_cluster_give_the_same_policies() {
+    let desk = Desk::new();
+    let of_flags = export(&desk, EXPORT).await;
+    let _ = desk.run(&format!("{CREATE} --yes")).await.expect(0);
+    let file = desk.world.home.path().join("dev.toml");
+    std::fs::remove_dir_all(desk.world.home.path().join(".ssh")).unwrap();
+    for command in ["export iam-policy -o json".to_owned(), format!("export iam-policy -o json -f {}", file.display())] {
+        assert_eq!(export(&desk, &command).await, of_flags);
+        let _ = desk.run(&command).await.says(&["set iam.permissions_boundary to arn:aws:iam::"]);
+    }
+    let _ = desk.run(&format!("export iam-policy --out {}", desk.world.home.path().display())).await.expect(0);
+    let written: Value = serde_json::from_str(&desk.file("kubewright-dev-roles.json").unwrap()).unwrap();
+    assert_eq!(written, of_flags["roles"]["Properties"]["PolicyDocument"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn policies_that_would_not_be_enough_are_refused() {
+    for (flag, way) in [
+        ("instance_group.nodes.instance_profile=ours", "--pass-role"),
+        ("iam.node_policies=[\"arn:aws:iam::aws:policy/ReadOnlyAccess\"]", "iam.permissions_boundary"),
+    ] {
+        let _ = Desk::new().run(&format!("{EXPORT} --set {flag}")).await.expect(1).says(&[way]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_spec_names_the_boundary_if_the_account_has_it() {
+    let desk = Desk::new();
+    let _ = desk.run(CREATE).await.expect(0).says(&["Permissions boundary: none"]);
+    desk.world.cloud.add_policy("kubewright-dev-boundary");
+    let _ = desk.run(&format!("{CREATE} --yes")).await.expect(0).says(&["+ boundary kubewright-dev-boundary"]);
+    assert!(desk.file("dev.toml").unwrap().contains(":policy/kubewright-dev-boundary"));
+    let wider = "edit cluster --set iam.node_policies=[\"arn:aws:iam::aws:policy/ReadOnlyAccess\"]";
+    let _ = desk.run(wider).await.expect(0).says(&["boundary does not cover"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_denial_names_the_policy_and_the_boundary() {
+    for (action, missing) in [("GetRole", "iam-policy-roles.json"), ("CreateRole", "iam.permissions_boundary")] {
+        let desk = Desk::new();
+        for denied in ["GetPolicy", action] {
+            desk.world.cloud.fail(When::Every(denied.into()), Fault::refused("AccessDenied", "no"));
+        }
+        let _ = desk.run(&format!("{CREATE} --yes")).await.says(&[missing, "export iam-policy"]);
+    }
+}
+
+#[test]
+fn the_policy_that_a_denial_names_has_the_action() {
+    let actions = CALLS.iter().filter(|call| call.service != Service::S3).map(|call| call.name());
+    for action in actions.chain(["iam:PassRole".into(), "s3:PutObject".into()]) {
+        let message = format!("User: alice is not authorized to perform: {action} on resource: r");
+        let error = CloudError {
+            class: ErrorClass::Denied,
+            action: "ec2:RunInstances".into(),
+            code: String::new(),
+            message,
+            request_id: None,
+        };
+        let diagnostic = explain(Diagnostic::new(""), &error);
+        let file = diagnostic.rows[0].1.rsplit(' ').next().unwrap();
+        assert!(std::fs::read_to_string(file).unwrap().contains(&format!("{action:?}")), "{action}: {file}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_boundary_of_a_first_cluster_has_the_actions_of_features_that_come_later() {
+    let desk = Desk::new();
+    let scaled =
+        "--unset instance_group.nodes.count --set instance_group.nodes.scale.min=1 --set instance_group.nodes.scale.max=2";
+    let spec = desk
+        .run(&format!("{CREATE} --dry-run {scaled} --set features.ecr=true --set features.cluster_autoscaler=true"))
+        .await
+        .expect(0)
+        .out;
+    let (path, here) = (
+        std::path::Path::new("dev.toml"),
+        kubewright::run::Here { home: Some(desk.world.home.path().into()), ..Default::default() },
+    );
+    let cluster = spec_files::check(path, spec.as_bytes(), &spec_files::OwnFiles::new(&here)).unwrap().cluster;
+    let actions = |policy: Value| -> Vec<String> {
+        let lists = policy["Statement"].as_array().unwrap().iter().flat_map(|statement| statement["Action"].as_array().unwrap());
+        lists.map(|action| action.as_str().unwrap().to_owned()).collect()
+    };
+    let allowed = actions(boundary::policy(&kubewright::cluster::Cluster::unknown("dev"), None));
+    for action in roles::ROLES.into_iter().flat_map(|role| actions(roles::policy(&cluster, role, "uid", "aws").unwrap())) {
+        let covers = |pattern: &String| pattern.strip_suffix('*').map_or(*pattern == action, |start| action.starts_with(start));
+        assert!(allowed.iter().any(covers), "{action}");
+    }
+}
