@@ -6,6 +6,7 @@ Each patch lives in a file of its own and says what moto does otherwise. `/lab/.
 only the lab asks; AWS has no such paths.
 """
 
+import functools
 import http.client
 import io
 import json
@@ -18,6 +19,7 @@ import addresses
 import balancers
 import dependencies
 import fleets
+import iam_audit
 import instances
 import launch_templates
 import limits
@@ -44,7 +46,7 @@ OWN = {
     ("GET", "/lab/account"): lambda body: listings.account(**body),
     ("POST", "/lab/seed"): lambda body: listings.seed(**body),
     ("POST", "/lab/further"): lambda body: listings.further(**body),
-    ("POST", "/lab/iam-user"): lambda body: listings.iam_user(**body),
+    ("POST", "/lab/iam-user"): lambda body: iam_audit.create_user(**body),
     ("POST", "/lab/stopped"): lambda body: instances.stopped_by_itself(**body),
     ("POST", "/lab/cable"): lambda body: instances.cable(**body),
     ("POST", "/lab/limits"): lambda body: limits.set_limits(**body),
@@ -108,4 +110,5 @@ if __name__ == "__main__":
         patch.install()
     own_images.install(listings.ACCOUNT)
     scaling.install(tell_supervisor)
-    run_simple("127.0.0.1", int(sys.argv[1]), Lab(), threaded=True, request_handler=MotoRequestHandler)
+    application = functools.partial(iam_audit.serve, Lab())
+    run_simple("127.0.0.1", int(sys.argv[1]), application, threaded=True, request_handler=MotoRequestHandler)

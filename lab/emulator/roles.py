@@ -29,6 +29,11 @@ def session_of(account, name, role, seconds):
     return session
 
 
+def role_of(access_key):
+    """The role of a machine's or a pod's session."""
+    return _given.get(access_key, (None, None))[1]
+
+
 def credentials(account, instance, role):
     session = session_of(account, instance.id, role, 21600)
     session.lab_instance = instance

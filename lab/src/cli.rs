@@ -118,7 +118,7 @@ enum Command {
     Fault(fault::Command),
     /// Set what the account may run, as a new one or one on the free plan; without a flag there is no limit
     Limits(limits::Limits),
-    /// Enforce IAM policies, make users
+    /// Enforce IAM policies, make users, have requests judged
     #[command(subcommand)]
     Iam(iam::Command),
     /// Make an air-gapped bundle of Kubernetes
@@ -167,12 +167,19 @@ enum Command {
     },
     /// Build Karpenter's controller, once, and print where it is and where its CRDs are
     Karpenter,
-    /// Make kubewright's tables of Kubernetes' patches, flags and feature gates anew, out of the sources of the Go module proxy
+    /// Serve what a default cluster downloads, make Debian 13, and print the keys of a spec that name these mirrors
+    Mirror {
+        #[arg(long, value_name = "VERSION")]
+        kubernetes: String,
+    },
+    /// Report which of kubewright's pins have a newer release or are about to expire; exit with 1 if any needs a look
+    Pins,
+    /// Generate kubewright's table of Kubernetes' flags and feature gates from the sources of the Go module proxy
     Tables {
         /// Where the tables are
         #[arg(long, value_name = "FOLDER", default_value = "src/cluster/policy")]
         folder: PathBuf,
-        /// A further minor of Kubernetes 1, such as 38
+        /// Only this minor of Kubernetes 1, such as 38; the others stay
         #[arg(long, value_name = "MINOR")]
         minor: Vec<u32>,
     },
@@ -260,6 +267,8 @@ pub fn run() -> Result<ExitCode> {
         Command::Etcd { tag } => kubernetes::print_etcd(&lab, &servers, &tag)?,
         Command::Conformance { kubernetes, kubeadm } => conformance::print(&lab, &servers, &kubernetes, kubeadm)?,
         Command::Karpenter => karpenter::print(&lab, &servers)?,
+        Command::Mirror { kubernetes } => bundle::mirror::publish(&lab, &servers, &kubernetes)?,
+        Command::Pins => return Ok(crate::pin_report::print_report()),
         Command::Tables { folder, minor } => tables::run(&lab, &servers, &folder, &minor)?,
         Command::Kill { instance } => status::order(&lab, &instance, "kill", &Value::Null)?,
         Command::Boot { instance } => status::order(&lab, &instance, "boot", &Value::Null)?,

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
 use crate::http::{self, MOTO};
+use crate::iam;
 use crate::state::Lab;
 use crate::world::{Instance, World};
 
@@ -22,8 +23,14 @@ pub const REGION: &str = "us-east-1";
 const ACCOUNT: &str = "123456789012";
 
 /// The launcher's files; they are part of the binary so that it runs from anywhere.
-const FILES: [(&str, &str); 26] = [
+const FILES: &[(&str, &str)] = &[
     ("actions.py", include_str!("../emulator/actions.py")),
+    ("api_constraints.py", include_str!("../emulator/api_constraints.py")),
+    ("api_request.py", include_str!("../emulator/api_request.py")),
+    ("iam_audit.py", include_str!("../emulator/iam_audit.py")),
+    ("iam_check.py", include_str!("../emulator/iam_check.py")),
+    ("iam_questions.py", include_str!("../emulator/iam_questions.py")),
+    ("iam_simulator.py", include_str!("../emulator/iam_simulator.py")),
     ("fleets.py", include_str!("../emulator/fleets.py")),
     ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
     ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),
@@ -58,6 +65,7 @@ pub async fn start(lab: &Lab) -> Result<Child> {
     for (name, text) in FILES {
         fs::write(dir.join(name), text)?;
     }
+    fs::write(iam::log(lab), "")?;
     let log = fs::File::create(lab.run().join("moto.log"))?;
     let port = MOTO.rsplit(':').next().unwrap_or_default();
     let mut child = Command::new(lab.cache().join("venv/bin/python"))
@@ -66,6 +74,8 @@ pub async fn start(lab: &Lab) -> Result<Child> {
         .arg(http::CONTROL)
         .env("MOTO_AMIS_PATH", dir.join("images.json"))
         .env("MOTO_PORT", port)
+        .env("LAB_IAM_LOG", iam::log(lab))
+        .env("LAB_IAM_SIMULATOR", iam::simulator(lab))
         .envs(include_str!("../emulator/environment").lines().filter_map(|line| line.split_once('=')))
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)

@@ -65,12 +65,13 @@ fn from_elsewhere(cluster: &Cluster<'_>, like: &Machine, audience: &str) -> Stri
     token
 }
 
-/// A token of an instance with another role, which is allowed to ask for one meanwhile.
-fn of_control_plane(cluster: &Cluster<'_>, audience: &str) -> String {
-    let role = aws(cluster.lab, &["iam", "list-roles", "--query=Roles[?starts_with(RoleName, 'control-plane.')].RoleName"]);
+/// A token that the machine's role may not ask for, and is allowed to meanwhile.
+fn beyond_policy(cluster: &Cluster<'_>, role: &str, machine: &Machine, audience: &str, seconds: u32) -> String {
+    let query = format!("--query=Roles[?starts_with(RoleName, '{role}.')].RoleName");
+    let role = aws(cluster.lab, &["iam", "list-roles", &query]);
     let policy = r#"{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sts:*", "Resource": "*"}]}"#;
     aws(cluster.lab, &["iam", "put-role-policy", "--policy-name=test", "--role-name", &role, "--policy-document", policy]);
-    let token = token(&plane(cluster.lab), audience, 300);
+    let token = token(machine, audience, seconds);
     aws(cluster.lab, &["iam", "delete-role-policy", "--policy-name=test", "--role-name", &role]);
     token
 }
@@ -83,9 +84,9 @@ pub fn refuses_other_tokens(cluster: &Cluster<'_>) {
     let label = as_token(cluster, &good, &["label", "node", &plane.instance, "taken=yes"]);
     label.expect(1).says(&["Forbidden"]);
     let wrong = [
-        ("another role", of_control_plane(cluster, &audience)),
-        ("another audience", token(&worker, "kubewright:other", 300)),
-        ("a life of an hour", token(&worker, &audience, 3600)),
+        ("another role", beyond_policy(cluster, "control-plane", &plane, &audience, 300)),
+        ("another audience", beyond_policy(cluster, "node", &worker, "kubewright:other", 300)),
+        ("a life of an hour", beyond_policy(cluster, "node", &worker, &audience, 3600)),
         ("no instance", assumed(cluster, &audience)),
         ("another VPC", from_elsewhere(cluster, &worker, &audience)),
         ("expired", short),

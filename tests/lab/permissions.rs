@@ -1,11 +1,11 @@
 //! Least privilege: the policy that kubewright generates is enough, and without one of its actions the error names that action.
 
 use kubewright::cloud::permissions::iam_policy_of_actions;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::account::account;
-use crate::cluster::{Cluster, MINIMAL};
-use crate::lab::Lab;
+use crate::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::lab::{Lab, finish};
 
 /// Credentials of a new user who may do what the policy says, but for one action.
 fn user_without(cluster: &mut Cluster<'_>, name: &str, action: Option<&str>) {
@@ -19,7 +19,11 @@ fn user_without(cluster: &mut Cluster<'_>, name: &str, action: Option<&str>) {
     }
     let file = cluster.path(&format!("{name}.json"));
     std::fs::write(&file, policy.to_string()).expect("a policy");
-    let keys: Value = cluster.lab.json(&["iam", "user", name, "--policy", &file]);
+    log_in(cluster, &[name, "--policy", &file]);
+}
+
+fn log_in(cluster: &mut Cluster<'_>, user: &[&str]) {
+    let keys: Value = cluster.lab.json(&[&["iam", "user"], user].concat());
     let text = |key: &str| keys[key].as_str().unwrap_or_else(|| panic!("{keys}")).to_owned();
     cluster.env = vec![
         ("KUBEWRIGHT_LAB_KEYS".into(), "keep".into()),
@@ -65,4 +69,43 @@ pub fn policy(lab: &Lab) {
     cluster.ok(delete).says(&["0 remain"]);
     lab.ask(&["iam", "off"]);
     account(lab).without("iam-user").assert_same_as(&before);
+}
+
+/// README's commands with stand-in machines, while the simulator enforces what `export iam-policy` has printed.
+pub fn first_cluster(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "dev", false);
+    let run = |cluster: &Cluster<'_>, line: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        Done::of(finish(cluster.command(&words).env("KUBEWRIGHT_STAND_IN_MACHINES", "1"))).expect(0)
+    };
+    let template = run(&cluster, "export iam-policy dev --zones us-east-1a --user first").out;
+    let stack = cluster.write("iam.json", &Spec(template.clone()));
+    log_in(&mut cluster, &["first", "--stack", &stack]);
+    run(&cluster, "create cluster dev --zones us-east-1a --yes").says(&["kubewright-dev-boundary", "2 of 2 nodes joined"]);
+    run(&cluster, "export kubeconfig --kubeconfig kubeconfig");
+    run(&cluster, "validate --wait 10m");
+    run(&cluster, "rolling-update --all --instance-group nodes --yes");
+
+    let template: Value = serde_json::from_str(&template).expect("JSON");
+    act_with(lab, &template, &["cluster", "roles", "leftovers"], "operator");
+    act_with(lab, &template, &["boundary"], "widest-role");
+    run(&cluster, "delete cluster dev --volumes --yes").says(&["classic load balancer web", "volume vol-", "0 remain"]);
+    lab.ask(&["iam", "check", "--user", "first"]);
+    Done::of(finish(&mut lab.command(&["iam", "check", "--user", "operator"]))).expect(1).says(&["iam:CreateRole"]);
+}
+
+/// Runs a part of `least_privilege.py` as a new user who has copies of these policies.
+fn act_with(lab: &Lab, template: &Value, kinds: &[&str], part: &str) {
+    let copy = |kind: &&str| {
+        let mut policy = template["Resources"][kind].clone();
+        policy["Properties"]["ManagedPolicyName"] = json!(format!("{part}-{kind}"));
+        policy["Properties"]["Users"] = json!([part]);
+        (kind.to_string(), policy)
+    };
+    let mut user = Cluster::new(lab, part, false);
+    let stack = user.write("iam.json", &Spec(json!({"Resources": kinds.iter().map(copy).collect::<Value>()}).to_string()));
+    log_in(&mut user, &[part, "--stack", &stack]);
+    let python = lab.folder.join("cache/venv/bin/python").display().to_string();
+    Done::of(finish(lab.command(&["exec", "--", &python, "-c", include_str!("least_privilege.py"), part]).envs(user.env)))
+        .expect(0);
 }
