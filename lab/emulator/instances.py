@@ -161,6 +161,9 @@ def install():
         _check(self, image_id, kwargs)
         reservation = run(self, image_id, count, user_data, security_group_names, **kwargs)
         _no_clash(self, reservation)
+        # moto tags only instances and volumes at launch.
+        for interface in (nic for found in reservation.instances for nic in found.nics.values()):
+            interface.add_tags(kwargs.get("tags", {}).get("network-interface", {}))
         return reservation
 
     def start_instances(self, instance_ids):
