@@ -129,7 +129,7 @@ fn children(path: &Path) -> Vec<PathBuf> {
 #[test]
 fn every_template_is_part_of_the_program() {
     let mut texts: Vec<String> = sources("src").into_iter().map(|source: Source| source.text).collect();
-    texts.extend(files("templates").iter().map(|path| read(path)));
+    texts.extend(files("templates").iter().map(read));
     let missing = files("templates").into_iter().filter(|path| {
         let name = path.strip_prefix("templates").unwrap_or(path).display().to_string();
         // Steps and add-ons are named without their directory and their ending.
