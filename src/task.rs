@@ -100,12 +100,15 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 5] = [
+pub const UPKEEP: [Upkeep; 8] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
     ("new pods may open 1048576 files, and swap stays off at boot", Role::has_kubelet),
     ("scheduled snapshots no longer need a recent curl", Role::serves_api),
+    ("machines that install from apt renew the keys of their repositories", Role::has_kubelet),
+    ("systemd-networkd keeps pod routes, and cloud-init keeps the lines in /etc/hosts", Role::has_kubelet),
+    ("machines of Auto Scaling groups join whether or not STS names their role's path", Role::serves_api),
 ];
 
 /// How far a machine can be maintained.

@@ -3,8 +3,8 @@
 /// Told with the day, where the text has it.
 const ENDED: &str = "a certificate has expired";
 
-const KEY_EXPIRED: &str =
-    "the key that signs the package repository has expired: set a key with a later expiry in packages.signing_key_file";
+const KEY_EXPIRED: &str = "the key that signs the package repository has expired, and no later minor has an extended copy: \
+    name one in packages.signing_key_file, or use Debian 13, whose apt accepts what was signed before the expiry";
 const NO_IMAGE: &str = "an image that the node needs is missing and cannot be pulled";
 
 /// Known symptoms, the most telling first: all words of one entry must appear (case ignored) in one line that is no warning.
@@ -45,8 +45,16 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
         &["signature packet v3 is not considered secure"],
         "the apt of this machine refuses the old signatures of the package repository: use Debian 12, or Kubernetes 1.31 or newer",
     ),
-    (&["expkeysig", "core:/stable:"], KEY_EXPIRED),
+    (
+        &["the key that signs", "/isv:/cri-o:/", "has expired"],
+        "the key that signs CRI-O's repository has expired, and no later minor has an extended copy: \
+         serve one as Release.key of packages.cri_o_mirror, or use Debian 13, whose apt accepts what was signed before the expiry",
+    ),
     (&["the key that signs", "has expired"], KEY_EXPIRED),
+    (
+        &["every copy of the key", "/core:/stable:/", "is newer than"],
+        "the package repository was signed before its key was extended: name the older copy of the key in packages.signing_key_file",
+    ),
     (&["gives no release.key", "error: 404"], "there is no package repository of this Kubernetes minor at that address"),
     (&["has no kube", "; it has"], "the package repository does not have this version of Kubernetes"),
     (&["fingerprint", "pinned is"], "the package repository is signed by another key than the pinned one"),

@@ -45,7 +45,10 @@ mod virtual_ip;
 pub(crate) use archive::copy_summed;
 pub use bundle::Bundle;
 pub use render::{render, render_fleet};
-pub use scaling::programs::Launcher;
+pub use scaling::programs::{Launcher, pack_cas};
+pub use scaling::revision::bootstrap_revision;
+#[cfg(feature = "stand-ins")]
+pub use task::script_of;
 pub(crate) use task::steps_of;
 pub use user_data::{user_data, user_data_for};
 

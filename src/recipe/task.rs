@@ -48,3 +48,18 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     }
     Ok(list.0)
 }
+
+/// A step with its prelude, for tests that run it against real programs. It defines `main`, and does not call it.
+#[cfg(feature = "stand-ins")]
+pub fn script_of(task: NodeTask, fleet: &Fleet, slot: &str, name: &str) -> Result<String, String> {
+    use super::steps::{Work, body};
+
+    let machine = fleet.machines.get(slot).ok_or("there is no such machine")?;
+    let group = fleet.group_of(machine).ok_or("there is no such group")?;
+    let steps = steps_of(task, fleet, Place { cluster: &fleet.cluster, group, machine }, None)?;
+    let prelude = body("prelude", serde_json::json!({"step": name, "hash": "", "run": "test", "take": "yes", "factor": 1}))?;
+    match steps.into_iter().find(|step| step.name == name).map(|step| step.work) {
+        Some(Work::Now(script) | Work::Unit(script)) => Ok(format!("{prelude}own\n{script}")),
+        _ => Err(format!("the task has no script {name}")),
+    }
+}

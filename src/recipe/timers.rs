@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::kubeadm::Place;
+use super::packages::NEWEST_MINOR;
 use super::steps::{List, MINUTE, Work, body, etcd_tool, updates};
 use super::template::render;
 use crate::cluster::{Machines, Role, SNAPSHOT_PART};
@@ -50,6 +51,10 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
             + &etcd_tool()?
             + &render("snapshot.sh.j2", json!({"part": SNAPSHOT_PART, "keys": SNAPSHOT_KEYS}))?;
         timers.push(timer("snapshot", "Saves etcd where the spec schedules that", 120, &script));
+    }
+    if cluster.has_apt() {
+        let script = program("kubelet")? + &render("apt/renew-keys.sh.j2", json!({"newest_minor": NEWEST_MINOR}))?;
+        timers.push(timer("package-keys", "Renews the keys of apt repositories", 86_400, &script));
     }
     list.add("timers", MINUTE, Work::Now(body("timers", json!({"timers": timers}))?));
     Ok(())

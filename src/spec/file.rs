@@ -221,7 +221,7 @@ table! {
         mirror: MirrorUrl = optional;
         /// With `mirror`: fingerprint of the key that signs it. Default: that of the community's key.
         signing_key: Fingerprint = optional;
-        /// With `apt`: a file with the ASCII-armored key that signs the repository, instead of its `Release.key`.
+        /// With `apt`: a file with the ASCII-armored key that signs the repository. Published copies of that key are merged into it.
         signing_key_file: PathText = optional;
         /// With `apt`: https address of a mirror of `https://download.opensuse.org/repositories`, for CRI-O.
         cri_o_mirror: MirrorUrl = optional;

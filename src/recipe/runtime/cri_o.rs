@@ -3,8 +3,9 @@
 use serde_json::{Map, Value, json};
 
 use super::{DROP_IN, Mirrored, OPEN_FILES, Setup, file};
-use crate::cluster::{Cluster, InstanceGroup, policy};
+use crate::cluster::{Cluster, InstanceGroup, pins, policy};
 use crate::recipe::kubeadm::File;
+use crate::recipe::packages::NEWEST_MINOR;
 use crate::recipe::template::render;
 
 pub(super) const SETUP: Setup = Setup {
@@ -19,8 +20,7 @@ pub(super) const SETUP: Setup = Setup {
 };
 
 const REPOSITORY: &str = "https://download.opensuse.org/repositories";
-/// The key of the project `isv:cri-o` on openSUSE's build service, as several of its users have published it.
-const KEY: &str = "85B67D5C50100B1AC8CEFE49CBA9C85640A2B579";
+const KEY: &str = pins::CRI_O_KEY.newest().version;
 const LOGINS: &str = "/etc/crio/kubewright-auth.json";
 const IMPORT: &str = "/usr/local/lib/kubewright/crio-import";
 
@@ -39,6 +39,7 @@ fn values(cluster: &Cluster, _: &InstanceGroup) -> Result<Value, String> {
     let root = sources.cri_o_mirror.as_deref().unwrap_or(REPOSITORY);
     Ok(json!({
         "minor": minor, "repository": format!("{root}/isv:/cri-o:/stable:/v{minor}/deb/"),
+        "newest_minor": NEWEST_MINOR,
         "fingerprint": sources.cri_o_signing_key.as_deref().unwrap_or(KEY),
     }))
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{DROP_IN, Mirrored, Setup, file};
-use crate::cluster::{Cluster, InstanceGroup, policy};
+use crate::cluster::{Cluster, InstanceGroup, pins, policy};
 use crate::recipe::kubeadm::File;
 use crate::recipe::template::render;
 
@@ -17,10 +17,9 @@ pub(super) const SETUP: Setup = Setup {
     mirrors,
 };
 
-const VERSION: &str = "0.3.25";
-/// The project publishes no checksums. These are kubespray's (`roles/kubespray_defaults/vars/main/checksums.yml`).
-const AMD64: &str = "adb9b9785dc10fe49107f5d9e6a62c4271d268a214b9813f5dce251afc9d78ff";
-const ARM64: &str = "7eda6e815ed80ddf28095587038a8c48cb9af2060f7b45f9d8e68603c42caa67";
+const VERSION: &str = pins::CRI_DOCKERD.newest().version;
+const AMD64: &str = pins::CRI_DOCKERD.newest().sha256[0];
+const ARM64: &str = pins::CRI_DOCKERD.newest().sha256[1];
 
 const LAUNCHER: &str = "/usr/local/lib/kubewright/dockerd";
 const ENGINE: &str = "/etc/systemd/system/docker.service.d/20-kubewright.conf";

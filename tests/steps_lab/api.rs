@@ -1,0 +1,56 @@
+//! Steps against a real API server and etcd, without controllers or nodes. The cases are the functions of `api.sh`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use kubewright::cluster::pod_roles::PodRole;
+use kubewright::pki::Pki;
+use kubewright::recipe::script_of;
+use kubewright::task::NodeTask;
+use libtest_mimic::{Failed, Trial};
+
+use crate::fleet::{cluster, fleet, machine};
+use crate::lab::{Lab, real};
+use crate::run_on_machine;
+
+pub fn trials() -> Vec<Trial> {
+    let trial = |name: &'static str, needs_helm| Trial::test(format!("api::{name}"), move || run_case(name, needs_helm));
+    let mut trials = vec![
+        trial("a_pod_with_a_role_may_repeat_keys", false),
+        trial("a_refused_pod_is_the_cause", false),
+        trial("a_restore_lets_api_servers_reach_kubelets", false),
+    ];
+    trials.extend(real(vec![trial("crds_of_enabled_subcharts_are_upgraded", true)]));
+    trials
+}
+
+/// The Helm on the PATH, or else the lab's, which takes minutes to build.
+fn find_helm(lab: &Lab) -> PathBuf {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).map(|directory| directory.join("helm")).find(|helm| helm.is_file()).unwrap_or_else(|| {
+        assert!(lab.command(&["bundle", "--kubernetes", &lab.kubernetes(), "--company"]).status().unwrap().success());
+        lab.folder.join(format!("bundle-company-{}/bin/helm", lab.kubernetes()))
+    })
+}
+
+fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
+    let (lab, directory) = (Lab::of_environment()?, tempfile::tempdir()?);
+    let at = |name: &str| directory.path().join(name);
+    for program in ["etcd", "kube-apiserver", "kubeadm", "kubectl"] {
+        let printed = lab.ask(&["components", "--kubernetes", &lab.kubernetes(), "--only", program]);
+        fs::copy(printed.lines().last().ok_or("the lab names no program")?, at(program))?;
+    }
+    if needs_helm {
+        fs::copy(find_helm(&lab), at("helm"))?;
+    }
+    let mut cluster = cluster("", Path::new(""), Path::new(""));
+    cluster.kubernetes = lab.kubernetes().trim().parse().unwrap();
+    cluster.iam.pod_roles = vec![PodRole { account: "default/app".into(), policies: vec![], statements: vec![] }];
+    let fleet =
+        fleet(&cluster, &Pki::generate(jiff::Timestamp::now())?, &[machine("a", "control-plane", "i-1", "10.20.0.4")], &[]);
+    fs::write(at("add-ons"), script_of(NodeTask::Addons, &fleet, "a", "add-ons")?)?;
+    let source = |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
+    fs::write(at("etcd-tidy"), source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none"))?;
+    let script = format!("{}\nstart_api_server\n{name}", source("tests/steps_lab/api.sh")?);
+    Ok(run_on_machine(&lab.folder.join("cache/base"), directory.path(), &script)?)
+}

@@ -1,0 +1,37 @@
+//! Single steps against real programs, in throwaway copies of the lab's root file systems. No cluster is needed.
+
+mod api;
+#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
+#[path = "../bootstrap/fleet.rs"]
+mod fleet;
+mod keys;
+#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
+#[path = "../lab/lab.rs"]
+mod lab;
+mod system;
+
+use std::path::Path;
+use std::process::{Command, ExitCode};
+
+use lab::finish;
+use libtest_mimic::Arguments;
+
+fn main() -> ExitCode {
+    // Several tests ask the lab to fill the same cache.
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    libtest_mimic::run(&arguments, [keys::trials(), system::trials(), api::trials()].into_iter().flatten().collect()).exit_code()
+}
+
+fn stdout_of(command: &mut Command) -> String {
+    let done = finish(command);
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    String::from_utf8_lossy(&done.stdout).trim().to_owned()
+}
+
+/// Runs a script on a new machine of `machine.sh`. The error has all that it printed.
+fn run_on_machine(root: &Path, directory: &Path, script: &str) -> Result<(), String> {
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", include_str!("machine.sh"), "sh"]);
+    let done = finish(command.arg(root).arg(directory).arg(script));
+    done.status.success().then_some(()).ok_or(String::from_utf8_lossy(&[done.stderr, done.stdout].concat()).into_owned())
+}
