@@ -28,6 +28,11 @@ REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 # Seconds until a Node that is not Ready counts as lost. Kubernetes evicts its pods then, too.
 PATIENCE = 300
+# Object identifiers, in DER.
+ORGANIZATION = bytes.fromhex("060355040a")
+COMMON_NAME = bytes.fromhex("0603550403")
+SUBJECT_ALT_NAME = bytes.fromhex("0603551d11")
+EXTENSION_REQUEST = bytes.fromhex("06092a864886f70d01090e")
 
 
 @dataclass
@@ -77,11 +82,11 @@ def is_own(request: str, node: str, address: str) -> bool:
         key = split(split(split(info)[1])[1])[0]
     except (IndexError, binascii.Error):
         return False
-    names = [("060355040a", "system:nodes"), ("0603550403", "system:node:" + node)]
-    subject = der(0x30, *(der(0x31, der(0x30, bytes.fromhex(kind), der(0x13, name.encode()))) for kind, name in names))
+    names = [(ORGANIZATION, "system:nodes"), (COMMON_NAME, "system:node:" + node)]
+    subject = der(0x30, *(der(0x31, der(0x30, kind, der(0x13, name.encode()))) for kind, name in names))
     others = der(0x30, der(0x82, node.encode()), der(0x87, ipaddress.ip_address(address).packed))
-    extensions = der(0x30, der(0x30, bytes.fromhex("0603551d11"), der(0x04, others)))
-    attributes = der(0xA0, der(0x30, bytes.fromhex("06092a864886f70d01090e"), der(0x31, extensions)))
+    extensions = der(0x30, der(0x30, SUBJECT_ALT_NAME, der(0x04, others)))
+    attributes = der(0xA0, der(0x30, EXTENSION_REQUEST, der(0x31, extensions)))
     return len(info) < 4096 and info == der(0x02, b"\0") + subject + der(0x30, key) + attributes
 
 
@@ -152,7 +157,8 @@ class Admission:
         found, lost = instances(of["region"], list(self.down)), []
         for name, since in self.down.items():
             # EC2 lists a terminated instance for an hour, and a new one late.
-            if found[name].state == "terminated" if name in found else now > since + 60:
+            is_gone = found[name].state == "terminated" if name in found else now > since + 60
+            if is_gone:
                 forget(api, name)
             elif name in found and now > since + PATIENCE and "aws:autoscaling:groupName" in found[name].tags:
                 lost.append(name)

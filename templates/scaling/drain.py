@@ -9,7 +9,7 @@ from typing import Any
 
 import aws
 from kube import Api, Refused
-from machine import CERTIFICATE, DIRECTORY, as_kubelet, hook, run
+from machine import CERTIFICATE, DIRECTORY, as_kubelet, hook, run, send_heartbeat
 
 
 def has_to_go(pod: Any, now: datetime) -> bool:
@@ -37,7 +37,7 @@ def evict(api: Api, node: str, force: bool) -> bool:
 
 def drain(data: Any, node: str) -> None:
     """Sends heartbeats only while the API answers, so that a machine that is cut off is terminated."""
-    begun = beat = answered = time.monotonic()
+    begun = answered = time.monotonic()
     emptied = None
     while time.monotonic() < answered + 240:
         try:
@@ -47,9 +47,7 @@ def drain(data: Any, node: str) -> None:
                 if not api.ask("/api/v1/nodes/" + node)["status"].get("volumesAttached") or time.monotonic() > emptied + 60:
                     return
             answered = time.monotonic()
-            if answered > beat + 60:
-                beat = answered
-                hook("drain")
+            send_heartbeat("drain")
         except OSError as error:
             print(f"kubewright: {error}")
         time.sleep(2)

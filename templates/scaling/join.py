@@ -15,7 +15,7 @@ from typing import Any
 
 import aws
 from kube import Api, Refused
-from machine import CA, DIRECTORY, HERE, as_kubelet, hook, run, settings
+from machine import CA, DIRECTORY, HERE, as_kubelet, hook, run, send_heartbeat, settings
 
 HOLES = {"instance": "instance-id", "address": "local-ipv4", "zone": "placement/availability-zone"}
 
@@ -70,17 +70,17 @@ def check_node(step: Any) -> None:
 
 
 def until(seconds: float, attempt: Callable[[], None]) -> None:
-    end, beat = time.monotonic() + seconds, time.monotonic()
+    end, said = time.monotonic() + seconds, time.monotonic()
     while True:
         try:
             return attempt()
         except OSError as error:
             if time.monotonic() > end:
                 raise
-            if time.monotonic() > beat + 60:
+            if time.monotonic() > said + 60:
                 print(f"kubewright: {error}")
-                beat = time.monotonic()
-                hook("join")
+                said = time.monotonic()
+        send_heartbeat("join")
         time.sleep(2)
 
 
@@ -113,7 +113,7 @@ def join() -> None:
     if bakes:
         seal(data)
         return
-    until(120,  lambda: hook("join", "CONTINUE"))
+    until(120, lambda: hook("join", "CONTINUE"))
     (DIRECTORY / "joined").touch()
     print("kubewright: this machine has joined")
 

@@ -17,8 +17,9 @@ class Api:
 
     def __init__(self, server: str, ca: str, certificate: str = "", token: str = "") -> None:
         context = ssl.create_default_context(cafile=ca)
-        # The cluster's CA may be an intermediate. Python 3.9 lacks the name VERIFY_X509_PARTIAL_CHAIN.
+        # The CA may be an intermediate, or have no key usage. Python 3.9 lacks the name VERIFY_X509_PARTIAL_CHAIN.
         context.verify_flags |= 0x80000
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if certificate:
             context.load_cert_chain(certificate)
         self.headers = {"Authorization": "Bearer " + token} if token else {}

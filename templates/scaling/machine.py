@@ -1,8 +1,10 @@
 """What a machine of an Auto Scaling group needs both to join and to leave."""
 
+import contextlib
 import json
 import os
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +15,7 @@ DIRECTORY = Path("/var/lib/kubewright")
 HERE = Path(__file__).parent
 CA = str(HERE / "ca.crt")
 CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+next_heartbeat = 0.0
 
 
 def settings() -> Any:
@@ -24,18 +27,26 @@ def as_kubelet() -> Api:
 
 
 def hook(name: str, result: str = "") -> None:
-    """Completes a lifecycle hook. Without a result, it sends a heartbeat. A machine that is in no group has none."""
+    """Completes a lifecycle hook, or extends it. A machine that is in no group has none."""
     of = settings()
     if not of["group"]:
         return
     fields = {"AutoScalingGroupName": of["group"], "LifecycleHookName": of[name], "InstanceId": aws.metadata("instance-id")}
     if result:
         aws.call(of["region"], "autoscaling", "CompleteLifecycleAction", {**fields, "LifecycleActionResult": result})
-        return
-    try:
+    else:
         aws.call(of["region"], "autoscaling", "RecordLifecycleActionHeartbeat", fields)
-    except OSError as error:
-        print(f"kubewright: {error}")
+
+
+def send_heartbeat(name: str) -> None:
+    """At most once a minute."""
+    global next_heartbeat
+    if time.monotonic() >= next_heartbeat:
+        next_heartbeat = time.monotonic() + 60
+        try:
+            hook(name)
+        except OSError as error:
+            print(f"kubewright: {error}")
 
 
 def run(data: Any, step: Any, held: str) -> None:
@@ -51,10 +62,9 @@ def run(data: Any, step: Any, held: str) -> None:
         variables = {**os.environ, "BASE": str(base), "SUDO_USER": data["user"], "HOME": "/root"}
         process = subprocess.Popen(command, stdout=output, stderr=output, env=variables)
     while process.returncode is None:
-        try:
+        send_heartbeat(held)
+        with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(60)
-        except subprocess.TimeoutExpired:
-            hook(held)
     script.unlink()
     if process.returncode:
         # What the spec's own scripts print may hold secrets, and this goes to the console.

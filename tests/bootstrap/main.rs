@@ -5,6 +5,7 @@ mod fleet;
 mod goldens;
 mod nodes;
 mod pair;
+mod programs;
 mod render;
 mod ssh;
 mod sshd;
