@@ -207,6 +207,8 @@ class Questions:
             arns = self._locate("instance-profile", name, iam.instance_profiles.get(name))
         elif name := params.get("RoleName"):
             arns = self._locate("role", name, next(iter(roles), None))
+        elif name := params.get("UserName"):
+            arns = self._locate("user", name, iam.users.get(name))
         elif url := params.get("Url"):
             arns = [self._arn("iam", f"oidc-provider/{url.removeprefix('https://')}")]
         else:

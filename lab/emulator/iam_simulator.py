@@ -35,7 +35,9 @@ class Simulator:
         """A line for each resource that is not allowed. None: the simulator has no answer."""
         verdicts = {arn: self._judge(policies, question.action, arn, keys) for arn, keys in question.resources.items()}
         if set(verdicts.values()) == {NOT_ITS_RESOURCE}:
-            return None
+            # EC2's main resource may be gone, and the data lack some of ELB's. Elsewhere the question itself is wrong.
+            is_expected = question.action.startswith(("ec2:", "elasticloadbalancing:"))
+            return None if is_expected else [f"{question.action} on resource: {' '.join(verdicts)} ({NOT_ITS_RESOURCE})"]
         denied = {arn: verdict for arn, verdict in verdicts.items() if verdict not in ("Allowed", NOT_ITS_RESOURCE)}
         return [f"{question.action} on resource: {arn} ({verdict})" for arn, verdict in denied.items()]
 

@@ -31,6 +31,8 @@ const FILES: &[(&str, &str)] = &[
     ("iam_check.py", include_str!("../emulator/iam_check.py")),
     ("iam_questions.py", include_str!("../emulator/iam_questions.py")),
     ("iam_simulator.py", include_str!("../emulator/iam_simulator.py")),
+    ("account_defaults.py", include_str!("../emulator/account_defaults.py")),
+    ("terminated.py", include_str!("../emulator/terminated.py")),
     ("fleets.py", include_str!("../emulator/fleets.py")),
     ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
     ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),

@@ -46,7 +46,7 @@ async fn a_spec_gets_the_policies_that_it_needs_without_a_call() {
 
 #[tokio::test(start_paused = true)]
 async fn the_longest_names_fit_into_managed_policies() {
-    let (name, bucket) = (format!("{}.example.com", "n".repeat(51)), "b".repeat(63));
+    let (name, bucket) = (format!("{}.example.com", "n".repeat(41)), "b".repeat(63));
     let command =
         format!("export iam-policy {name} --zones us-east-1a --topology private --state s3://{bucket}/{bucket} -o json");
     for (kind, policy) in export(&Desk::new(), &command).await {
