@@ -75,7 +75,9 @@ pub fn wanted(cluster: &Cluster, uid: &str) -> Vec<Wanted> {
     }
     // Before the others, whose pods may have roles.
     if let Some(version) = cluster.mutation_version().filter(|_| !cluster.iam.pod_roles.is_empty()) {
-        let values = json!({"version": version, "region": cluster.region(), "roles": super::pod_roles::paths(cluster)});
+        let roles = super::pod_roles::paths(cluster);
+        // The revision brings a changed policy to existing clusters.
+        let values = json!({"version": version, "region": cluster.region(), "roles": roles, "revision": 2});
         all.push(own("iam.pod_roles", "pod-roles", values, &[]));
     }
     if features.cloud_controller {

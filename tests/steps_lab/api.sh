@@ -55,6 +55,8 @@ is_policy_active() { admit 'containers: [{name: a, image: a}]' | grep AWS_ROLE_A
 a_pod_with_a_role_may_repeat_keys() {
   main
   eventually is_policy_active
+  values=$(kube run a --image=a --overrides='{"spec": {"serviceAccountName": "app"}}' --dry-run=server --output='jsonpath={..value}')
+  expect "$values" 'role/[^ ]* us-east-1 us-east-1 regional /var/run/secrets/eks.amazonaws.com/serviceaccount/token$'
   many=$(seq -f '{name: V%g},' 600 | xargs)
   got=$(admit "imagePullSecrets: [{name: a}, {name: a}], hostAliases: [{ip: 10.0.0.1}, {ip: 10.0.0.1}], volumes: [{name: own}],
     initContainers: [{name: plain, image: a}, {name: many, image: a, env: [$many]}], containers: [
