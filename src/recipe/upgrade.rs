@@ -59,8 +59,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
         list.add("programs", 15 * MINUTE, programs);
         return members::ready(list, place);
     }
-    if control_plane && cluster.iam.issuer.is_some() {
-        // The issuer's patch depends on the version.
+    if kubeadm::patches_follow_version(place) {
         list.add("patches", MINUTE, Work::Now(super::steps::files(None, kubeadm::patch_files(place)?)?));
     }
     let patches = match kubeadm::patch_files(place)?.is_empty() {
@@ -219,7 +218,8 @@ mod tests {
             // The API server answers again at the third question; nothing of kubeadm runs before.
             let tools = "crictl() { [ \"$1\" = ps ] && echo api || echo crictl \"$1\"; }\nn=0\nsleep() { :; }\n\
                          api_ready() { n=$((n + 1)); echo \"ask $n\"; [ $n = 3 ]; }\nkubeadm() { echo kubeadm \"$1\"; }\n";
-            let body = body.replace("crictl stop --timeout 20 \"$id\" >/dev/null", "crictl stop");
+            let body =
+                body.replace("crictl stop --timeout 20 \"$id\" >/dev/null", "crictl stop").replace("  prune_backups\n", "");
             let output = Command::new("sh").args(["-c", &format!("set -eu\n{tools}{body}\nmain\n")]).output().unwrap();
             let said = String::from_utf8(output.stdout).unwrap();
             let parts = if (count, role) == (3, Role::ControlPlane) { "crictl stop\nask 1\nask 2\nask 3\n" } else { "" };

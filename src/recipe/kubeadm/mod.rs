@@ -18,6 +18,7 @@ pub use build::{
 pub(crate) use check::document;
 pub use files::component_files;
 pub use patches::patch_files;
+pub(crate) use patches::patches_follow_version;
 pub use timeouts::upgrade_file;
 
 use crate::secret::Secret;

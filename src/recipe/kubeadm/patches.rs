@@ -6,7 +6,7 @@
 use super::build::Place;
 use super::check::document;
 use super::{FOLDER, File};
-use crate::cluster::{InstanceGroup, Patch, PatchKind, PatchTarget};
+use crate::cluster::{InstanceGroup, Patch, PatchKind, PatchTarget, Runtime};
 use crate::secret::Secret;
 
 /// Folder of a machine's patches; there only if it has any.
@@ -16,7 +16,27 @@ pub(crate) fn folder() -> String {
 
 pub(crate) fn has_any(place: Place<'_>) -> bool {
     let of_spec = !place.cluster.components.patches.is_empty() || !place.group.settings.patches.is_empty();
-    of_spec || has_fields(place.group) || of_issuer(place).is_some() || of_rotation(place).is_some()
+    of_spec || has_fields(place.group) || of_issuer(place).is_some() || of_rotation(place).is_some() || of_docker(place).is_some()
+}
+
+/// Whether an upgrade has to write the patches again.
+pub(crate) fn patches_follow_version(place: Place<'_>) -> bool {
+    of_issuer(place).is_some() || of_docker(place).is_some()
+}
+
+/// cri-dockerd's streaming URLs have no scheme, so `exec` and `attach` fail with this gate, which is on from 1.36
+/// (Mirantis/cri-dockerd#569). A spec that sets the gate keeps its value.
+fn of_docker(place: Place<'_>) -> Option<Patch> {
+    const GATE: &str = "ExtendWebSocketsToKubelet";
+    let Place { cluster, group, .. } = place;
+    let tables = [&cluster.components.kubelet, &group.settings.kubelet];
+    let is_in_spec = tables.iter().any(|fields| fields.get("featureGates").is_some_and(|gates| gates.get(GATE).is_some()));
+    let is_affected = group.settings.runtime == Runtime::Docker && group.role.joins() && cluster.kubernetes.minor >= 36;
+    (is_affected && !is_in_spec).then(|| Patch {
+        target: PatchTarget::Kubelet,
+        kind: PatchKind::Merge,
+        text: serde_json::json!({"featureGates": {GATE: false}}).to_string(),
+    })
 }
 
 /// The controller manager refuses to sign with a file of two certificates. Of two flags the last one counts.
@@ -48,8 +68,8 @@ pub fn patch_files(place: Place<'_>) -> Result<Vec<File>, String> {
         text: Secret::new(text),
     };
     let cluster = place.cluster.components.patches.iter();
-    let (issuer, rotation) = (of_issuer(place), of_rotation(place));
-    let own = place.group.settings.patches.iter().chain(&issuer).chain(&rotation);
+    let (issuer, rotation, docker) = (of_issuer(place), of_rotation(place), of_docker(place));
+    let own = place.group.settings.patches.iter().chain(&issuer).chain(&rotation).chain(&docker);
     let mut files: Vec<File> = cluster
         .chain(own)
         .enumerate()
