@@ -178,7 +178,7 @@ pub(crate) fn own_name(machine: &Machine) -> String {
 }
 
 /// Kernel modules that pods need.
-pub(crate) const MODULES: &str = "overlay\nbr_netfilter\n";
+pub(crate) const MODULES: &str = "overlay\nbr_netfilter\nnf_conntrack\n";
 /// Kernel settings of each network namespace.
 pub(crate) const SYSCTLS: &str =
     "net.ipv4.ip_forward = 1\nnet.bridge.bridge-nf-call-iptables = 1\nnet.bridge.bridge-nf-call-ip6tables = 1\n";
