@@ -129,7 +129,13 @@ pub fn containerd_of(image: ImageAlias) -> Option<(u32, u32, u32)> {
 /// Whether the apt of Debian 13 refuses the cluster's repository. The community's of old minors were last signed with OpenPGP signatures of
 /// version 3, which Debian 13 does not take since 2026-02-01 (kubernetes/release#3869).
 pub fn has_old_signatures(cluster: &super::Cluster) -> bool {
-    cluster.kubernetes.minor <= 30 && matches!(cluster.packages, super::Packages::Apt { signing_key: None, key_text: None, .. })
+    let super::Packages::Apt { mirror, signing_key, key_text } = &cluster.packages else { return false };
+    // A mirror with a key file may have been signed again.
+    let has_community_key = match signing_key {
+        Some(fingerprint) => fingerprint == REPOSITORY_KEY,
+        None => mirror.is_none() || key_text.is_none(),
+    };
+    cluster.kubernetes.minor <= 30 && has_community_key
 }
 
 /// The row of a version. Versions outside the table, which the spec's checks refuse, get the nearest row.
@@ -141,6 +147,23 @@ pub fn policy(version: KubernetesVersion) -> Policy {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_mirror_with_another_key_has_newer_signatures() {
+        let mut cluster = crate::desired::fixture::cluster();
+        cluster.kubernetes.minor = 30;
+        for (keys, is_old) in [
+            ([None, None, Some("file")], true),
+            ([Some("mirror"), None, None], true),
+            ([Some("mirror"), Some(REPOSITORY_KEY), Some("file")], true),
+            ([Some("mirror"), Some("other"), None], false),
+            ([Some("mirror"), None, Some("file")], false),
+        ] {
+            let [mirror, signing_key, key_text] = keys.map(|key| key.map(str::to_owned));
+            cluster.packages = crate::cluster::Packages::Apt { mirror, signing_key, key_text };
+            assert_eq!(has_old_signatures(&cluster), is_old, "{keys:?}");
+        }
+    }
 
     #[test]
     fn every_supported_minor_has_its_row() {
