@@ -147,7 +147,7 @@ pub enum Command {
     Import(ImportCommand),
     Render(RenderArgs),
     Recover(RecoverArgs),
-    /// Show and renew certificates, and rotate the encryption key of Secrets
+    /// Show and renew certificates, and rotate the CAs or the encryption key of Secrets
     #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright certs status demo.k8s.example.com")]
     Certs(CertsCommand),
     /// Check etcd, back it up, and restore it
@@ -234,6 +234,7 @@ pub struct DeleteArgs {
 #[command(after_help = "Examples:\n  kubewright get clusters\n  kubewright get instances demo.k8s.example.com -o wide\n  \
                   kubewright get spec demo.k8s.example.com > demo.toml")]
 pub struct GetArgs {
+    /// What to show
     #[arg(value_enum, value_name = "KIND")]
     pub kind: Kind,
     /// Name of the cluster

@@ -8,6 +8,7 @@ mod advice_tests;
 pub mod args;
 pub mod command;
 mod estimate;
+mod help;
 pub mod kubeconfig;
 mod output_file;
 pub mod outside;
@@ -45,9 +46,13 @@ pub struct Parsed {
 /// Understands a command line, or answers it at once (help, version, wrong usage) with the exit code.
 pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Result<Parsed, u8> {
     let words: Vec<String> = args.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    let cli = match Cli::try_parse_from(args) {
+    let cli = match Cli::try_parse_from(&args) {
         Ok(cli) => cli,
-        Err(error) => return Err(answer(&error, Ui::new(streams, Manners::default(), outside.clock()))),
+        Err(error) => {
+            // The groups are rendered only for a command line that runs nothing.
+            let error = help::group_commands().try_get_matches_from(args).err().unwrap_or(error);
+            return Err(answer(&error, Ui::new(streams, Manners::default(), outside.clock())));
+        }
     };
     let colour = match cli.global.color {
         Color::Auto => None,

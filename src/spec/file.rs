@@ -250,7 +250,7 @@ table! {
         /// Instead of `hosts`: `FILE#OUTPUT`, an output in a file that `terraform output -json` has written. It maps names to
         /// addresses or to tables of `hosts`, or is a list of such tables.
         hosts_from: PathText = optional on Hosts;
-        /// The number of machines. Those that run etcd must total 1, 3, 5 or 7.
+        /// The number of machines; `scale` replaces it. Those that run etcd must total 1, 3, 5 or 7.
         count: Int<0, 5000> = required on Ec2;
         /// Instead of `count`, for workers: an Auto Scaling group launches and replaces the machines, which join by themselves.
         scale: ScaleKeys = optional on Ec2;
@@ -262,11 +262,12 @@ table! {
         zones: List<Zone> = optional on Ec2;
         /// With `network.subnets`: other subnets for this group, by ids or tags; one in each of its zones.
         subnets: List<SubnetName> = optional on Ec2;
-        /// EC2 instance type.
+        /// EC2 instance type; `machine_types` replaces it.
         machine_type: MachineType = required on Ec2;
         /// With `scale`, instead of `machine_type`: up to 40 types of one architecture, from which the group chooses.
         machine_types: List<MachineType> = optional on Ec2;
-        /// Alias, resolved once to the newest image and then pinned, or an AMI id.
+        /// An AMI id, or an alias that is resolved once to the newest image and then pinned: `debian-12`, `debian-13`,
+        /// `ubuntu-22.04`, `ubuntu-24.04`, `ubuntu-26.04`, `amazon-linux-2023`, `rocky-9` or `almalinux-9`.
         image: Image = default("debian-13") on Ec2;
         /// Login user of the machines. Default: the one of the image's alias; for an AMI id or hosts, that of [ssh].
         ssh_user: User = optional;

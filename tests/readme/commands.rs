@@ -45,7 +45,9 @@ fn row(argument: &Arg) -> String {
     let help = sentence(&argument.get_help().map(ToString::to_string).unwrap_or_default());
     let choices: Vec<String> = argument.get_possible_values().iter().map(|value| format!("`{}`", value.get_name())).collect();
     let choices = if choices.is_empty() { String::new() } else { format!(" One of {}.", choices.join(", ")) };
-    format!("| `{short}{}` | {help}{choices} |\n", argument.to_string().replace('|', "\\|"))
+    let default = argument.get_default_values().first().filter(|_| argument.get_action().takes_values());
+    let default = default.map(|value| format!(" Default: `{}`.", value.to_string_lossy())).unwrap_or_default();
+    format!("| `{short}{}` | {help}{choices}{default} |\n", argument.to_string().replace('|', "\\|"))
 }
 
 fn sentence(text: &str) -> String {

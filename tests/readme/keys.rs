@@ -101,6 +101,7 @@ fn table(schema: &Value, path: &str, left: &mut BTreeSet<String>) -> Option<Stri
     for (key, path) in keys {
         let (node, required) = at(schema, &path)?;
         let default = match node.get("default") {
+            _ if required && node["description"].as_str().is_some_and(|text| text.contains("replaces it")) => String::new(),
             _ if required => "**required**".to_owned(),
             Some(value) => format!("`{value}`"),
             None => String::new(),

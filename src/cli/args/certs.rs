@@ -35,7 +35,8 @@ pub struct CertsRenewArgs {
 
 /// Replace the CAs and the service-account key, or the key that encrypts Secrets
 ///
-/// API servers restart one at a time, and no machine is replaced. A rotation of the CAs pauses halfway, so that pods and kubeconfigs
+/// API servers restart one at a time. Only machines of Auto Scaling groups are replaced, for new CAs.
+/// A rotation of the CAs pauses halfway, so that pods and kubeconfigs
 /// can follow; --finish completes it. If the command is interrupted, run it again to continue. Older etcd snapshots can still be
 /// restored.
 #[derive(Debug, Args)]

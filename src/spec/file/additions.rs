@@ -63,7 +63,7 @@ table! {
         no_proxy: List<NoProxy> = default([]);
         /// Environment variable that holds `USER:PASSWORD`.
         credentials_env: EnvName = optional;
-        /// If the proxy opens TLS: a PEM file with its CA, relative to this file.
+        /// If the proxy intercepts TLS: a PEM file with its CA, relative to this file.
         ca: PathText = optional;
     }
 }

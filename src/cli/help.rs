@@ -1,0 +1,42 @@
+//! The top-level help, with the commands in groups.
+
+use clap::{Command, CommandFactory};
+
+use crate::cli::args::Cli;
+
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Create and delete", &["create", "import", "export", "delete"]),
+    ("Change", &["update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
+    ("Inspect", &["get", "status", "validate", "history", "diff", "render"]),
+    ("Troubleshoot", &["ssh", "logs", "proxy", "dump", "lock", "recover"]),
+    ("Maintain", &["etcd", "certs", "bake", "bundle"]),
+    ("Other", &["schema", "completion", "version"]),
+];
+
+/// clap has one heading for all subcommands, so each group is rendered as a command of its own.
+pub(super) fn group_commands() -> Command {
+    let root = Cli::command();
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
+    for (heading, names) in GROUPS {
+        let members = names.iter().filter_map(|name| root.find_subcommand(name).cloned());
+        let ordered = members.enumerate().map(|(position, member)| member.display_order(position));
+        let group = Command::new("group").subcommands(ordered).disable_help_subcommand(true);
+        let listed = group.max_term_width(80).help_template("{subcommands}").render_help();
+        template.push_str(&format!("{heading}:\n{}\n", listed.ansi()));
+    }
+    root.help_template(template + "Global options:\n{options}{after-help}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_help_lists_every_command_once() {
+        let help = group_commands().render_help().to_string();
+        for command in Cli::command().get_subcommands() {
+            assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{}:\n{help}", command.get_name());
+        }
+        assert!(help.contains("\nTroubleshoot:\n  ssh ") && help.contains("--state"), "{help}");
+    }
+}
