@@ -1,5 +1,5 @@
 """AssumeRoleWithWebIdentity for an issuer in an S3 bucket, and the Block Public Access that guards such a bucket.
-moto takes any text as a token, and any policy for any bucket."""
+moto takes any text as a token, any URL as an issuer, and any policy for any bucket."""
 
 import base64
 import json
@@ -143,6 +143,18 @@ def assume_role_with_web_identity(call: Any) -> Fields:
     }
 
 
+def create_open_id_connect_provider(call: Any) -> Fields:
+    """Without a thumbprint, IAM contacts the issuer during the call."""
+    url = call.params.get("Url", "")
+    thumbprints, clients, tags = (call.params.get(key, []) for key in ("ThumbprintList", "ClientIDList", "Tags"))
+    if not thumbprints:
+        try:
+            _fetch(_fetch(f"{url.rstrip('/')}/.well-known/openid-configuration")["jwks_uri"])
+        except (ValueError, KeyError, TypeError):
+            raise Refused("OpenIdIdpCommunicationError", f"Could not connect to {url}") from None
+    return {"OpenIDConnectProviderArn": call.backend.create_open_id_connect_provider(url, thumbprints, clients, tags).arn}
+
+
 def _block_public_access() -> None:
     s3 = moto("s3.models")
     create, put_policy = s3.FakeBucket.__init__, s3.S3Backend.put_bucket_policy
@@ -161,6 +173,7 @@ def _block_public_access() -> None:
 
 
 def install() -> None:
+    serve(moto("iam.responses").IamResponse, "create_open_id_connect_provider", create_open_id_connect_provider)
     sts = moto("sts.responses").TokenResponse
     serve(sts, "assume_role_with_web_identity", assume_role_with_web_identity)
     authenticate = sts._authenticate_and_authorize_normal_action

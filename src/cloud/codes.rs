@@ -86,6 +86,8 @@ pub const CODES: &[(&str, ErrorClass)] = &[
     ("UnrecognizedClientException", ErrorClass::Credentials),
     // VPCs of a private hosted zone.
     ("LimitsExceeded", ErrorClass::Quota),
+    // It gets less patience than other passing trouble.
+    (ISSUER_UNREACHABLE, ErrorClass::Fatal),
     // Reads like a quota.
     ("FilterLimitExceeded", ErrorClass::Fatal),
 ];
@@ -100,6 +102,12 @@ pub const ACCOUNT: &[(&str, &str)] = &[
 
 /// No code of AWS's: a role wants MFA, and nobody can be asked for its code.
 pub const WANTS_MFA: &str = "MFA";
+
+/// IAM could not read the discovery document of a new OIDC provider's issuer.
+pub const ISSUER_UNREACHABLE: &str = "OpenIdIdpCommunicationError";
+
+/// No code of AWS's: a document of an issuer was written, and cannot be read without credentials.
+pub const NOT_PUBLIC: &str = "issuer";
 
 /// Codes for a clock that is off; `RequestExpired` also for credentials that have expired.
 pub const CLOCK: &[&str] = &["InvalidSecurity.RequestHasExpired", "RequestExpired", "RequestTimeTooSkewed"];
@@ -176,6 +184,10 @@ pub fn class(code: &str, message: &str) -> Option<ErrorClass> {
         "ValidationError" if UNKNOWN_TO_SCALING.iter().chain(&PROFILE_UNKNOWN).any(|text| message.contains(text)) => {
             return Some(ErrorClass::NotFound);
         }
+        // The template's id or name may stand between these.
+        "ValidationError" if message.contains("launch template, with") && message.contains("does not exist") => {
+            return Some(ErrorClass::NotFound);
+        }
         "InvalidLaunchTemplateName.AlreadyExistsException" => return Some(ErrorClass::Exists),
         // A profile has its role already; an instance has its profile.
         "LimitExceeded" if message.contains("InstanceSessionsPerInstanceProfile") => return Some(ErrorClass::Exists),
@@ -237,6 +249,13 @@ mod tests {
             ("InvalidChangeBatch", "FATAL problem: DomainLabelTooLong", Some(ErrorClass::Fatal)),
             ("InvalidSubnet", "VPC vpc-1 has no internet gateway", Some(ErrorClass::NotFound)),
             ("ValidationError", "The VPC ID 'vpc-1' is not found", Some(ErrorClass::NotFound)),
+            ("ValidationError", "The specified launch template does not exist", Some(ErrorClass::NotFound)),
+            (
+                "ValidationError",
+                "The specified launch template, with template ID lt-1, does not exist.",
+                Some(ErrorClass::NotFound),
+            ),
+            ("ValidationError", "You must use a valid fully-formed launch template. The key pair 'k' does not exist", None),
             ("NeverHeardOfIt", "", None),
         ] {
             assert_eq!(class(code, message), expected, "{code} {message}");

@@ -336,6 +336,9 @@ pub struct Image {
     /// RFC 3339; the newest wins.
     pub created: String,
     pub state: String,
+    /// Why it failed, in AWS's words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_reason: Option<String>,
     /// What AWS bills it as: `Linux/UNIX`, `Windows`, `Red Hat Enterprise Linux`.
     pub platform: String,
     /// Size of its root volume; 0: not known.

@@ -79,6 +79,7 @@ impl ScalingGroup {
 /// Something that a group did or tried.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Activity {
+    pub id: String,
     /// `Launching a new EC2 instance: i-0a1b`
     pub description: String,
     /// Why it failed or was cancelled, in AWS's words.
@@ -93,6 +94,29 @@ pub fn failed_launch(activities: &[Activity]) -> Option<&Activity> {
 }
 
 impl Activity {
+    /// It failed for a reason that only the account's owner can remove. `Client error on launch` is EC2's older text for a KMS key.
+    pub fn is_about_quota_or_key(&self) -> bool {
+        self.mentions(&[
+            "quota",
+            "vcpu limit",
+            "instance limit",
+            "count exceeded",
+            "volumelimitexceeded",
+            "kms",
+            "client error on launch",
+        ])
+    }
+
+    /// Its machine ran, and could not join.
+    pub fn is_abandoned(&self) -> bool {
+        self.mentions(&["lifecycle action"])
+    }
+
+    fn mentions(&self, words: &[&str]) -> bool {
+        let failure = self.failure.as_deref().unwrap_or_default().to_lowercase();
+        words.iter().any(|word| failure.contains(word))
+    }
+
     /// The machine that it launched, if it came so far.
     pub fn instance(&self) -> Option<&str> {
         let mut words = self.description.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');

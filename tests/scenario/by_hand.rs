@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use kubewright::change::{Change, Ref};
 use kubewright::desired::{Peer, Protocol, ResourceId, Rule};
-use kubewright::observed::InstanceState;
 use kubewright::observed::*;
 
 use crate::world::*;
@@ -325,7 +324,7 @@ pub fn cases() -> Vec<Case> {
             "Instance",
             "state",
             |world| {
-                of_instance(world, "nodes-us-east-1a-1", |instance| instance.state = InstanceState::Stopped);
+                world.cloud.edit(|account| account.stop_since(&world.instance("nodes-us-east-1a-1"), "2025-12-31T23:00:00Z"));
                 let instead = format!("instead of {}", world.instance("nodes-us-east-1a-1"));
                 vec!["is stopped".into(), "what is on its disk is lost".into(), instead]
             },
@@ -335,7 +334,9 @@ pub fn cases() -> Vec<Case> {
             "Instance",
             "state",
             |world| {
-                of_instance(world, "control-plane-us-east-1a-1", |instance| instance.state = InstanceState::Stopped);
+                world
+                    .cloud
+                    .edit(|account| account.stop_since(&world.instance("control-plane-us-east-1a-1"), "2025-12-31T23:00:00Z"));
                 vec!["is stopped; start it".into()]
             },
             Said,

@@ -501,7 +501,7 @@ impl World {
         self.nodes.inner.silence(&id);
         self.cloud.edit(|account| match how {
             Loss::Terminated => account.instances.get_mut(&id).unwrap().seen.state = InstanceState::ShuttingDown,
-            Loss::Stopped => account.instances.get_mut(&id).unwrap().seen.state = InstanceState::Stopped,
+            Loss::Stopped => account.stop_since(&id, "2025-12-31T23:00:00Z"),
             // Longer ago than anybody waits.
             Loss::Unreachable => drop(account.silent.insert(id.clone(), "2025-12-31T23:00:00Z".into())),
         });

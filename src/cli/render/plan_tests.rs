@@ -55,6 +55,7 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
             state: "available".into(),
             platform: "Linux/UNIX".into(),
             volume_gib: 8,
+            state_reason: None,
         }],
     };
     plan(Input {

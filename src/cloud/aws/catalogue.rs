@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use aws_sdk_ec2::types::{self as sdk, LocationType};
 
+use super::classify::neutral;
 use super::pages::{FILTER_VALUES, PAGE, SMALL_PAGE, filter, pages};
 use super::send::{Repeat, send};
 use super::{AwsCloud, Result};
@@ -71,13 +72,8 @@ impl AwsCloud {
         if patterns.is_empty() {
             return Ok(Vec::new());
         }
-        let request = self
-            .ec2
-            .describe_images()
-            .owners(owner)
-            .filters(filter("name", patterns))
-            .filters(filter("state", ["available"]))
-            .max_results(PAGE);
+        let request = self.ec2.describe_images().owners(owner).filters(filter("name", patterns)).max_results(PAGE);
+        let request = if owner == "self" { request } else { request.filters(filter("state", ["available"])) };
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_IMAGES, fetch, |page| page.next_token()).await?;
         Ok(pages.iter().flat_map(|page| page.images()).filter_map(image).collect())
@@ -114,6 +110,7 @@ fn image(image: &sdk::Image) -> Option<Image> {
         root_device: text(image.root_device_name()),
         created: text(image.creation_date()),
         state: text(image.state().map(|state| state.as_str())),
+        state_reason: image.state_reason().and_then(|reason| reason.message()).map(neutral),
         platform: text(image.platform_details()),
         volume_gib: volume.and_then(|size| u32::try_from(size).ok()).unwrap_or(0),
     })

@@ -3,6 +3,7 @@
 use aws_sdk_kms::Client;
 use aws_sdk_kms::types::KeyManagerType;
 
+use super::classify::neutral;
 use super::pages::pages;
 use super::send::{Repeat, send};
 use super::{AwsCloud, Result, hollow};
@@ -11,6 +12,12 @@ use crate::cloud::optional::{if_allowed, if_there};
 use crate::observed::KmsKey;
 
 impl AwsCloud {
+    pub(super) async fn get_default_ebs_key(&self) -> Result<Option<String>> {
+        let request = || self.ec2.get_ebs_default_kms_key_id().send();
+        let answer = send(&self.pace, &calls::GET_DEFAULT_EBS_KEY, Repeat::Harmless, request).await?;
+        Ok(answer.kms_key_id().filter(|key| !key.ends_with("alias/aws/ebs")).map(neutral))
+    }
+
     pub(super) async fn describe_key(&self, name: &str) -> Result<Option<KmsKey>> {
         let kms = Client::new(&self.sdk);
         let described = send(&self.pace, &calls::DESCRIBE_KEY, Repeat::Harmless, || kms.describe_key().key_id(name).send()).await;

@@ -46,6 +46,7 @@ impl AwsCloud {
         let seen = answer.activities().iter().map(|one| {
             let has_failed = matches!(one.status_code(), Some(Status::Failed | Status::Cancelled));
             Activity {
+                id: one.activity_id().unwrap_or_default().to_owned(),
                 description: neutral(one.description().unwrap_or_default()),
                 failure: has_failed.then(|| neutral(one.status_message().unwrap_or("AWS does not say why"))),
                 is_finished: has_failed || one.status_code() == Some(&Status::Successful),

@@ -66,6 +66,7 @@ fn images() -> Vec<Image> {
                     state: "available".to_owned(),
                     platform: "Linux/UNIX".to_owned(),
                     volume_gib: 8,
+                    state_reason: None,
                 });
             }
         }

@@ -14,6 +14,7 @@ impl World {
     /// Time goes on.
     pub(super) fn reach(&mut self, time: Duration) {
         self.time = time;
+        self.finish_images();
         self.scale();
         self.interfaces.retain(|interface| self.lingering.get(&interface.description).is_none_or(|end| *end > time));
     }

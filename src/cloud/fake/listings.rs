@@ -134,7 +134,7 @@ impl World {
     pub(super) fn list_images_by_name(&self, owner: &str, patterns: &[String]) -> Vec<Image> {
         let wanted = |image: &&Image| {
             image.owner == owner
-                && image.state == "available"
+                && (owner == "self" || image.state == "available")
                 && patterns.iter().any(|pattern| catalogue::matches(pattern, &image.name))
         };
         self.catalogue.images.iter().filter(wanted).cloned().collect()

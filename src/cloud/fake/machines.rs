@@ -9,10 +9,19 @@ use crate::change::{Changed, Ref};
 use crate::cloud::NetworkInterface;
 use crate::cloud::resolve::known;
 use crate::observed::InstanceState;
-use crate::observed::{Image, Instance};
+use crate::observed::{Image, Instance, Unreachable};
 
 impl World {
-    /// It is available at once.
+    /// Pending images whose time has come become available, or fail.
+    pub(super) fn finish_images(&mut self) {
+        for image in self.catalogue.images.iter_mut().filter(|image| image.state == "pending") {
+            if self.born.get(&image.id).is_some_and(|born| *born + self.options.imaging <= self.time) {
+                image.state_reason = self.options.image_failure.map(str::to_owned);
+                image.state = if image.state_reason.is_some() { "failed" } else { "available" }.into();
+            }
+        }
+    }
+
     pub(super) fn create_image(&mut self, instance: &Ref, name: &str) -> Answer<Changed> {
         let id = known(instance)?;
         let source = &self.instances.get(id).ok_or_else(|| not_found(id))?.seen.image;
@@ -20,7 +29,8 @@ impl World {
         if self.catalogue.images.iter().any(|image| image.name == name) {
             return Err(Refusal::new("InvalidAMIName.Duplicate", format!("AMI name {name} is already in use")));
         }
-        let image = crate::observed::Image { id: self.id("ami"), name: name.to_owned(), owner: "self".into(), ..source };
+        let image = Image { id: self.id("ami"), name: name.to_owned(), owner: "self".into(), state: "pending".into(), ..source };
+        self.born.insert(image.id.clone(), self.time);
         self.catalogue.images.push(image);
         Ok(Changed::default())
     }
@@ -207,21 +217,33 @@ impl World {
         Ok(Changed::default())
     }
 
-    /// A stopped instance loses its public address, and gets another one when it runs.
+    /// A stopped instance loses its public address, and gets another one when it runs. A start is a new launch time.
     pub(super) fn set_power(&mut self, instance: &Ref, running: bool) -> Answer<Changed> {
+        let now = self.tick().to_string();
         let id = known(instance)?;
         let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
         match (instance.seen.state, running) {
             (InstanceState::Running, false) => {
                 (instance.seen.state, instance.seen.public_address) = (InstanceState::Stopping, None)
             }
-            (InstanceState::Stopped, true) => instance.seen.state = InstanceState::Pending,
+            (InstanceState::Stopped, true) => {
+                instance.seen.state = InstanceState::Pending;
+                (instance.seen.launched, instance.seen.unreachable) = (Some(now), None);
+            }
             (InstanceState::Stopping | InstanceState::Stopped, false)
             | (InstanceState::Pending | InstanceState::Running, true) => {}
             _ => return Err(Refusal::new("IncorrectInstanceState", format!("The instance '{id}' is not in a valid state"))),
         }
         (instance.reads_left, instance.is_stopping) = (2, !running);
         Ok(Changed::default())
+    }
+
+    /// Somebody has stopped an instance through the API, so that EC2 tells the time.
+    pub fn stop_since(&mut self, id: &str, since: &str) {
+        if let Some(instance) = self.instances.get_mut(id) {
+            instance.seen.state = InstanceState::Stopped;
+            instance.seen.unreachable = Some(Unreachable { since: since.to_owned(), lost: false });
+        }
     }
 
     pub(super) fn modify_source_dest_check(&mut self, instance: &Ref, value: bool) -> Answer<Changed> {
@@ -237,6 +259,10 @@ impl World {
     /// Moves an instance on when a listing looks at it. A terminated one stays listed, without address, subnet and groups.
     pub(super) fn age_instance(&mut self, id: &str) {
         let Some(instance) = self.instances.get_mut(id) else { return };
+        // Only a stopped instance has the time of a stop.
+        if !instance.seen.is_stopped() {
+            instance.seen.unreachable = None;
+        }
         let stops = instance.is_stopping && instance.seen.state == InstanceState::Stopping;
         if !stops && !matches!(instance.seen.state, InstanceState::Pending | InstanceState::ShuttingDown) {
             return;

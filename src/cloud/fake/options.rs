@@ -38,6 +38,12 @@ pub struct Options {
     pub never_runs: Option<&'static str>,
     /// The account is on AWS's free plan: it runs few machine types.
     pub free_plan: bool,
+    /// No object of a bucket can be read without credentials.
+    pub blocks_public_access: bool,
+    /// How long a new image is pending.
+    pub imaging: Duration,
+    /// New images fail, for this reason.
+    pub image_failure: Option<&'static str>,
 }
 
 impl Default for Options {
@@ -62,6 +68,9 @@ impl Default for Options {
             vcpu_quota: u32::MAX,
             never_runs: None,
             free_plan: false,
+            blocks_public_access: false,
+            imaging: Duration::from_secs(120),
+            image_failure: None,
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use super::world::{Answer, Refusal, World, not_found};
 use crate::change::{Changed, Iam, Ref};
+use crate::cloud::codes::{ISSUER_UNREACHABLE, NOT_PUBLIC};
 use crate::cloud::resolve::known;
+use crate::cluster::pod_roles::Issuer;
 use crate::desired::roles::POLICY;
 use crate::observed::{IamRole, InstanceProfile, OidcProvider};
 
@@ -39,7 +41,17 @@ impl World {
             Some(text) => self.public_objects.insert(key, known(text)?.to_owned()),
             None => self.public_objects.remove(&key),
         };
+        if text.is_some() && self.options.blocks_public_access {
+            return Err(Refusal::new(NOT_PUBLIC, "the object is written but not public"));
+        }
         Ok(Changed::default())
+    }
+
+    /// IAM contacts the issuer while it creates a provider without a thumbprint.
+    fn reaches_issuer(&self, url: &str) -> bool {
+        let issuer = Issuer(url.trim_start_matches("https://").to_owned());
+        let exists = |document: &&str| self.public_objects.contains_key(&format!("{}/{}", issuer.bucket(), issuer.key(document)));
+        !self.options.blocks_public_access && [Issuer::DISCOVERY, Issuer::KEYS].iter().all(exists)
     }
 
     pub(super) fn edit_iam(&mut self, name: &str, edit: &Iam) -> Answer<Changed> {
@@ -66,6 +78,9 @@ impl World {
                 self.profiles.insert(name.into(), InstanceProfile { id, name: name.into(), role: None, tags });
             }
             Iam::CreateProvider { .. } if self.providers.contains_key(name) => return exists,
+            Iam::CreateProvider { url, .. } if !self.reaches_issuer(&url) => {
+                return Err(Refusal::new(ISSUER_UNREACHABLE, format!("Could not connect to {url}")));
+            }
             Iam::CreateProvider { tags, .. } => {
                 let id = made.insert(name.to_owned()).clone();
                 self.providers.insert(name.into(), OidcProvider { id, tags, ..OidcProvider::default() });

@@ -13,6 +13,8 @@ use crate::observed::{Activity, InstanceState, LaunchTemplate, Member, ScalingGr
 
 /// From the launch of a machine until it completes its hook.
 pub const JOINING: Duration = Duration::from_secs(90);
+/// From a failed launch to the next, as seen on AWS (RaJiska/terraform-aws-fck-nat#85).
+const RETRY_AFTER: Duration = Duration::from_secs(66);
 
 #[derive(Clone, Debug, Default)]
 pub struct FakeScaling {
@@ -28,6 +30,12 @@ pub struct FakeScaling {
     pub issuer: Option<String>,
     /// KMS keys by the name that a spec gives.
     pub keys: BTreeMap<String, crate::observed::KmsKey>,
+    /// The account's default key for EBS, if it is a customer managed one.
+    pub default_key: Option<String>,
+    /// The next launches fail in these words, the last one first.
+    pub failures: Vec<&'static str>,
+    /// When each group whose launch has failed tries again.
+    retries: BTreeMap<String, Duration>,
 }
 
 fn invalid(message: impl Into<String>) -> Refusal {
@@ -50,6 +58,9 @@ impl World {
             }
             Asg::CreateTemplate { data, tags } => {
                 check_tags(&tags)?;
+                if data.user_data.replace(&Ref::Ca.to_string(), known(&data.ca)?).len() > 16 * 1024 {
+                    return Err(Refusal::new("InvalidUserData.Malformed", "User data is limited to 16384 bytes"));
+                }
                 let id = made.insert(self.id("lt")).clone();
                 self.scaling.templates.insert(id.clone(), (LaunchTemplate { id, name: name.into(), tags }, *data));
             }
@@ -136,13 +147,18 @@ impl World {
                 }
             }
             group.members = staying;
-            while group.members.len() < wanted && !group.suspended.iter().any(|process| process == LAUNCH) {
+            let is_due = self.scaling.retries.get(&name).is_none_or(|due| *due <= self.time);
+            while is_due && group.members.len() < wanted && !group.suspended.iter().any(|process| process == LAUNCH) {
                 let launched = self.launch(&group);
                 let failure =
                     launched.as_ref().err().map(|refusal| format!("{} Launching EC2 instance failed.", refusal.message));
-                let activity = Activity { description: "Launching a new EC2 instance".into(), failure, is_finished: true };
+                let id = self.count("activity").to_string();
+                let activity = Activity { id, description: "Launching a new EC2 instance".into(), failure, is_finished: true };
                 self.scaling.activities.insert(name.clone(), activity);
-                let Ok(member) = launched else { break };
+                let Ok(member) = launched else {
+                    self.scaling.retries.insert(name.clone(), self.time + RETRY_AFTER);
+                    break;
+                };
                 group.members.push(member);
             }
             if !group.is_deleting {
@@ -160,6 +176,9 @@ impl World {
     }
 
     fn launch(&mut self, group: &ScalingGroup) -> Answer<Member> {
+        if let Some(failure) = self.scaling.failures.pop() {
+            return Err(invalid(failure));
+        }
         let template = group.template.as_ref().and_then(|id| self.scaling.templates.get(id)).cloned();
         let (template, data) = template.ok_or_else(|| invalid("The specified launch template does not exist."))?;
         let members = |subnet: &&String| {
