@@ -9,12 +9,11 @@ use tokio_util::sync::CancellationToken;
 use super::launch::{Launched, launched};
 use crate::apply::{self, Event, Failure, Sink, World};
 use crate::cloud::aws::classify::neutral;
-use crate::cloud::{CloudError, ErrorClass, Scope};
+use crate::cloud::{CloudError, ErrorClass, SETTLE, Scope};
 use crate::desired::ResourceId;
 use crate::desired::machines::digest;
-use crate::desired::scaling::bootstrap_digest;
 use crate::diagnostic::Diagnostic;
-use crate::observed::Observed;
+use crate::observed::{Image, Observed};
 use crate::plan::scaling::baking::{self, Progress};
 use crate::plan::{Action, Plan};
 use crate::recipe::Launcher;
@@ -26,8 +25,10 @@ use crate::store::Recorder;
 /// What `templates/scaling/join.py` writes to the console.
 const SEALED: &str = "kubewright: this machine is ready to become an image";
 const FAILED: &str = "kubewright: this machine cannot join: ";
-/// For the steps, and again for the image.
+/// For the steps, and again for the image to be listed.
 const LIMIT: Duration = Duration::from_secs(30 * 60);
+/// For an image that is pending. The snapshot of a large disk takes long.
+const IMAGE_LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
 
 #[derive(Debug, Serialize)]
 pub struct Baked {
@@ -51,8 +52,8 @@ pub async fn prepare_bake(env: &Env, name: &str, group: &str) -> Result<Baked, O
 }
 
 /// The same spec gives the same name for a day, so that a command that is run again finds its image.
-fn outline(env: &Env, Launched { cluster, group, template, .. }: &Launched) -> Baked {
-    let sum = digest(&format!("{} {:?}", template.image, bootstrap_digest(cluster)));
+fn outline(env: &Env, Launched { cluster, group, template, bootstrap_data, .. }: &Launched) -> Baked {
+    let sum = digest(&format!("{} {bootstrap_data:?}", template.image));
     Baked {
         cluster: cluster.name.clone(),
         group: group.name.clone(),
@@ -91,13 +92,18 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, name: &str, group: &str)
     let resource = baking::resource(group, launch.group.zones().first().map_or("", String::as_str));
     (run.events)(Event::Phase("apply"));
     let mut made = run.watched(bake(&world, &resource, launch, &baked.name)).await;
-    // After an error of AWS or an interrupt, the next run continues with the instance.
-    if matches!(made, Ok(_) | Err(Failure::Timeout(_))) {
+    // After an error of AWS or an interrupt, the next run continues with the instance. A pending image still needs it.
+    let is_over = match &made {
+        Ok(image) => !is_pending(image),
+        Err(failure) => matches!(failure, Failure::Timeout(_)),
+    };
+    if is_over {
         let ended = run.watched(end(&world, &resource)).await;
         made = made.and_then(|image| ended.map(|()| image));
     }
     match made {
-        Ok(image) => baked.image = Some(image),
+        Ok(image) if image.state == "available" => baked.image = Some(image.id),
+        Ok(image) => baked.failure = Some(describe_unavailable(&image, &baked, &world.cloud.region())),
         Err(Failure::Stopped) => {}
         Err(failure) => {
             let runs = world.record.state().resources.contains_key(&resource);
@@ -106,17 +112,19 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, name: &str, group: &str)
             } else {
                 "no instance"
             };
-            let what = Diagnostic::new(format!("no image of instance group {group} was made")).row("why", failure.to_string());
+            // After an error of AWS an image may be on its way.
+            let fate = if is_over && !runs { "was made" } else { "is known to be available" };
+            let what = Diagnostic::new(format!("no image of instance group {group} {fate}")).row("why", failure.to_string());
             baked.failure = Some(what.row("left", left));
         }
     }
     Ok(baked)
 }
 
-async fn bake(world: &Arc<World>, resource: &ResourceId, launch: Launched, name: &str) -> Result<String, Failure> {
-    let image = async || Ok(world.cloud.images_by_name("self", &[name.to_owned()]).await?.pop().map(|image| image.id));
-    if let Some(id) = image().await.map_err(Failure::Cloud)? {
-        return Ok(id);
+async fn bake(world: &Arc<World>, resource: &ResourceId, launch: Launched, name: &str) -> Result<Image, Failure> {
+    let image = async || Ok(world.cloud.images_by_name("self", &[name.to_owned()]).await?.pop());
+    if let Some(earlier) = image().await.map_err(Failure::Cloud)? {
+        return follow_image(world, resource, earlier).await;
     }
     let recorded = || world.record.state().resources.get(resource).map(|record| record.id.clone());
     let listed = world.cloud.instances(&Scope::Uid(world.uid.clone())).await.map_err(Failure::Cloud)?;
@@ -130,12 +138,50 @@ async fn bake(world: &Arc<World>, resource: &ResourceId, launch: Launched, name:
         run_steps(world, resource, &recorded().unwrap_or_default()).await?;
     }
     perform(world, baking::capture(&world.record.state(), resource, name)).await?;
-    until(world, resource, "the image to be available", image).await
+    let listed = until(world, resource, "the image to be listed", LIMIT, image).await?;
+    follow_image(world, resource, listed).await
+}
+
+fn is_pending(image: &Image) -> bool {
+    ["pending", "transient"].contains(&image.state.as_str())
+}
+
+/// The image as it is once it is no longer pending, or when the time is up.
+async fn follow_image(world: &World, resource: &ResourceId, image: Image) -> Result<Image, Failure> {
+    let settled = world.clock.now() + SETTLE;
+    let finished = async || {
+        Ok(match world.cloud.images_by_id(std::slice::from_ref(&image.id)).await?.pop() {
+            Some(seen) => Some(seen).filter(|seen| !is_pending(seen)),
+            None => (world.clock.now() > settled).then(|| Image { state: "deregistered".into(), ..image.clone() }),
+        })
+    };
+    match until(world, resource, &format!("the image {} to be available", image.id), IMAGE_LIMIT, finished).await {
+        Err(Failure::Timeout(_)) => Ok(image),
+        answer => answer,
+    }
+}
+
+fn describe_unavailable(image: &Image, Baked { cluster, group, .. }: &Baked, region: &str) -> Diagnostic {
+    let (id, again) = (&image.id, format!("kubewright bake {group} --name {cluster} --yes"));
+    let what = format!("the image {id} of instance group {group}");
+    if is_pending(image) {
+        return Diagnostic::new(format!("{what} is still pending"))
+            .row("left", "the image, which AWS goes on creating and bills, and its stopped instance, which an update terminates")
+            .next(format!("wait longer; on another day (UTC) this bakes another image:  {again}"));
+    }
+    if image.state == "deregistered" {
+        return Diagnostic::new(format!("{what} was deregistered before it was available")).next(again);
+    }
+    Diagnostic::new(format!("{what} has failed"))
+        .row("why", image.state_reason.as_deref().unwrap_or("AWS does not say why"))
+        .row("left", "the failed image, and no instance")
+        .next(format!("remove it, then bake again:  aws ec2 deregister-image --image-id {id} --region {region}"))
 }
 
 async fn run_steps(world: &World, resource: &ResourceId, id: &str) -> Result<(), Failure> {
     let is_over = |text: &String| text.contains(SEALED) || text.contains(FAILED);
-    let console = until(world, resource, "its steps", async || Ok(world.cloud.console_output(id).await?.filter(is_over))).await?;
+    let console =
+        until(world, resource, "its steps", LIMIT, async || Ok(world.cloud.console_output(id).await?.filter(is_over))).await?;
     match console.split_once(FAILED) {
         Some((_, why)) => Err(Failure::Timeout(neutral(&why.lines().take(9).collect::<Vec<_>>().join(" ")))),
         None => Ok(()),
@@ -157,11 +203,17 @@ async fn perform(world: &Arc<World>, action: Action) -> Result<(), Failure> {
     }
 }
 
-async fn until<F>(world: &World, resource: &ResourceId, what: &str, look: impl Fn() -> F) -> Result<String, Failure>
+async fn until<T, F>(
+    world: &World,
+    resource: &ResourceId,
+    what: &str,
+    limit: Duration,
+    look: impl Fn() -> F,
+) -> Result<T, Failure>
 where
-    F: Future<Output = Result<Option<String>, CloudError>>,
+    F: Future<Output = Result<Option<T>, CloudError>>,
 {
-    let end = world.clock.now() + LIMIT * world.record.state().model.timeout_factor;
+    let end = world.clock.now() + limit * world.record.state().model.timeout_factor;
     while world.clock.now() < end {
         match look().await {
             Ok(Some(found)) => return Ok(found),

@@ -28,7 +28,8 @@ pub async fn run(session: &Session<'_>, BakeArgs { group, yes }: BakeArgs) -> Re
     let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
     let mut baked = done?;
     if let Some(failure) = baked.failure.take() {
-        return Err(Refusal::Diagnostic(failure.next(again)));
+        let next = failure.next.clone().unwrap_or(again);
+        return Err(Refusal::Diagnostic(failure.next(next)));
     }
     if baked.image.is_none() {
         session.next("Interrupted. Next:", &again, Some("continues; an update would terminate its instance"));
