@@ -63,7 +63,11 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             }
         }
         NodeTask::Ready => settled(&mut list, place)?,
-        NodeTask::Maintain => maintain(&mut list, place)?,
+        NodeTask::Maintain => {
+            maintain(&mut list, place)?;
+            // The API server reads its changed authentication file without a restart.
+            super::scaling::programs::admission(&mut list, place)?;
+        }
         NodeTask::Customize => customization::all(&mut list, place)?,
         NodeTask::BeforeLeave => customization::at(&mut list, place, When::BeforeLeave)?,
         NodeTask::VirtualIp => virtual_ip::steps(&mut list, place)?,

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::{File, api_server};
 use crate::cluster::scaling::AUTHENTICATION;
 use crate::cluster::{Cluster, Federation};
+use crate::desired::roles::PATH;
 use crate::desired::scaling::audience;
 use crate::digest::sha256;
 
@@ -34,11 +35,13 @@ pub fn file(cluster: &Cluster, federation: &Federation) -> Result<File, String> 
 /// AWS fills these claims in; no caller chooses them. JSON strings are strings of CEL, too.
 fn authenticator(cluster: &Cluster, Federation { issuer, role, vpc }: &Federation) -> Value {
     const AWS: &str = r#"claims["https://sts.amazonaws.com/"]"#;
+    // AWS does not document whether `sub` has the role's path. A role's name is unique in its account, whatever its path.
+    let subjects = [role.clone(), role.replacen(PATH, "/", 1)];
     let rule = |expression: String, message: &str| json!({"expression": expression, "message": message});
     json!({
         "issuer": {"url": issuer, "audiences": [audience(&cluster.name)]},
         "claimValidationRules": [
-            rule(format!("claims.sub == {}", json!(role)), "the token is not of the workers' role"),
+            rule(format!("claims.sub in {}", json!(subjects)), "the token is not of the workers' role"),
             rule(format!("{AWS}.ec2_instance_source_vpc == {}", json!(vpc.as_deref().unwrap_or_default())), "the instance is in another VPC"),
             rule("claims.exp - claims.iat <= 300.0".into(), "the token lives longer than five minutes"),
         ],
@@ -47,4 +50,16 @@ fn authenticator(cluster: &Cluster, Federation { issuer, role, vpc }: &Federatio
             "groups": {"expression": r#"["system:nodes"]"#},
         },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_role_is_accepted_with_and_without_its_path() {
+        let federation = Federation { issuer: String::new(), role: "arn:aws:iam::1:role/kubewright/node".into(), vpc: None };
+        let rules = &authenticator(&crate::desired::fixture::cluster(), &federation)["claimValidationRules"];
+        assert_eq!(rules[0]["expression"], r#"claims.sub in ["arn:aws:iam::1:role/kubewright/node","arn:aws:iam::1:role/node"]"#);
+    }
 }
