@@ -11,6 +11,7 @@ pub use crate::apply::nature::{is_create, needs_intent, stamp};
 use crate::apply::world::World;
 use crate::change::{Asg, Change, Changed, Elb, Iam, RecordVerb, Ref, Tags};
 use crate::cloud::calls::{self, Grant, Part};
+use crate::cloud::codes::ISSUER_UNREACHABLE;
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{CloudError, ErrorClass, NetworkInterface, SETTLE, Scope, around};
 use crate::desired::{Leftover, balancer, tags};
@@ -37,6 +38,7 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
         };
         let waited = elapsed(begun, world.clock.now());
         let again = match (error.class, nature) {
+            _ if error.code == ISSUER_UNREACHABLE => waited < SETTLE,
             (ErrorClass::Retryable | ErrorClass::Throttled, _) => waited < PATIENCE,
             (ErrorClass::Ambiguous, _) => {
                 maybe_done = true;

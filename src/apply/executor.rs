@@ -54,6 +54,8 @@ pub struct Outcome {
     pub skipped: Vec<Skipped>,
     /// These keep no run from being complete.
     pub put_off: Vec<PutOff>,
+    /// Actions that did not finish and have changed the account, or may have.
+    pub partial: usize,
     pub stopped: bool,
 }
 
@@ -68,6 +70,7 @@ impl Outcome {
         self.failed.extend(later.failed);
         self.skipped.extend(later.skipped);
         self.put_off.extend(later.put_off);
+        self.partial += later.partial;
         self.stopped |= later.stopped;
     }
 }
@@ -80,6 +83,7 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
         votes,
         node_permits: Semaphore::new(world.node_limit.max(1)),
         watch: Default::default(),
+        effective: Default::default(),
         balancer: Default::default(),
         addresses: RwLock::new(addresses(observed, &world)),
         world: Arc::clone(&world),
@@ -144,6 +148,9 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
     let skipped =
         skipped.into_iter().map(|(action, because)| Skipped { action: action.clone(), because: because.map(str::to_owned) });
     outcome.skipped = untouched.into_iter().chain(skipped).collect();
+    let effective = shared.effective.read().await;
+    let unfinished = failed.into_iter().chain(outcome.skipped.iter().map(|skipped| skipped.action.id.as_str()));
+    outcome.partial = unfinished.filter(|id| effective.contains(*id)).count();
     outcome.stopped = world.stop.is_cancelled() && !outcome.skipped.is_empty();
     outcome
 }

@@ -5,6 +5,7 @@ pub mod event;
 mod executor;
 mod fleet;
 mod graph;
+mod issuers;
 mod nature;
 pub mod record;
 pub mod resume;

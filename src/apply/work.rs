@@ -1,22 +1,23 @@
 //! Carries out one action.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use tokio::sync::RwLock;
 
 use crate::apply::call;
 use crate::apply::event::{Event, Failure};
 use crate::apply::wait::{self, Watch};
 use crate::apply::world::{Addresses, NodeInputs, World};
-use crate::apply::{scaling, task};
+use crate::apply::{issuers, scaling, task};
 use crate::change::{Asg, Change, Changed, Elb, Iam, RecordVerb, Ref};
 use crate::cloud::Scope;
+use crate::cloud::codes::NOT_PUBLIC;
 use crate::desired::ResourceId;
 use crate::observed::{LoadBalancer, SecurityGroup};
 use crate::plan::{Action, Call, Until, Work};
+use crate::recipe::pack_cas;
 use crate::recorded::{Intent, Node, NodePhase, Recorded, State};
 
 /// What actions of one run share.
@@ -27,6 +28,8 @@ pub struct Shared {
     pub addresses: RwLock<Addresses>,
     /// The one that this run has made.
     pub balancer: OnceLock<LoadBalancer>,
+    /// Ids of the actions that have changed the account, or may have.
+    pub effective: RwLock<BTreeSet<String>>,
     pub node_permits: tokio::sync::Semaphore,
     /// Takes the slot of a joining control-plane node when its etcd member votes.
     pub votes: tokio::sync::mpsc::UnboundedSender<String>,
@@ -184,7 +187,15 @@ async fn change_one(shared: &Shared, action: &Action, mut change: Change) -> Res
         let key = attempt.clone();
         world.record.update(Box::new(move |state| drop(state.intents.insert(key, intent)))).await.map_err(Failure::Record)?;
     }
+    let is_first_document = issuers::announce(world, &action.resource, &change).await?;
     let answer = call::make(world, &action.id, &change, false).await;
+    let is_refused = answer.as_ref().is_err_and(refused);
+    if !is_refused {
+        shared.effective.write().await.insert(action.id.clone());
+    }
+    if is_refused && is_first_document || answer.is_ok() && issuers::deletes_last_document(&change) {
+        issuers::forget(world, &action.resource).await?;
+    }
     match answer {
         Ok(changed) if call::is_create(&change) => {
             let id = changed.id.clone();
@@ -200,7 +211,7 @@ async fn change_one(shared: &Shared, action: &Action, mut change: Change) -> Res
         }
         Err(failure) => {
             // Only a clear refusal proves that nothing was made; otherwise the intent stays for the next run.
-            if refused(&failure) && call::needs_intent(&change) {
+            if is_refused && call::needs_intent(&change) {
                 world
                     .record
                     .update(Box::new(move |state| drop(state.intents.remove(&attempt))))
@@ -215,7 +226,7 @@ async fn change_one(shared: &Shared, action: &Action, mut change: Change) -> Res
 fn refused(failure: &Failure) -> bool {
     use crate::cloud::ErrorClass as Class;
     match failure {
-        Failure::Cloud(error) => !matches!(error.class, Class::Ambiguous | Class::Retryable),
+        Failure::Cloud(error) => !matches!(error.class, Class::Ambiguous | Class::Retryable) && error.code != NOT_PUBLIC,
         Failure::Blocked { .. } => true,
         Failure::Node(_)
         | Failure::Record(_)
@@ -241,6 +252,9 @@ pub async fn record_created(
     let (attempt, resource, is_instance) = (attempt.to_owned(), resource.clone(), matches!(change, Change::RunInstance { .. }));
     let edit = move |state: &mut State| {
         state.intents.remove(&attempt);
+        if let ResourceId::OidcProvider(issuer) = &resource {
+            state.issuers.remove(issuer);
+        }
         if let (true, ResourceId::Instance(slot)) = (is_instance, &resource) {
             state.nodes.insert(slot.clone(), Node::new(&id));
         }
@@ -354,7 +368,7 @@ async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
         Ref::PublicAddress(resource) => {
             shared.addresses.read().await.get(resource).and_then(|(_, public)| public.clone()).ok_or_else(missing)
         }
-        Ref::Ca => shared.inputs.as_ref().map(|inputs| STANDARD.encode(inputs.pki.ca_bundle())).ok_or_else(missing),
+        Ref::Ca => pack_cas(&shared.inputs.as_ref().ok_or_else(missing)?.pki).map_err(Failure::Defect),
         Ref::Keys => shared.inputs.as_ref().ok_or_else(missing)?.pki.key_set().map_err(Failure::Defect),
         Ref::BalancerName => shared.balancer.get().map(|one| one.dns_name.clone()).ok_or_else(missing),
         Ref::BalancerZone => shared.balancer.get().map(|one| one.dns_zone.clone()).ok_or_else(missing),

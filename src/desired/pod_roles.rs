@@ -44,8 +44,8 @@ pub fn discovery(issuer: &Issuer, uid: &str) -> String {
     let fields = json!({
         "issuer": issuer.url(), "jwks_uri": format!("{}/{}", issuer.url(), Issuer::KEYS),
         "authorization_endpoint": "urn:kubernetes:programmatic_authorization", "response_types_supported": ["id_token"],
-        "subject_types_supported": ["public"], "id_token_signing_alg_values_supported": ["ES256"], "claims_supported": ["sub", "iss"],
-        "kubewright_cluster_uid": uid,
+        "subject_types_supported": ["public"], "id_token_signing_alg_values_supported": ["ES256"],
+        "claims_supported": ["aud", "iat", "iss", "sub"], "kubewright_cluster_uid": uid,
     });
     fields.to_string()
 }

@@ -19,6 +19,7 @@ pub(super) async fn roles_and_providers(
     let iam = &state.model.iam;
     let wanted = iam.pod_roles.iter().map(|role| ResourceId::PodRole(role.account.clone()));
     let wanted = wanted.chain(iam.issuer.iter().map(|issuer| ResourceId::OidcProvider(issuer.0.clone())));
+    let wanted = wanted.chain(state.issuers.iter().cloned().map(ResourceId::OidcProvider));
     let had = state.resources.keys().filter(|one| matches!(one, ResourceId::PodRole(_) | ResourceId::OidcProvider(_)));
     let (mut names, mut providers) = (vec![], vec![]);
     for resource in wanted.chain(had.cloned()).collect::<BTreeSet<_>>() {

@@ -316,6 +316,7 @@ async fn locked(
     named.hosts = world.record.state().hosts.clone();
     let again = observe(opened.cloud.as_ref(), &Scope::Uid(opened.state.uid.clone()), &opened.zone, name, Some(&named)).await?;
     // With the record as it was: by it, copies of what is gone now are known not to be the cluster's.
+    let before = State { issuers: world.record.state().issuers.clone(), ..State::clone(&before) };
     let mut left = delete(name, &opened.state.uid, &opened.state.region, &before, &again);
     if outcome.done.iter().any(|done| matches!(done.action.resource, ResourceId::Leftover(..))) {
         named.leftovers = prepared.leftovers;

@@ -4,9 +4,11 @@ use crate::change::{Change, Iam, Ref};
 use crate::cluster::pod_roles::Issuer;
 use crate::desired::pod_roles::{arns, discovery, paths, provider_arn};
 use crate::desired::{ResourceId, tags};
-use crate::plan::action::{Action, Call};
+use crate::observed::Observed;
+use crate::plan::action::{Action, Call, Verb};
 use crate::plan::builder::{Builder, create, create_id, update};
 use crate::plan::roles;
+use crate::recorded::State;
 
 pub(super) fn follow(builder: &mut Builder<'_>) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
@@ -15,6 +17,9 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     {
         let what = "iam.issuer cannot be changed or removed in a live cluster: the tokens of running pods would be rejected";
         return builder.error_at("iam.issuer", what, format!("revert it to \"s3://{}/{}\"", was.bucket(), was.key("")));
+    }
+    for action in unpublish(state, builder.input.observed, cluster.iam.issuer.as_ref()) {
+        builder.add(action);
     }
     let Some(issuer) = &cluster.iam.issuer else { return };
     let arns = arns(&state.partition, &state.account);
@@ -50,13 +55,18 @@ fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str) {
             builder.error_at("iam.issuer", what, "give each cluster a prefix of its own");
         }
         Some(have) if have.has_keys && have.discovery.as_ref() == Some(&text) => {}
-        Some(_) => {
-            let reason = "its documents are missing, not public, or not this cluster's".into();
+        Some(have) => {
+            let is_own = have.has_keys && have.discovery.as_ref().is_some_and(|text| text.contains(builder.input.uid));
+            let reason = match is_own {
+                true => "its discovery document is out of date".into(),
+                false => "its documents are missing, not public, or not this cluster's".into(),
+            };
             builder.add(Action { details, ..update("publish", resource, documents.into(), reason) });
         }
         None => {
             let edit = Iam::CreateProvider { url: issuer.url(), tags: tags::for_iam(&builder.tags(&resource, &[])) };
-            let calls = [Call::Change(Change::Iam { name: arn.to_owned(), edit })].into_iter().chain(documents).collect();
+            // IAM reads the documents during this call.
+            let calls = documents.into_iter().chain([Call::Change(Change::Iam { name: arn.to_owned(), edit })]).collect();
             builder.add(Action { details, ..create(resource, calls, vec![]) });
         }
     }
@@ -80,6 +90,28 @@ pub(super) fn needs_two_rounds(builder: &Builder<'_>) -> bool {
 
 /// The provider goes last: it is how the next run finds the documents.
 pub(super) fn deletion(issuer: &str, arn: &str) -> Vec<Call> {
-    let documents = [Issuer::DISCOVERY, Issuer::KEYS].map(|name| document(&Issuer(issuer.to_owned()), name, None));
-    documents.into_iter().chain([Call::Change(Change::Iam { name: arn.to_owned(), edit: Iam::DeleteProvider })]).collect()
+    delete_documents(issuer)
+        .into_iter()
+        .chain([Call::Change(Change::Iam { name: arn.to_owned(), edit: Iam::DeleteProvider })])
+        .collect()
+}
+
+/// The keys are published first and deleted last: [`State::issuers`] follows them.
+fn delete_documents(issuer: &str) -> [Call; 2] {
+    [Issuer::DISCOVERY, Issuer::KEYS].map(|name| document(&Issuer(issuer.to_owned()), name, None))
+}
+
+/// Deletes the documents of issuers that never got their provider. Where there is one, they are its owner's.
+pub(super) fn unpublish(state: &State, observed: &Observed, kept: Option<&Issuer>) -> Vec<Action> {
+    let arns = arns(&state.partition, &state.account);
+    let mut actions = vec![];
+    for issuer in state.issuers.iter().cloned().map(Issuer) {
+        let has_provider = observed.providers.iter().any(|have| have.id == provider_arn(&arns, &issuer));
+        if !has_provider && kept != Some(&issuer) {
+            let calls = delete_documents(&issuer.0).into();
+            let reason = format!("only its documents exist, at {}", issuer.url());
+            actions.push(Action { verb: Verb::Delete, ..update("delete", ResourceId::OidcProvider(issuer.0), calls, reason) });
+        }
+    }
+    actions
 }

@@ -69,6 +69,9 @@ pub struct State {
     /// Names the CAs that those machines are launched with; `None`: the cluster's first one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<String>,
+    /// Issuers whose documents may be published without an OIDC provider, by which they are found otherwise.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub issuers: BTreeSet<String>,
     /// What a delete has found to be made by the cluster. It is written before the machines end: as targets they are the proof.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub leftovers: BTreeSet<String>,
@@ -121,6 +124,7 @@ impl State {
             federation: None,
             bootstrap_data: None,
             trust: None,
+            issuers: BTreeSet::new(),
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],
@@ -217,6 +221,17 @@ pub struct Node {
     /// The group that its Node's labels still name, after a host has moved to another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moved_from: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen_stopped: Option<SeenStopped>,
+}
+
+/// When a run first saw an instance stopped. EC2 tells no time for one that has shut itself down.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeenStopped {
+    /// RFC 3339.
+    pub since: String,
+    /// Its launch time then. Each start changes that, so a later stop is not taken for this one.
+    pub launched: Option<String>,
 }
 
 fn is_none(number: &u32) -> bool {
@@ -246,6 +261,7 @@ impl Node {
             virtual_ip: None,
             login: None,
             moved_from: None,
+            seen_stopped: None,
         }
     }
 

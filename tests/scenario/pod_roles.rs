@@ -1,6 +1,7 @@
 //! IAM roles of pods, and their issuer.
 
-use kubewright::change::{Change, Iam};
+use kubewright::cloud::fake::Fault;
+use kubewright::observed::OidcProvider;
 use kubewright::task::NodeTask;
 
 use crate::beside::with_pod_roles;
@@ -49,8 +50,8 @@ async fn every_api_server_accepts_a_new_issuer_before_one_signs_with_it() {
 #[tokio::test(start_paused = true)]
 async fn the_issuer_of_another_cluster_is_not_written_over() {
     let world = World::new();
-    let edit = Iam::CreateProvider { url: String::new(), tags: Default::default() };
-    world.cloud.plant(&Change::Iam { name: PROVIDER.into(), edit }).unwrap();
+    let theirs = OidcProvider { id: PROVIDER.into(), ..OidcProvider::default() };
+    world.cloud.edit(|account| account.providers.insert(PROVIDER.into(), theirs));
     let spec = world.spec(&with_pod_roles(SMALL, &["one"]));
     let _ = world
         .run(&["create", "cluster", "-f", &spec, "--yes"])
@@ -58,4 +59,51 @@ async fn the_issuer_of_another_cluster_is_not_written_over() {
         .expect(5)
         .says(&["is not this cluster's", "a prefix of its own"]);
     assert!(world.cloud.edit(|account| account.public_objects.is_empty()));
+}
+
+fn refuse(world: &World, action: &'static str, code: &'static str, times: usize) {
+    let mut calls = 0;
+    world.cloud.fail_with(move |call| {
+        calls += usize::from(call.action == action);
+        (call.action == action && calls <= times).then(|| Fault::refused(code, "no"))
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_provider_follows_its_documents_and_waits_until_iam_reaches_them() {
+    let world = World::new();
+    refuse(&world, "iam:CreateOpenIDConnectProvider", "OpenIdIdpCommunicationError", 5);
+    world.create(&with_pod_roles(SMALL, &["one"])).await;
+    let text = world.cloud.edit(|account| account.public_objects["issuers/demo/.well-known/openid-configuration"].clone());
+    assert!(text.contains(r#""claims_supported":["aud","iat","iss","sub"]"#), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn documents_without_a_provider_are_reported_and_go_with_the_cluster_or_the_issuer() {
+    for (is_private, deletes) in [(false, false), (false, true), (true, false), (true, true)] {
+        let world = World::of(SMALL).await;
+        world.cloud.set_options(|options| options.blocks_public_access = is_private);
+        refuse(&world, "iam:CreateOpenIDConnectProvider", "OpenIdIdpCommunicationError", usize::MAX);
+        let ran = world.run(&["update", "-f", &world.spec(&with_pod_roles(SMALL, &["one"])), "--yes"]).await;
+        let _ = ran.says(&["Failed", "1 partly applied"]).silent_about("nothing changed");
+        assert!(world.cloud.edit(|account| !account.public_objects.is_empty()));
+        if deletes {
+            let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
+        } else {
+            let _ = world.run(&["update", "-f", &world.spec(SMALL), "--yes"]).await.expect(0);
+            let _ = world.settled().await;
+        }
+        assert!(world.cloud.edit(|account| account.public_objects.is_empty()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_that_took_no_document_holds_no_delete_up() {
+    let world = World::of(SMALL).await;
+    world
+        .cloud
+        .fail_with(|call| (call.action.starts_with("s3:") && !call.is_read()).then(|| Fault::refused("AccessDenied", "no")));
+    let ran = world.run(&["update", "-f", &world.spec(&with_pod_roles(SMALL, &[])), "--yes"]).await;
+    let _ = ran.says(&["s3:PutObject", "nothing changed in the account"]);
+    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
 }

@@ -35,6 +35,9 @@ pub fn applied(report: &Report, width: usize) -> Page {
     let label = |work: &Work| matches!(work, Work::Node { task: NodeTask::Label, .. });
     let labelled = report.outcome.done.iter().filter(|done| label(&done.action.work)).count();
     parts.extend((labelled > 0).then(|| format!("{labelled} labelled")));
+    if parts.is_empty() && report.outcome.partial > 0 {
+        parts.push(format!("{} partly applied", report.outcome.partial));
+    }
     if parts.is_empty() {
         parts.push(if report.on_hosts { "no host was added or removed" } else { "nothing changed in the account" }.into());
     }

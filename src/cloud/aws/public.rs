@@ -6,6 +6,7 @@ use aws_sdk_s3::Client;
 use super::send::{Repeat, send, set};
 use super::{AwsCloud, Result, hole, hollow};
 use crate::change::{Changed, Ref};
+use crate::cloud::codes::NOT_PUBLIC;
 use crate::cloud::resolve::known;
 use crate::cloud::{CloudError, ErrorClass, calls};
 
@@ -38,20 +39,16 @@ impl AwsCloud {
         let put = || {
             s3.put_object().bucket(bucket).key(key).content_type("application/json").body(text.as_bytes().to_vec().into()).send()
         };
-        let why = match send(&self.pace, &calls::S3_PUT_OBJECT, Repeat::Harmless, put).await {
-            Ok(_) if self.get_public(bucket, key).await?.is_some() => return Ok(Changed::default()),
-            Ok(_) => format!("s3://{bucket}/{key} is written but not public, so STS cannot read it"),
-            Err(error) if is_elsewhere(&error) => format!("there is no bucket {bucket} in the cluster's region"),
+        // The object is written by then, so this is no refusal.
+        let unconfirmed = |error| CloudError { class: ErrorClass::Ambiguous, ..error };
+        let (code, why) = match send(&self.pace, &calls::S3_PUT_OBJECT, Repeat::Harmless, put).await {
+            Ok(_) if self.get_public(bucket, key).await.map_err(unconfirmed)?.is_some() => return Ok(Changed::default()),
+            Ok(_) => (NOT_PUBLIC.into(), format!("s3://{bucket}/{key} is written but not public, so STS cannot read it")),
+            Err(error) if is_elsewhere(&error) => (error.code, format!("there is no bucket {bucket} in the cluster's region")),
             Err(error) => return Err(error),
         };
         let message = format!("{why}; docs/pod-roles.md has the commands that prepare the bucket");
-        Err(CloudError {
-            class: ErrorClass::Fatal,
-            action: calls::S3_PUT_OBJECT.name(),
-            code: "issuer".into(),
-            message,
-            request_id: None,
-        })
+        Err(CloudError { class: ErrorClass::Fatal, action: calls::S3_PUT_OBJECT.name(), code, message, request_id: None })
     }
 }
 
