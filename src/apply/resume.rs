@@ -10,7 +10,7 @@ use crate::desired::ResourceId;
 use crate::desired::dns::{owner_name, owner_value};
 use crate::observed::{Instance, Observed, meant};
 use crate::plan::found::Found;
-use crate::recorded::{Intent, Node, Recorded, State};
+use crate::recorded::{Intent, Node, Recorded, SeenStopped, State};
 
 /// What became of one intent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,5 +146,18 @@ pub fn reconcile(state: &mut State, observed: &Observed, uid: &str, now: &str) {
             complete: false,
         };
         state.resources.insert(resource, record);
+    }
+    note_stops(state, &found, now);
+}
+
+/// Starts the clock for instances that are stopped since a time that EC2 does not tell.
+fn note_stops(state: &mut State, found: &Found<'_>, now: &str) {
+    for (resource, twins) in &found.instances {
+        let (ResourceId::Instance(slot), Some(instance)) = (resource, twins.first()) else { continue };
+        let Some(node) = state.nodes.get_mut(slot) else { continue };
+        node.seen_stopped.take_if(|seen| !instance.is_stopped() || seen.launched != instance.launched);
+        if instance.is_stopped() && instance.unreachable.is_none() {
+            node.seen_stopped.get_or_insert_with(|| SeenStopped { since: now.to_owned(), launched: instance.launched.clone() });
+        }
     }
 }

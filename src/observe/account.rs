@@ -322,9 +322,12 @@ pub async fn observe_settled(
 }
 
 /// Notes which machines answer nothing or are stopped, and whether for long by now: a plan has no clock.
-pub fn mark_unreachable(instances: &mut [Instance], since: &BTreeMap<String, String>, now: Timestamp) {
+pub fn mark_unreachable(instances: &mut [Instance], since: &BTreeMap<String, String>, state: &State, now: Timestamp) {
+    let seen_stopped: BTreeMap<_, _> =
+        state.nodes.values().filter_map(|node| Some((&node.instance, node.seen_stopped.as_ref()?))).collect();
     for instance in instances {
-        let stopped = instance.unreachable.take().map(|stopped| stopped.since);
+        let seen = seen_stopped.get(&instance.id).filter(|seen| instance.is_stopped() && seen.launched == instance.launched);
+        let stopped = instance.unreachable.take().map(|stopped| stopped.since).or(seen.map(|seen| seen.since.clone()));
         let Some(since) = stopped.or_else(|| since.get(&instance.id).cloned()) else { continue };
         let seconds = since.parse::<Timestamp>().map_or(0, |since| now.duration_since(since).as_secs());
         let lost = u64::try_from(seconds).is_ok_and(|seconds| seconds >= PATIENCE);

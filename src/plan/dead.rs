@@ -164,14 +164,18 @@ impl<'a> Lost<'a> {
                 (Some(why), _) => (why, true),
                 (None, Some(away)) if instance.is_stopped() => (format!("is {} since {}", instance.state, away.since), false),
                 (None, Some(away)) => (format!("has been unreachable since {}", away.since), false),
+                (None, None) if instance.is_stopped() => {
+                    (format!("is {}, and EC2 does not say since when", instance.state), false)
+                }
                 (None, None) => continue,
             };
             let mend = if instance.is_stopped() { "start it" } else { "reboot it" };
             let otherwise = match is_dead {
                 _ if asleep => "; no control-plane node runs, so that no machine is replaced",
-                false if is_worker || self.of_etcd.contains(instance.id.as_str()) => {
-                    "; it is replaced if that lasts for five minutes"
-                }
+                false if is_worker || self.of_etcd.contains(instance.id.as_str()) => match instance.unreachable {
+                    Some(_) => "; it is replaced if that lasts for five minutes",
+                    None => "; it is replaced if that lasts for five minutes after `update --yes` has seen it",
+                },
                 // Never of one that holds a part of etcd: it may be the last one, or that of the quorum.
                 _ => ", or terminate it to have it replaced",
             };
@@ -188,8 +192,7 @@ pub(super) fn why(instance: &Instance) -> Option<String> {
         Some(away) if !away.lost => None,
         Some(_) if instance.is_stopped() => Some(format!("is {}", instance.state)),
         Some(away) => Some(format!("has been unreachable since {}", away.since)),
-        // AWS does not say since when.
-        None => (instance.state == InstanceState::Stopped).then(|| "is stopped".to_owned()),
+        None => None,
     }
 }
 
