@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use jiff::Timestamp;
+
 use crate::apply::call::{elapsed, is_young};
 use crate::apply::event::{Event, Failure};
 use crate::apply::wait::{DEADLINE, Watch, passes, pause};
@@ -15,13 +17,17 @@ use crate::plan::{Action, Capacity};
 use crate::recorded::{Node, NodePhase, Recorded, State};
 
 const BETWEEN_READS: Duration = Duration::from_secs(3);
+/// AWS tries a launch again after about a minute. The first ones may fail while IAM propagates, or for want of Spot capacity.
+const ATTEMPTS: usize = 3;
+const LONGEST_FAILING: Duration = Duration::from_secs(5 * 60);
+/// Launches that fail within this time, in several zones for example, are one attempt.
+const ONE_ATTEMPT: Duration = Duration::from_secs(30);
 
 /// The deadline counts from the last progress, so that a large group may take long.
 pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &str, until: Capacity) -> Result<(), Failure> {
     let (scope, factor) = (Scope::Uid(world.uid.clone()), world.record.state().model.timeout_factor);
     let (mut progressed, mut fewest, mut paused) = (world.clock.now(), u32::MAX, Duration::ZERO);
-    // The failure that was there before this began.
-    let mut earlier: Option<Option<Activity>> = None;
+    let mut launches = Launches::default();
     loop {
         let now = world.clock.now();
         let waited = elapsed(progressed, now);
@@ -39,7 +45,7 @@ pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &
                         (progressed, fewest) = (now, left);
                     }
                     if let Capacity::Serving { .. } = until {
-                        refuse_failed(world, group, waited, &mut earlier).await?;
+                        refuse_failed(world, group, &mut launches).await?;
                     }
                     what
                 }
@@ -75,21 +81,44 @@ fn left(state: &State, group: &ScalingGroup, until: Capacity) -> (u32, String) {
     }
 }
 
-/// A group tries for ever and tells nobody. The wait ends at a machine that could not join, or once no launch has worked for a minute.
-async fn refuse_failed(
-    world: &World,
-    group: &ScalingGroup,
-    waited: Duration,
-    earlier: &mut Option<Option<Activity>>,
-) -> Result<(), Failure> {
+/// What a wait has seen since the last launch that worked.
+#[derive(Default)]
+struct Launches {
+    /// A failure that the first read shows may be of an earlier run, and its cause fixed since.
+    is_read: bool,
+    last_failure: Option<Activity>,
+    failing_since: Option<Timestamp>,
+    attempts: Vec<Timestamp>,
+}
+
+impl Launches {
+    /// Takes one read, and returns whether the wait should end. `is_joining`: the group has a machine on its way.
+    fn gives_up(&mut self, failed: Option<&Activity>, is_joining: bool, now: Timestamp) -> bool {
+        let Some(failed) = failed else {
+            *self = Self { is_read: true, ..Self::default() };
+            return false;
+        };
+        let is_new = self.is_read && self.last_failure.as_ref() != Some(failed);
+        (self.is_read, self.last_failure) = (true, Some(failed.clone()));
+        if is_new && self.attempts.last().is_none_or(|last| elapsed(*last, now) >= ONE_ATTEMPT) {
+            self.attempts.push(now);
+        }
+        let is_late = elapsed(*self.failing_since.get_or_insert(now), now) >= LONGEST_FAILING;
+        let allowed = if failed.is_about_quota_or_key() { 1 } else { ATTEMPTS };
+        let is_exhausted = self.attempts.len() >= allowed || is_late;
+        (is_new && failed.is_abandoned()) || (is_exhausted && !is_joining)
+    }
+}
+
+/// A group tries for ever and tells nobody.
+async fn refuse_failed(world: &World, group: &ScalingGroup, launches: &mut Launches) -> Result<(), Failure> {
     let activities = match world.cloud.activities(&group.name).await {
         Err(error) if passes(&error) || is_unknown(&error) => return Ok(()),
         answer => answer.map_err(Failure::Cloud)?,
     };
     let failed = failed_launch(&activities);
-    let is_new = earlier.get_or_insert_with(|| failed.cloned()).as_ref() != failed;
-    let is_stuck = waited >= SETTLE && !group.members.iter().any(Member::is_pending);
-    match failed.filter(|failed| is_stuck || is_new && failed.instance().is_some()) {
+    let gives_up = launches.gives_up(failed, group.members.iter().any(Member::is_pending), world.clock.now());
+    match failed.filter(|_| gives_up) {
         Some(failed) => Err(Failure::Timeout(format!("a launch has failed: {}", failed.explained(&world.cloud.region())))),
         None => Ok(()),
     }
@@ -111,4 +140,27 @@ pub(super) async fn adopt(world: &World, resource: &ResourceId, instance: &str) 
         state.resources.insert(resource, Recorded { id: instance.clone(), attempt: instance, created, ..Recorded::default() });
     };
     world.record.update(Box::new(edit)).await.map_err(Failure::Record)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The second at which a wait ends, of a group with a new failure every so many seconds.
+    fn end(why: &str, every: i64, is_joining: bool) -> Option<i64> {
+        let mut launches = Launches::default();
+        (0..900).find(|second| {
+            let failed = Activity { id: (second / every).to_string(), failure: Some(why.into()), ..Activity::default() };
+            launches.gives_up(Some(&failed), is_joining, Timestamp::from_second(*second).unwrap())
+        })
+    }
+
+    #[test]
+    fn a_burst_is_one_attempt_and_a_group_that_backs_off_gets_five_minutes() {
+        assert_eq!(end("no capacity", 1, false), Some(61));
+        assert_eq!(end("no capacity", 600, false), Some(300));
+        assert_eq!(end("no capacity", 66, true), None);
+        assert_eq!(end("Request limit exceeded.", 66, false), Some(198));
+        assert_eq!(end("Instance failed to complete user's Lifecycle Action", 66, true), Some(66));
+    }
 }
