@@ -3,6 +3,7 @@
 pub mod account;
 pub(crate) mod delegation;
 pub(crate) mod hosts;
+pub mod images;
 mod pod_roles;
 pub(crate) mod scaling;
 pub(crate) mod unreachable;

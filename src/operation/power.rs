@@ -10,7 +10,7 @@ use crate::cloud::Scope;
 use crate::cluster::Platform;
 use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
-use crate::observe::scaling;
+use crate::observe::{images, scaling};
 use crate::observed::Observed;
 use crate::plan::{Plan, power};
 use crate::recorded::State;
@@ -28,12 +28,20 @@ pub struct Switched {
     /// Auto Scaling groups, whose machines are terminated and launched again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
+    /// About groups that could not launch them again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The dry run.
 pub async fn prepare_power(env: &Env, name: &str, running: bool) -> Result<Switched, OperationError> {
     let opened = look(env, name, running).await?;
-    Ok(switched(&power::plan(&opened.state, &observe(&opened).await?, running), running))
+    let plan = power::plan(&opened.state, &observe(&opened).await?, running);
+    Ok(switched(&plan, running, missing_images(&opened).await))
+}
+
+async fn missing_images(Opened { cloud, state, .. }: &Opened) -> Vec<String> {
+    images::missing(cloud.as_ref(), &state.model, state, |group, _| group.scaling().is_some()).await.into_values().collect()
 }
 
 async fn observe(Opened { cloud, state, .. }: &Opened) -> Result<Observed, OperationError> {
@@ -77,6 +85,8 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, running: bool) -> Result
     let (world, _) = run.settled(&mut opened, &recorder).await?;
     let observed = observe(&opened).await?;
     let plan = power::plan(&recorder.state(), &observed, running);
+    let warnings = missing_images(&opened).await;
+    warnings.iter().for_each(|warning| (run.events)(Event::Note(warning.clone())));
     if !running {
         let now = run.env.clock.now();
         recorder.update(move |state: &mut State| state.stopped = state.stopped.or(Some(now))).await?;
@@ -86,10 +96,10 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, running: bool) -> Result
     if running && outcome.is_complete() && !outcome.stopped {
         recorder.update(|state: &mut State| state.stopped = None).await?;
     }
-    Ok((switched(&plan, running), outcome))
+    Ok((switched(&plan, running, warnings), outcome))
 }
 
-fn switched(plan: &Plan, running: bool) -> Switched {
+fn switched(plan: &Plan, running: bool, warnings: Vec<String>) -> Switched {
     let machines = plan.actions.iter().filter_map(|action| match &action.resource {
         ResourceId::Instance(slot) => Some(slot.clone()),
         _ => None,
@@ -98,5 +108,5 @@ fn switched(plan: &Plan, running: bool) -> Switched {
         ResourceId::ScalingGroup(name) => Some(name.clone()),
         _ => None,
     });
-    Switched { cluster: plan.cluster.clone(), running, machines: machines.collect(), groups: groups.collect() }
+    Switched { cluster: plan.cluster.clone(), running, machines: machines.collect(), groups: groups.collect(), warnings }
 }

@@ -10,6 +10,7 @@ use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::cluster::Role;
 use crate::cluster::policy::support::warn_of_end_of_life;
 use crate::desired::Slot;
+use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::observed::{Observed, ScalingGroup};
 use crate::operation::etcd::newest;
@@ -114,6 +115,9 @@ pub struct GroupPhases {
     /// Of an Auto Scaling group that lacks machines: why its last launch failed, in AWS's words.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_launch: Option<String>,
+    /// Its image is gone, or could not be looked up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image_warning: Option<String>,
 }
 
 /// What a plan of the registered spec would do now.
@@ -147,6 +151,11 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         status.machines.iter_mut().for_each(|phases| phases.add_scaled(groups, &failed));
     }
     status.end_of_life = warn_of_end_of_life(&held.state.model, false, env.clock.now());
+    if prepared.is_some() && !held.state.images.is_empty() {
+        let cloud = env.cloud_of(&held.state).await?;
+        let mut missing = images::missing(cloud.as_ref(), &held.state.model, &held.state, |_, _| true).await;
+        status.machines.iter_mut().for_each(|phases| phases.image_warning = missing.remove(&phases.group));
+    }
     // Not everybody may read them.
     let keys = stored_pki(&store).await.map_err(|error| error.to_string().replace('\n', "; "));
     let (snapshots, certificates) =
@@ -258,6 +267,7 @@ fn machines(state: &State) -> Vec<GroupPhases> {
             role: group.role.as_str().into(),
             want: group.least(),
             failed_launch: None,
+            image_warning: None,
         })
         .collect()
 }

@@ -90,6 +90,7 @@ fn page(session: &Session<'_>, switched: &Switched) -> Page {
     }
     let fate = if switched.running { "launches its machines again" } else { "its machines are terminated, with their disks" };
     switched.groups.iter().for_each(|group| page.flow(2, 4, vec![format!("Auto Scaling group {group}: {fate}").into()]));
+    switched.warnings.iter().for_each(|warning| page.flow(0, 2, vec![ink(Ink::Warn, "warning:"), format!(" {warning}").into()]));
     let note = match switched.running {
         true => "Public addresses change, so an update follows. Then the cluster is validated.".to_owned(),
         false => format!("The API and all pods stop. EBS volumes keep their data; instance stores lose it. {STILL_BILLED}"),

@@ -181,6 +181,7 @@ fn machines(group: &GroupPhases) -> String {
     for (phase, n) in group.phases.iter().filter(|(phase, _)| **phase != last) {
         text.push_str(&format!(", {n} {phase}"));
     }
+    text.extend(group.image_warning.iter().map(|warning| format!("; {warning}")));
     text + &group.failed_launch.as_ref().map(|why| format!("; the last launch failed: {why}")).unwrap_or_default()
 }
 
@@ -223,6 +224,7 @@ mod tests {
             role: role.into(),
             want: 3,
             failed_launch: None,
+            image_warning: None,
             phases: phases.iter().copied().collect::<BTreeMap<_, _>>(),
         };
         assert_eq!(machines(&group("bastion", &[("prepared", 3)])), "g: 3 of 3 prepared");

@@ -1,14 +1,15 @@
-//! Whether publishers have newer images than the cluster's machines.
+//! Whether publishers have newer images than the cluster's machines, and whether those are still there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cloud::Cloud;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, InstanceGroup};
+use crate::observe::images::missing;
 use crate::plan::images::newer::{Images, to_compare, told, unpin};
 use crate::recorded::{PinnedImage, State};
 
 /// In words, where the request wants to know it. Nothing depends on it: what cannot be asked is told as unknown.
-pub(super) async fn newer(wanted: Images, cloud: &dyn Cloud, cluster: &Cluster, state: &State) -> Vec<String> {
+pub(super) async fn warnings(wanted: Images, cloud: &dyn Cloud, cluster: &Cluster, state: &State) -> Vec<String> {
     let asked = if wanted == Images::Compared { to_compare(cluster, state) } else { vec![] };
     let mut images = vec![];
     for (owner, patterns) in asked {
@@ -17,7 +18,10 @@ pub(super) async fn newer(wanted: Images, cloud: &dyn Cloud, cluster: &Cluster, 
             Err(error) => return vec![format!("whether there are newer images is not known: {} ({})", error.action, error.code)],
         }
     }
-    told(cluster, state, &images)
+    // An image that its publisher has just listed needs no second call.
+    let is_asked = |_: &InstanceGroup, id: &str| wanted != Images::Pinned && images.iter().all(|image| image.id != id);
+    let missing = missing(cloud, cluster, state, is_asked).await;
+    missing.into_values().chain(told(cluster, state, &images)).collect()
 }
 
 /// The state that a plan is made from.

@@ -1,7 +1,8 @@
-//! Auto Scaling groups that lack machines.
+//! Auto Scaling groups that lack machines, and groups that cannot launch any.
 
 use super::{Examination, Validation};
 use crate::diagnostic::Diagnostic;
+use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::run::OperationError;
 
@@ -9,6 +10,9 @@ impl Examination<'_> {
     /// A group that is on its way to more machines is no problem as long as it has its minimum, and its launches work.
     pub(super) async fn scaling(&self, validation: &mut Validation) -> Result<(), OperationError> {
         let (seen, name) = (&self.observed.scaling_groups, &self.state.cluster);
+        validation
+            .warnings
+            .extend(images::missing(self.cloud.as_ref(), &self.state.model, self.state, |_, _| true).await.into_values());
         let failed = failed_launches(self.cloud.as_ref(), seen).await?;
         for (group, _, scaling) in self.state.model.scaled() {
             let Some(seen) = seen.iter().find(|seen| seen.instance_group() == group.name) else {
