@@ -14,9 +14,9 @@ use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::desired::addons::digests;
 use crate::desired::customization::{cilium_values, customized};
-use crate::desired::scaling::bootstrap_digest;
 use crate::desired::settings::{Told, registries, told};
 use crate::recipe::Fleet;
+use crate::recipe::bootstrap_revision;
 use crate::recorded::{Node, NodePhase, State};
 use crate::task::{NodeTask, upkeep};
 
@@ -90,7 +90,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         };
         world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
     }
-    let bootstrap_data = (task == NodeTask::BootstrapData).then(|| bootstrap_digest(&fleet.cluster));
+    let bootstrap_data = (task == NodeTask::BootstrapData).then(|| bootstrap_revision(&fleet.cluster));
     if bootstrap_data.is_some() {
         world.record.update(Box::new(|state| state.bootstrap_data = Some(String::new()))).await.map_err(Failure::Record)?;
     }

@@ -27,6 +27,11 @@ pub struct TemplateRequest {
     pub tags: Tags,
 }
 
+impl TemplateRequest {
+    /// Stands for what the client adds to every template, such as its metadata options. A test of the client computes it.
+    pub const REVISION: &str = "e7474c9b4092";
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupRequest {
     /// Always its first version.

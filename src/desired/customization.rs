@@ -43,7 +43,7 @@ pub fn extras(cluster: &Cluster, group: &InstanceGroup) -> Extras {
 /// A hook runs again when this changes. Its groups and its timeout are no part of it, and neither is the value of a secret.
 pub fn hook_digest(hook: &Hook) -> String {
     let what = match &hook.action {
-        HookAction::File(file) => json!(file),
+        HookAction::File(file) => super::frozen::file(file),
         HookAction::Script(script) => json!([script.text, script.env, hook.when]),
     };
     digest(&what.to_string())

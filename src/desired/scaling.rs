@@ -11,7 +11,7 @@ use crate::desired::customization::customized;
 use crate::desired::machines::digest;
 use crate::desired::roles::{self, actions, allow};
 use crate::desired::settings::{registries, told};
-use crate::desired::{ResourceId, tags};
+use crate::desired::{ResourceId, frozen, tags};
 
 /// A lifecycle hook: its name, its transition, the seconds that it waits without a heartbeat, and what happens then.
 pub type Hook = (&'static str, &'static str, i32, &'static str);
@@ -22,7 +22,7 @@ pub const HOOKS: [Hook; 2] = [
     ("kubewright-drain", "autoscaling:EC2_INSTANCE_TERMINATING", 300, "CONTINUE"),
 ];
 
-/// In user data, this stands for the certificate of the cluster's CA.
+/// In user data, this stands for the certificates of the cluster's CAs, compressed and in base64.
 pub const CA: &str = "<certificate of the CA>";
 /// This process terminates healthy machines to balance zones.
 pub const REBALANCE: &str = "AZRebalance";
@@ -59,8 +59,15 @@ impl Template {
     pub fn of(cluster: &Cluster, group: &InstanceGroup, launch: &Launch, image: &str, security_groups: &[String]) -> Self {
         let Launch { volume, metadata_hop_limit, machine_type, scaling, .. } = launch;
         let spot = scaling.as_ref().map(|scaling| scaling.spot);
-        let lasting =
-            json!([image, volume, metadata_hop_limit, security_groups, spot, cluster.ssh.key().public, setup(cluster, group)]);
+        let lasting = json!([
+            image,
+            frozen::volume(volume),
+            metadata_hop_limit,
+            security_groups,
+            spot,
+            cluster.ssh.key().public,
+            setup(cluster, group)
+        ]);
         let short = |value: Value, digits: usize| digest(&value.to_string()).chars().take(digits).collect();
         Self {
             group: group.name.clone(),
@@ -102,10 +109,11 @@ impl fmt::Display for Template {
 /// What a machine gets while it joins. Machines of other groups get changes of it over SSH.
 fn setup(cluster: &Cluster, group: &InstanceGroup) -> Value {
     let login = (cluster.login_user(group), cluster.ssh.port, &cluster.ssh.authorized_keys);
-    json!([told(cluster, group), customized(cluster, group), registries(cluster), group.marks(), login])
+    let (told, marks) = (frozen::told(&told(cluster, group)), frozen::marks(&group.marks()));
+    json!([told, customized(cluster, group), registries(cluster), marks, login])
 }
 
-/// What the state records once the cluster holds the bootstrap data of its groups; `None`: it has no such group.
+/// What the spec says about the bootstrap data of its groups; `None`: it has no such group.
 pub fn bootstrap_digest(cluster: &Cluster) -> Option<String> {
     let source = match &cluster.packages {
         crate::cluster::Packages::Bundle(_) => Value::Null,

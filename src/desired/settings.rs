@@ -144,7 +144,8 @@ pub fn telling<'a>(cluster: &'a Cluster, applied: &Cluster) -> BTreeMap<&'a str,
 pub fn registries(cluster: &Cluster) -> Option<String> {
     // Earlier versions wrote such mirrors without `override_path`, so that containerd passed them by.
     let has_path = cluster.registries.iter().flat_map(|registry| &registry.mirrors).any(|mirror| mirror.contains("/v2/"));
-    let text = serde_json::json!(cluster.registries).to_string() + if has_path { " override_path" } else { "" };
+    let text = Value::from_iter(cluster.registries.iter().map(super::frozen::registry)).to_string()
+        + if has_path { " override_path" } else { "" };
     (!cluster.registries.is_empty()).then(|| digest(&text))
 }
 

@@ -14,6 +14,8 @@ pub const RESOURCE: &str = "kubewright.io/resource";
 pub const ATTEMPT: &str = "kubewright.io/attempt";
 /// Digest of what an instance was made from (image, type, user-data, volume): differs from the desired one when it is behind.
 pub const MADE_FROM: &str = "kubewright.io/made-from";
+/// Digest of what a launch template holds: differs from the desired one when another version of kubewright wrote it.
+pub const CONTENT: &str = "kubewright.io/content";
 
 /// Name of an instance's group.
 pub const GROUP: &str = "kubewright.io/instance-group";

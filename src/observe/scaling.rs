@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cloud::optional::if_allowed;
+use crate::cloud::optional::{if_allowed, or_poorer};
 use crate::cloud::{Cloud, CloudError, Scope};
 use crate::cluster::Cluster;
 use crate::desired::{ResourceId, tags};
@@ -57,10 +57,21 @@ pub async fn failed_launches(cloud: &dyn Cloud, groups: &[ScalingGroup]) -> Resu
     Ok(failed)
 }
 
-/// Whether EC2 Auto Scaling may use each KMS key that the volumes of such groups name.
-pub async fn keys(cloud: &dyn Cloud, cluster: &Cluster, account: &Account) -> Result<BTreeMap<String, KeyAccess>, CloudError> {
+/// The account's customer managed default key for EBS, if such a group names no key; and a warning if that may not be asked.
+pub async fn default_key(cloud: &dyn Cloud, cluster: &Cluster) -> Result<(Option<String>, Option<String>), CloudError> {
+    let is_used = cluster.scaled().any(|(_, launch, _)| launch.volume.tuning.kms_key.is_none());
+    if is_used { or_poorer(cloud.default_ebs_key().await) } else { Ok((None, None)) }
+}
+
+/// Whether EC2 Auto Scaling may use each KMS key that the volumes of such groups get.
+pub async fn keys(
+    cloud: &dyn Cloud,
+    cluster: &Cluster,
+    account: &Account,
+    default: Option<&String>,
+) -> Result<BTreeMap<String, KeyAccess>, CloudError> {
     let role = format!("arn:{}:iam::{}:{SERVICE_ROLE}", account.partition, account.id);
-    let names = cluster.scaled().filter_map(|(_, launch, _)| launch.volume.tuning.kms_key.clone());
+    let names = cluster.scaled().filter_map(|(_, launch, _)| launch.volume.tuning.kms_key.as_ref().or(default).cloned());
     let mut all: BTreeMap<String, KeyAccess> = names.map(|name| (name, KeyAccess::Unknown)).collect();
     for (name, access) in &mut all {
         if let Some(key) = if_allowed(cloud.kms_key(name).await)? {

@@ -1,14 +1,14 @@
 //! What an Auto Scaling group launches, for those who launch the same outside of it.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::{UpdateRequest, prepare_update};
 use crate::change::{Ref, TemplateRequest};
 use crate::cluster::{Cluster, InstanceGroup};
 use crate::desired::tags;
-use crate::recipe::{Launcher, user_data_for};
+use crate::diagnostic::Diagnostic;
+use crate::pki::Pki;
+use crate::recipe::{Launcher, pack_cas, user_data_for};
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};
 
@@ -19,6 +19,8 @@ pub(super) struct Launched {
     pub template: TemplateRequest,
     /// In the order of the group's zones.
     pub subnets: Vec<Ref>,
+    /// The revision of the steps that such a machine runs.
+    pub bootstrap_data: Option<String>,
 }
 
 pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launcher) -> Result<Launched, OperationError> {
@@ -41,10 +43,32 @@ pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launc
     if subnets.iter().chain(&template.security_groups).any(|one| one.known().is_none()) {
         return Err(unapplied());
     }
-    let ca = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?.ca_bundle();
-    let text = user_data_for(&cluster, &group, launcher).map_err(OperationError::Failed)?;
-    template.user_data = text.replace(&Ref::Ca.to_string(), &STANDARD.encode(ca));
-    Ok(Launched { cluster, group, template, subnets })
+    let pki = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?;
+    template.user_data = complete_user_data(&cluster, &group, launcher, &pki)?;
+    Ok(Launched { cluster, group, template, subnets, bootstrap_data: held.state.bootstrap_data.clone() })
+}
+
+fn complete_user_data(cluster: &Cluster, group: &InstanceGroup, launcher: Launcher, pki: &Pki) -> Result<String, OperationError> {
+    let text = user_data_for(cluster, group, launcher).map_err(OperationError::Failed)?;
+    Ok(text.replace(&Ref::Ca.to_string(), &pack_cas(pki).map_err(OperationError::Failed)?))
+}
+
+/// The groups whose user data EC2 would refuse with these CAs.
+pub(super) fn oversized_user_data(cluster: &Cluster, pki: &Pki) -> Result<Vec<Diagnostic>, OperationError> {
+    const LIMIT: usize = 16 * 1024;
+    let cas = if pki.trusts_two() { "the old and the new CA" } else { "the CA" };
+    let mut problems = vec![];
+    for (group, ..) in cluster.scaled() {
+        let bytes = complete_user_data(cluster, group, Launcher::Group, pki)?.len();
+        if bytes > LIMIT {
+            let what =
+                format!("instance group {}: with {cas} its user data has {bytes} bytes, and EC2 takes {LIMIT}", group.name);
+            let next =
+                "use a CA with a smaller certificate, such as an ECDSA one, or give the group a `count` instead of `scale`";
+            problems.push(Diagnostic::new(what).next(next));
+        }
+    }
+    Ok(problems)
 }
 
 /// Karpenter's EC2NodeClass for machines that join as those of a group do.

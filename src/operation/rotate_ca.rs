@@ -9,6 +9,7 @@ use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
 use super::etcd::LiveCluster;
+use super::launch::oversized_user_data;
 use super::rolling::is_about_templates;
 use super::rotate::open_whole;
 use super::{UpdateRequest, prepare_update};
@@ -121,6 +122,13 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
         (None, false, None) => now.rotating_to(&own, env.clock.now()).map_err(OperationError::Failed)?,
         (Some(_), ..) | (None, true, _) => now.clone(),
     };
+    // A rotation cannot be undone, and cannot be finished before the groups launch with both CAs.
+    if now.ca_phase().is_none() && pki.trusts_two() {
+        let oversized = oversized_user_data(&site.state.model, &pki)?;
+        if !oversized.is_empty() {
+            return Err(OperationError::Refused(oversized));
+        }
+    }
     let is_past = pki.ca_phase().is_none_or(|phase| phase > CaPhase::Wait);
     let waits_for = if is_past { OldCa::default() } else { followers(site, pki.generation()).await? };
     if request.finish && !is_past {

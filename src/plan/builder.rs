@@ -318,7 +318,8 @@ impl<'a> Builder<'a> {
     /// Notes a resource that is recorded and is not there any more, on the action that makes it again.
     pub fn deleted_by_hand(&mut self, action: &mut Action) {
         let Some(record) = self.input.recorded.resources.get(&action.resource) else { return };
-        if self.ends(&action.resource, &record.id) {
+        let is_renewed = self.found.launch_templates.contains_key(&action.resource);
+        if is_renewed || self.ends(&action.resource, &record.id) {
             return;
         }
         // The record that marks the others as the cluster's stands for all.

@@ -46,6 +46,12 @@ pub struct Findings {
     pub token_issuer: Option<String>,
     /// Whether EC2 Auto Scaling may use each KMS key, if that was asked. It matters if a launch template is created.
     pub keys: std::collections::BTreeMap<String, crate::observed::KeyAccess>,
+    /// The account's default key for EBS, if that was asked and it is a customer managed one.
+    pub default_key: Option<String>,
+    /// The revision of the bootstrap data that this version writes. Without it, only the spec's part is compared.
+    pub bootstrap_data: Option<String>,
+    /// Groups whose user data EC2 would refuse.
+    pub oversized_user_data: Vec<Diagnostic>,
     pub warnings: Vec<String>,
 }
 
@@ -72,6 +78,7 @@ pub(super) fn add_findings(builder: &mut Builder<'_>) {
         plan.errors.push(Diagnostic::new(what).next("make a new bundle of this spec, or remove `releases.pod_network`"));
     }
     plan.errors.extend(unset.into_iter().map(|what| unset_variable(what)));
+    plan.errors.extend(findings.oversized_user_data.iter().cloned());
     plan.errors.extend(findings.login_error.clone());
     if !addons::ids(plan).is_empty() {
         plan.warnings.extend(findings.unbundled_addons.clone());

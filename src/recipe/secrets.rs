@@ -6,6 +6,13 @@ use crate::cluster::{Cluster, Destination, Manifest, Proxy, Registry, Values, Wh
 use crate::secret::Secret;
 use crate::task::Needs;
 
+/// A variable that no environment can have. Its value is fixed, for texts that are only hashed.
+pub(super) const PLACEHOLDER: &str = "=placeholder";
+
+fn read(name: &str) -> Option<String> {
+    if name == PLACEHOLDER { Some("USER:PASSWORD".into()) } else { std::env::var(name).ok() }
+}
+
 /// Whether a text is for a machine, or for people and digests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Secrets {
@@ -18,7 +25,7 @@ impl Secrets {
     /// `user` completes "which ... needs".
     pub(crate) fn variable(self, name: &str, user: impl std::fmt::Display) -> Result<Secret, String> {
         let found = match self {
-            Self::Read => std::env::var(name).ok().filter(|text| !text.is_empty()),
+            Self::Read => read(name).filter(|text| !text.is_empty()),
             Self::Redacted => Some(format!("<${name}>")),
         };
         found.map(Secret::new).ok_or_else(|| format!("the variable {name} is not set, which {user} needs"))
@@ -40,7 +47,7 @@ impl Secrets {
 }
 
 fn pair(name: &str, what: &str) -> Result<Secret, String> {
-    let found = std::env::var(name).ok().filter(|text| text.contains(':')).map(Secret::new);
+    let found = read(name).filter(|text| text.contains(':')).map(Secret::new);
     found.ok_or_else(|| format!("the variable {name} does not hold {what}"))
 }
 

@@ -126,6 +126,9 @@ async fn what_there_is_no_room_for_is_refused_alike() {
     let text = |key: &str| made[key].as_str().expect("a text").to_owned();
     let endpoint = std::env::var("AWS_ENDPOINT_URL").expect("the lab's endpoint");
     let sdk = sdk_with(endpoint, &text("access_key_id"), &text("secret_access_key")).await;
+    // With this default of the account, only a launch that disables them may have the cluster's tags.
+    let defaults = aws_sdk_ec2::Client::new(&sdk).modify_instance_metadata_defaults();
+    defaults.instance_metadata_tags("enabled".into()).send().await.unwrap();
     let aws = AwsCloud::new(&Connection { sdk, region: "us-east-1".to_owned() });
     let set = |vcpus: Option<u32>, free_plan: bool| {
         let limits = serde_json::json!({"account": account, "vcpus": vcpus, "free_plan": free_plan});

@@ -13,9 +13,17 @@ const PLANE: &str = "control-plane-us-east-1a-1";
 
 /// A directory with a CA that expires so many days from the world's now.
 fn own(world: &World, name: &str, days: i64) -> String {
+    padded(world, name, days, 0)
+}
+
+/// The same with a certificate that is longer by so many random bytes. With 1,100 it has the size of one for RSA-4096.
+fn padded(world: &World, name: &str, days: i64, bytes: usize) -> String {
     let (directory, key) = (world.home.path().join(name), rcgen::KeyPair::generate().unwrap());
     let mut params = rcgen::CertificateParams::default();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let mut padding = vec![0; bytes];
+    aws_lc_rs::rand::fill(&mut padding).unwrap();
+    params.custom_extensions.push(rcgen::CustomExtension::from_oid_content(&[1, 3, 6, 1, 4, 1, 32473], padding));
     let now = kubewright::clock::Clock::now(world.clock.as_ref()).as_second();
     params.not_after = time::OffsetDateTime::from_unix_timestamp(now + days * 86_400).unwrap();
     std::fs::create_dir(&directory).unwrap();
@@ -127,4 +135,31 @@ async fn the_commands_of_kops_name_the_rotation() {
     for verb in ["promote", "distrust"] {
         let _ = World::new().run(&[verb, "keypair", "all"]).await.expect(64).says(&["kubewright certs rotate ca"]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_large_cas_fit_into_user_data() {
+    let world = World::new();
+    let (spec, first, second) =
+        (world.spec(&scaled(1, 3)), padded(&world, "first", 900, 1100), padded(&world, "second", 900, 1100));
+    let _ = world.run(&["create", "cluster", "-f", &spec, "--ca-dir", &first, "--yes"]).await.expect(0);
+    let _ = world.run(&[&BEGIN[..], &["--ca-dir", &second]].concat()).await.expect(0);
+    for command in [&["update", "--yes"][..], &["rolling-update", "--yes"], &FINISH] {
+        let _ = world.run(command).await.expect(0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ca_that_does_not_fit_into_user_data_is_refused_before_anything_changes() {
+    let is_refused = async |world: &World, command: &[&str]| {
+        let before = world.everything().await;
+        let _ = world.run(command).await.expect(5).says(&["user data", "16384"]);
+        assert!(world.everything().await == before, "{command:?}");
+    };
+    let world = World::new();
+    let huge = padded(&world, "huge", 900, 6000);
+    is_refused(&world, &["create", "cluster", "-f", &world.spec(&scaled(1, 3)), "--ca-dir", &huge, "--yes"]).await;
+    let _ = world.run(&["create", "cluster", "-f", &world.spec(SMALL), "--ca-dir", &huge, "--yes"]).await.expect(0);
+    is_refused(&world, &["update", "-f", &world.spec(&scaled(1, 3)), "--yes"]).await;
+    is_refused(&World::of(&scaled(1, 3)).await, &[&BEGIN[..], &["--ca-dir", &huge]].concat()).await;
 }

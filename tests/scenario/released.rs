@@ -27,9 +27,17 @@ const PUT_RIGHT: &[(&str, &str)] = &[
     ("add-ons ", "cluster-autoscaler did not balance groups, and pods with a role and a repeated variable were denied"),
     ("rules security-group/control-plane", "control-plane nodes took nothing from other machines but what was listed"),
     ("permissions iam-role/control-plane", "the cloud controller could make no load balancer in a new account"),
+    ("publish oidc-provider/", "the discovery document lacked the claims aud and iat"),
+    ("bootstrap-data ", "new machines of Auto Scaling groups ran the steps of the earlier version"),
+    ("create launch-template/", RENEWED),
+    ("delete launch-template/", RENEWED),
+    ("switch auto-scaling-group/", RENEWED),
+    ("update auto-scaling-group/", RENEWED),
     ("maintain ", "security updates were held back for good, and certificates ended after a year"),
     ("rules security-group/node", "NodePorts and pods on the host network of other machines could not be reached"),
 ];
+
+const RENEWED: &str = "launch templates had the earlier programs, and left tags in the instance metadata to the account";
 
 /// Calls that the policy of a released version lacks and a command may need all the same: only for what that version could not do.
 const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
@@ -156,7 +164,9 @@ async fn restore_released(of: &str) -> World {
     let listing: Observed = serde_json::from_slice(&listing).unwrap();
     let state = world.state();
     world.cloud.edit(|account| {
-        account.hosted_zones.clear();
+        if state.model.has_zone() {
+            account.hosted_zones.clear();
+        }
         account.account = state.account.clone();
         scaled::fill_account(account, &listing, &state);
         account.fill(listing);

@@ -6,8 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use aws_sdk_ec2::primitives::DateTimeFormat;
 use aws_sdk_ec2::types::{
     self as sdk, AttributeBooleanValue, BlockDeviceMapping, EbsBlockDevice, HttpTokensState, IamInstanceProfileSpecification,
-    InstanceMetadataEndpointState, InstanceMetadataOptionsRequest, InstanceNetworkInterfaceSpecification, InstanceStateName,
-    InstanceType, ResourceType, VolumeType,
+    InstanceMetadataEndpointState, InstanceMetadataOptionsRequest, InstanceMetadataTagsState,
+    InstanceNetworkInterfaceSpecification, InstanceStateName, InstanceType, ResourceType, VolumeType,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -91,6 +91,8 @@ impl AwsCloud {
         let metadata = InstanceMetadataOptionsRequest::builder()
             .http_endpoint(InstanceMetadataEndpointState::Enabled)
             .http_tokens(HttpTokensState::Required)
+            // An account's default may enable them, and then a tag key with `/` fails the launch.
+            .instance_metadata_tags(InstanceMetadataTagsState::Disabled)
             .http_put_response_hop_limit(i32::from(wanted.metadata_hop_limit))
             .build();
         let profile = wanted.instance_profile.as_ref().map(|name| IamInstanceProfileSpecification::builder().name(name).build());

@@ -3,8 +3,9 @@
 use aws_sdk_ec2::types::{
     InstanceType, LaunchTemplateBlockDeviceMappingRequest, LaunchTemplateEbsBlockDeviceRequest, LaunchTemplateHttpTokensState,
     LaunchTemplateIamInstanceProfileSpecificationRequest, LaunchTemplateInstanceMetadataEndpointState,
-    LaunchTemplateInstanceMetadataOptionsRequest, LaunchTemplateInstanceNetworkInterfaceSpecificationRequest,
-    LaunchTemplateTagSpecificationRequest, RequestLaunchTemplateData, ResourceType, VolumeType,
+    LaunchTemplateInstanceMetadataOptionsRequest, LaunchTemplateInstanceMetadataTagsState,
+    LaunchTemplateInstanceNetworkInterfaceSpecificationRequest, LaunchTemplateTagSpecificationRequest, RequestLaunchTemplateData,
+    ResourceType, VolumeType,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -54,6 +55,8 @@ fn sdk_data(data: &TemplateRequest) -> std::result::Result<RequestLaunchTemplate
     let metadata = LaunchTemplateInstanceMetadataOptionsRequest::builder()
         .http_endpoint(LaunchTemplateInstanceMetadataEndpointState::Enabled)
         .http_tokens(LaunchTemplateHttpTokensState::Required)
+        // An account's default may enable them, and then a tag key with `/` fails the launch.
+        .instance_metadata_tags(LaunchTemplateInstanceMetadataTagsState::Disabled)
         .http_put_response_hop_limit(i32::from(data.metadata_hop_limit));
     let volume = LaunchTemplateEbsBlockDeviceRequest::builder()
         .volume_size(data.volume_gib.cast_signed())
@@ -80,4 +83,39 @@ fn sdk_data(data: &TemplateRequest) -> std::result::Result<RequestLaunchTemplate
         .block_device_mappings(device.build())
         .set_tag_specifications(Some(tags.into()))
         .build())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::wire_tests::{known, parameters};
+    use super::*;
+    use crate::change::{Asg, Change};
+    use crate::desired::machines::digest;
+
+    #[tokio::test]
+    async fn a_template_disables_metadata_tags_and_changes_only_with_its_revision() {
+        let data = TemplateRequest {
+            image: "ami-1".into(),
+            machine_type: "t3.large".into(),
+            security_groups: vec![known("sg-1")],
+            public_address: true,
+            key_name: "k".into(),
+            user_data: Ref::Ca.to_string(),
+            ca: known("ca"),
+            root_device: "/dev/xvda".into(),
+            volume_gib: 30,
+            volume_kind: "io2".into(),
+            volume_tuning: Default::default(),
+            instance_profile: "p".into(),
+            metadata_hop_limit: 1,
+            tags: [("a".into(), "b".into())].into(),
+        };
+        let edit = Asg::CreateTemplate { data: Box::new(data), tags: Tags::new() };
+        let sent = parameters(&Change::Asg { name: "one".into(), edit }).await;
+        let sent = sent.iter().filter_map(|(name, value)| Some(format!("{}={value}", name.strip_prefix("LaunchTemplateData.")?)));
+        let mut sent: Vec<String> = sent.collect();
+        sent.sort();
+        assert!(sent.contains(&"MetadataOptions.InstanceMetadataTags=disabled".into()), "{sent:?}");
+        assert_eq!(digest(&sent.join("&")), TemplateRequest::REVISION, "existing groups get this only with a new REVISION");
+    }
 }

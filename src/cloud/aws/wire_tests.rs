@@ -258,7 +258,7 @@ async fn silence_a_closed_port_and_a_missing_login_are_told_apart() {
 }
 
 /// The parameters of the one request that a change becomes.
-async fn parameters(change: &Change) -> Vec<(String, String)> {
+pub(super) async fn parameters(change: &Change) -> Vec<(String, String)> {
     let (cloud, bodies) = cloud(vec![xml(200, "<Response/>")]).await;
     // The answer is hollow; the request is what counts here.
     let _ = cloud.change(change).await;
@@ -333,6 +333,7 @@ async fn a_machine_is_asked_for_with_everything_that_keeps_it_safe() {
         ("KeyName", "k"),
         ("UserData", "IyEvYmluL3RydWUK"),
         ("IamInstanceProfile.Name", "p"),
+        ("MetadataOptions.InstanceMetadataTags", "disabled"),
         ("MetadataOptions.HttpTokens", "required"),
         ("MetadataOptions.HttpPutResponseHopLimit", "2"),
         ("BlockDeviceMapping.1.DeviceName", "/dev/xvda"),

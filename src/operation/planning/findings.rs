@@ -1,17 +1,21 @@
 //! The checks before a plan that need I/O: of the bundle, the environment, DNS delegation and the state store.
 
+use crate::change::{Asg, Change};
 use crate::cluster::Packages;
 use crate::cluster::policy::support::warn_of_end_of_life;
 use crate::diagnostic::Diagnostic;
 use crate::observe::{delegation, scaling};
 use crate::observed::Observed;
+use crate::operation::launch::oversized_user_data;
 use crate::operation::login::Obstacle;
-use crate::plan::Findings;
-use crate::recipe::Bundle;
+use crate::pki::{OwnCas, Pki};
+use crate::plan::{Findings, Plan};
 use crate::recipe::addons::unbundled;
 use crate::recipe::cni::find_unbundled_release;
 use crate::recipe::secrets::unset;
+use crate::recipe::{Bundle, bootstrap_revision};
 use crate::recorded::State;
+use crate::run::keys::stored_pki;
 use crate::run::opened::Opened;
 use crate::run::{Env, OperationError};
 use crate::store::foreign;
@@ -38,10 +42,20 @@ pub(super) async fn gather(
     let is_known = state.federation.is_some() && state.applied_model.as_ref() == Some(cluster);
     let token_issuer =
         if cluster.scales() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
-    let keys = if is_known { Default::default() } else { scaling::keys(opened.cloud.as_ref(), cluster, &opened.account).await? };
+    let (default_key, unasked) =
+        if is_known { (None, None) } else { scaling::default_key(opened.cloud.as_ref(), cluster).await? };
+    warnings.extend(unasked);
+    let keys = if is_known {
+        Default::default()
+    } else {
+        scaling::keys(opened.cloud.as_ref(), cluster, &opened.account, default_key.as_ref()).await?
+    };
     Ok(Findings {
         token_issuer,
         keys,
+        default_key,
+        bootstrap_data: bootstrap_revision(cluster),
+        oversized_user_data: vec![],
         host_errors,
         unreadable_bundle: match &cluster.packages {
             Packages::Bundle(directory) => Bundle::version(directory).err().map(|error| error.to_string()),
@@ -57,6 +71,25 @@ pub(super) async fn gather(
         login_error: None,
         warnings,
     })
+}
+
+/// Reads the CAs only for a plan that creates a launch template. Whoever cannot read them cannot apply it either.
+pub(super) async fn measure_user_data(
+    env: &Env,
+    opened: &Opened,
+    own: Option<&OwnCas>,
+    plan: &Plan,
+) -> Result<Vec<Diagnostic>, OperationError> {
+    let creates_template = |change: &Change| matches!(change, Change::Asg { edit: Asg::CreateTemplate { .. }, .. });
+    if !plan.actions.iter().any(|action| action.changes().any(creates_template)) {
+        return Ok(vec![]);
+    }
+    let pki = match stored_pki(&opened.store).await {
+        Ok(Some(stored)) => stored,
+        Ok(None) => Pki::with(&own.cloned().unwrap_or_default(), env.clock.now()).map_err(OperationError::Failed)?,
+        Err(_) => return Ok(vec![]),
+    };
+    oversized_user_data(&opened.cluster, &pki)
 }
 
 pub(super) fn with(mut findings: Findings, obstacle: Obstacle) -> Findings {

@@ -21,7 +21,7 @@ use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
 use crate::plan::images::newer::Images;
-use crate::plan::{Input, Options, Plan, plan};
+use crate::plan::{Findings, Input, Options, Plan, plan};
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
@@ -130,7 +130,7 @@ struct Read {
     catalogue: Option<Catalogue>,
     errors: Vec<Diagnostic>,
     warnings: Vec<String>,
-    /// Sentences about newer images.
+    /// Sentences about images that are gone, and newer ones.
     newer: Vec<String>,
 }
 
@@ -157,9 +157,9 @@ async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State
         }
     };
     let silent = async { if is_new { Ok((BTreeMap::new(), None)) } else { or_poorer(cloud.unreachable().await) } };
-    let newer = async { Ok(images::newer(request.images, cloud.as_ref(), cluster, state).await) };
+    let newer = async { Ok(images::warnings(request.images, cloud.as_ref(), cluster, state).await) };
     let (mut observed, catalogue, (silent, unasked), newer) = futures::try_join!(reading, selling, silent, newer)?;
-    mark_unreachable(&mut observed.instances, &silent, env.clock.now());
+    mark_unreachable(&mut observed.instances, &silent, state, env.clock.now());
     if let Some(vpc) = observed.borrowed.vpc().filter(|_| state.applied == 0) {
         observed.borrowed.dns = Some(cloud.vpc_dns(&vpc.id).await?);
     }
@@ -233,7 +233,11 @@ pub(super) async fn make_plan(
     let obstacle =
         if purpose == Purpose::Roll { None } else { login::check(env, opened, &first, purpose == Purpose::Apply).await };
     let without_uid = (is_new && request.saved.is_some() && state.uid != NO_UID).then(|| plan(Input { uid: NO_UID, ..input }));
+    let oversized_user_data = findings::measure_user_data(env, opened, request.own_cas.as_ref(), &first).await?;
     let plan = match obstacle {
+        _ if !oversized_user_data.is_empty() => {
+            plan(Input { findings: &Findings { oversized_user_data, ..findings.clone() }, ..input })
+        }
         Some(obstacle) => plan(Input { findings: &findings::with(findings.clone(), obstacle), ..input }),
         None => first,
     };

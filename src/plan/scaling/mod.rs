@@ -5,6 +5,7 @@
 pub mod baking;
 pub mod leaving;
 mod refusals;
+mod renewal;
 pub mod strays;
 mod template;
 
@@ -51,7 +52,20 @@ fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<String>) -> Option<Strin
     let plane = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first())?;
     let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
     let have = builder.input.recorded.bootstrap_data.clone().filter(|_| !is_new);
-    let action = (have != bootstrap_digest(builder.input.cluster)).then(|| task(NodeTask::BootstrapData, &plane.name, after))?;
+    let mut action = task(NodeTask::BootstrapData, &plane.name, after);
+    let of_spec = have.as_deref().and_then(|revision| revision.split('-').next());
+    if of_spec == bootstrap_digest(builder.input.cluster).as_deref() {
+        let findings = builder.input.findings;
+        if findings.bootstrap_data.is_none() || findings.bootstrap_data == have {
+            return None;
+        }
+        // An unchanged spec asks for no secrets.
+        if let Some((_, unset)) = findings.unset_variables.iter().find(|(needs, _)| NodeTask::BootstrapData.needs(*needs)) {
+            builder.plan.warnings.push(format!("Auto Scaling groups keep the steps of another version of kubewright: {unset}"));
+            return None;
+        }
+        action.details = vec!["the steps of new machines have changed; running machines stay as they are".into()];
+    }
     let id = action.id.clone();
     builder.add(action);
     Some(id)
@@ -68,8 +82,11 @@ fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scalin
         after.extend(machines::before(builder, &subnet, Role::Node));
     }
     builder.plan.launches.entry(group.name.clone()).and_modify(|(_, into)| into.clone_from(&subnets));
-    let id = if builder.has(&create_id(&template.id())) { Ref::Id(template.id()) } else { builder.id_of(&template.id()) };
-    let data = GroupRequest { template: id, subnets, scaling: scaling.clone() };
+    let mut data = GroupRequest { template: builder.id_of(&template.id()), subnets, scaling: scaling.clone() };
+    let interim_deletion = renewal::renew(builder, &template, &data, &after);
+    if builder.has(&create_id(&template.id())) {
+        data.template = Ref::Id(template.id());
+    }
     let have = builder.found.scaling_group(&group.name);
     let asked = builder.input.options.capacity.filter(|(of, _)| *of == group.name).map(|(_, count)| count);
     // A group that had a count begins with as many machines.
@@ -86,6 +103,9 @@ fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scalin
             calls.extend([call(&name, Asg::Create { data, desired, tags }), call(&name, Asg::Suspend(REBALANCE.into()))]);
             builder.add(Action { details: vec![described(scaling)], ..create(resource.clone(), calls, after) });
         }
+    }
+    if let Some(deletion) = interim_deletion {
+        builder.add(deletion);
     }
     let behind = have.map_or(0, |have| template::behind(builder, group, &template, have));
     let there = have.map_or(0, |have| have.members.iter().filter(|member| member.serves() || member.is_pending()).count());
@@ -155,6 +175,8 @@ fn change(
         BY_HAND
     } else if differences.is_empty() {
         "requested with scale"
+    } else if is_applied && builder.has(&format!("switch {resource}")) {
+        renewal::REASON
     } else {
         BY_SPEC
     };

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::Packages;
 use crate::cluster::rolling::resolve;
 use crate::cluster::scaling::{AUTHENTICATION, FIRST_MINOR};
+use crate::cluster::{Image, Launch, Packages};
 use crate::observed::KeyAccess;
 use crate::plan::builder::Builder;
 use crate::plan::images;
@@ -110,17 +110,21 @@ fn pod_range(builder: &mut Builder<'_>) {
 }
 
 /// EC2 Auto Scaling launches with its own role. What is not known of a key is a warning.
-pub(super) fn key(builder: &mut Builder<'_>, group: &str, key: &str) {
+pub(super) fn key(builder: &mut Builder<'_>, group: &str, launch: &Launch) {
     const ROLE: &str = "the role AWSServiceRoleForAutoScaling";
     const OPERATIONS: &str =
         "Encrypt Decrypt ReEncryptFrom ReEncryptTo GenerateDataKey GenerateDataKeyWithoutPlaintext DescribeKey CreateGrant";
+    let (key, kind) = match (&launch.volume.tuning.kms_key, &builder.input.findings.default_key) {
+        (Some(key), _) => (key, "the KMS key"),
+        (None, Some(key)) => (key, "the account's default KMS key for EBS"),
+        (None, None) => return,
+    };
     let region = builder.input.cluster.region();
     let (what, next) = match builder.input.findings.keys.get(key) {
         None | Some(KeyAccess::Allowed) => return,
         Some(KeyAccess::Unknown) => {
-            let warning = format!(
-                "instance group {group}: it is not known whether {ROLE} may use the KMS key {key}; if not, launches fail"
-            );
+            let warning =
+                format!("instance group {group}: it is not known whether {ROLE} may use {kind} {key}; if not, launches fail");
             return builder.plan.warnings.push(warning);
         }
         Some(KeyAccess::Missing) => {
@@ -141,5 +145,11 @@ pub(super) fn key(builder: &mut Builder<'_>, group: &str, key: &str) {
             ),
         ),
     };
-    builder.error(format!("instance group {group}: the KMS key {key} {what}"), next);
+    let what = format!("instance group {group}: {kind} {key} {what}");
+    match (&launch.image, &launch.volume.tuning.kms_key) {
+        (Image::Ami(_), None) => {
+            builder.plan.warnings.push(format!("{what}; launches fail unless its AMI is encrypted with another key; {next}"))
+        }
+        (Image::Ami(_) | Image::Alias(_), _) => builder.error(what, next),
+    }
 }

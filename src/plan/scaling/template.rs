@@ -3,6 +3,7 @@
 use super::call;
 use crate::change::{Asg, Ref, TemplateRequest};
 use crate::cluster::{InstanceGroup, Launch, Role, Topology};
+use crate::desired::machines::digest;
 use crate::desired::scaling::Template;
 use crate::desired::{ResourceId, roles, tags};
 use crate::observed::{Member, ScalingGroup};
@@ -26,7 +27,7 @@ pub(in crate::plan) fn is_wanted(builder: &Builder<'_>, name: &str) -> bool {
 /// `None`: the plan has an error about the group's image.
 pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch) -> Option<Template> {
     let (cluster, template) = (builder.input.cluster, wanted(builder, group, launch)?);
-    let (resource, name, own_group) = (template.id(), template.name(&cluster.name), ResourceId::SecurityGroup(Role::Node));
+    let (resource, own_group) = (template.id(), ResourceId::SecurityGroup(Role::Node));
     let have = builder.found.id(&resource);
     let image = builder.plan.images.get(&images::key(launch))?.clone();
     let mut of_machines = builder.live_tags.get(group.name.as_str()).cloned().unwrap_or_default();
@@ -54,15 +55,26 @@ pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &
         return Some(template);
     }
     // One that exists names a security group that was deleted.
-    let stale = have.map(|id| Asg::DeleteTemplate(Ref::Known(id.to_owned())));
-    let edits = stale.into_iter().chain([Asg::CreateTemplate { data: Box::new(data), tags: builder.tags(&resource, &[]) }]);
+    let action = write(builder, &template, &data);
     let details = vec![format!("{} ({}), {} GiB {}", image.name, image.id, launch.volume.size_gib, launch.volume.kind)];
-    builder
-        .add(Action { details, ..create(resource, edits.map(|edit| call(&name, edit)).collect(), vec![create_id(&own_group)]) });
-    if let Some(key) = &launch.volume.tuning.kms_key {
-        super::refusals::key(builder, &group.name, key);
-    }
+    builder.add(Action { details, after: vec![create_id(&own_group)], ..action });
+    super::refusals::key(builder, &group.name, launch);
     Some(template)
+}
+
+/// Creates a template, in the place of one that has its name.
+pub(super) fn write(builder: &Builder<'_>, template: &Template, request: &TemplateRequest) -> Action {
+    let (resource, name) = (template.id(), template.name(&builder.input.cluster.name));
+    let stale = builder.found.id(&resource).map(|id| Asg::DeleteTemplate(Ref::Known(id.to_owned())));
+    let tags = builder.tags(&resource, &[(tags::CONTENT, &content_digest(request))]);
+    let edits = stale.into_iter().chain([Asg::CreateTemplate { data: Box::new(request.clone()), tags }]);
+    create(resource, edits.map(|edit| call(&name, edit)).collect(), vec![])
+}
+
+/// All that a template holds, but for the ids that a first plan does not know.
+pub(super) fn content_digest(request: &TemplateRequest) -> String {
+    let known = TemplateRequest { security_groups: vec![], ..request.clone() };
+    digest(&serde_json::json!([TemplateRequest::REVISION, known]).to_string())
 }
 
 /// Notes the machines that a rolling update has to replace, and tells how many.

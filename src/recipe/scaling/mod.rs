@@ -3,6 +3,7 @@
 //! The cluster's CA signs it, so that whoever may write Secrets cannot run code on new machines by that.
 
 pub(super) mod programs;
+pub(super) mod revision;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,13 +14,12 @@ use super::steps::{List, MINUTE, Step, Work, body, digest, files};
 use super::timers::ADDRESS;
 use super::{Fleet, Machine, steps_of};
 use crate::cluster::{Cluster, Cni, DrainEnd, InstanceGroup, policy};
-use crate::desired::scaling::bootstrap_digest;
 use crate::desired::tags;
 use crate::secret::Secret;
 use crate::task::NodeTask;
 
 const NAME: &str = "kubewright-auto-scaling";
-/// Every object has it, with the digest of the spec that it is for.
+/// Every object has it, with the revision that it is of.
 const LABEL: &str = "kubewright.io/bootstrap-data";
 
 fn secret_name(group: &InstanceGroup) -> String {
@@ -28,9 +28,10 @@ fn secret_name(group: &InstanceGroup) -> String {
 
 /// The task of a control-plane node that stores the data of all groups.
 pub(super) fn steps(fleet: &Fleet) -> Result<Vec<Step>, String> {
-    let wanted = bootstrap_digest(&fleet.cluster).unwrap_or_default();
+    let wanted = revision::bootstrap_revision(&fleet.cluster).unwrap_or_default();
+    let sign = |text: &[u8]| fleet.pki.sign(text);
     let objects = match fleet.cluster.scales() {
-        true => json!({"apiVersion": "v1", "kind": "List", "items": objects(fleet, &wanted)?}).to_string(),
+        true => json!({"apiVersion": "v1", "kind": "List", "items": objects(fleet, &wanted, sign)?}).to_string(),
         false => String::new(),
     };
     let script = body("bootstrap-data", json!({"objects": objects, "outdated": format!("{LABEL},{LABEL}!={wanted}")}))?;
@@ -40,7 +41,7 @@ pub(super) fn steps(fleet: &Fleet) -> Result<Vec<Step>, String> {
     Ok(list.0)
 }
 
-fn objects(fleet: &Fleet, wanted: &str) -> Result<Vec<Value>, String> {
+fn objects(fleet: &Fleet, wanted: &str, sign: impl Fn(&[u8]) -> Result<Vec<u8>, String>) -> Result<Vec<Value>, String> {
     const RBAC: &str = "rbac.authorization.k8s.io";
     let cluster = &fleet.cluster;
     let about = |name: &str| json!({"name": name, "namespace": "kube-system", "labels": {LABEL: wanted}});
@@ -63,7 +64,7 @@ fn objects(fleet: &Fleet, wanted: &str) -> Result<Vec<Value>, String> {
     ];
     for group in groups() {
         let text = data(fleet, group)?.to_string();
-        let data = json!({"signature": STANDARD.encode(fleet.pki.sign(text.as_bytes())?), "data": STANDARD.encode(text)});
+        let data = json!({"signature": STANDARD.encode(sign(text.as_bytes())?), "data": STANDARD.encode(text)});
         all.push(json!({"apiVersion": "v1", "kind": "Secret", "metadata": about(&secret_name(group)), "data": data}));
     }
     Ok(all)

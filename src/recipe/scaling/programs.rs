@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, InstanceGroup};
 use crate::desired::scaling::{CA, HOOKS, audience, name};
+use crate::pki::Pki;
 use crate::recipe::kubeadm::{self, File, Place};
 use crate::recipe::steps::{List, MINUTE, Work, body, files};
 use crate::secret::Secret;
@@ -35,19 +36,30 @@ pub enum Launcher {
     Bake,
 }
 
-/// The programs of a worker. They are compressed, since user data has at most 16 KiB.
-static COMPRESSED: LazyLock<Result<Vec<Value>, String>> = LazyLock::new(|| {
-    let file = |(name, text): (&str, &str)| {
-        let mut gzip = GzEncoder::new(vec![], flate2::Compression::best());
-        let bytes = gzip.write_all(text.as_bytes()).and_then(|()| gzip.finish()).map_err(|error| error.to_string())?;
-        Ok(json!({"path": format!("{LIBRARY}/{name}"), "text": STANDARD.encode(bytes), "encoding": "gz+b64"}))
-    };
-    LIBRARIES
-        .into_iter()
-        .chain([program!("scaling/machine.py"), program!("scaling/join.py"), program!("scaling/drain.py")])
-        .map(file)
-        .collect()
+/// The programs of a worker, as one archive: user data has at most 16 KiB. `user-data.yaml.j2` unpacks it.
+static ARCHIVE: LazyLock<Result<String, String>> = LazyLock::new(|| {
+    let mut archive = tar::Builder::new(vec![]);
+    let own = [program!("scaling/machine.py"), program!("scaling/join.py"), program!("scaling/drain.py")];
+    for (name, text) in LIBRARIES.into_iter().chain(own) {
+        let mut header = tar::Header::new_ustar();
+        header.set_size(text.len() as u64);
+        header.set_mode(0o644);
+        archive.append_data(&mut header, name, text.as_bytes()).map_err(|error| error.to_string())?;
+    }
+    pack(&archive.into_inner().map_err(|error| error.to_string())?)
 });
+
+/// cloud-init's encoding `gz+b64`.
+fn pack(bytes: &[u8]) -> Result<String, String> {
+    let mut gzip = GzEncoder::new(vec![], flate2::Compression::best());
+    let compressed = gzip.write_all(bytes).and_then(|()| gzip.finish()).map_err(|error| error.to_string())?;
+    Ok(STANDARD.encode(compressed))
+}
+
+/// What takes the place of [`CA`] in user data.
+pub fn pack_cas(pki: &Pki) -> Result<String, String> {
+    pack(pki.ca_bundle().as_bytes())
+}
 
 /// Its output goes to the console too, which can be read without SSH and for a while after the machine is terminated.
 fn unit(name: &str, about: &str, condition: &str) -> (String, String) {
@@ -76,8 +88,9 @@ pub(in crate::recipe) fn of_machine(cluster: &Cluster, group: &InstanceGroup, la
     ];
     let plain = [(format!("{DIRECTORY}/settings.json"), settings.to_string())].into_iter().chain(units);
     let plain = plain.map(|(path, text)| json!({"path": path, "text": text, "encoding": ""}));
-    let ca = json!({"path": format!("{DIRECTORY}/ca.crt"), "text": CA, "encoding": "b64"});
-    Ok(COMPRESSED.clone()?.into_iter().chain(plain).chain([ca]).collect())
+    let packed = [("programs.tar", ARCHIVE.clone()?), ("ca.crt", CA.to_owned())];
+    let packed = packed.map(|(name, text)| json!({"path": format!("{DIRECTORY}/{name}"), "text": text, "encoding": "gz+b64"}));
+    Ok(plain.chain(packed).collect())
 }
 
 /// What a control-plane node needs to let such machines in.
