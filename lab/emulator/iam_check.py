@@ -75,6 +75,8 @@ class Check:
 
     def _judge_by_documents(self, question: Question) -> list[str] | None:
         """An administrator's spec needs no boundary. It is judged as if it named the one that the documents require."""
+        if question.action == "iam:GetPolicy":  # only a spec without a boundary looks for one
+            return []
         question = Question(question.action, {arn: keys | {BOUNDARY_KEY: BOUNDARY} for arn, keys in question.resources.items()})
         # Few statements name the cluster, so most verdicts hold for all clusters.
         denials = self.simulator.denials(fill_in(self.directory, "CLUSTER-NAME"), question)
