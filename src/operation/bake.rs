@@ -166,7 +166,7 @@ fn describe_unavailable(image: &Image, Baked { cluster, group, .. }: &Baked, reg
     let what = format!("the image {id} of instance group {group}");
     if is_pending(image) {
         return Diagnostic::new(format!("{what} is still pending"))
-            .row("left", "the image, which AWS goes on creating and bills, and its stopped instance, which an update terminates")
+            .row("left", "the image, which AWS still creates and bills, and its stopped instance, which an update terminates")
             .next(format!("wait longer; on another day (UTC) this bakes another image:  {again}"));
     }
     if image.state == "deregistered" {

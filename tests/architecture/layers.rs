@@ -161,6 +161,9 @@ fn the_world_enters_where_it_is_said_to() {
     let doors: &[(&[&str], &[&str])] = &[
         (
             &[
+                "aws_sdk_autoscaling",
+                "aws_sdk_kms",
+                "aws_smithy_http_client",
                 "aws_sdk_ec2",
                 "aws_sdk_route53",
                 "aws_sdk_iam",
