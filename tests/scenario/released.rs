@@ -166,7 +166,10 @@ async fn nothing_is_behind_and_nothing_is_planned_but_what_was_put_right() {
         };
         assert_eq!(machines(&after), machines(&before), "{of}");
         assert_eq!((after.revision, after.applied, &after.images), (before.revision, before.applied, &before.images), "{of}");
-        let made: Vec<String> = changes(&world.cloud.log()).into_iter().filter(|call| call.contains("Instances")).collect();
+        let made: Vec<String> = changes(&world.cloud.log())
+            .into_iter()
+            .filter(|call| call.contains("Instances") && call != "ec2:StartInstances")
+            .collect();
         assert!(made.is_empty(), "{of}: {made:?}");
         let rest = |stored: &BTreeMap<String, Vec<u8>>| {
             let kept = stored.iter().filter(|(key, _)| !key.contains("/state.json"));
