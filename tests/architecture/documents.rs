@@ -7,10 +7,7 @@ use crate::{files, none, read, root};
 
 /// Every page of the repository. The changelog also names what was there once.
 fn pages() -> Vec<PathBuf> {
-    files(".")
-        .into_iter()
-        .filter(|path| path.extension().is_some_and(|end| end == "md") && path != Path::new("CHANGELOG.md"))
-        .collect()
+    files(".").into_iter().filter(|path| path.extension().is_some_and(|end| end == "md")).collect()
 }
 
 #[test]

@@ -84,7 +84,8 @@ fn messages_and_help_have_no_retired_word() {
 #[test]
 fn pages_have_no_retired_word() {
     let mut findings = Vec::new();
-    let pages = files("docs").into_iter().chain(files("clusters")).chain(["README.md".into(), "SECURITY.md".into()]);
+    let others = ["README.md", "SECURITY.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "lab/README.md"];
+    let pages = files("docs").into_iter().chain(files("clusters")).chain(others.map(Into::into));
     for page in pages {
         for (number, line) in read(&page).lines().enumerate() {
             check(&format!("{}:{}", page.display(), number + 1), line, &mut findings);
