@@ -184,7 +184,7 @@ fn any_directory_name_works_and_other_files_beside_the_downloads_stay() {
 fn charts_of_every_source_go_into_the_bundle_only_with_their_checksum() {
     let mirror = Mirror::new();
     let at = |path: &str| mirror.directory.path().join(path);
-    let helm = kubewright::recipe::downloads::helm("amd64").unwrap();
+    let helm = kubewright::recipe::downloads::helm(&kubewright::cluster::Cluster::unknown(""), "amd64").unwrap();
     executable(&at("linux-amd64/helm"), "#!/bin/sh\nprintf '%s' \"$*\" >chart.tgz\n");
     let archive = at(&format!("a bundle.partial/downloads/{}", sha256(format!("{} {:?}", helm.url, helm.sha256))));
     executable(&archive, "");

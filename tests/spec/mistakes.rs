@@ -93,7 +93,7 @@ pub fn errors() -> Vec<Case> {
         case(Component, "[network]\n", "[[scheduler.extra_volumes]]\nname = \"x\"\nhost_path = \"../x\"\n[network]\n", "not an absolute path", "../x"),
         case(Component, "schema = 1", "schema = 1\nignore_preflight_errors = [\"all\"]", "hide the ones that matter", "all"),
         case(Choice, "[network]\n", "[[patches]]\ntarget = \"kubelet\"\nfile = \"~/.ssh/patch.yaml\"\n[network]\n", "kubeletconfiguration", "kubelet"),
-        nodes(Component, "kubelet_args = { pod-infra-container-image = \"x\", node-ip = \"10.0.0.1\" }", "machine's own address"),
+        nodes(Component, "kubelet_args = { v = \"2\", node-ip = \"10.0.0.1\" }", "machine's own address"),
         nodes(Component, "patches = [{ target = \"etcd\", file = \"~/.ssh/patch.yaml\" }]", "run no etcd"),
         case(UnknownKey, "role = \"node\"\n", "role = \"node\"\nmachine-type = \"t3.medium\"\n", "did you mean `machine_type`?", "machine-type"),
         case(UnknownKey, "role = \"node\"\n", "role = \"node\"\nmachineTyp = \"t3.medium\"\n", "did you mean `machine_type`?", "machineTyp"),
