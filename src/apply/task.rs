@@ -181,7 +181,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
         || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
         || matches!(task, NodeTask::Customize | NodeTask::VirtualIp)
-        || has_other_values;
+        || task == NodeTask::Network;
     if phase.is_none() && !is_recorded {
         return Ok(Performed::Done(None));
     }
