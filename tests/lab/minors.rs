@@ -20,7 +20,8 @@ pub fn trials() -> Vec<Trial> {
     let each = VERSIONS.map(|version| trial(format!("minors::{version}_is_created_changed_renewed_and_restored"), runs, version));
     let through_all = trial("minors::one_cluster_is_upgraded_through_all".into(), upgrades, VERSIONS[0]);
     let last_hop = trial("minors::one_cluster_is_upgraded_to_the_newest".into(), upgrades, VERSIONS[VERSIONS.len() - 2]);
-    each.into_iter().chain([through_all, last_hop]).collect()
+    let scaled = trial("minors::a_group_and_a_pod_role_work_on_the_newest".into(), scales, VERSIONS[VERSIONS.len() - 1]);
+    each.into_iter().chain([through_all, last_hop, scaled]).collect()
 }
 
 /// Gives the lab its own version of Kubernetes back when a test ends.
@@ -83,6 +84,19 @@ fn runs(lab: &Lab, version: &str) {
     restores(&cluster, &[]);
     assert_runs(&cluster, version);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
+}
+
+/// Its machines are Debian 13 if the lab has made that, with its stricter Python.
+fn scales(lab: &Lab, version: &str) {
+    provide(lab, version);
+    let cluster = Cluster::real(lab, "elastic", false);
+    let spec = on_cgroup_v1(&crate::scaling::example(&cluster)).set("schema", "kubernetes", &format!("{version:?}"));
+    applied(&cluster, "create", &Spec(spec.0.replace("debian-12", "debian-13")), &[]);
+    apply_flannel(&cluster);
+    crate::pod_roles::reads_its_bucket(&cluster);
+    assert_runs(&cluster, version);
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
+    crate::pod_roles::remove_buckets(lab);
 }
 
 /// The archives of the lab's bundle, and that of the etcd which an upgrade to this version needs first.

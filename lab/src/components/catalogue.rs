@@ -141,6 +141,7 @@ pub const ETCD: &[Module] = &[
     etcd!("etcd-3.5.32", "3.5.32"),
     etcd!("etcd-3.6.8", "3.6.8"),
     etcd!("etcd-3.7.0", "3.7.0"),
+    etcd!("etcd-3.6.13", "3.6.13"),
 ];
 
 pub const COREDNS: &[Module] = &[
