@@ -178,7 +178,7 @@ mod tests {
                 assert!(knows(spans(key), minor, name), "{name} among {key} of 1.{minor}");
             }
             // Its source declares it in a way of its own.
-            assert_eq!(knows(spans("kubernetes gates"), minor, "SystemdWatchdog"), minor >= 32, "1.{minor}");
+            assert_eq!(knows(spans("kubernetes gates"), minor, "SystemdWatchdog"), (32..=37).contains(&minor), "1.{minor}");
             let (_, etcd, _) = etcd_version(policy(version(minor)).etcd).unwrap();
             assert!(
                 knows(spans("etcd flags"), etcd, "data-dir") && !knows(spans("etcd flags"), etcd, "no-such"),
