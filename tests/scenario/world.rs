@@ -456,10 +456,11 @@ impl World {
         shape
     }
 
-    /// The whole account, but for what differs from run to run: ids, addresses, attempts.
+    /// The whole account, but for what differs from run to run: ids, addresses, attempts, and digests that cover the uid.
     pub fn account(&self) -> Vec<String> {
         let plain = |word: &str| match word.split_once('=') {
             Some(("kubewright.io/attempt", _)) => String::new(),
+            Some((key @ "kubewright.io/content", _)) => key.to_owned(),
             Some((key, value)) => format!("{key}={}", without_ids(value)),
             None if word.split(',').all(|part| part.parse::<std::net::Ipv4Addr>().is_ok()) => "address".into(),
             None => without_ids(word),
