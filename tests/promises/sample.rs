@@ -1,5 +1,5 @@
 //! Which points are tried. Most calls recur in every life: each place meets each trouble once, and its repeats are drawn.
-//! That is `KUBEWRIGHT_POINTS=more`, as in `./test slow`. `all` tries them all. `few`, the default, draws a fifth of those of `more`.
+//! That is `KUBEWRIGHT_POINTS=more`, as in `./test slow`. `all` tries them all. `few`, the default, draws a tenth of those of `more`.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,6 +13,8 @@ use crate::spoilt;
 
 /// The share of repeats that is tried.
 const SHARE: f64 = 0.2;
+/// The share of all those points that `few` tries, with an unoptimised library.
+const FEW: f64 = 0.1;
 
 /// For each place the life and the number of the call that reach it first.
 static FIRST: LazyLock<BTreeMap<Site, (&str, usize)>> = LazyLock::new(|| {
@@ -40,7 +42,7 @@ pub fn is_few() -> bool {
 
 /// Whether `few` leaves this point out. It leaves out the same ones in every run.
 pub fn is_left_out(point: &str) -> bool {
-    is_few() && draw(1, &[point]) >= SHARE
+    is_few() && draw(1, &[point]) >= FEW
 }
 
 /// Whether a point that repeats another is tried. The same ones are in every run.
