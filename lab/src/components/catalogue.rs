@@ -168,7 +168,11 @@ pub const COREDNS: &[Module] = &[
     Module {
         name: "coredns-1.14.6",
         version: "1.14.6",
-        files: files!("coredns-1.14.6": "go.mod" "go.sum" "main.go"),
+        files: &[
+            ("go.mod", include_str!("../../components/coredns-1.14.6/go.mod")),
+            ("go.sum", include_str!("../../components/coredns-1.14.6/go.sum")),
+            ("main.go", include_str!("../../components/coredns/main.go")),
+        ],
         programs: &[(".", "coredns")],
         stamp: "-X github.com/coredns/coredns/coremain.GitCommit=lab",
         c: false,
