@@ -44,7 +44,8 @@ impl ClusterStore {
         let held = Note::of(&there).id;
         let breaker = Owner {
             by: self.writer().to_owned(),
-            host: String::new(),
+            // If this process exits before it releases the lock, the next run on its machine can tell that it is gone.
+            host: if status.here { status.host.clone() } else { String::new() },
             pid: std::process::id(),
             command: format!("lock break {}", self.cluster()),
             started: self.settler.clock.now(),

@@ -20,6 +20,7 @@ pub fn add(trials: &mut Vec<Trial>) {
     trials.push(trial("locks::a_late_heartbeat_does_not_break_its_own_lock", || paused(late_heartbeat())));
     trials.push(trial("locks::age_is_judged_by_the_clock_of_the_store", || paused(clock_of_the_store())));
     trials.push(trial("locks::who_was_asleep_asks_the_store_first", || paused(asleep())));
+    trials.push(trial("locks::a_break_that_is_cut_short_names_its_process", || paused(unfinished_break())));
     trials.push(trial("locks::a_damaged_lock_is_a_lock", || paused(damaged())));
 }
 
@@ -42,6 +43,20 @@ async fn stays_fresh() {
     lock.release().await.expect("release");
     clock.wait(Duration::from_secs(60)).await;
     assert_eq!(store.lock_status().await, Ok(None), "a heartbeat after the release");
+}
+
+/// A second Ctrl-C breaks the run's own lock, and exits after a moment even if the store is slow.
+async fn unfinished_break() {
+    for write in [2, 3] {
+        let (memory, objects, clock) = world();
+        let store = store(&objects, clock, "ops@build-7");
+        drop(store.acquire(&owner("ops@build-7")).await.expect("acquire"));
+        memory.fault(memory.writes() + write, Fault::Hang { done: false });
+        assert!(tokio::time::timeout(Duration::from_secs(1), store.lock_break()).await.is_err());
+        let left = store.lock_status().await.expect("status").expect("held");
+        assert_eq!(left.pid, std::process::id());
+        assert_eq!(left.host == "build-7", cfg!(target_os = "linux"), "{left:?}");
+    }
 }
 
 async fn dead_holder() {
