@@ -75,7 +75,7 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["lock", "status"], 0),
     (&["validate"], 0),
     (&["export", "kubeconfig"], 0),
-    (&["export", "iam-policy"], 0),
+    (&["export", "iam-policy", "-o", "json"], 0),
     (&["render", "--out", "HOME/rendered"], 0),
     (&["certs", "status"], 0),
     (&["certs", "renew"], 0),
