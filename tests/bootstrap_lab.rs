@@ -1,10 +1,5 @@
 //! Bootstrap of real machines of the lab; `./test` starts it.
 
-#[path = "bootstrap/fleet.rs"]
-mod fleet;
-#[path = "lab/inside.rs"]
-mod inside;
-
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,13 +7,15 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use aws_sdk_ec2::types::{IpPermission, IpRange, ResourceType, Tag, TagSpecification};
 use base64::Engine;
-use fleet::{Told, cluster, fleet, machine};
 use kubewright::bootstrap::ssh::{Call, Connection, Known, Limits, Login, SshError, Stdin, Target};
 use kubewright::bootstrap::{Consoles, NodeError, NodeEvent, Nodes, SshNodes};
 use kubewright::clock::{RandomIds, SystemClock};
 use kubewright::pki::Pki;
 use kubewright::recipe::{Fleet, Machine};
 use kubewright::task::NodeTask;
+
+use crate::support::fleet::{Told, cluster, fleet, machine};
+use crate::support::inside;
 
 struct Ec2(aws_sdk_ec2::Client);
 
@@ -89,7 +86,7 @@ async fn run(nodes: &SshNodes, task: NodeTask, slot: &str, fleet: &Arc<Fleet>) -
 
 #[tokio::test(flavor = "multi_thread")]
 async fn machines_become_a_cluster_and_a_second_run_does_nothing() {
-    if inside::ran("machines_become_a_cluster_and_a_second_run_does_nothing") {
+    if inside::ran() {
         return;
     }
     let home = PathBuf::from(std::env::var_os("HOME").unwrap());
@@ -253,7 +250,7 @@ const CONTAINERD_SINCE: &str = "systemctl show --property=ActiveEnterTimestampMo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_machine_survives_lost_connections_failures_repeats_and_a_second_run() {
-    if inside::ran("a_machine_survives_lost_connections_failures_repeats_and_a_second_run") {
+    if inside::ran() {
         return;
     }
     let probe = Probe::new(78).await;

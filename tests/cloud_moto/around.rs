@@ -7,8 +7,8 @@ use kubewright::cloud::aws::{AwsCloud, Connection};
 use kubewright::cloud::fake::FakeCloud;
 use kubewright::observed::{Guest, GuestKind, HostedZone};
 
-use crate::script::{Script, known};
-use crate::{endpoint, sdk};
+use crate::cloud_moto::script::{Script, known};
+use crate::cloud_moto::{endpoint, sdk};
 
 /// The private zone serves one VPC, which is somebody else's.
 async fn zones(script: &mut Script<'_>, public: &str, (private, name): (&str, &str), vpc: &str) {
@@ -65,7 +65,7 @@ async fn clear(ec2: &aws_sdk_ec2::Client, vpc: &str, [endpoint, peering, vpn, eg
 
 #[tokio::test]
 async fn zones_and_guests_of_a_vpc_are_seen_alike() {
-    let Some(endpoint) = endpoint("around::zones_and_guests_of_a_vpc_are_seen_alike") else { return };
+    let Some(endpoint) = endpoint() else { return };
     let sdk = sdk(endpoint).await;
     let uid = uuid::Uuid::new_v4().simple().to_string();
     let name = format!("{uid}.example");

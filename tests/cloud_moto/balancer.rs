@@ -6,8 +6,8 @@ use kubewright::cloud::fake::FakeCloud;
 use kubewright::cluster::Scheme;
 use kubewright::desired::balancer::{HealthCheck, attributes, health_check, name};
 
-use crate::script::{Script, known};
-use crate::{endpoint, sdk};
+use crate::cloud_moto::script::{Script, known};
+use crate::cloud_moto::{endpoint, sdk};
 
 async fn edit(script: &mut Script<'_>, step: &str, edit: Elb) -> String {
     script.change(step, Change::Elb { edit }).await.id.unwrap_or_default()
@@ -94,7 +94,7 @@ async fn life(script: &mut Script<'_>, zone: &str) {
 
 #[tokio::test]
 async fn a_load_balancer_and_its_alias_are_seen_alike() {
-    let Some(endpoint) = endpoint("balancer::a_load_balancer_and_its_alias_are_seen_alike") else { return };
+    let Some(endpoint) = endpoint() else { return };
     let sdk = sdk(endpoint).await;
     let uid = uuid::Uuid::new_v4().simple().to_string();
     let zone = format!("n{uid}.example");

@@ -9,7 +9,7 @@ use kubewright::cluster::Role;
 use kubewright::desired::{Peer, Protocol, ResourceId, Rule};
 use kubewright::observed::{HostedZone, Image, KeyPair, MachineType};
 
-use crate::script::{Script, known};
+use crate::cloud_moto::script::{Script, known};
 
 pub const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGfzoUFgIrw5TQ2cWrPvKJwbDpqhO7H8eQ8l9vE0kVhS me";
 

@@ -5,8 +5,8 @@ use kubewright::change::RunInstance;
 use kubewright::cloud::Cloud;
 use kubewright::observed::{Image, MachineType};
 
-use crate::life::{KEY, request};
-use crate::script::{Script, known};
+use crate::cloud_moto::life::{KEY, request};
+use crate::cloud_moto::script::{Script, known};
 
 /// The steps that both accounts have to refuse.
 pub const REFUSED: [&str; 4] =

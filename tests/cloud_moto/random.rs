@@ -7,7 +7,7 @@ use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::draw;
 use kubewright::desired::{Peer, Protocol, Rule};
 
-use crate::script::known;
+use crate::cloud_moto::script::known;
 
 const SEQUENCES: u64 = 40;
 const CALLS: u64 = 60;
@@ -198,7 +198,7 @@ fn call(dice: &mut Dice, made: &Made, uid: &str) -> Option<(&'static str, Option
         "key" => match dice.upto(2) {
             0 => ("DeleteKeyPair", None, Box::new(move |_| Change::DeleteKeyPair { name: name.clone() })),
             _ => {
-                let public_key = crate::life::KEY.to_owned();
+                let public_key = crate::cloud_moto::life::KEY.to_owned();
                 let make = move |_: &dyn Fn(&Pair) -> String| Change::ImportKeyPair {
                     name: name.clone(),
                     public_key: public_key.clone(),

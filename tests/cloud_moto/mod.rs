@@ -10,12 +10,11 @@ use kubewright::cloud::aws::{AwsCloud, Connection};
 use kubewright::cloud::fake::FakeCloud;
 use kubewright::cluster::ImageAlias;
 
+use crate::support::control;
+use crate::support::inside;
+
 mod around;
 mod balancer;
-#[path = "../processes/control.rs"]
-mod control;
-#[path = "../lab/inside.rs"]
-mod inside;
 mod life;
 mod limits;
 mod random;
@@ -73,9 +72,9 @@ async fn sdk_with(endpoint: String, key: &str, secret: &str) -> aws_config::SdkC
 }
 
 /// Where to: `None` where the test was run inside of the lab instead.
-fn endpoint(test: &str) -> Option<String> {
+fn endpoint() -> Option<String> {
     let given = std::env::var("KUBEWRIGHT_TEST_AWS_ENDPOINT").ok();
-    if given.is_none() && inside::ran(test) {
+    if given.is_none() && inside::ran() {
         return None;
     }
     Some(given.or_else(|| std::env::var("AWS_ENDPOINT_URL").ok()).expect("an endpoint"))
@@ -83,7 +82,7 @@ fn endpoint(test: &str) -> Option<String> {
 
 #[tokio::test]
 async fn random_sequences_of_calls_get_the_same_answers() {
-    let Some(endpoint) = endpoint("random_sequences_of_calls_get_the_same_answers") else { return };
+    let Some(endpoint) = endpoint() else { return };
     let sdk = sdk(endpoint).await;
     let aws = AwsCloud::new(&Connection { sdk, region: "us-east-1".to_owned() });
     let fake = FakeCloud::default();
@@ -98,7 +97,7 @@ async fn a_kms_key_is_read_with_its_policy_and_grants() {
     use aws_sdk_kms::types::GrantOperation::{CreateGrant, GenerateDataKeyWithoutPlaintext};
     use kubewright::observed::{KeyAccess, SERVICE_ROLE};
 
-    let Some(endpoint) = endpoint("a_kms_key_is_read_with_its_policy_and_grants") else { return };
+    let Some(endpoint) = endpoint() else { return };
     let sdk = sdk(endpoint).await;
     let kms = aws_sdk_kms::Client::new(&sdk);
     let aws = AwsCloud::new(&Connection { sdk, region: "us-east-1".to_owned() });
@@ -118,7 +117,7 @@ async fn a_kms_key_is_read_with_its_policy_and_grants() {
 /// Of an account of its own, whose instances have no machines: a full subnet costs nothing.
 #[tokio::test]
 async fn what_there_is_no_room_for_is_refused_alike() {
-    if inside::ran("what_there_is_no_room_for_is_refused_alike") {
+    if inside::ran() {
         return;
     }
     let account = format!("77{:010}", std::process::id());
@@ -153,7 +152,7 @@ async fn what_there_is_no_room_for_is_refused_alike() {
 
 #[tokio::test]
 async fn the_account_in_memory_and_the_client_on_an_emulated_region_agree() {
-    let Some(endpoint) = endpoint("the_account_in_memory_and_the_client_on_an_emulated_region_agree") else { return };
+    let Some(endpoint) = endpoint() else { return };
     let sdk = sdk(endpoint).await;
     let uid = uuid::Uuid::new_v4().simple().to_string();
     let zone_name = format!("{uid}.example");

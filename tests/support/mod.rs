@@ -1,0 +1,15 @@
+//! Fixtures that several suites share.
+
+#![allow(dead_code, reason = "each binary uses a part")]
+
+pub mod beside;
+pub mod cluster;
+pub mod control;
+pub mod fleet;
+pub mod inside;
+pub mod lab;
+pub mod machine;
+pub mod racks;
+pub mod size;
+pub mod suites;
+pub mod world;
