@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::calm::Calm;
-use crate::gate::Site;
-use crate::lives::Life;
-use crate::tally::Tally;
+use crate::promises::calm::Calm;
+use crate::promises::gate::Site;
+use crate::promises::lives::Life;
+use crate::promises::tally::Tally;
 
 /// Fewer than so many calls to AWS, and than so many for the state, each of which is one more where it is in a bucket.
 pub async fn few(life: Life, account: usize, store: usize) -> Tally {

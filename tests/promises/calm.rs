@@ -1,11 +1,11 @@
 //! A life in which nothing goes wrong, and whether another run ends as that does.
 
-use crate::gate::{Script, Site};
-use crate::lives::Life;
-use crate::machines;
-use crate::racks::replay;
-use crate::rig::{Ended, Rig, Start};
-use crate::world::NAME;
+use crate::promises::gate::{Script, Site};
+use crate::promises::lives::Life;
+use crate::promises::machines;
+use crate::promises::rig::{Ended, Rig, Start};
+use crate::support::racks::replay;
+use crate::support::world::NAME;
 
 /// How many calls it makes, and what the account is after it.
 pub struct Calm {

@@ -8,7 +8,7 @@ use kubewright::cloud::calls::{CALLS, Kind, Service};
 use kubewright::task::NodeTask;
 use tokio::sync::Notify;
 
-use crate::trouble::Trouble;
+use crate::promises::trouble::Trouble;
 
 /// A place where a run touches the world: an AWS action, an operation on a kind of object of the store, a task on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +40,7 @@ const STORE: [(&str, &[&str]); 5] = [
 ];
 
 impl Site {
-    /// The registry: every call that a run can make. S3 is how one kind of store does its operations; [`crate::gate`] sees these.
+    /// The registry: every call that a run can make. S3 is how one kind of store does its operations; [`crate::promises::gate`] sees these.
     pub fn all() -> Vec<Self> {
         let cloud = CALLS.iter().filter(|call| call.service != Service::S3);
         let cloud = cloud.map(|call| Self::Cloud(call.name(), call.kind == Kind::Change));

@@ -12,9 +12,9 @@ use kubewright::run::{Env, SpecFile};
 use kubewright::spec;
 use tokio_util::sync::CancellationToken;
 
-use crate::gate::{Gate, Script};
-use crate::rig::{Rig, Start};
-use crate::tally::{Tally, wanted};
+use crate::promises::gate::{Gate, Script};
+use crate::promises::rig::{Rig, Start};
+use crate::promises::tally::{Tally, wanted};
 
 /// Draws of one spec.
 struct Dice {
@@ -61,7 +61,7 @@ fn text(fixed: &mut Dice, free: &mut Dice) -> String {
         false => writeln!(out, "network = {{ {network} }}"),
     };
     let _ = writeln!(out, "api = {{ dns_zone = \"k8s.example.com\", access = [{}] }}", some(free));
-    let _ = writeln!(out, "[ssh]\npublic_key = \"{}\"\naccess = [{}]", crate::world::KEY, some(free));
+    let _ = writeln!(out, "[ssh]\npublic_key = \"{}\"\naccess = [{}]", crate::support::world::KEY, some(free));
     if free.upto(2) == 0 {
         let _ = writeln!(out, "[node_ports]\naccess = [{}]", some(free));
     }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use kubewright::change::{Change, Ref, Tags};
 
-use crate::calm::{Calm, converges, difference, shown, standing};
-use crate::gate::{ATS, At, Script, Site};
-use crate::lives::Life;
-use crate::rig::{Ended, Rig, Start};
-use crate::tally::{Tally, hit, of_kill, wanted};
-use crate::world::NAME;
+use crate::promises::calm::{Calm, converges, difference, shown, standing};
+use crate::promises::gate::{ATS, At, Script, Site};
+use crate::promises::lives::Life;
+use crate::promises::rig::{Ended, Rig, Start};
+use crate::promises::tally::{Tally, hit, of_kill, wanted};
+use crate::support::world::NAME;
 
 /// Points at which a process can die in a call that makes a difference there.
 fn points(sites: &[Site]) -> Vec<(usize, At)> {

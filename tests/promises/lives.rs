@@ -5,11 +5,11 @@ use kubewright::change::{Change, Ref};
 use kubewright::inspect::Query;
 use kubewright::pki::Pki;
 
-use crate::beside::*;
-use crate::gate::{At, Gate, Script, Site};
-use crate::racks::rack;
-use crate::rig::{Ended, Rig, Start};
-use crate::world::{EXAMPLES, LARGE, Loss, NAME, PRIVATE, SMALL, changed, edit};
+use crate::promises::gate::{At, Gate, Script, Site};
+use crate::promises::rig::{Ended, Rig, Start};
+use crate::support::beside::*;
+use crate::support::racks::rack;
+use crate::support::world::{EXAMPLES, LARGE, Loss, NAME, PRIVATE, SMALL, changed, edit};
 use std::sync::Arc;
 
 /// One command on a cluster in a known condition.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kubewright::task::NodeTask;
 
-use crate::rig::Rig;
+use crate::promises::rig::Rig;
 
 /// Work that leaves no trace in the account, with its slot.
 pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {

@@ -6,12 +6,12 @@ use proptest::prelude::*;
 use proptest::test_runner::Config;
 use proptest_state_machine::{ReferenceStateMachine, StateMachineTest};
 
-use crate::calm::{difference, shown};
-use crate::gate::{At, Script};
+use crate::promises::calm::{difference, shown};
+use crate::promises::gate::{At, Script};
 
-use crate::rig::{Ended, Rig, Start};
-use crate::tally::Tally;
-use crate::world::{NAME, SMALL, edit};
+use crate::promises::rig::{Ended, Rig, Start};
+use crate::promises::tally::Tally;
+use crate::support::world::{NAME, SMALL, edit};
 
 /// What the cluster should be: few enough kinds that each is met again in other orders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -304,7 +304,7 @@ fn sequence(steps: impl Iterator<Item = Step>) -> (bool, Option<String>) {
         }));
         match ran {
             Ok(then) => real = then,
-            Err(panic) => return (died, Some(crate::rig::said(panic.as_ref()))),
+            Err(panic) => return (died, Some(crate::promises::rig::said(panic.as_ref()))),
         }
         died |= real.died;
     }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use kubewright::store::{Condition, Object, ObjectError, Objects, Version};
 
-use crate::gate::{Gate, Site, Verdict};
-use crate::rig::Without;
+use crate::promises::gate::{Gate, Site, Verdict};
+use crate::promises::rig::Without;
 
 pub struct GatedObjects {
     pub inner: Arc<dyn Objects>,
@@ -66,7 +66,7 @@ impl Objects for GatedObjects {
 
     async fn put(&self, key: &str, bytes: Vec<u8>, condition: Condition) -> Result<Version, ObjectError> {
         let condition = if self.without == Without::Swap { Condition::Always } else { condition };
-        let bytes = if self.without == Without::Intents { crate::weak::without_intents(key, bytes) } else { bytes };
+        let bytes = if self.without == Without::Intents { crate::promises::weak::without_intents(key, bytes) } else { bytes };
         self.through("put", key, self.inner.put(key, bytes, condition)).await
     }
 

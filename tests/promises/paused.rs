@@ -1,10 +1,10 @@
 //! A process that was stopped, and whose lock another one took, does no harm when it goes on (P4).
 
-use crate::calm::{Calm, converges, converges_to, shown};
-use crate::gate::{Gate, Script, Site};
-use crate::lives::Life;
-use crate::rig::{Ended, Rig, Without};
-use crate::tally::{Tally, wanted};
+use crate::promises::calm::{Calm, converges, converges_to, shown};
+use crate::promises::gate::{Gate, Script, Site};
+use crate::promises::lives::Life;
+use crate::promises::rig::{Ended, Rig, Without};
+use crate::promises::tally::{Tally, wanted};
 
 /// Stopped at each call in turn; a second process takes over and ends the work; then the first goes on.
 pub async fn p4(life: Life, without: Without) -> Tally {

@@ -20,10 +20,10 @@ use kubewright::run::{Env, OperationError};
 use kubewright::store::{Condition, Location, Objects};
 use kubewright::task::NodeTask;
 
-use crate::gate::{Gate, Script, Site, Verdict};
-use crate::objects::GatedObjects;
-use crate::trouble::no_answer;
-use crate::world::{Ran, Strict, World, ZONE};
+use crate::promises::gate::{Gate, Script, Site, Verdict};
+use crate::promises::objects::GatedObjects;
+use crate::promises::trouble::no_answer;
+use crate::support::world::{Ran, Strict, World, ZONE};
 
 /// Longer than any command may take, in virtual time: the longest deadlines of a run, one after the other.
 const DEADLINE: Duration = Duration::from_secs(3 * 3600);

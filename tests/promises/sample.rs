@@ -6,10 +6,10 @@ use std::sync::LazyLock;
 
 use kubewright::cloud::fake::draw;
 
-use crate::calm::Calm;
-use crate::gate::Site;
-use crate::lives::Life;
-use crate::spoilt;
+use crate::promises::calm::Calm;
+use crate::promises::gate::Site;
+use crate::promises::lives::Life;
+use crate::promises::spoilt;
 
 /// The share of repeats that is tried.
 const SHARE: f64 = 0.2;
@@ -28,7 +28,7 @@ static FIRST: LazyLock<BTreeMap<Site, (&str, usize)>> = LazyLock::new(|| {
         first
     };
     // Whoever asks is in a runtime already.
-    std::thread::spawn(move || crate::virtually(find())).join().expect("a life fails without any trouble")
+    std::thread::spawn(move || crate::promises::virtually(find())).join().expect("a life fails without any trouble")
 });
 
 /// Whether all points are asked for, or one by its name.
@@ -37,7 +37,7 @@ pub fn is_whole() -> bool {
 }
 
 pub fn is_few() -> bool {
-    crate::size::is_sampled() && !is_whole()
+    crate::support::size::is_sampled() && !is_whole()
 }
 
 /// Whether `few` leaves this point out. It leaves out the same ones in every run.

@@ -2,12 +2,12 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::calm::shown;
-use crate::gate::Script;
-use crate::lives::Life;
-use crate::rig::{Ended, Rig, Start};
-use crate::tally::{Tally, wanted};
-use crate::world::{NAME, SMALL, edit};
+use crate::promises::calm::shown;
+use crate::promises::gate::Script;
+use crate::promises::lives::Life;
+use crate::promises::rig::{Ended, Rig, Start};
+use crate::promises::tally::{Tally, wanted};
+use crate::support::world::{NAME, SMALL, edit};
 
 /// The trace of a run: every call in its order, and the account afterwards.
 async fn trace(life: Life, seed: u64) -> String {

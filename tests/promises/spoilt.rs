@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use kubewright::cloud::fake::draw;
 
-use crate::calm::{Calm, converges, shown};
-use crate::gate::{Script, Site};
-use crate::lives::Life;
-use crate::rig::{Ended, Rig};
-use crate::sample::{is_drawn, is_first};
-use crate::tally::{Tally, hit, wanted};
-use crate::trouble::{TROUBLES, Trouble};
+use crate::promises::calm::{Calm, converges, shown};
+use crate::promises::gate::{Script, Site};
+use crate::promises::lives::Life;
+use crate::promises::rig::{Ended, Rig};
+use crate::promises::sample::{is_drawn, is_first};
+use crate::promises::tally::{Tally, hit, wanted};
+use crate::promises::trouble::{TROUBLES, Trouble};
 
 /// What a run that met trouble may end with: done, an error, a node that failed, a refused plan, a blocked delete.
 const CLEAN: [u8; 5] = [0, 1, 5, 6, 7];

@@ -5,8 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use libtest_mimic::Failed;
 
-use crate::gate::{At, Site};
-use crate::trouble::{TROUBLES, Trouble};
+use crate::promises::gate::{At, Site};
+use crate::promises::trouble::{TROUBLES, Trouble};
 
 /// One promise: how many points were tried, and the violations.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +20,10 @@ static HITS: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
 
 /// Whether a point is tried: it is in the sample, and `KUBEWRIGHT_POINT` is unset or the start of its name.
 pub fn wanted(point: &str) -> bool {
-    std::env::var("KUBEWRIGHT_POINT")
-        .map_or_else(|_| !crate::sample::is_left_out(point), |part| point == part || point.starts_with(&format!("{part} ")))
+    std::env::var("KUBEWRIGHT_POINT").map_or_else(
+        |_| !crate::promises::sample::is_left_out(point),
+        |part| point == part || point.starts_with(&format!("{part} ")),
+    )
 }
 
 impl Tally {
@@ -47,7 +49,7 @@ impl Tally {
             return Err(format!("{count} of {points} points of {promise} do not hold\n{shown}").into());
         }
         // A short life may have no point in the smallest sample.
-        if points == 0 && std::env::var_os("KUBEWRIGHT_POINT").is_none() && !crate::sample::is_few() {
+        if points == 0 && std::env::var_os("KUBEWRIGHT_POINT").is_none() && !crate::promises::sample::is_few() {
             return Err(format!("{promise} tried nothing").into());
         }
         Ok(())
@@ -57,7 +59,7 @@ impl Tally {
 static MISSED: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// What became of the promises without a protection.
-pub fn missed(off: crate::weak::Off, tally: &Tally) {
+pub fn missed(off: crate::promises::weak::Off, tally: &Tally) {
     let line = format!("without {off:?}: {} of {} points broken", tally.violations.len(), tally.points);
     MISSED.lock().unwrap_or_else(PoisonError::into_inner).push(line);
 }
@@ -87,7 +89,8 @@ fn reachable() -> impl Iterator<Item = Site> {
 
 /// A new call or task needs a life that makes it. This tells so without the whole sweep.
 pub fn every_place_is_in_a_life() -> Result<(), Failed> {
-    let missing: Vec<String> = reachable().filter(|site| !crate::sample::is_reached(site)).map(|site| site.to_string()).collect();
+    let missing: Vec<String> =
+        reachable().filter(|site| !crate::promises::sample::is_reached(site)).map(|site| site.to_string()).collect();
     if missing.is_empty() { Ok(()) } else { Err(format!("no life of `spoilt::lives` reaches {missing:?}").into()) }
 }
 

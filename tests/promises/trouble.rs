@@ -8,7 +8,7 @@ use kubewright::cloud::fake::Fault;
 use kubewright::cloud::{CloudError, ErrorClass};
 use kubewright::store::ObjectError;
 
-use crate::gate::Site;
+use crate::promises::gate::Site;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trouble {
@@ -102,7 +102,7 @@ impl Trouble {
 
     /// For an AWS action: what the account's client gets, and how long it takes.
     pub fn on_cloud(self, action: &str) -> (Duration, Fault) {
-        let is_change = crate::gate::Site::all().contains(&Site::Cloud(action.to_owned(), true));
+        let is_change = crate::promises::gate::Site::all().contains(&Site::Cloud(action.to_owned(), true));
         let refused = |code: &str| Fault::refused(code, "made up");
         let fault = match self {
             Self::ResetBefore => lost(is_change, false, "the connection was closed"),

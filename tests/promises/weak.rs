@@ -2,11 +2,11 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::calm::{Calm, converges};
-use crate::gate::{At, Script, Site};
-use crate::lives::Life;
-use crate::rig::{Rig, Without};
-use crate::tally::Tally;
+use crate::promises::calm::{Calm, converges};
+use crate::promises::gate::{At, Script, Site};
+use crate::promises::lives::Life;
+use crate::promises::rig::{Rig, Without};
+use crate::promises::tally::Tally;
 use libtest_mimic::Failed;
 
 /// The bytes of a state as they would be if intents were never written, with the checksum that fits.
@@ -52,11 +52,11 @@ pub async fn is_missed(off: Off, lives: &[&str]) -> Result<(), Failed> {
     for life in lives {
         let life = Life::named(life);
         tally.add(match off {
-            Off::Swap => crate::paused::p4(life, Without::Swap).await,
+            Off::Swap => crate::promises::paused::p4(life, Without::Swap).await,
             off => violations(off, life).await,
         });
     }
-    crate::tally::missed(off, &tally);
+    crate::promises::tally::missed(off, &tally);
     if tally.violations.is_empty() {
         return Err(
             format!("{} points without {off:?}, and nothing was broken: the promises do not test it", tally.points).into()

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use clap::{Arg, Command, CommandFactory};
 use kubewright::cli::args::Cli;
 
-use crate::{read, root};
+use crate::readme::{read, root};
 
 const PAGE: &str = "docs/commands.md";
 const MARK: &str = "<!-- The rest of this page is generated from the help. -->\n";

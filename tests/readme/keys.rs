@@ -6,14 +6,14 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::{furnish, read, root};
+use crate::readme::{furnish, read, root};
 
 const PAGE: &str = "docs/spec.md";
 const SCHEMA: &str = "clusters/kubewright.schema.json";
 /// Before each table stands which one it is.
 const MARK: &str = "<!-- keys of ";
 
-/// `KUBEWRIGHT_WRITE=1 cargo test --workspace --test readme spec` writes the tables anew.
+/// `KUBEWRIGHT_WRITE=1 ./test readme -- spec` writes the tables.
 pub fn tables() -> Result<(), String> {
     let schema: Value = serde_json::from_str(&read(SCHEMA)).map_err(|error| error.to_string())?;
     let page = read(PAGE);
@@ -48,11 +48,7 @@ pub fn tables() -> Result<(), String> {
     if std::env::var_os("KUBEWRIGHT_WRITE").is_some() {
         return std::fs::write(root().join(PAGE), &wanted).map_err(|error| error.to_string());
     }
-    if page == wanted {
-        Ok(())
-    } else {
-        Err(format!("the tables of {PAGE} are out of date; KUBEWRIGHT_WRITE=1 writes them anew"))
-    }
+    if page == wanted { Ok(()) } else { Err(format!("the tables of {PAGE} are out of date; KUBEWRIGHT_WRITE=1 writes them")) }
 }
 
 /// The properties of a table, or of what an array holds.

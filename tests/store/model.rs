@@ -1,6 +1,5 @@
 //! The protocol of lock and state, explored to its last state for three clients: breadth first, every step from every state.
 
-#[path = "model/protocol.rs"]
 mod protocol;
 
 use std::collections::HashMap;

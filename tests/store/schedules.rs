@@ -27,11 +27,11 @@ pub fn add(trials: &mut Vec<Trial>) {
 /// Each round from its number alone.
 fn rounds<F: Future<Output = ()>>(name: &str, round: impl Fn(Dice) -> F) {
     let one = std::env::var(SEED).ok().map(|seed| seed.parse().expect("a seed is a number"));
-    let rounds = if crate::size::is_sampled() { ROUNDS / 5 } else { ROUNDS };
+    let rounds = if crate::support::size::is_sampled() { ROUNDS / 5 } else { ROUNDS };
     let seeds = one.map_or(0..rounds, |seed: u64| seed..seed + 1);
     for seed in seeds {
         let done = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| paused(round(Dice::new(seed)))));
-        assert!(done.is_ok(), "again with: {SEED}={seed} cargo test --workspace --test store -- schedules::{name}");
+        assert!(done.is_ok(), "again with: {SEED}={seed} ./test store -- schedules::{name}");
     }
 }
 

@@ -20,9 +20,9 @@ use kubewright::pki::Pki;
 
 use self::specs::{KEYS, OTHERS, STRUCTURAL, Spec, clusters, spelled};
 use self::watch::{Failing, NEW_CAS_ONLY, Truth, Watched, bare};
-use crate::beside::{tagged, their_network};
-use crate::tally::{Tally, wanted};
-use crate::world::{Ran, World, flat};
+use crate::promises::tally::{Tally, wanted};
+use crate::support::beside::{tagged, their_network};
+use crate::support::world::{Ran, World, flat};
 
 /// The points are dealt out to so many tests.
 pub const PARTS: usize = 4;
@@ -42,7 +42,7 @@ struct Point {
 static POINTS: LazyLock<Vec<Point>> = LazyLock::new(points);
 
 fn points() -> Vec<Point> {
-    let (all, clusters) = (crate::sample::is_whole(), clusters());
+    let (all, clusters) = (crate::promises::sample::is_whole(), clusters());
     let edits: Vec<&str> = STRUCTURAL.iter().chain(OTHERS).copied().collect();
     let mut points = vec![];
     for (number, edit) in edits.iter().enumerate() {

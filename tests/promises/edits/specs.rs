@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use crate::racks::{apart, rack};
-use crate::world::{LARGE, OTHER_KEY, PRIVATE, SMALL};
+use crate::support::racks::{apart, rack};
+use crate::support::world::{LARGE, OTHER_KEY, PRIVATE, SMALL};
 
 /// A spec as a tree.
 #[derive(Clone, Debug, PartialEq)]
@@ -271,5 +271,5 @@ pub fn spelled(edit: &str) -> String {
         .replace("VOLUME", volume)
         .replace("VALUES", "values.a = 1, values_file = 'patch.yaml', values_env.b = 'PATH'")
         .replace("SHA256", &"0".repeat(64))
-        .replace("POLICY", crate::beside::SSM)
+        .replace("POLICY", crate::support::beside::SSM)
 }

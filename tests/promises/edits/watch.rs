@@ -18,7 +18,7 @@ use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 
-use crate::world::{KEY, Strict, World};
+use crate::support::world::{KEY, Strict, World};
 
 /// What goes wrong during the first `update --yes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,8 +5,6 @@
 //! `KUBEWRIGHT_POINTS` chooses the size of the sample (see `sample`). `KUBEWRIGHT_POINT='p1 create-1+1 37'` tries one point;
 //! a violation prints what to type.
 
-#[path = "../scenario/beside.rs"]
-mod beside;
 mod budget;
 mod calm;
 mod edits;
@@ -18,21 +16,13 @@ mod machines;
 mod model;
 mod objects;
 mod paused;
-#[allow(dead_code, reason = "the scenario tests use all of it")]
-#[path = "../scenario/racks.rs"]
-mod racks;
 mod rig;
 mod sample;
 mod seeds;
-mod size;
 mod spoilt;
 mod tally;
 mod trouble;
 mod weak;
-// Shared with the scenario tests, which use more of it.
-#[allow(dead_code)]
-#[path = "../scenario/world.rs"]
-mod world;
 
 use std::future::Future;
 use std::process::ExitCode;
@@ -73,7 +63,7 @@ where
     })
 }
 
-fn main() -> ExitCode {
+pub fn run() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {}));
     let mut trials = vec![Trial::test("places", tally::every_place_is_in_a_life)];
     for life in LIVES {

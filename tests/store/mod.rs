@@ -4,36 +4,24 @@
 //! which everything runs in the lab. Tests that need something that this machine lacks are not listed at all, and the first lines say
 //! so; none passes by doing nothing.
 
-#[path = "store/conformance.rs"]
 mod conformance;
-#[path = "store/document.rs"]
 mod document;
-#[path = "store/faults.rs"]
 mod faults;
-#[path = "store/folder.rs"]
 mod folder;
-#[path = "lab/inside.rs"]
-mod inside;
-#[path = "store/locks.rs"]
 mod locks;
-#[path = "store/model.rs"]
 mod model;
-#[path = "store/records.rs"]
 mod records;
-#[path = "store/rig.rs"]
 mod rig;
-#[path = "store/s3.rs"]
 mod s3;
-#[path = "store/schedules.rs"]
 mod schedules;
-#[path = "promises/size.rs"]
-mod size;
 
 use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Trial};
 
-fn main() -> ExitCode {
+use crate::support::inside;
+
+pub fn run() -> ExitCode {
     // This binary runs itself as another process of the same store.
     if let Ok(task) = std::env::var(folder::TASK) {
         return folder::task(&task);

@@ -25,7 +25,7 @@ use page::{Shown, parts, shown};
 const EXIT_CODES: &str = "docs/troubleshooting.md";
 const NETWORKS: &str = "docs/networks.md";
 
-fn main() -> ExitCode {
+pub fn run() -> ExitCode {
     let args = Arguments::from_args();
     let mut trials = vec![
         Trial::test("the_sections_of_the_commands_are_those_of_the_help", || commands::sections().map_err(Failed::from)),
@@ -186,7 +186,7 @@ fn exit_codes() -> Result<(), String> {
     difference("exit codes", wanted, found)
 }
 
-/// `KUBEWRIGHT_WRITE=1 cargo test --test readme iam` writes it anew.
+/// `KUBEWRIGHT_WRITE=1 ./test readme -- iam` writes it.
 fn policy() -> Result<(), String> {
     one_policy("clusters/iam-policy.json", iam_policy(Some("STATE-BUCKET"), "HOSTED-ZONE-ID"))?;
     one_policy("clusters/iam-policy-roles.json", roles_policy("BOUNDARY-ARN"))?;
@@ -203,5 +203,5 @@ fn one_policy(file: &str, wanted: Value) -> Result<(), String> {
         std::fs::write(&path, text).map_err(|error| error.to_string())?;
     }
     let found: Value = serde_json::from_str(&read(&path)).map_err(|error| error.to_string())?;
-    if found == wanted { Ok(()) } else { Err(format!("{file} is out of date; KUBEWRIGHT_WRITE=1 writes it anew")) }
+    if found == wanted { Ok(()) } else { Err(format!("{file} is out of date; KUBEWRIGHT_WRITE=1 writes it")) }
 }
