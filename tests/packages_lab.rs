@@ -1,30 +1,21 @@
 //! A cluster from an apt repository of the lab: each way in which a repository can be wrong is refused before anything is
 //! installed, and the right one makes a cluster of real Kubernetes. Every signature is checked by the product's own step and by apt.
 
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "lab/cluster.rs"]
-mod cluster;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "lab/lab.rs"]
-mod lab;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "lab/machine.rs"]
-mod machine;
-
 use std::fs;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
-use cluster::{Cluster, Done, MINIMAL, Spec};
-use lab::{Lab, finish, until};
 use libtest_mimic::{Arguments, Trial};
-use machine::{Machine, machine};
+
+use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::support::lab::{self, Lab, finish, until};
+use crate::support::machine::{Machine, machine};
 
 const FOLDER: &str = "core:/stable:/v1.34/deb";
 const SLOTS: [&str; 2] = ["control-plane-us-east-1a-1", "nodes-us-east-1a-1"];
 const NO_KEY: &str = "0123456789ABCDEF0123456789ABCDEF01234567";
 
-fn main() -> ExitCode {
+pub fn run() -> ExitCode {
     let arguments = Arguments::from_args();
     let trial = Trial::test("only_the_right_repository_is_installed_from", || lab::run(only_the_right_repository));
     libtest_mimic::run(&arguments, lab::real(vec![trial])).exit_code()

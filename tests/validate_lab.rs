@@ -3,24 +3,15 @@
 //! What the lab cannot break is tested with recorded answers (`src/operation/validate/tests.rs`, `src/inspect/look.rs`):
 //! the clock of its machines cannot be set.
 
-#[allow(dead_code, reason = "each test binary uses a part")]
-#[path = "lab/cluster.rs"]
-mod cluster;
-#[allow(dead_code, reason = "each test binary uses a part")]
-#[path = "lab/lab.rs"]
-mod lab;
-#[allow(dead_code, reason = "each test binary uses a part")]
-#[path = "lab/machine.rs"]
-mod machine;
-
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use cluster::{Cluster, Done, MINIMAL, words};
-use lab::{Lab, until};
 use libtest_mimic::{Arguments, Trial};
-use machine::{Machine, machine};
 use serde_json::Value;
+
+use crate::support::cluster::{Cluster, Done, MINIMAL, words};
+use crate::support::lab::{self, Lab, until};
+use crate::support::machine::{Machine, machine};
 
 /// Kubernetes takes up to a minute to see that a node is gone, and longer on a busy machine.
 const LIMIT: Duration = Duration::from_secs(300);
@@ -30,7 +21,7 @@ const ETCD: &str = "crictl exec $(crictl ps -q --state running --name '^etcd$') 
     --key=/etc/kubernetes/pki/etcd/healthcheck-client.key";
 const KUBE: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf";
 
-fn main() -> ExitCode {
+pub fn run() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
     let trial = Trial::test("each_fault_is_named_with_what_to_type_and_mended_by_it", || lab::run(each_fault));

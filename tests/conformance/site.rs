@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::cluster::{Cluster, Done, MINIMAL, Spec};
-use crate::lab::{Lab, finish};
-use crate::machine::machines;
-use crate::rack::{HOME_LAB, install, rack, rack_for_runtimes};
-use crate::report::Part;
-use crate::suite::{self, LIMIT, LOGS};
+use crate::conformance::report::Part;
+use crate::conformance::suite::{self, LIMIT, LOGS};
+use crate::lab::rack::{HOME_LAB, install, rack, rack_for_runtimes};
+use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::support::lab::{Lab, finish};
+use crate::support::machine::machines;
 
 /// Tests at once. They wait for pods more than they compute.
 const AT_ONCE: u32 = 4;

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::lab::{Lab, until, wait};
-use crate::machine::machine;
-use crate::report::Part;
+use crate::conformance::report::Part;
+use crate::support::cluster::Cluster;
+use crate::support::lab::{Lab, until, wait};
+use crate::support::machine::machine;
 
 /// Where each part leaves what it said, `PART.log`, and its report, `PART.json`.
 pub const LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/target/conformance");

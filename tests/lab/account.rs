@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lab::Lab;
+use crate::support::lab::Lab;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Account(Vec<String>);

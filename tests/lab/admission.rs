@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Done};
-use crate::machine::Machine;
-use crate::scaling::{aws, of_node, plane, ready};
+use crate::lab::scaling::{aws, of_node, plane, ready};
+use crate::support::cluster::{Cluster, Done};
+use crate::support::machine::Machine;
 
 /// Runs Python beside the programs that kubewright has put on a machine.
 fn python(machine: &Machine, program: &str) -> String {

@@ -1,10 +1,10 @@
 //! The API of real Kubernetes behind a load balancer, asked ten times a second while that comes and while the control plane is replaced.
 
-use crate::account::account;
-use crate::cluster::{Cluster, HA};
-use crate::lab::{Lab, until};
-use crate::live::LONG;
-use crate::probe::{Probe, assert_none_failed, now};
+use crate::lab::account::account;
+use crate::lab::live::LONG;
+use crate::lab::probe::{Probe, assert_none_failed, now};
+use crate::support::cluster::{Cluster, HA};
+use crate::support::lab::{Lab, until};
 
 pub fn loses_no_request(lab: &Lab) {
     let before = account(lab);

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use crate::cluster::{Cluster, Done, MINIMAL, Spec, words};
-use crate::lab::{Lab, finish, until, wait};
-use crate::machine::{Machine, machine, machines};
+use crate::support::cluster::{Cluster, Done, MINIMAL, Spec, words};
+use crate::support::lab::{Lab, finish, until, wait};
+use crate::support::machine::{Machine, machine, machines};
 
 const LIMIT: Duration = Duration::from_secs(300);
 /// Who may do everything even before `init` has given that right to the administrators.

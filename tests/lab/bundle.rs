@@ -2,10 +2,10 @@
 
 use std::process::Command;
 
-use crate::cluster::{Cluster, Done, MINIMAL};
-use crate::hosts::{applied, done};
-use crate::lab::Lab;
-use crate::machine::machines;
+use crate::lab::hosts::{applied, done};
+use crate::support::cluster::{Cluster, Done, MINIMAL};
+use crate::support::lab::Lab;
+use crate::support::machine::machines;
 
 /// Arguments: the lab's bundle, its version, and the command to run while the mirror and the registry are there.
 const PUBLISH: &str = include_str!("publish.sh");
@@ -27,7 +27,7 @@ pub fn makes_a_cluster(lab: &Lab) {
         &cluster.bundle().display().to_string(),
         &lab.kubernetes(),
     ]);
-    Done::of(crate::lab::finish(publish.args(create).current_dir(cluster.folder.path())))
+    Done::of(crate::support::lab::finish(publish.args(create).current_dir(cluster.folder.path())))
         .expect(0)
         .says(&["Bundle of Kubernetes"]);
 

@@ -1,12 +1,12 @@
 //! CAs of real Kubernetes: brought by the user, and rotated while clients ask.
 
-use crate::cluster::{Cluster, Done, HA};
-use crate::hosts::done;
-use crate::kubernetes::deploy_steady;
-use crate::lab::{Lab, until};
-use crate::live::LONG;
-use crate::machine::{Machine, machines};
-use crate::probe::{Probe, assert_none_failed, now};
+use crate::lab::hosts::done;
+use crate::lab::kubernetes::deploy_steady;
+use crate::lab::live::LONG;
+use crate::lab::probe::{Probe, assert_none_failed, now};
+use crate::support::cluster::{Cluster, Done, HA};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machines};
 
 const BEGIN: [&str; 3] = ["certs", "rotate", "ca"];
 const FINISH: [&str; 4] = ["certs", "rotate", "ca", "--finish"];
@@ -76,7 +76,7 @@ pub fn rotates(lab: &Lab) {
     let instances = |all: &[Machine]| all.iter().map(|machine| machine.instance.clone()).collect::<Vec<_>>();
     assert_eq!(instances(&machines(lab)), instances(&all));
     all[..3].iter().for_each(|plane| assert_eq!(statuses(plane, &old), "401 401 "));
-    crate::admission::as_token(&cluster, &token, &["auth", "whoami"]).says(&["Unauthorized"]);
+    crate::lab::admission::as_token(&cluster, &token, &["auth", "whoami"]).says(&["Unauthorized"]);
     cluster.ok(&["validate", "--wait", "3m", "--network"]);
     cluster.assert_no_op();
 
@@ -93,11 +93,11 @@ pub fn rotates(lab: &Lab) {
 pub fn joins_meanwhile(lab: &Lab) {
     let cluster = Cluster::real(lab, "meanwhile", false);
     let spec = cluster.spec(include_str!("../../clusters/external-etcd.toml"));
-    let spec = crate::upgrade::on_cgroup_v1(&spec).count("etcd", 1).count("control-plane", 1).count("nodes", 1);
-    crate::hosts::applied(&cluster, "create", &spec, &[]);
+    let spec = crate::lab::upgrade::on_cgroup_v1(&spec).count("etcd", 1).count("control-plane", 1).count("nodes", 1);
+    crate::lab::hosts::applied(&cluster, "create", &spec, &[]);
     done(&cluster, &BEGIN, &[]);
-    let spec = crate::cluster::Spec(spec.0 + "[controller_manager]\nextra_args = { v = \"1\" }\n");
-    crate::hosts::applied(&cluster, "update", &spec.count("control-plane", 2).count("nodes", 2), &[]);
+    let spec = crate::support::cluster::Spec(spec.0 + "[controller_manager]\nextra_args = { v = \"1\" }\n");
+    crate::lab::hosts::applied(&cluster, "update", &spec.count("control-plane", 2).count("nodes", 2), &[]);
     cluster.ok(&["validate", "--wait", "3m"]).says(&["a rotation of the CAs is not finished"]);
     done(&cluster, &FINISH, &[]);
     cluster.assert_ready(4);

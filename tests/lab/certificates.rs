@@ -3,9 +3,9 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use crate::lab::{Lab, until};
-use crate::live::{LONG, Live};
-use crate::machine::Machine;
+use crate::lab::live::{LONG, Live};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::Machine;
 
 pub fn last(lab: &Lab) {
     let live = Live::new(lab, "certs");

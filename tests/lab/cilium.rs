@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Spec};
-use crate::hosts::{applied, done, two_hosts};
-use crate::kubernetes::{deploy, get, pods};
-use crate::lab::{Lab, until};
-use crate::machine::Machine;
-use crate::rack::{assert_as_before, inventory, rack};
+use crate::lab::hosts::{applied, done, two_hosts};
+use crate::lab::kubernetes::{deploy, get, pods};
+use crate::lab::rack::{assert_as_before, inventory, rack};
+use crate::support::cluster::{Cluster, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::Machine;
 
 const POLICY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/policy.yaml");
 const LIMIT: Duration = Duration::from_secs(120);

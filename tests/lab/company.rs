@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use crate::cluster::{Cluster, Spec};
-use crate::hosts::{applied, done};
-use crate::lab::Lab;
-use crate::machine::Machine;
-use crate::rack::{assert_as_before, inventory, rack};
+use crate::lab::hosts::{applied, done};
+use crate::lab::rack::{assert_as_before, inventory, rack};
+use crate::support::cluster::{Cluster, Spec};
+use crate::support::lab::Lab;
+use crate::support::machine::Machine;
 
 const COMPANY: &str = include_str!("../../clusters/company.toml");
 const SECRETS: [(&str, &str); 3] =
@@ -70,7 +70,7 @@ pub fn behind_a_proxy(lab: &Lab) {
     );
     let spec = spec.set("[proxy]", "url", "\"http://192.168.1.13:3128\"\nno_proxy = [\"mirror.acme.example\"]");
     let other = cluster.write("spec.toml", &spec.set("[[addons]]", "sha256", &format!("\"{}\"", "1".repeat(64))));
-    cluster.run_within(&["update", "-f", &other, "--yes"], crate::upgrade::UPGRADE).expect(7).says(&["has the checksum"]);
+    cluster.run_within(&["update", "-f", &other, "--yes"], crate::lab::upgrade::UPGRADE).expect(7).says(&["has the checksum"]);
     let spec = spec.set("[[addons]]", "sha256", &sum("2.0.0"));
     applied(&cluster, "update", &spec, &[]);
     let crd = || cluster.kubectl(&["get", "crd", "orders.acme.example", "-o", "jsonpath={.metadata.labels.chart}"]);

@@ -5,9 +5,9 @@ use std::thread;
 
 use serde_json::Value;
 
-use crate::account::{account, of_one_zone};
-use crate::cluster::{Cluster, Done, MINIMAL};
-use crate::lab::Lab;
+use crate::lab::account::{account, of_one_zone};
+use crate::support::cluster::{Cluster, Done, MINIMAL};
+use crate::support::lab::Lab;
 
 /// `(signal, number of the changing call, before or after it is carried out, whether the state is on S3)`. On S3 the writes of the
 /// state count as well.

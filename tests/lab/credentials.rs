@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::cluster::{Cluster, Done, Spec};
-use crate::lab::Lab;
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::Lab;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_kubewright");
 const PLAN: [&str; 6] = [PROGRAM, "create", "cluster", "dev", "--zones=us-east-1a", "--admin-access=203.0.113.0/24"];

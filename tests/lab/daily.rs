@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::account::account;
-use crate::cluster::{Cluster, Done};
-use crate::hosts::{done, restores};
-use crate::lab::{Lab, finish, until};
-use crate::machine::{machine, machines};
+use crate::lab::account::account;
+use crate::lab::hosts::{done, restores};
+use crate::support::cluster::{Cluster, Done};
+use crate::support::lab::{Lab, finish, until};
+use crate::support::machine::{machine, machines};
 
 const WORKER: &str = "nodes-us-east-1a-1";
 
@@ -139,7 +139,7 @@ pub fn terraform(lab: &Lab) {
     }
     let mut cluster = Cluster::new(lab, "tofu", false);
     cluster.state = "s3://tofu-state".into();
-    let spec = cluster.spec(crate::cluster::PRIVATE).count("control-plane", 1).count("nodes", 1).set(
+    let spec = cluster.spec(crate::support::cluster::PRIVATE).count("control-plane", 1).count("nodes", 1).set(
         "schema",
         "prevent_destroy",
         "false",
@@ -160,7 +160,7 @@ pub fn terraform(lab: &Lab) {
     tofu(&["apply", "-auto-approve", "-target=aws_s3_bucket.state"]);
 
     let kept: Vec<&str> = spec.0.lines().filter(|line| !line.starts_with("cidr =") && !line.starts_with("nat =")).collect();
-    let using = crate::cluster::Spec(kept.join("\n").replace("[network]\n", &format!("[network]\n{lines}")));
+    let using = crate::support::cluster::Spec(kept.join("\n").replace("[network]\n", &format!("[network]\n{lines}")));
     let file = cluster.write("using.toml", &using);
     let name = cluster.name.as_str();
     for words in [

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::account::account;
-use crate::cluster::{Cluster, HA};
-use crate::lab::Lab;
-use crate::machine::machine;
+use crate::lab::account::account;
+use crate::support::cluster::{Cluster, HA};
+use crate::support::lab::Lab;
+use crate::support::machine::machine;
 
 const LIMIT: Duration = Duration::from_secs(1200);
 const SLOTS: [&str; 2] = ["control-plane-us-east-1b-1", "nodes-us-east-1b-1"];

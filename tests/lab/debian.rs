@@ -3,11 +3,11 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::cluster::{Cluster, MINIMAL, Spec};
-use crate::hosts::{applied, done, restores};
-use crate::kubernetes::{deploy, get, pods};
-use crate::lab::{Lab, wait};
-use crate::machine::machine;
+use crate::lab::hosts::{applied, done, restores};
+use crate::lab::kubernetes::{deploy, get, pods};
+use crate::support::cluster::{Cluster, MINIMAL, Spec};
+use crate::support::lab::{Lab, wait};
+use crate::support::machine::machine;
 
 /// `acme/debian-13-containerd-2-amd64-20261102` of the emulator.
 const OWN: &str = "ami-0c2d1320261102860";

@@ -8,13 +8,13 @@ use std::time::Instant;
 use kubewright::cluster::pins::{CILIUM, CLOUD_CONTROLLER, DEFAULT_MINOR, EBS_DRIVER, HELM};
 use toml::{Table, Value};
 
-use crate::account::account;
-use crate::cluster::{Cluster, Done};
-use crate::lab::{Lab, wait};
-use crate::live::LONG;
-use crate::machine::machines;
-use crate::minors::{Restored, VERSIONS, provide};
-use crate::workloads::shop;
+use crate::lab::account::account;
+use crate::lab::live::LONG;
+use crate::lab::minors::{Restored, VERSIONS, provide};
+use crate::lab::workloads::shop;
+use crate::support::cluster::{Cluster, Done};
+use crate::support::lab::{Lab, wait};
+use crate::support::machine::machines;
 
 const README: &str = include_str!("../../README.md");
 const CREATE: &str = "kubewright create cluster dev --zones us-east-1a";

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, HA};
-use crate::crash::ended_at;
-use crate::kubernetes;
-use crate::lab::{Lab, until};
-use crate::machine::machines;
-use crate::snapshots;
+use crate::lab::crash::ended_at;
+use crate::lab::kubernetes;
+use crate::lab::snapshots;
+use crate::support::cluster::{Cluster, HA};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::machines;
 
 const LIMIT: Duration = Duration::from_secs(180);
 

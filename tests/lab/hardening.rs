@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::machine::{Machine, machine, machines};
+use crate::support::cluster::Cluster;
+use crate::support::machine::{Machine, machine, machines};
 
 const ETCDCTL: [&str; 6] = [
     "etcdctl",

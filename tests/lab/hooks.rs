@@ -1,11 +1,11 @@
 //! Files, scripts, packages and sysctls, with stand-ins for Kubernetes.
 
-use crate::cluster::{Cluster, MINIMAL, Spec};
-use crate::company::with_debian;
-use crate::hosts::{applied, done, two_hosts};
-use crate::lab::Lab;
-use crate::machine::machines;
-use crate::rack::{assert_as_before, inventory, rack};
+use crate::lab::company::with_debian;
+use crate::lab::hosts::{applied, done, two_hosts};
+use crate::lab::rack::{assert_as_before, inventory, rack};
+use crate::support::cluster::{Cluster, MINIMAL, Spec};
+use crate::support::lab::Lab;
+use crate::support::machine::machines;
 
 /// Each script notes that it ran, and what the machine had by then.
 fn script(name: &str, when: &str, more: &str) -> String {

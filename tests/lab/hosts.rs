@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
-use crate::cluster::{Cluster, Done, Spec};
-use crate::lab::{Lab, until};
-use crate::machine::Machine;
-use crate::rack::{HOME_LAB, assert_as_before, inventory, key, know, rack};
-use crate::upgrade::{TO, UPGRADE, further, on_cgroup_v1};
+use crate::lab::rack::{HOME_LAB, assert_as_before, inventory, key, know, rack};
+use crate::lab::upgrade::{TO, UPGRADE, further, on_cgroup_v1};
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::Machine;
 
 /// A command with `--yes` that ends well, also after it was killed each time that it said one of these.
 pub fn done(cluster: &Cluster<'_>, words: &[&str], kills: &[&str]) -> Done {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, HA};
-use crate::lab::{Lab, until};
-use crate::machine::machine;
+use crate::support::cluster::{Cluster, HA};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::machine;
 
 const LIMIT: Duration = Duration::from_secs(600);
 const SECOND: &str = "control-plane-us-east-1b-1";

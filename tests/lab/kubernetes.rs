@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::lab::until;
-use crate::machine::{machine, machines};
+use crate::support::cluster::Cluster;
+use crate::support::lab::until;
+use crate::support::machine::{machine, machines};
 
 const WORKLOADS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/web.yaml");
 const STEADY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/steady.yaml");

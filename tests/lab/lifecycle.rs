@@ -1,10 +1,10 @@
 //! The example specs from nothing to nothing: create, look, change, delete.
 
-use crate::account::{account, of_one_zone};
-use crate::cluster::{Cluster, HA, MINIMAL};
-use crate::lab::Lab;
-use crate::machine::{machine, machines};
-use crate::{hardening, kubernetes, race, terminal};
+use crate::lab::account::{account, of_one_zone};
+use crate::lab::{hardening, kubernetes, race, terminal};
+use crate::support::cluster::{Cluster, HA, MINIMAL};
+use crate::support::lab::Lab;
+use crate::support::machine::{machine, machines};
 
 const OTHER_OFFICE: &str = "198.51.100.0/24";
 const OFFICE: &str = "203.0.113.0/24";
@@ -57,7 +57,7 @@ pub fn minimal(lab: &Lab) {
     cluster.assert_ready(2);
     cluster.assert_no_op();
 
-    crate::workloads::own_addons(&cluster, &spec);
+    crate::lab::workloads::own_addons(&cluster, &spec);
     passes_kubeadms_own_tests(&cluster);
 
     let deleted = cluster.ok(&["delete", "cluster", name, "--yes", "--purge"]);
@@ -161,7 +161,11 @@ fn passes_kubeadms_own_tests(cluster: &Cluster<'_>) {
     if !cluster.lab.kubernetes().starts_with("1.34.") {
         return eprintln!("not run: kubeadm's own tests; the lab has those of Kubernetes 1.34");
     }
-    let parts = [crate::suite::kubeadm(cluster, "control-plane-us-east-1a-1")];
-    println!("\n{}", crate::report::table(&parts, &[]));
-    assert!(parts[0].failed.is_empty(), "some of kubeadm's own tests failed; their log is in {}", crate::suite::LOGS);
+    let parts = [crate::conformance::suite::kubeadm(cluster, "control-plane-us-east-1a-1")];
+    println!("\n{}", crate::conformance::report::table(&parts, &[]));
+    assert!(
+        parts[0].failed.is_empty(),
+        "some of kubeadm's own tests failed; their log is in {}",
+        crate::conformance::suite::LOGS
+    );
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Done, HA, Spec};
-use crate::kubernetes;
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machines};
-use crate::probe::{Probe, assert_few_failed, now};
+use crate::lab::kubernetes;
+use crate::lab::probe::{Probe, assert_few_failed, now};
+use crate::support::cluster::{Cluster, Done, HA, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machines};
 
 pub const LONG: Duration = Duration::from_secs(1200);
 const PROGRAMS: [&str; 6] = ["etcd", "kube-apiserver", "kube-controller", "kube-scheduler", "kubelet", "kube-proxy"];

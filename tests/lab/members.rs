@@ -1,11 +1,11 @@
 //! Real etcd on machines of its own.
 
-use crate::account::account;
-use crate::cluster::{Cluster, Spec};
-use crate::hosts::{applied, done, restores};
-use crate::lab::Lab;
-use crate::machine::{machine, machines};
-use crate::upgrade::{TO, further, on_cgroup_v1};
+use crate::lab::account::account;
+use crate::lab::hosts::{applied, done, restores};
+use crate::lab::upgrade::{TO, further, on_cgroup_v1};
+use crate::support::cluster::{Cluster, Spec};
+use crate::support::lab::Lab;
+use crate::support::machine::{machine, machines};
 
 pub fn live(lab: &Lab) {
     let bundle = further(lab).display().to_string();

@@ -3,12 +3,12 @@
 use kubewright::cluster::policy::etcd::bridge;
 use libtest_mimic::Trial;
 
-use crate::cluster::{Cluster, MINIMAL, Spec};
-use crate::hosts::{applied, done, restores};
-use crate::lab::{self, Lab};
-use crate::machine::machines;
-use crate::settings::with;
-use crate::upgrade::{TO, on_cgroup_v1};
+use crate::lab::hosts::{applied, done, restores};
+use crate::lab::settings::with;
+use crate::lab::upgrade::{TO, on_cgroup_v1};
+use crate::support::cluster::{Cluster, MINIMAL, Spec};
+use crate::support::lab::{self, Lab};
+use crate::support::machine::machines;
 
 /// Up to 1.34 these are the patches that conda-forge has.
 pub const VERSIONS: [&str; 9] = ["1.29.4", "1.30.3", "1.31.4", "1.32.3", "1.33.4", "1.34.3", TO, "1.36.8", "1.37.3"];
@@ -90,13 +90,13 @@ fn runs(lab: &Lab, version: &str) {
 fn scales(lab: &Lab, version: &str) {
     provide(lab, version);
     let cluster = Cluster::real(lab, "elastic", false);
-    let spec = on_cgroup_v1(&crate::scaling::example(&cluster)).set("schema", "kubernetes", &format!("{version:?}"));
+    let spec = on_cgroup_v1(&crate::lab::scaling::example(&cluster)).set("schema", "kubernetes", &format!("{version:?}"));
     applied(&cluster, "create", &Spec(spec.0.replace("debian-12", "debian-13")), &[]);
     apply_flannel(&cluster);
-    crate::pod_roles::reads_its_bucket(&cluster);
+    crate::lab::pod_roles::reads_its_bucket(&cluster);
     assert_runs(&cluster, version);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
-    crate::pod_roles::remove_buckets(lab);
+    crate::lab::pod_roles::remove_buckets(lab);
 }
 
 /// The archives of the lab's bundle, and that of the etcd which an upgrade to this version needs first.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machine, machines};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machine, machines};
 
 const LIMIT: Duration = Duration::from_secs(90);
 

@@ -3,9 +3,9 @@
 use kubewright::cloud::permissions::iam_policy_of_actions;
 use serde_json::{Value, json};
 
-use crate::account::account;
-use crate::cluster::{Cluster, Done, MINIMAL, Spec};
-use crate::lab::{Lab, finish};
+use crate::lab::account::account;
+use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::support::lab::{Lab, finish};
 
 /// Credentials of a new user who may do what the policy says, but for one action.
 fn user_without(cluster: &mut Cluster<'_>, name: &str, action: Option<&str>) {

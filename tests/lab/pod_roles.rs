@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Done, Spec};
-use crate::hosts::{applied, done};
-use crate::lab::Lab;
-use crate::minors::apply_flannel;
-use crate::probe::{Probe, assert_none_failed, now};
-use crate::scaling::{aws, example, of_node};
+use crate::lab::hosts::{applied, done};
+use crate::lab::minors::apply_flannel;
+use crate::lab::probe::{Probe, assert_none_failed, now};
+use crate::lab::scaling::{aws, example, of_node};
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::Lab;
 
 /// The commands of docs/pod-roles.md, and a bucket to read.
 pub fn buckets(lab: &Lab) {
@@ -102,7 +102,7 @@ fn add(lab: &Lab, edit: fn(&Spec) -> Spec) {
     applied(&cluster, "update", &spec, &[]).says(&["added the issuer to"]);
     assert_none_failed(&[&probe], begun, now());
     for token in [old, cluster.kubectl(&["create", "token", "default"])] {
-        crate::admission::as_token(&cluster, &token, &["auth", "whoami"])
+        crate::lab::admission::as_token(&cluster, &token, &["auth", "whoami"])
             .expect(0)
             .says(&["system:serviceaccount:default:default"]);
     }

@@ -1,9 +1,9 @@
 //! Machines without public addresses, behind a bastion.
 
-use crate::account::account;
-use crate::cluster::{Cluster, PRIVATE};
-use crate::lab::Lab;
-use crate::machine::{machine, machines};
+use crate::lab::account::account;
+use crate::support::cluster::{Cluster, PRIVATE};
+use crate::support::lab::Lab;
+use crate::support::machine::{machine, machines};
 
 pub fn private(lab: &Lab) {
     let before = account(lab);

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::cluster::Cluster;
-use crate::machine::Machine;
+use crate::support::cluster::Cluster;
+use crate::support::machine::Machine;
 
 /// Each question looks the name up and makes a connection of its own. The next address is tried where one takes no connection, as kubectl
 /// does; `other` is one that kubectl would have reported as failed, since the address that took it did not answer well, though a later one did.

@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use crate::cluster::{Cluster, Done};
+use crate::support::cluster::{Cluster, Done};
 
 const RUNS: usize = 8;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, Done};
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machine};
+use crate::support::cluster::{Cluster, Done};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machine};
 
 pub const HOME_LAB: &str = include_str!("../../clusters/home-lab.toml");
 

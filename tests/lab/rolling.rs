@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::account::account;
-use crate::cluster::{Cluster, HA, Spec};
-use crate::kubernetes;
-use crate::lab::{Lab, until};
-use crate::machine::machine;
-use crate::probe::{Probe, assert_few_failed, now};
+use crate::lab::account::account;
+use crate::lab::kubernetes;
+use crate::lab::probe::{Probe, assert_few_failed, now};
+use crate::support::cluster::{Cluster, HA, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::machine;
 
 const LIMIT: Duration = Duration::from_secs(60);
 /// Seven machines on two processors.

@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
-use crate::cluster::{Cluster, Done, Spec};
-use crate::hosts::{applied, done, two_hosts};
-use crate::lab::Lab;
-use crate::machine::Machine;
-use crate::minors::{apply_flannel, from_apt};
-use crate::rack::rack;
+use crate::lab::hosts::{applied, done, two_hosts};
+use crate::lab::minors::{apply_flannel, from_apt};
+use crate::lab::rack::rack;
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::Lab;
+use crate::support::machine::Machine;
 
 fn run(host: &Machine, script: &str, argument: &str) -> String {
     std::fs::write(host.file("/tmp/script"), script).expect("a script");

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, HA};
-use crate::kubernetes::{deploy, get, pods, system_is_ready};
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machines};
+use crate::lab::kubernetes::{deploy, get, pods, system_is_ready};
+use crate::support::cluster::{Cluster, HA};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machines};
 
 /// A rule that lets something in, as EC2 lists it.
 struct Rule {

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use crate::cluster::{Cluster, Spec};
-use crate::hosts::{applied, done, restores, two_hosts};
-use crate::lab::{Lab, until};
-use crate::machine::Machine;
-use crate::minors::{self, Restored, apply_flannel, provide};
-use crate::rack::{install, rack_for_runtimes};
-use crate::settings::with;
-use crate::upgrade::UPGRADE;
+use crate::lab::hosts::{applied, done, restores, two_hosts};
+use crate::lab::minors::{self, Restored, apply_flannel, provide};
+use crate::lab::rack::{install, rack_for_runtimes};
+use crate::lab::settings::with;
+use crate::lab::upgrade::UPGRADE;
+use crate::support::cluster::{Cluster, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::Machine;
 
 /// The spec with these runtimes, in the order of its groups.
 fn on(spec: &Spec, runtimes: &[&str]) -> Spec {

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use crate::account::{Account, account};
-use crate::cluster::{Cluster, Done, Spec};
-use crate::hosts::{applied, done};
-use crate::kubernetes::{deploy_steady, pods};
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machines};
-use crate::minors::{apply_flannel, from_apt};
-use crate::probe::{Probe, assert_none_failed, now};
-use crate::settings::with;
+use crate::lab::account::{Account, account};
+use crate::lab::hosts::{applied, done};
+use crate::lab::kubernetes::{deploy_steady, pods};
+use crate::lab::minors::{apply_flannel, from_apt};
+use crate::lab::probe::{Probe, assert_none_failed, now};
+use crate::lab::settings::with;
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machines};
 
 const EXAMPLE: &str = include_str!("../../clusters/auto-scaling.toml");
 const KARPENTER: [&str; 8] = [
@@ -27,7 +27,7 @@ const LIMIT: Duration = Duration::from_secs(400);
 
 /// One control plane and one worker. The lab has no image of cluster-autoscaler.
 pub fn example(cluster: &Cluster<'_>) -> Spec {
-    crate::pod_roles::buckets(cluster.lab);
+    crate::lab::pod_roles::buckets(cluster.lab);
     let spec = from_apt(cluster.lab, &cluster.spec(EXAMPLE)).count("control-plane", 1).set("[aws]", "zones", "[\"us-east-1a\"]");
     spec.set("name = \"nodes\"", "scale", "{ min = 1, max = 3 }").set("[features]", "cluster_autoscaler", "false")
 }
@@ -50,7 +50,7 @@ pub fn plane(lab: &Lab) -> Machine {
 
 fn delete(cluster: &Cluster<'_>, before: &Account) {
     done(cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
-    crate::pod_roles::remove_buckets(cluster.lab);
+    crate::lab::pod_roles::remove_buckets(cluster.lab);
     account(cluster.lab).assert_same_as(before);
 }
 
@@ -133,9 +133,9 @@ pub fn live(lab: &Lab) {
     let before = account(lab);
     let (cluster, spec) = create(lab);
     cluster.ok(&["update", "--detailed-exitcode"]);
-    crate::admission::refuses_other_tokens(&cluster);
-    crate::admission::approves_in_batches(&cluster);
-    crate::pod_roles::reads_its_bucket(&cluster);
+    crate::lab::admission::refuses_other_tokens(&cluster);
+    crate::lab::admission::approves_in_batches(&cluster);
+    crate::lab::pod_roles::reads_its_bucket(&cluster);
     heals(&cluster);
     leaves_in_order(&cluster);
 
@@ -174,7 +174,7 @@ fn karpenter_launches(cluster: &Cluster<'_>) {
 pub fn follows_a_new_ca(lab: &Lab) {
     let before = account(lab);
     let (cluster, _) = create(lab);
-    let own = crate::ca::intermediates(&cluster, "own", "rsa:2048");
+    let own = crate::lab::ca::intermediates(&cluster, "own", "rsa:2048");
     done(&cluster, &["certs", "rotate", "ca", "--ca-dir", &own], &[]).says(&["rolling-update"]);
     let finish = ["certs", "rotate", "ca", "--finish"];
     cluster.run(&finish).expect(5).says(&["do not launch machines with the new CA"]);
@@ -183,7 +183,7 @@ pub fn follows_a_new_ca(lab: &Lab) {
         done(&cluster, command, &[]);
         cluster.ok(&["validate", "--wait", "3m"]);
     }
-    crate::pod_roles::reads_its_bucket(&cluster);
+    crate::lab::pod_roles::reads_its_bucket(&cluster);
     let machine = of_node(lab, &replaced(&cluster));
     assert_eq!(machine.sh("cat /etc/kubernetes/pki/ca.crt"), plane(lab).sh("cat /etc/kubernetes/pki/ca.crt"));
     delete(&cluster, &before);

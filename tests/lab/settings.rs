@@ -1,9 +1,9 @@
 //! Settings of a live cluster of real Kubernetes: wrong ones are set back on one machine, right ones reach every process.
 
-use crate::cluster::{Cluster, MINIMAL, Spec};
-use crate::lab::{Lab, until};
-use crate::live::{LONG, Live};
-use crate::machine::machines;
+use crate::lab::live::{LONG, Live};
+use crate::support::cluster::{Cluster, MINIMAL, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::machines;
 
 const ALL: &str = r#"
 [api_server]

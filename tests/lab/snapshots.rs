@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::cluster::Cluster;
-use crate::lab::until;
-use crate::machine::machines;
+use crate::support::cluster::Cluster;
+use crate::support::lab::until;
+use crate::support::machine::machines;
 
 const LIMIT: Duration = Duration::from_secs(180);
 const TAG: &str = "3.6.4-0";

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::account::account;
-use crate::cluster::{Cluster, HA, Running};
-use crate::lab::Lab;
-use crate::machine::{Machine, machines};
+use crate::lab::account::account;
+use crate::support::cluster::{Cluster, HA, Running};
+use crate::support::lab::Lab;
+use crate::support::machine::{Machine, machines};
 
 /// What is done to a machine when it begins a step.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! A cluster in a VPC of others gets roles and a load balancer for its API, and takes those of Services along:
 //! the real SDK on the emulator, with stand-ins for Kubernetes.
 
-use crate::account::account;
-use crate::cluster::{Cluster, Done, Spec};
-use crate::lab::Lab;
-use crate::machine::machine;
+use crate::lab::account::account;
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::Lab;
+use crate::support::machine::machine;
 
 pub fn leaves_no_trace(lab: &Lab) {
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();

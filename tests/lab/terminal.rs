@@ -4,8 +4,8 @@ use std::process::Command;
 
 use unicode_width::UnicodeWidthStr;
 
-use crate::cluster::{Cluster, Done};
-use crate::lab::finish;
+use crate::support::cluster::{Cluster, Done};
+use crate::support::lab::finish;
 
 const COLUMNS: usize = 80;
 

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use crate::account::account;
-use crate::cluster::{Cluster, MINIMAL, words};
-use crate::lab::{Lab, finish, until, wait};
-use crate::machine::{Machine, machine};
+use crate::lab::account::account;
+use crate::support::cluster::{Cluster, MINIMAL, words};
+use crate::support::lab::{Lab, finish, until, wait};
+use crate::support::machine::{Machine, machine};
 
 /// Joins only what it finds in order.
 const BROKEN: &str =
@@ -131,7 +131,7 @@ fn other_host_key_and_no_sudo(cluster: &Cluster<'_>, [other, powerless]: &[Machi
     powerless.sh("mv /var/tmp/90-cloud-init-users /etc/sudoers.d/");
 }
 
-fn wrong_key(cluster: &Cluster<'_>, spec: &crate::cluster::Spec, workers: &[Machine; 2]) {
+fn wrong_key(cluster: &Cluster<'_>, spec: &crate::support::cluster::Spec, workers: &[Machine; 2]) {
     let key = cluster.path("other_key");
     let done = finish(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f", &key]));
     assert!(done.status.success(), "{done:?}");

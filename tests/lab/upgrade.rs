@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::account::account;
-use crate::cluster::{Cluster, HA, MINIMAL, Spec};
-use crate::kubernetes;
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machines};
-use crate::probe::{Probe, assert_few_failed, now};
+use crate::lab::account::account;
+use crate::lab::kubernetes;
+use crate::lab::probe::{Probe, assert_few_failed, now};
+use crate::support::cluster::{Cluster, HA, MINIMAL, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machines};
 
 /// The lab has a second version of Kubernetes for this.
 pub const TO: &str = "1.35.4";

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::account::account;
-use crate::cluster::{Cluster, Done, HA, Spec};
-use crate::kubernetes;
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machine, machines};
-use crate::probe::{Probe, assert_few_failed, now};
-use crate::upgrade::{
+use crate::lab::account::account;
+use crate::lab::kubernetes;
+use crate::lab::probe::{Probe, assert_few_failed, now};
+use crate::lab::upgrade::{
     TO, UPGRADE, answer_at_each_machine, etcdctl, further, is_of_the_new_version, is_of_the_old_version,
     nothing_was_pulled_in_vain, on_cgroup_v1,
 };
+use crate::support::cluster::{Cluster, Done, HA, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machine, machines};
 
 const LIMIT: Duration = Duration::from_secs(180);
 /// Off by itself, deprecated since 1.32, and the one API that 1.34 serves and 1.35 does not.

@@ -1,10 +1,10 @@
 //! Machines as people have them, and an operator with an OpenSSH configuration. Kubernetes is a stand-in; sshd, sudo and containerd are real.
 
-use crate::cluster::{Cluster, Done, MINIMAL, Spec};
-use crate::hosts::{applied, done};
-use crate::lab::Lab;
-use crate::machine::machines;
-use crate::rack::{HOME_LAB, assert_as_before, inventory, key, rack};
+use crate::lab::hosts::{applied, done};
+use crate::lab::rack::{HOME_LAB, assert_as_before, inventory, key, rack};
+use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::support::lab::Lab;
+use crate::support::machine::machines;
 
 fn here(lab: &Lab, script: &str) -> String {
     Done::of(lab.exec(&["sh", "-ec", script])).expect(0).out

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Spec};
-use crate::company::with_debian;
-use crate::hosts::{applied, done, overlay, without};
-use crate::lab::{Lab, until};
-use crate::machine::Machine;
-use crate::rack::{HOME_LAB, rack};
+use crate::lab::company::with_debian;
+use crate::lab::hosts::{applied, done, overlay, without};
+use crate::lab::rack::{HOME_LAB, rack};
+use crate::support::cluster::{Cluster, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::Machine;
 
 const ADDRESS: &str = "10.8.0.100";
 /// As nodes reach it.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use kubewright::bootstrap::console::host_keys;
 
-use crate::cluster::{Cluster, Done, MINIMAL, Spec};
-use crate::hosts::{applied, done, two_hosts};
-use crate::lab::{Lab, until};
-use crate::machine::{Machine, machine, machines};
-use crate::rack::know;
+use crate::lab::hosts::{applied, done, two_hosts};
+use crate::lab::rack::know;
+use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machine, machines};
 
 /// `acme/debian-13-vm-amd64-20261103` of the emulator.
 const IMAGE: &str = "ami-0c3d1320261103860";

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use crate::account::account;
-use crate::cluster::{Cluster, Done, Spec};
-use crate::lab::{Lab, until};
-use crate::live::LONG;
-use crate::machine::{Machine, machines};
+use crate::lab::account::account;
+use crate::lab::live::LONG;
+use crate::support::cluster::{Cluster, Done, Spec};
+use crate::support::lab::{Lab, until};
+use crate::support::machine::{Machine, machines};
 
 const WAIT: Duration = Duration::from_secs(300);
 const SNAPSHOT: &str = "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot, metadata: {name: data}, \

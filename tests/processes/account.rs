@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
 
-use crate::control::ask;
+use crate::support::control::ask;
 
 pub struct Account {
     id: String,

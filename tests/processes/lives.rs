@@ -5,8 +5,8 @@ use std::path::Path;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::account::Account;
-use crate::run::{End, Run};
+use crate::processes::account::Account;
+use crate::processes::run::{End, Run};
 
 pub const NAME: &str = "minimal.k8s.example.com";
 const SPEC: &str = include_str!("../../clusters/minimal.toml");

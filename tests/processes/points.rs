@@ -8,10 +8,10 @@ use std::thread;
 use libtest_mimic::Failed;
 use serde_json::{Value, json};
 
-use crate::account::Account;
-use crate::lives::{Cluster, Look, NAME, VERBS, Verb};
-use crate::run::{End, Run};
-use crate::table::{self, Row};
+use crate::processes::account::Account;
+use crate::processes::lives::{Cluster, Look, NAME, VERBS, Verb};
+use crate::processes::run::{End, Run};
+use crate::processes::table::{self, Row};
 
 /// Clusters worked on at the same time: after a kill the next run looks a minute for what may have been made, and needs no processor for it.
 const LANES: usize = 16;

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use libtest_mimic::Failed;
 use serde_json::json;
 
-use crate::account::Account;
-use crate::lives::{Cluster, NAME, Verb};
-use crate::points::{Calm, store};
-use crate::run::{End, Run};
-use crate::table;
+use crate::processes::account::Account;
+use crate::processes::lives::{Cluster, NAME, Verb};
+use crate::processes::points::{Calm, store};
+use crate::processes::run::{End, Run};
+use crate::processes::table;
 
 const RUNS: usize = 8;
 const LIMIT: Duration = Duration::from_secs(180);

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::account::Account;
+use crate::processes::account::Account;
 
 /// Longer than any run here takes, a settle window and a silent lock included: only one that hangs meets it.
 const LIMIT: Duration = Duration::from_secs(240);

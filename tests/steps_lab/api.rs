@@ -9,9 +9,9 @@ use kubewright::recipe::script_of;
 use kubewright::task::NodeTask;
 use libtest_mimic::{Failed, Trial};
 
-use crate::fleet::{cluster, fleet, machine};
-use crate::lab::{Lab, real};
-use crate::run_on_machine;
+use crate::steps_lab::run_on_machine;
+use crate::support::fleet::{cluster, fleet, machine};
+use crate::support::lab::{Lab, real};
 
 pub fn trials() -> Vec<Trial> {
     let trial = |name: &'static str, needs_helm| Trial::test(format!("api::{name}"), move || run_case(name, needs_helm));

@@ -11,9 +11,9 @@ use kubewright::recipe::script_of;
 use kubewright::task::NodeTask;
 use libtest_mimic::Trial;
 
-use crate::fleet::{cluster, fleet, machine};
-use crate::lab::{Lab, real};
-use crate::{run_on_machine, stdout_of};
+use crate::steps_lab::{run_on_machine, stdout_of};
+use crate::support::fleet::{cluster, fleet, machine};
+use crate::support::lab::{Lab, real};
 
 const OWN: u32 = 34;
 const NEWEST: u32 = *KubernetesVersion::SUPPORTED_MINORS.end();

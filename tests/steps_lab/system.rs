@@ -8,9 +8,9 @@ use kubewright::recipe::script_of;
 use kubewright::task::NodeTask;
 use libtest_mimic::{Failed, Trial};
 
-use crate::fleet::{cluster, fleet, machine};
-use crate::lab::Lab;
-use crate::run_on_machine;
+use crate::steps_lab::run_on_machine;
+use crate::support::fleet::{cluster, fleet, machine};
+use crate::support::lab::Lab;
 
 pub fn trials() -> Vec<Trial> {
     vec![

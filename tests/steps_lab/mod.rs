@@ -1,22 +1,17 @@
 //! Single steps against real programs, in throwaway copies of the lab's root file systems. No cluster is needed.
 
 mod api;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "../bootstrap/fleet.rs"]
-mod fleet;
 mod keys;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "../lab/lab.rs"]
-mod lab;
 mod system;
 
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use lab::finish;
 use libtest_mimic::Arguments;
 
-fn main() -> ExitCode {
+use crate::support::lab::finish;
+
+pub fn run() -> ExitCode {
     // Several tests ask the lab to fill the same cache.
     let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
     libtest_mimic::run(&arguments, [keys::trials(), system::trials(), api::trials()].into_iter().flatten().collect()).exit_code()

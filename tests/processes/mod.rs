@@ -6,9 +6,6 @@
 //! tries one, or several with commas between them.
 
 mod account;
-mod control;
-#[path = "../lab/inside.rs"]
-mod inside;
 mod lives;
 mod points;
 mod race;
@@ -19,7 +16,10 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Trial};
 
-fn main() -> ExitCode {
+use crate::support::control;
+use crate::support::inside;
+
+pub fn run() -> ExitCode {
     let mut arguments = Arguments::from_args();
     if !arguments.list
         && let Some(well) = inside::ran_whole()

@@ -11,7 +11,6 @@ mod bundle;
 mod ca;
 mod certificates;
 mod cilium;
-mod cluster;
 mod company;
 mod crash;
 mod credentials;
@@ -25,10 +24,8 @@ mod hooks;
 mod hosts;
 mod joins;
 mod kubernetes;
-mod lab;
 mod lifecycle;
 mod live;
-mod machine;
 mod members;
 mod minors;
 mod networks;
@@ -37,10 +34,7 @@ mod pod_roles;
 mod private;
 mod probe;
 mod race;
-mod rack;
-#[allow(unused, reason = "the rig of another binary, which uses all of it")]
-#[path = "../conformance/report.rs"]
-mod report;
+pub mod rack;
 mod rolling;
 mod rpm;
 mod rules;
@@ -49,8 +43,6 @@ mod scaling;
 mod settings;
 mod snapshots;
 mod steps;
-#[path = "../conformance/suite.rs"]
-mod suite;
 mod tenant;
 mod terminal;
 mod trouble;
@@ -63,8 +55,9 @@ mod workloads;
 
 use std::process::ExitCode;
 
-use lab::Lab;
 use libtest_mimic::{Arguments, Trial};
+
+use crate::support::lab::{self, Lab};
 
 type Test = fn(&Lab);
 
@@ -148,7 +141,7 @@ const RUNTIMES: &[(&str, Test)] = &[
     ("runtimes::they_are_installed_through_a_proxy_pull_from_mirrors_and_are_upgraded", runtimes::from_apt),
 ];
 
-fn main() -> ExitCode {
+pub fn run() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
     let trials = |tests: &'static [(&str, Test)]| -> Vec<Trial> {

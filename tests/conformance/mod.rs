@@ -3,26 +3,18 @@
 //! A part of them by default; `./test conformance all` runs every conformance test. The lab builds the tests and the images of
 //! their pods (`lab conformance`). README.md beside this file says what the result is worth.
 
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "../lab/cluster.rs"]
-mod cluster;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "../lab/lab.rs"]
-mod lab;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "../lab/machine.rs"]
-mod machine;
-#[allow(dead_code, reason = "the rig of another binary, which uses all of it")]
-#[path = "../lab/rack.rs"]
-mod rack;
-mod report;
+pub mod report;
 mod site;
-mod suite;
+pub mod suite;
 
 use std::io::Write;
+use std::process::ExitCode;
 
+use libtest_mimic::{Arguments, Failed, Trial};
 use report::Part;
 use site::Site;
+
+use crate::support::lab;
 
 /// What the lab cannot carry: a part of one test's name, and why.
 const LEFT_OUT: &[(&str, &str)] = &[];
@@ -31,18 +23,19 @@ const ALL: &str = r"\[Conformance\]";
 /// Minutes are what `./test all` can spare.
 const NETWORK: &str = r"\[sig-network\].*\[Conformance\]";
 
+pub fn run() -> ExitCode {
+    let trial = Trial::test("kubernetes_own_tests_pass", kubernetes_own_tests_pass);
+    libtest_mimic::run(&Arguments::from_args(), vec![trial]).exit_code()
+}
+
 /// `./test all` can spare the time for one kind of machines; `./test conformance` takes both.
-#[test]
-fn kubernetes_own_tests_pass() {
+fn kubernetes_own_tests_pass() -> Result<(), Failed> {
     let on_hosts = |runtime: &str| lab::run(|lab| judge(&format!("hosts with {runtime}"), &Site::on_hosts(lab, runtime)));
     let on_ec2 = |()| lab::run(|lab| judge("EC2", &Site::on_ec2(lab)));
-    let outcome = match (std::env::var("KUBEWRIGHT_RUNTIME"), std::env::var_os("KUBEWRIGHT_REAL")) {
+    match (std::env::var("KUBEWRIGHT_RUNTIME"), std::env::var_os("KUBEWRIGHT_REAL")) {
         (Ok(runtime), _) => on_hosts(&runtime),
         (_, Some(_)) => on_hosts("containerd").and_then(on_ec2),
         _ => on_ec2(()),
-    };
-    if let Err(failed) = outcome {
-        panic!("{}", failed.message().unwrap_or_default());
     }
 }
 
