@@ -2,10 +2,6 @@
 //!
 //! The mutations are the same in every run. `KUBEWRIGHT_FUZZ_SECONDS=100` tries random ones for so long on each parser.
 
-#[allow(dead_code, reason = "the bootstrap tests use all of it")]
-#[path = "bootstrap/fleet.rs"]
-mod fleet;
-
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -18,6 +14,8 @@ use kubewright::store::envelope::Document;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+
+use crate::support::fleet;
 
 const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f";
 const NUMBERS: &[&str] = &["0", "1", "-1", "4294967296", "9223372036854775807", "18446744073709551615", "1e999", "NaN", "null"];

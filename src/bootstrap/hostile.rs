@@ -1,6 +1,6 @@
 //! Every string of a spec and of a machine, made hostile: it must come out of YAML and of the shell as it went in.
 
-#[path = "../../tests/promises/size.rs"]
+#[path = "../../tests/support/size.rs"]
 mod size;
 
 use std::io::Write;

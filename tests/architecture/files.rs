@@ -20,23 +20,30 @@ const LONG: &[(&str, &str)] = &[
     ("tests/spec/mistakes.rs", "one table, a row for every mistake"),
     ("tests/scenario/by_hand.rs", "one table, a row for every change by hand"),
     ("tests/scenario/cases.rs", "one table, a row for every key of a spec"),
-    ("tests/scenario/world.rs", "the rig of every scenario"),
+    ("tests/support/world.rs", "the rig of every scenario"),
     ("tests/store/conformance.rs", "what every kind of storage must do alike, one case after the other"),
     ("tests/store/model/protocol.rs", "one protocol, a rule of the store after the other"),
     ("tests/store/s3.rs", "what a bucket answers that a folder cannot, one answer after the other"),
 ];
 
-/// Names of the test binaries: `tests/NAME.rs` or `tests/NAME/main.rs`.
+/// The test binaries of Cargo.toml.
 fn binaries() -> Vec<String> {
+    let manifest = read("Cargo.toml");
+    manifest.split("[[test]]").skip(1).map(|table| table.split('"').nth(1).unwrap().to_owned()).collect()
+}
+
+/// The modules of those binaries: `tests/NAME.rs` or `tests/NAME/mod.rs`.
+fn suites() -> Vec<String> {
     let mut found = Vec::new();
     for path in files("tests") {
         let parts: Vec<&str> = path.iter().filter_map(|part| part.to_str()).collect();
         match parts.as_slice() {
             [_, file] if file.ends_with(".rs") => found.push(file.trim_end_matches(".rs").to_owned()),
-            [_, folder, "main.rs"] => found.push((*folder).to_owned()),
+            [_, directory, "mod.rs"] => found.push((*directory).to_owned()),
             _ => {}
         }
     }
+    found.retain(|name| name != "support" && !binaries().contains(name));
     found
 }
 
@@ -72,10 +79,10 @@ fn every_file_says_what_it_is_for() {
 }
 
 #[test]
-fn every_test_binary_is_known() {
+fn every_suite_is_known() {
     let table = read("CONTRIBUTING.md");
-    let unknown = binaries().into_iter().filter(|name| !table.contains(&format!("| `{name}` |")));
-    none(unknown.collect(), "CONTRIBUTING.md has a table of the test binaries: one for each kind of test");
+    let unknown = suites().into_iter().filter(|name| !table.contains(&format!("| `{name}` |")));
+    none(unknown.collect(), "CONTRIBUTING.md has a table of the suites");
 }
 
 #[test]

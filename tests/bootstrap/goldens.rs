@@ -8,7 +8,7 @@ use kubewright::recipe::kubeadm::{Discovery, Place, init_file, join_file, patch_
 use kubewright::secret::Secret;
 use kubewright::spec::{self, SpecFiles};
 
-use crate::fleet::machine;
+use crate::support::fleet::machine;
 
 const EXAMPLES: [(&str, &str); 4] = [
     ("minimal", include_str!("../../clusters/minimal.toml")),

@@ -14,8 +14,8 @@ use kubewright::pki::Pki;
 use kubewright::recipe::Machine;
 use kubewright::task::NodeTask;
 
-use crate::fleet::{Told, cluster, fleet, machine};
-use crate::sshd::{Sshd, free_port, keygen, limits, public};
+use crate::bootstrap::sshd::{Sshd, free_port, keygen, limits, public};
+use crate::support::fleet::{Told, cluster, fleet, machine};
 
 struct Console(Option<String>);
 
@@ -59,7 +59,7 @@ fn console_of(key: &str) -> String {
 
 /// Keeps commands from being or becoming root, also where the user who runs the tests may use sudo.
 fn unprivileged() -> String {
-    let nobody = if crate::sshd::user() == "root" { "--reuid 65534 --regid 65534 --clear-groups" } else { "" };
+    let nobody = if crate::bootstrap::sshd::user() == "root" { "--reuid 65534 --regid 65534 --clear-groups" } else { "" };
     format!("ForceCommand exec setpriv --no-new-privs {nobody} /bin/sh -c \"$SSH_ORIGINAL_COMMAND\"")
 }
 
@@ -72,7 +72,7 @@ struct Site {
 
 /// A group whose machines let the user of this process in.
 fn bastions() -> InstanceGroup {
-    InstanceGroup { ssh_user: Some(crate::sshd::user()), ..crate::fleet::group("bastion", Role::Bastion, 1) }
+    InstanceGroup { ssh_user: Some(crate::bootstrap::sshd::user()), ..crate::support::fleet::group("bastion", Role::Bastion, 1) }
 }
 
 impl Site {
@@ -88,7 +88,7 @@ impl Site {
         spec.packages = Packages::Apt { mirror: Some("http://127.0.0.1:1".into()), signing_key: None, key_text: None };
         spec.ssh.port = sshd.port;
         for group in &mut spec.groups {
-            group.ssh_user = Some(crate::sshd::user());
+            group.ssh_user = Some(crate::bootstrap::sshd::user());
         }
         Self { sshd, keys, spec, pki: Pki::generate(jiff::Timestamp::now()).unwrap() }
     }
@@ -246,7 +246,7 @@ async fn a_bastion_is_reached_at_its_public_address_or_else_the_private_one_and_
         let console = Console(Some(console_of(&site.sshd.host_key("ed25519"))));
         let nodes = SshNodes::new(Arc::new(console), Hurried::new(), Arc::new(RandomIds)).with_limits(limits());
         let all = fleet(&spec, &site.pki, &[site.machine(), bastion], &[]);
-        let ssh = |at: &str| format!("ssh -p {0} -J {1}@{at}:{0} {1}@{open}", site.sshd.port, crate::sshd::user());
+        let ssh = |at: &str| format!("ssh -p {0} -J {1}@{at}:{0} {1}@{open}", site.sshd.port, crate::bootstrap::sshd::user());
         assert_eq!(nodes.way_to(&all, &site.machine()), ssh(public), "before anything answered");
         nodes.run(NodeTask::Prepare, "bastion-1", all.clone(), Told::default().events()).await.unwrap();
         let error = nodes.run(NodeTask::Prepare, "cp-1", all.clone(), Told::default().events()).await.unwrap_err();

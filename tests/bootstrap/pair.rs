@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use kubewright::bootstrap::ssh::{Login, SshError, usable};
 use kubewright::secret::Secret;
 
-use crate::sshd::{keygen, program, public, run};
+use crate::bootstrap::sshd::{keygen, program, public, run};
 
 fn tried(path: &Path, passphrase: Option<&str>, public: &str) -> Result<(), SshError> {
     usable(&Login::KeyFile { path: path.to_owned(), passphrase: passphrase.map(Secret::new) }, public)

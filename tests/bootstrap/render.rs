@@ -7,8 +7,8 @@ use kubewright::cluster::{Cluster, Cni, Image, ImageAlias, Packages, Role};
 use kubewright::pki::Pki;
 use kubewright::recipe::{Machine, render, render_fleet, user_data};
 
-use crate::fleet::{cluster, fleet, machine};
-use crate::goldens::golden;
+use crate::bootstrap::goldens::golden;
+use crate::support::fleet::{cluster, fleet, machine};
 
 fn spec() -> Cluster {
     let mut spec = cluster("ssh-ed25519 AAAA", Path::new("/key"), Path::new("/bundle"));
@@ -80,7 +80,7 @@ fn old_minors_get_v1beta3_with_maps_and_new_ones_v1beta4_with_lists() {
 #[test]
 fn no_secret_is_ever_rendered_and_every_machine_but_a_bastion_has_its_files() {
     let mut spec = spec();
-    spec.groups.push(crate::fleet::group("bastion", Role::Bastion, 1));
+    spec.groups.push(crate::support::fleet::group("bastion", Role::Bastion, 1));
     let mut all = machines();
     all.push(machine("bastion-1", "bastion", "i-0b", "10.20.0.9"));
     let pki = Pki::generate(jiff::Timestamp::now()).unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kubewright::bootstrap::ssh::{Address, Call, Connection, Known, Login, Output, SshError, Stdin, Target, fingerprint};
 
-use crate::sshd::{Sshd, free_port, keygen, limits, program, public, run};
+use crate::bootstrap::sshd::{Sshd, free_port, keygen, limits, program, public, run};
 
 async fn ask(connection: &Connection, command: &'static str, stdin: &[u8]) -> Result<Output, SshError> {
     connection.call(Call { command, stdin: Stdin::Bytes(stdin.to_vec()), limit: Duration::from_secs(60), heard: None }).await

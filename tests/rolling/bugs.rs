@@ -2,7 +2,7 @@
 
 use kubewright::rolling::{Address, Decision, Step, Time, View, Work, next_step};
 
-use crate::schedules::first_broken;
+use crate::rolling::schedules::first_broken;
 
 /// Few enough to be found at once, and by chance by none.
 const ENOUGH: u64 = 5_000;

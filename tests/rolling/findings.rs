@@ -3,7 +3,7 @@
 use kubewright::desired::Slot;
 use kubewright::rolling::{Address, Blocker, Cordon, Decision, Group, Machine, Member, Stage, Step, View, Work, next_step};
 
-use crate::schedule::ZONES;
+use crate::rolling::schedule::ZONES;
 
 /// Three zones, a control-plane group and a node group of these counts, all of it well.
 pub fn view(planes: u32, nodes: u32) -> View {

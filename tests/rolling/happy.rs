@@ -2,8 +2,8 @@
 
 use kubewright::rolling::{Decision, Work, outline};
 
-use crate::rules::behind;
-use crate::schedule::Schedule;
+use crate::rolling::rules::behind;
+use crate::rolling::schedule::Schedule;
 
 #[test]
 fn every_list_replaces_each_machine_that_is_behind_and_keeps_the_quorum() {

@@ -4,7 +4,7 @@
 
 use kubewright::rolling::{Cordon, Decision, Health, PATIENCE, READY, Stage, View, Work, next_step};
 
-use crate::findings::{add, all_behind, step, view};
+use crate::rolling::findings::{add, all_behind, step, view};
 
 const NOW: u64 = 1_000;
 

@@ -2,8 +2,8 @@
 
 use kubewright::rolling::{Address, Blocker, Cordon, Health, Machine, Member, Stage, Step, Time, View, Work};
 
-use crate::dice::Dice;
-use crate::schedule::{Schedule, Session};
+use crate::rolling::dice::Dice;
+use crate::rolling::schedule::{Schedule, Session};
 
 /// What is true of a machine and no view shows.
 #[derive(Clone, Debug, Default)]

@@ -2,8 +2,8 @@
 
 use kubewright::rolling::{Health, Stage};
 
-use crate::model::Model;
-use crate::schedule::Fault;
+use crate::rolling::model::Model;
+use crate::rolling::schedule::Fault;
 
 impl Model {
     /// Brings the view up to the moment.

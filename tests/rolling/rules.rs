@@ -2,7 +2,7 @@
 
 use kubewright::rolling::{Address, Cordon, FORGETTING, Machine, Stage, Step, View, Work};
 
-use crate::model::{Model, Truth};
+use crate::rolling::model::{Model, Truth};
 
 /// Says which rule a step breaks.
 pub fn broken(model: &Model, step: &Step) -> Option<String> {

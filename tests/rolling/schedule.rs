@@ -4,7 +4,7 @@ use kubewright::cluster::KubernetesVersion;
 use kubewright::desired::Slot;
 use kubewright::rolling::{Address, Cordon, Group, Machine, Member, Time, View};
 
-use crate::dice::Dice;
+use crate::rolling::dice::Dice;
 
 /// What goes wrong, for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

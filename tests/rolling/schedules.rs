@@ -2,9 +2,9 @@
 
 use kubewright::rolling::{Decision, Machine, View, next_step};
 
-use crate::model::Model;
-use crate::rules;
-use crate::schedule::Schedule;
+use crate::rolling::model::Model;
+use crate::rolling::rules;
+use crate::rolling::schedule::Schedule;
 
 /// How a run of the command decides.
 pub type Decide<'a> = &'a (dyn Fn(&View) -> Decision + Sync);
@@ -135,7 +135,7 @@ fn show(model: &Model) {
 }
 
 fn replay(seed: u64) -> String {
-    format!("KUBEWRIGHT_SEED={seed} cargo test --workspace --test rolling one_schedule -- --nocapture")
+    format!("KUBEWRIGHT_SEED={seed} ./test rolling -- one_schedule --nocapture")
 }
 
 /// The first seed of a range whose schedule breaks a rule.
@@ -167,7 +167,7 @@ pub fn first_broken(seeds: std::ops::Range<u64>, decide: Decide<'_>) -> (u64, Op
 
 #[test]
 fn random_schedules_break_no_rule() {
-    let schedules = if crate::size::is_sampled() { SCHEDULES / 5 } else { SCHEDULES };
+    let schedules = if crate::support::size::is_sampled() { SCHEDULES / 5 } else { SCHEDULES };
     let (decisions, broken) = first_broken(0..schedules, &next_step);
     if let Some((seed, what)) = broken {
         panic!("schedule {seed}: {what}\n  again: {}", replay(seed));

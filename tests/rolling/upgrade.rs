@@ -7,7 +7,7 @@ use kubewright::rolling::upgrade::{NoWay, SETTLED, course};
 use kubewright::rolling::{Address, Cordon, Decision, Health, Machine, PATIENCE, Stage, Step, View, Work, next_step, outline};
 use proptest::prelude::*;
 
-use crate::climb::{Nodes, climb, cluster, etcd_of, in_place, version};
+use crate::rolling::climb::{Nodes, climb, cluster, etcd_of, in_place, version};
 
 /// Defects in what an upgrade does with groups that are replaced, planted one at a time.
 #[test]

@@ -6,7 +6,7 @@ use kubewright::cloud::fake::{Fault, When};
 use kubewright::cloud::{CloudError, ErrorClass};
 use kubewright::desired::tags;
 
-use crate::world::*;
+use crate::support::world::*;
 
 mod calls;
 
@@ -191,7 +191,7 @@ fn call_of(quota: &str) -> &'static str {
 
 #[tokio::test(start_paused = true)]
 async fn every_quota_is_named_and_a_higher_one_lets_the_run_go_on() {
-    let spec = crate::beside::balanced(PRIVATE);
+    let spec = crate::support::beside::balanced(PRIVATE);
     let reference = World::of(&spec).await.account();
     for (code, quota) in QUOTAS {
         let world = World::new();

@@ -4,7 +4,7 @@ use kubewright::cli::advice::commands;
 use kubewright::store::{Condition, Objects as _};
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const SECOND: &str = "prod.k8s.example.com";
 const STATE: &str = "s3://acme/clusters";

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kubewright::cloud::calls::{self, CALLS, Grant};
 use kubewright::cloud::fake::{Fault, When};
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// Carried out, and answered like this all the same.
 fn although_done(code: &str) -> Fault {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use kubewright::task::NodeTask;
 
-use crate::racks::rack;
-use crate::world::{LARGE, PRIVATE, SMALL, World, changes, edit};
+use crate::support::racks::rack;
+use crate::support::world::{LARGE, PRIVATE, SMALL, World, changes, edit};
 
 fn instances(world: &World) -> BTreeSet<String> {
     world.state().nodes.into_values().map(|node| node.instance).collect()

@@ -12,8 +12,8 @@ use kubewright::observed::{LoadBalancer, RecordSet, TargetGroup};
 use kubewright::store::{Condition, Objects as _};
 use tokio::time::Instant;
 
-use crate::beside::*;
-use crate::world::*;
+use crate::support::beside::*;
+use crate::support::world::*;
 
 const DELETE: [&str; 4] = ["delete", "cluster", NAME, "--yes"];
 

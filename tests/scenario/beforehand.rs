@@ -2,7 +2,7 @@
 
 use kubewright::observed::Image;
 
-use crate::world::*;
+use crate::support::world::*;
 
 mod ended;
 mod own_key;

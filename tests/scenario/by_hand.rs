@@ -6,7 +6,7 @@ use kubewright::change::{Change, Ref};
 use kubewright::desired::{Peer, Protocol, ResourceId, Rule};
 use kubewright::observed::*;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// How an attribute is kept.
 #[derive(Clone, Copy, PartialEq, Eq)]

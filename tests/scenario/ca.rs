@@ -3,9 +3,9 @@
 use kubewright::inspect::Query;
 use kubewright::task::NodeTask;
 
-use crate::beside::{scaled, with_pod_roles};
-use crate::racks::rack;
-use crate::world::*;
+use crate::support::beside::{scaled, with_pod_roles};
+use crate::support::racks::rack;
+use crate::support::world::*;
 
 const BEGIN: [&str; 4] = ["certs", "rotate", "ca", "--yes"];
 const FINISH: [&str; 5] = ["certs", "rotate", "ca", "--finish", "--yes"];
@@ -98,7 +98,7 @@ async fn hosts_stay_the_clusters_own_through_two_rotations() {
 
 #[tokio::test(start_paused = true)]
 async fn a_spec_cannot_hold_an_own_ca_so_the_command_after_a_dry_run_names_it() {
-    let desk = crate::desk::Desk::new();
+    let desk = crate::scenario::desk::Desk::new();
     let flag = format!("--ca-dir {}", own(&desk.world, "own", 900));
     let ran = desk.run(&format!("create cluster dev --zones us-east-1a {flag} --dry-run")).await;
     let _ = ran.expect(0).says(&[&format!("create cluster -f FILE {flag}")]);

@@ -3,7 +3,7 @@
 use kubewright::cloud::NetworkInterface;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 #[tokio::test(start_paused = true)]
 async fn done_pending_and_wrong_usage() {

@@ -10,9 +10,8 @@ use kubewright::clock::Clock;
 use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
 
-use crate::world::*;
+use crate::support::world::*;
 
-#[path = "login.rs"]
 mod login;
 
 const TYPED: &str = "# Ask Jane before you change this.\n";

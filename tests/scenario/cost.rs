@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::desk::Desk;
-use crate::racks::rack;
-use crate::world::{EXAMPLES, SMALL};
+use crate::scenario::desk::Desk;
+use crate::support::racks::rack;
+use crate::support::world::{EXAMPLES, SMALL};
 
 #[tokio::test(start_paused = true)]
 async fn the_examples_cost_what_their_parts_cost() {

@@ -2,7 +2,7 @@
 
 use kubewright::store::{Condition, Objects as _};
 
-use crate::world::*;
+use crate::support::world::*;
 
 fn ids(world: &World) -> Vec<(String, String)> {
     let state = world.state();

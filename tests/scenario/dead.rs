@@ -6,8 +6,8 @@ use kubewright::observed::Unreachable;
 use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
-use crate::rolling::{HA, machines};
-use crate::world::*;
+use crate::scenario::rolling::{HA, machines};
+use crate::support::world::*;
 
 const WORKER: &str = "nodes-us-east-1b-1";
 const PLANE: &str = "control-plane-us-east-1b-1";
@@ -128,7 +128,7 @@ async fn an_update_that_is_killed_while_it_replaces_a_lost_machine_is_finished_b
 /// What is merely behind is no business of `update`, also where it replaces a dead machine beside it.
 #[tokio::test(start_paused = true)]
 async fn nothing_but_the_dead_is_replaced() {
-    let world = crate::rolling::behind(&HA).await;
+    let world = crate::scenario::rolling::behind(&HA).await;
     let before = machines(&world);
     let lost = world.lose(PLANE, Loss::Stopped);
     let _ = world.run(&["update", "--yes"]).await.expect(0);

@@ -14,7 +14,7 @@ use kubewright::cost::Item;
 use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
 
-use crate::world::{Ran, World};
+use crate::support::world::{Ran, World};
 
 pub struct Desk {
     pub world: World,

@@ -3,8 +3,8 @@
 use kubewright::inspect::Query;
 use kubewright::task::NodeTask;
 
-use crate::rolling::{BUDGETS, PODS, assert_rolled, behind, machines};
-use crate::world::*;
+use crate::scenario::rolling::{BUDGETS, PODS, assert_rolled, behind, machines};
+use crate::support::world::*;
 
 const NODE: &str = "nodes-us-east-1a-1";
 const PLANE: &str = "control-plane-us-east-1b-1";

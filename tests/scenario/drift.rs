@@ -8,8 +8,8 @@ use kubewright::cloud::fake::{Fault, When};
 use kubewright::observed::Tags;
 use kubewright::plan::Plan;
 
-use crate::by_hand::*;
-use crate::world::*;
+use crate::scenario::by_hand::*;
+use crate::support::world::*;
 
 /// Another world with copies of an account and of a store.
 async fn copy(base: &World) -> World {

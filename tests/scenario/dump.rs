@@ -6,7 +6,7 @@ use std::io::Read;
 use base64::Engine;
 use kubewright::inspect::{DUMP_MARK, Query};
 
-use crate::world::{LARGE, NAME, World};
+use crate::support::world::{LARGE, NAME, World};
 
 fn texts(value: &serde_json::Value) -> Vec<String> {
     match value {

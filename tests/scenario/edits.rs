@@ -9,9 +9,9 @@ use kubewright::cloud::fake::{Fault, When};
 use kubewright::desired::{Peer, Protocol, Rule};
 use kubewright::plan::Plan;
 
-use crate::by_hand::{authorize, everywhere, id, rule};
-use crate::cases::*;
-use crate::world::*;
+use crate::scenario::by_hand::{authorize, everywhere, id, rule};
+use crate::scenario::cases::*;
+use crate::support::world::*;
 
 fn plan_of(ran: &Ran) -> Plan {
     let printed: serde_json::Value = serde_json::from_str(&ran.out).unwrap_or_else(|error| panic!("{error}\n{ran}"));

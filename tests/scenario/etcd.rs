@@ -8,8 +8,8 @@ use kubewright::store::memory::Fault;
 use kubewright::store::{Condition, Objects, PART};
 use serde_json::Value;
 
-use crate::rolling::HA;
-use crate::world::*;
+use crate::scenario::rolling::HA;
+use crate::support::world::*;
 
 const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-1b-1", "control-plane-us-east-1c-1"];
 const THEN: &[u8] = b"what etcd held when the snapshot was taken";

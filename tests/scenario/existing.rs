@@ -2,8 +2,8 @@
 
 use kubewright::cloud::fake::World as Account;
 
-use crate::beside::*;
-use crate::world::*;
+use crate::support::beside::*;
+use crate::support::world::*;
 
 const EXAMPLE: &str = include_str!("../../clusters/existing-vpc.toml");
 

@@ -9,12 +9,10 @@ use kubewright::cloud::fake::{Fault, When};
 use kubewright::cloud::{Cloud, ErrorClass};
 use kubewright::run::CloudConsoles;
 
-#[path = "blockers.rs"]
 mod blockers;
-#[path = "stopping.rs"]
 mod stopping;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const STAGES: [&str; 3] = ["create", "update", "delete"];
 

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const OTHER: &str = "prod.k8s.example.com";
 

@@ -2,8 +2,8 @@
 
 use kubewright::task::NodeTask;
 
-use crate::racks::rack;
-use crate::world::*;
+use crate::support::racks::rack;
+use crate::support::world::*;
 
 fn script(spec: &str, keys: &str) -> String {
     format!("{spec}\n[[scripts]]\nname = 'own'\n{keys}\n")

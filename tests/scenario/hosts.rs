@@ -4,9 +4,9 @@ use kubewright::inspect::Query;
 use kubewright::store::{Condition, Objects as _};
 use kubewright::task::NodeTask;
 
-use crate::members::{killed_anywhere, updated};
-use crate::racks::{rack, replay};
-use crate::world::*;
+use crate::scenario::members::{killed_anywhere, updated};
+use crate::support::racks::{rack, replay};
+use crate::support::world::*;
 
 fn home() -> String {
     rack("", &[], &[1, 2, 3], &[4])

@@ -5,9 +5,9 @@ use std::time::Duration;
 use kubewright::bootstrap::fake::FakeNodes;
 use kubewright::task::NodeTask;
 
-use crate::members::{killed_anywhere, updated};
-use crate::racks::rack;
-use crate::world::*;
+use crate::scenario::members::{killed_anywhere, updated};
+use crate::support::racks::rack;
+use crate::support::world::*;
 
 const JOIN: Duration = Duration::from_secs(100);
 

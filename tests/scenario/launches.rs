@@ -9,8 +9,8 @@ use kubewright::observed::KmsKey;
 use kubewright::store::{Location, Recorder};
 use kubewright::task::NodeTask;
 
-use crate::beside::scaled;
-use crate::world::{NAME, OTHER_KEY, SMALL, World, changes, edit};
+use crate::support::beside::scaled;
+use crate::support::world::{NAME, OTHER_KEY, SMALL, World, changes, edit};
 
 fn template_names(world: &World) -> Vec<String> {
     world.cloud.edit(|account| account.scaling.templates.values().map(|(one, _)| one.name.clone()).collect())

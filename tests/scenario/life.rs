@@ -1,6 +1,6 @@
 //! From nothing to nothing: every shipped example is created, looked at, changed and deleted.
 
-use crate::world::*;
+use crate::support::world::*;
 
 #[tokio::test(start_paused = true)]
 async fn every_example_lives_from_create_to_delete_and_leaves_no_trace() {

@@ -2,7 +2,7 @@
 
 use kubewright::change::{Change, Ref};
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// One that is waited for is left at once when the run is interrupted, one that is worked on is not.
 #[tokio::test(start_paused = true)]

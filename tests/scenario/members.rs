@@ -2,9 +2,9 @@
 
 use kubewright::task::NodeTask;
 
-use crate::racks::{apart, rack, replay};
-use crate::upgrade_kills::forked;
-use crate::world::*;
+use crate::scenario::upgrade_kills::forked;
+use crate::support::racks::{apart, rack, replay};
+use crate::support::world::*;
 
 pub async fn updated(world: &World, spec: &str) -> Ran {
     world.run(&["update", "-f", &world.spec(spec), "--yes"]).await.expect(0)

@@ -2,7 +2,7 @@
 
 use kubewright::store::memory::Fault;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const SECOND: &str = "prod.k8s.example.com";
 

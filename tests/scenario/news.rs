@@ -3,7 +3,7 @@
 use kubewright::inspect::Query;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const PLANE: &str = "control-plane-us-east-1a-1";
 

@@ -3,7 +3,7 @@
 use kubewright::cli::ui::Streams;
 use kubewright::plan::{Plan, Totals};
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// Not in a test of tokio's: there is no runtime that they could use.
 #[test]

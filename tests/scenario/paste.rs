@@ -1,6 +1,6 @@
 //! Commands that people copy from what a command printed.
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// Words of a command as a shell reads them.
 fn words(command: &str) -> Vec<String> {

@@ -9,7 +9,7 @@ use kubewright::desired::{boundary, roles};
 use kubewright::diagnostic::Diagnostic;
 use serde_json::{Value, json};
 
-use crate::desk::Desk;
+use crate::scenario::desk::Desk;
 
 const CREATE: &str = "create cluster dev --zones us-east-1a";
 const EXPORT: &str = "export iam-policy dev --zones us-east-1a -o json";

@@ -16,7 +16,7 @@ use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// Names all kinds of files.
 pub const WITH_FILES: &str = r#"schema = 1

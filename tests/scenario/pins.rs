@@ -4,7 +4,7 @@ use kubewright::clock::Clock;
 use kubewright::cluster::pins::{DEFAULT_MINOR, KUBERNETES};
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 async fn wait_until(world: &World, day: jiff::civil::Date) {
     let noon = jiff::tz::Offset::UTC.to_timestamp(day.at(12, 0, 0, 0)).unwrap();

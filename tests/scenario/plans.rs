@@ -7,8 +7,8 @@ use kubewright::cloud::fake::World as Account;
 use kubewright::observed::{Observed, RecordSet};
 use kubewright::plan::document::Document;
 
-use crate::cases::{BASE, cases};
-use crate::world::*;
+use crate::scenario::cases::{BASE, cases};
+use crate::support::world::*;
 
 /// Of the base, with something to do in each part of a plan.
 fn changed() -> String {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::desk::Desk;
-use crate::released::{CLUSTERS, released};
-use crate::world::{NAME, SMALL};
+use crate::scenario::desk::Desk;
+use crate::scenario::released::{CLUSTERS, released};
+use crate::support::world::{NAME, SMALL};
 
 fn user(desk: &Desk) -> Value {
     serde_saphyr::from_str::<Value>(&desk.file(".kube/config").unwrap()).unwrap()["users"][0]["user"].take()

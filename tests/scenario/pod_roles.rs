@@ -4,8 +4,8 @@ use kubewright::cloud::fake::Fault;
 use kubewright::observed::OidcProvider;
 use kubewright::task::NodeTask;
 
-use crate::beside::with_pod_roles;
-use crate::world::{LARGE, NAME, SMALL, World, edit};
+use crate::support::beside::with_pod_roles;
+use crate::support::world::{LARGE, NAME, SMALL, World, edit};
 
 const PROVIDER: &str = "arn:aws:iam::123456789012:oidc-provider/issuers.s3.us-east-1.amazonaws.com/demo";
 

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use kubewright::cloud::fake::Fault;
 
-use crate::beside::zoneless;
-use crate::racks::rack;
-use crate::released::{CLUSTERS, released};
-use crate::world::{LARGE, NAME, PRIVATE, SMALL, World, changes};
+use crate::scenario::released::{CLUSTERS, released};
+use crate::support::beside::zoneless;
+use crate::support::racks::rack;
+use crate::support::world::{LARGE, NAME, PRIVATE, SMALL, World, changes};
 
 #[tokio::test(start_paused = true)]
 async fn a_stopped_cluster_keeps_its_machines_and_works_after_start() {
@@ -70,7 +70,7 @@ async fn start_replaces_an_instance_that_was_terminated_meanwhile() {
     for slot in ["nodes-us-east-1a-1", "control-plane-us-east-1a-1"] {
         let world = World::of(LARGE).await;
         let _ = world.run(&["stop", "--yes"]).await.expect(0);
-        world.lose(slot, crate::world::Loss::Terminated);
+        world.lose(slot, crate::support::world::Loss::Terminated);
         let _ = world.run(&["start", "--yes"]).await.expect(0).says(&["6 nodes Ready"]);
         let _ = world.settled().await;
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kubewright::change::{Change, Ref};
 
-use crate::world::{LARGE, Loss, World};
+use crate::support::world::{LARGE, Loss, World};
 
 #[tokio::test(start_paused = true)]
 async fn the_five_minutes_count_from_the_first_update_that_sees_each_stop() {

@@ -2,9 +2,9 @@
 
 use kubewright::task::NodeTask;
 
-use crate::members::{killed_anywhere, updated};
-use crate::racks::rack;
-use crate::world::*;
+use crate::scenario::members::{killed_anywhere, updated};
+use crate::support::racks::rack;
+use crate::support::world::*;
 
 #[tokio::test(start_paused = true)]
 async fn a_reinstalled_host_of_any_role_joins_again_by_one_update() {

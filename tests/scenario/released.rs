@@ -12,7 +12,7 @@ use kubewright::plan::document::Document;
 use kubewright::recorded::{Node, State};
 use serde_json::Value;
 
-use crate::world::*;
+use crate::support::world::*;
 pub use fixtures::released;
 use fixtures::{files, folder, restore_released};
 
@@ -199,7 +199,7 @@ async fn all_commands(version: &str, refuses: impl Fn(&str) -> bool + Clone + Se
     }
     // Some reads are made only before a cluster moves into a VPC of others.
     let world = World::new();
-    crate::beside::their_network(&world.cloud);
+    crate::support::beside::their_network(&world.cloud);
     let hits = refuses.clone();
     let is_new = move |action: &str| ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == action);
     world.cloud.fail_with(move |call| {

@@ -1,7 +1,7 @@
 //! Commands that edit the stored spec, and those that look at its revisions.
 
-use crate::racks::rack;
-use crate::world::{NAME, SMALL, World, edit, write};
+use crate::support::racks::rack;
+use crate::support::world::{NAME, SMALL, World, edit, write};
 
 async fn stored(world: &World) -> String {
     world.run(&["get", "spec"]).await.expect(0).out

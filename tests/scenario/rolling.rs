@@ -8,7 +8,7 @@ use kubewright::inspect::Query;
 use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// One more machine of a group at a time, none fewer.
 pub static HA: LazyLock<String> = LazyLock::new(|| format!("{LARGE}rolling_update = {{ max_surge = 1, max_unavailable = 0 }}\n"));

@@ -2,7 +2,7 @@
 
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const ROTATE: [&str; 4] = ["certs", "rotate", "encryption-key", "--yes"];
 

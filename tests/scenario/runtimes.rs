@@ -2,10 +2,10 @@
 
 use kubewright::task::NodeTask;
 
-use crate::members::{killed_anywhere, updated};
-use crate::racks::rack;
-use crate::upgrade_kills::forked;
-use crate::world::*;
+use crate::scenario::members::{killed_anywhere, updated};
+use crate::scenario::upgrade_kills::forked;
+use crate::support::racks::rack;
+use crate::support::world::*;
 
 /// The spec with this runtime in every group.
 fn with(spec: &str, runtime: &str) -> String {

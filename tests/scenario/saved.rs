@@ -8,8 +8,8 @@ use kubewright::store::memory::Fault;
 use kubewright::task::NodeTask;
 use serde_json::Value;
 
-use crate::rolling::{HA, assert_rolled, behind, machines};
-use crate::world::*;
+use crate::scenario::rolling::{HA, assert_rolled, behind, machines};
+use crate::support::world::*;
 
 async fn listed(world: &World) -> Vec<Value> {
     let ran = world.run(&["etcd", "list", "-o", "json"]).await.expect(0);

@@ -7,8 +7,8 @@ use kubewright::cloud::Cloud as _;
 use kubewright::cloud::fake::console_text;
 use kubewright::observed::KmsKey;
 
-use crate::beside::{scaled, zoneless};
-use crate::world::{NAME, SMALL, World, changes, edit, name_of};
+use crate::support::beside::{scaled, zoneless};
+use crate::support::world::{NAME, SMALL, World, changes, edit, name_of};
 
 const GROUP: &str = "nodes.demo.k8s.example.com";
 

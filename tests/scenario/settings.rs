@@ -2,8 +2,8 @@
 
 use kubewright::task::NodeTask;
 
-use crate::released::{CLUSTERS, released};
-use crate::world::*;
+use crate::scenario::released::{CLUSTERS, released};
+use crate::support::world::*;
 
 const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-1b-1", "control-plane-us-east-1c-1"];
 

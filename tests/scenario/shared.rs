@@ -2,8 +2,8 @@
 
 use kubewright::plan::document::Document;
 
-use crate::person::{Person, WITH_FILES};
-use crate::world::*;
+use crate::scenario::person::{Person, WITH_FILES};
+use crate::support::world::*;
 
 /// Everything that connects to machines.
 const REACHES: &[&[&str]] = &[
@@ -45,7 +45,7 @@ async fn the_home_is_that_of_whoever_runs_the_command() {
 
 #[tokio::test(start_paused = true)]
 async fn the_state_of_a_released_version_is_worked_with_by_others_than_its_maker() {
-    let world = crate::released::released("0.1.0/public").await;
+    let world = crate::scenario::released::released("0.1.0/public").await;
     let bob = Person::new(&world, KEY);
     for args in REACHES {
         let ran = bob.types(args).await.expect(0);

@@ -3,7 +3,7 @@
 use kubewright::plan::document::Document;
 use serde_json::Value;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const ALIKE: &str = r#"
 [[instance_group]]

@@ -1,7 +1,7 @@
 //! `create cluster` from kops's flags.
 
-use crate::beside::their_network;
-use crate::desk::Desk;
+use crate::scenario::desk::Desk;
+use crate::support::beside::their_network;
 
 #[tokio::test(start_paused = true)]
 async fn a_name_and_a_zone_give_a_cluster_that_only_its_creator_reaches() {

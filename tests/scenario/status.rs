@@ -5,7 +5,7 @@ use kubewright::cloud::{CloudError, ErrorClass};
 use kubewright::observed::InstanceState;
 use kubewright::store::Objects as _;
 
-use crate::world::*;
+use crate::support::world::*;
 
 async fn look(world: &World, code: u8) -> (Ran, serde_json::Value) {
     // Slow things come up while they are looked at.
@@ -28,14 +28,14 @@ async fn a_cluster_at_rest_with_changes_and_with_drift() {
     assert_eq!(json["pending"]["changes"], 0);
 
     // One machine that is gone, one rule too many, one route that is left alone.
-    let node = crate::by_hand::id(&world, "instance/nodes-us-east-1a-1");
+    let node = crate::scenario::by_hand::id(&world, "instance/nodes-us-east-1a-1");
     world.cloud.edit(|account| account.instances.get_mut(&node).unwrap().seen.state = InstanceState::Terminated);
-    crate::by_hand::authorize(
+    crate::scenario::by_hand::authorize(
         &world,
         "security-group/node",
-        crate::by_hand::rule(false, crate::by_hand::everywhere(), "by hand"),
+        crate::scenario::by_hand::rule(false, crate::scenario::by_hand::everywhere(), "by hand"),
     );
-    crate::by_hand::of_table(&world, "route-table/public", |table| {
+    crate::scenario::by_hand::of_table(&world, "route-table/public", |table| {
         let (destination, target) = ("10.9.0.0/16".into(), "pcx-1".into());
         table.routes.push(kubewright::observed::Route { destination, target, state: "active".into() });
     });

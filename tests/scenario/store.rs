@@ -5,7 +5,7 @@ use std::time::Duration;
 use kubewright::store::lock::STALE;
 use kubewright::store::memory::Fault;
 
-use crate::world::*;
+use crate::support::world::*;
 
 #[tokio::test(start_paused = true)]
 async fn a_store_that_cannot_be_written_stops_a_run_before_the_account_is_touched() {

@@ -19,7 +19,7 @@ use kubewright::run::{Ask, Env, Guarded, OperationError};
 use kubewright::store::lock::STALE;
 use kubewright::store::{Condition, Location, Object, ObjectError, Objects, Version};
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// Writes of the store and changes of the account are numbered together; at one of them the run stands still: that call, and whatever
 /// else of it wants to reach the store or to change the account, its heartbeat too.

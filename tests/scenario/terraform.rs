@@ -1,11 +1,11 @@
 //! Hosts from Terraform's outputs, and the module that `export terraform` writes.
 
-use crate::racks::rack;
-use crate::world::{PRIVATE, SMALL, World, edit, write};
+use crate::support::racks::rack;
+use crate::support::world::{PRIVATE, SMALL, World, edit, write};
 
 const GROUP: &str = "[[instance_group]]\nname = 'nodes'\nrole = 'node'\nhosts_from = 'outputs.json#workers'\n";
 
-async fn create(world: &World, outputs: &str) -> crate::world::Ran {
+async fn create(world: &World, outputs: &str) -> crate::support::world::Ran {
     write(&world.home.path().join("clusters/outputs.json"), outputs.as_bytes());
     world.run(&["create", "-f", &world.spec(&(rack("", &[], &[1], &[]) + GROUP)), "--yes"]).await
 }

@@ -2,9 +2,9 @@
 
 use kubewright::task::NodeTask;
 
-use crate::members::updated;
-use crate::racks::{apart, rack};
-use crate::world::*;
+use crate::scenario::members::updated;
+use crate::support::racks::{apart, rack};
+use crate::support::world::*;
 
 const HARMFUL: [&str; 6] =
     ["reboot-instances", "etcd restore latest", "does not work", "has no quorum", "has not registered", "terminate"];

@@ -9,7 +9,7 @@ use kubewright::inspect::Query;
 use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// Three control planes and four workers; the version has company on its line.
 pub static HA: LazyLock<String> = LazyLock::new(|| {

@@ -2,8 +2,8 @@
 
 use kubewright::inspect::Query;
 
-use crate::upgrade::{HA, version};
-use crate::world::*;
+use crate::scenario::upgrade::{HA, version};
+use crate::support::world::*;
 
 const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-1b-1", "control-plane-us-east-1c-1"];
 

@@ -4,9 +4,9 @@ mod etcd;
 
 use kubewright::store::Objects as _;
 
-use crate::upgrade::{HA, assert_upgraded, replay, version};
-use crate::upgrade_replace::mixed;
-use crate::world::*;
+use crate::scenario::upgrade::{HA, assert_upgraded, replay, version};
+use crate::scenario::upgrade_replace::mixed;
+use crate::support::world::*;
 
 pub fn forked(calm: &World) -> World {
     World { cloud: calm.cloud.fork(), ids: calm.ids.clone(), nodes: calm.nodes.fork(), ..World::new() }

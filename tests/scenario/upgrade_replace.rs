@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use kubewright::task::NodeTask;
 use serde_json::Value;
 
-use crate::upgrade::{HA, assert_upgraded, version};
-use crate::world::*;
+use crate::scenario::upgrade::{HA, assert_upgraded, version};
+use crate::support::world::*;
 
 /// Three control planes, one worker in place and this many that are replaced.
 pub fn mixed(count: u32, rolling: &str) -> String {

@@ -1,18 +1,15 @@
 //! Machines that live on: what a newer kubewright does for them without making them anew.
 
-#[path = "certificates.rs"]
 mod certificates;
-#[path = "images.rs"]
 mod images;
-#[path = "marks.rs"]
 mod marks;
 
 use std::collections::BTreeSet;
 
 use kubewright::task::NodeTask;
 
-use crate::released::{CLUSTERS, released};
-use crate::world::*;
+use crate::scenario::released::{CLUSTERS, released};
+use crate::support::world::*;
 
 /// Slots that were maintained since so many tasks.
 fn maintained(world: &World, since: usize) -> Vec<String> {

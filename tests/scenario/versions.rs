@@ -1,6 +1,6 @@
 //! What a version of Kubernetes asks of the machines that are made for it.
 
-use crate::world::*;
+use crate::support::world::*;
 
 #[tokio::test(start_paused = true)]
 async fn debian_13_is_refused_where_it_would_refuse_the_packages() {
@@ -136,7 +136,7 @@ async fn a_flag_or_gate_that_a_component_does_not_know_is_refused_before_it_coul
 #[tokio::test(start_paused = true)]
 async fn a_new_cluster_on_hosts_is_told_which_networks_have_run() {
     let world = World::new();
-    let spec = world.spec(&crate::racks::rack("", &[], &[1], &[2]));
+    let spec = world.spec(&crate::support::racks::rack("", &[], &[1], &[2]));
     let _ = world.run(&["create", "-f", &spec, "--yes"]).await.expect(0).says(&["Flannel and Cilium have"]);
     let _ = world.settled().await.silent_about("Calico");
 }

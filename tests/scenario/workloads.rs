@@ -10,8 +10,8 @@ use kubewright::desired::roles;
 use kubewright::task::NodeTask;
 use serde_json::json;
 
-use crate::beside::*;
-use crate::world::*;
+use crate::support::beside::*;
+use crate::support::world::*;
 
 const PLANE: &str = "control-plane-us-east-1a-1";
 const DELETE: [&str; 4] = ["delete", "cluster", NAME, "--yes"];

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use kubewright::cluster::Role;
 use kubewright::task::NodeTask;
 
-use crate::beside::{balanced, zoneless};
-use crate::world::{LARGE, LOSSES, PRIVATE, SMALL, World, edit};
+use crate::support::beside::{balanced, zoneless};
+use crate::support::world::{LARGE, LOSSES, PRIVATE, SMALL, World, edit};
 
 /// Each worker was last given exactly the addresses of the control-plane nodes, and Route 53 was never called.
 async fn assert_pointed(world: &World) {

@@ -13,7 +13,7 @@ use kubewright::desired::ResourceId;
 use kubewright::run::{Env, FakeResolver, OperationError};
 use kubewright::store::Location;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// With these hosted zones of the cluster's domain instead of the one public zone, private where `true`; their ids.
 fn with_zones(private: &[bool]) -> (World, Vec<String>) {

@@ -5,7 +5,7 @@ use kubewright::cluster::hooks::is_owned;
 use kubewright::recipe::{Machine, render};
 use kubewright::spec::{Code, Problems};
 
-use crate::world::*;
+use crate::spec::world::*;
 
 pub const CODES: [Code; 2] = [Code::Hook, Code::Proxy];
 const SUM: &str = "sha256 = '0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef'";

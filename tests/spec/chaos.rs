@@ -3,7 +3,7 @@
 use kubewright::spec::Problems;
 use proptest::prelude::*;
 
-use crate::world::*;
+use crate::spec::world::*;
 
 fn sound(bytes: &[u8]) -> Result<(), TestCaseError> {
     let problems = problems(load_with(bytes, &Files::default()));

@@ -3,7 +3,7 @@
 use kubewright::cli::spec_files::load_file;
 use kubewright::spec::Code;
 
-use crate::world::{ED25519, HA};
+use crate::spec::world::{ED25519, HA};
 
 #[test]
 fn a_spec_and_what_it_points_to_are_found_from_its_own_folder() {

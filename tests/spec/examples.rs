@@ -3,8 +3,8 @@
 use kubewright::cluster::{Amount, DrainEnd, Nat, Packages, Role, SshAddress, SshAuth, Topology};
 use kubewright::spec;
 
-use crate::types::fits;
-use crate::world::*;
+use crate::spec::types::fits;
+use crate::spec::world::*;
 
 #[test]
 fn every_example_loads_without_a_warning() {

@@ -1,7 +1,7 @@
 //! Mistakes in a spec of hosts.
 
-use crate::types::HOSTS;
-use crate::world::*;
+use crate::spec::types::HOSTS;
+use crate::spec::world::*;
 
 #[test]
 fn each_is_one_error_at_its_line() {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kubewright::spec::{Code, Severity};
 
-use crate::world::*;
+use crate::spec::world::*;
 
 pub struct Case {
     code: Code,
@@ -418,6 +418,6 @@ fn every_kind_of_problem_has_a_case() {
     let mut covered: BTreeSet<Code> = errors().iter().chain(&warnings()).map(|case| case.code).collect();
     // The first five above and in `disk.rs`; the last is the report of a bug.
     covered.extend([Code::Empty, Code::TooLarge, Code::NotUtf8, Code::Syntax, Code::Unreadable, Code::Unexplained]);
-    covered.extend(crate::additions::CODES);
+    covered.extend(crate::spec::additions::CODES);
     assert_eq!(covered, Code::ALL.iter().copied().collect());
 }

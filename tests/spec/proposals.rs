@@ -2,8 +2,8 @@
 
 use kubewright::spec::{Code, Problem, Severity};
 
-use crate::mistakes::{errors, warnings};
-use crate::world::*;
+use crate::spec::mistakes::{errors, warnings};
+use crate::spec::world::*;
 
 /// One thing that a message says to do.
 #[derive(Clone, Debug, PartialEq, Eq)]

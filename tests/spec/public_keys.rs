@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use kubewright::spec::Code;
 
-use crate::world::*;
+use crate::spec::world::*;
 
 fn line(kind: &str, fields: &[Vec<u8>]) -> String {
     let mut blob = Vec::new();

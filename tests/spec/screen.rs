@@ -2,7 +2,7 @@
 
 use kubewright::spec::nearest;
 
-use crate::world::*;
+use crate::spec::world::*;
 
 #[test]
 fn all_mistakes_are_shown_with_their_lines_and_counted() {

@@ -2,7 +2,7 @@
 
 use kubewright::cli::spec_files::load_file;
 
-use crate::world::*;
+use crate::spec::world::*;
 
 const NODES: &str = "name = \"nodes\"\n";
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kubewright::spec::{self, Code};
 use serde_json::Value as Json;
 
-use crate::world::*;
+use crate::spec::world::*;
 
 /// Every key of the format, each on a line of its own.
 const FULL: &str = include_str!("full.toml");

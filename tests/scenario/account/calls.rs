@@ -18,7 +18,7 @@ use kubewright::run::{CloudConsoles, Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// The same world, whose machines are waited for as always: until their consoles show host keys.
 struct Booting<'a>(&'a World);

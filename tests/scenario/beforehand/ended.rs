@@ -1,6 +1,6 @@
 //! Machines that AWS ends before they run: the next run says why, and makes others only when it is told to.
 
-use crate::world::*;
+use crate::support::world::*;
 
 const REASON: &str = "Client.InvalidKMSKey.InvalidState: The KMS key provided is in an incorrect state";
 

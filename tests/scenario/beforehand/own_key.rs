@@ -19,7 +19,7 @@ use kubewright::run::{CloudConsoles, Env, OperationError};
 use kubewright::store::Location;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// The same world, where keys are files as on every machine.
 struct Keyed<'a>(&'a World);

@@ -12,7 +12,7 @@ use kubewright::pki::Pki;
 use kubewright::task::NodeTask;
 
 use super::{SCALED, STOPPED, scaled};
-use crate::world::*;
+use crate::support::world::*;
 
 pub fn folder(of: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(of)

@@ -12,7 +12,7 @@ use kubewright::recorded::State;
 use serde_json::json;
 
 use super::{SCALED, released};
-use crate::world::*;
+use crate::support::world::*;
 
 /// The layout of `pki.json` after one rotation of the CAs.
 pub fn rotate_keys(keys: BTreeMap<String, String>) -> BTreeMap<String, String> {

@@ -8,8 +8,8 @@ use kubewright::cluster::policy;
 use kubewright::cluster::policy::{EtcdVersion, etcd_version};
 use kubewright::task::NodeTask;
 
-use crate::upgrade::{HA, assert_upgraded};
-use crate::world::*;
+use crate::scenario::upgrade::{HA, assert_upgraded};
+use crate::support::world::*;
 
 use super::forked;
 

@@ -3,7 +3,7 @@
 use kubewright::cloud::fake::{Fault, When};
 use kubewright::observed::Image;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const NEW: &str = "debian-12-amd64-20261215-2400";
 

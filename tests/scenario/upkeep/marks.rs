@@ -16,7 +16,7 @@ use kubewright::run::{Env, OperationError};
 use kubewright::store::{Condition, Location, Objects as _};
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 /// The same world, whose restores put on Nodes what `kubectl` would.
 struct Labelled<'a>(&'a World);

@@ -6,8 +6,8 @@ use kubewright::change::{Change, Tags};
 use kubewright::cloud::fake::Options;
 use tokio::time::{Instant, sleep};
 
-use crate::by_hand::known;
-use crate::world::*;
+use crate::scenario::by_hand::known;
+use crate::support::world::*;
 
 /// How long a command may go on after it.
 const SECONDS: u64 = 6;

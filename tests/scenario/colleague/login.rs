@@ -6,8 +6,8 @@ use kubewright::cloud::fake::Fault;
 use kubewright::cluster::ImageAlias;
 use kubewright::task::NodeTask;
 
-use crate::person::Person;
-use crate::world::*;
+use crate::scenario::person::Person;
+use crate::support::world::*;
 
 /// `image` of the control plane and the workers; the bastion is of the default image.
 fn private(image: &str) -> String {

@@ -1,7 +1,6 @@
 //! Bootstrap against real programs: OpenSSH's server, client key tools and agent on 127.0.0.1.
 
 mod bundle;
-mod fleet;
 mod goldens;
 mod nodes;
 mod pair;

@@ -3,14 +3,14 @@
 use kubewright::change::{Change, Ref, Tags};
 use kubewright::observed::{Guest, GuestKind, NetworkInterface};
 
-use crate::by_hand::{id, known};
-use crate::world::*;
+use crate::scenario::by_hand::{id, known};
+use crate::support::world::*;
 
 type Plant = fn(&World) -> String;
 
 fn guest(world: &World, kind: GuestKind, id: &str) -> String {
     let guest = Guest { kind, id: id.into(), name: String::new() };
-    let vpc = crate::by_hand::id(world, "vpc");
+    let vpc = crate::scenario::by_hand::id(world, "vpc");
     world.cloud.edit(|account| account.guests.push((vpc, guest)));
     id.to_owned()
 }
@@ -115,8 +115,8 @@ async fn a_group_that_the_clusters_rules_name_goes_after_them() {
     let world = World::of(SMALL).await;
     let (name, description) = ("theirs".to_owned(), "theirs".to_owned());
     let theirs = made(&world, &Change::CreateSecurityGroup { vpc: known(&world, "vpc"), name, description, tags: Tags::new() });
-    let rule = crate::by_hand::rule(false, kubewright::desired::Peer::Foreign(theirs.clone()), "a load balancer");
-    crate::by_hand::authorize(&world, "security-group/node", rule);
+    let rule = crate::scenario::by_hand::rule(false, kubewright::desired::Peer::Foreign(theirs.clone()), "a load balancer");
+    crate::scenario::by_hand::authorize(&world, "security-group/node", rule);
     let delete = Change::DeleteSecurityGroup { group: Ref::Known(theirs.clone()) };
     assert!(world.cloud.plant(&delete).is_err());
     let _ = world.run(&["delete", "cluster", NAME]).await.expect(0).says(&["after the delete", &theirs]);

@@ -7,7 +7,7 @@ use kubewright::pki::Pki;
 use kubewright::pki::expiry;
 use kubewright::task::NodeTask;
 
-use crate::world::*;
+use crate::support::world::*;
 
 const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-1b-1", "control-plane-us-east-1c-1"];
 

@@ -12,6 +12,4 @@ mod observe;
 mod rules;
 mod schedule;
 mod schedules;
-#[path = "../promises/size.rs"]
-mod size;
 mod upgrade;
