@@ -19,6 +19,8 @@ features=kubewright/lab
 export KUBEWRIGHT_LAB_DIR="$PWD/.lab"
 [ -n "$obstacle" ] || export KUBEWRIGHT_LAB_BIN="$PWD/target/debug/lab"
 export CARGO_TARGET_DIR="$PWD/target"
+# The demo and the tests share one build of the library. Only the tests fail on a warning.
+! clippy-driver --version >/dev/null 2>&1 || export RUSTC_WORKSPACE_WRAPPER="$PWD/lab/lints"
 export PATH="$PWD/target/debug:$PATH"
 unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL
 export AWS_ACCESS_KEY_ID=lab AWS_SECRET_ACCESS_KEY=lab AWS_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
