@@ -199,7 +199,7 @@ fn private() -> Cluster {
 fn single() -> Cluster {
     let mut cluster = fixture::cluster();
     for group in &mut cluster.groups {
-        group.count = 1;
+        group.set_slot_count(1);
     }
     cluster
 }
@@ -226,7 +226,7 @@ async fn a_no_op_costs_at_most_fifteen_reads_at_any_size() {
     let mut counts = vec![];
     for nodes in [3, 97] {
         let mut cluster = fixture::cluster();
-        cluster.groups[1].count = nodes;
+        cluster.groups[1].set_slot_count(nodes);
         let lab = Lab::new(cluster);
         assert!(lab.apply().await.is_complete());
         lab.cloud.reset_log();
@@ -244,7 +244,7 @@ async fn one_more_node_and_one_more_cidr_touch_nothing_else() {
     let mut lab = Lab::new(fixture::cluster());
     assert!(lab.apply().await.is_complete());
     lab.tasks.log.lock().unwrap().clear();
-    lab.cluster.groups[1].count = 4;
+    lab.cluster.groups[1].set_slot_count(4);
     lab.cluster.api.access.push("198.51.100.0/24".parse().unwrap());
     let plan = lab.plan().await;
     assert_eq!(plan.totals(), Totals { create: 1, change: 1, replace: 0, delete: 0, nodes: 0 });
@@ -257,7 +257,7 @@ async fn one_more_node_and_one_more_cidr_touch_nothing_else() {
     assert_eq!(slots.len(), 1, "other nodes were touched: {slots:?}");
     lab.assert_nothing_to_do().await;
 
-    lab.cluster.groups[1].count = 2;
+    lab.cluster.groups[1].set_slot_count(2);
     let plan = lab.plan().await;
     assert_eq!(plan.totals(), Totals { create: 0, change: 0, replace: 0, delete: 2, nodes: 0 });
     lab.tasks.log.lock().unwrap().clear();

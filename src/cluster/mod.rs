@@ -257,7 +257,6 @@ pub enum HostKeys {
 pub struct InstanceGroup {
     pub name: String,
     pub role: Role,
-    pub count: u32,
     pub machines: Machines,
     /// The login user, where neither the image's alias nor `ssh.user` gives it.
     pub ssh_user: Option<String>,

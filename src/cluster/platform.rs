@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, Host, Image, InstanceGroup, Selector, is_default};
+use super::{Cluster, Host, Image, InstanceGroup, Scaling, Selector, is_default};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Aws", into = "Aws")]
@@ -28,7 +28,18 @@ pub struct Aws {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Machines {
-    Instances(Box<Launch>),
+    /// kubewright launches them one by one.
+    Instances {
+        launch: Box<Launch>,
+        count: u32,
+    },
+    /// An Auto Scaling group launches them. `launch.machine_type` is the first of its types.
+    AutoScaling {
+        launch: Box<Launch>,
+        scaling: Scaling,
+        /// Machines that a roll has detached, and whose slots its plans keep. It is 0 in a spec.
+        detached: u32,
+    },
     Hosts(Vec<Host>),
 }
 
@@ -49,8 +60,6 @@ pub struct Launch {
     pub security_groups: Vec<Selector>,
     /// Existing subnets in place of the cluster's; sorted.
     pub subnets: Vec<Selector>,
-    /// `None`: kubewright launches them one by one. Otherwise `machine_type` is the first of its types.
-    pub scaling: Option<super::Scaling>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,9 +107,27 @@ impl Cluster {
 }
 
 impl InstanceGroup {
+    /// How many slots kubewright fills. The members of an Auto Scaling group have none, so sizes and costs use [`Self::least`].
+    pub fn slot_count(&self) -> u32 {
+        match &self.machines {
+            Machines::Instances { count, .. } => *count,
+            Machines::AutoScaling { detached, .. } => *detached,
+            Machines::Hosts(hosts) => u32::try_from(hosts.len()).unwrap_or(u32::MAX),
+        }
+    }
+
+    /// Hosts keep their slots, because the spec lists them.
+    pub fn set_slot_count(&mut self, slots: u32) {
+        match &mut self.machines {
+            Machines::Instances { count, .. } => *count = slots,
+            Machines::AutoScaling { detached, .. } => *detached = slots,
+            Machines::Hosts(_) => {}
+        }
+    }
+
     pub fn launch(&self) -> Option<&Launch> {
         match &self.machines {
-            Machines::Instances(launch) => Some(launch),
+            Machines::Instances { launch, .. } | Machines::AutoScaling { launch, .. } => Some(launch),
             Machines::Hosts(_) => None,
         }
     }
@@ -108,14 +135,14 @@ impl InstanceGroup {
     #[cfg(any(test, feature = "stand-ins"))]
     pub fn launch_mut(&mut self) -> Option<&mut Launch> {
         match &mut self.machines {
-            Machines::Instances(launch) => Some(launch),
+            Machines::Instances { launch, .. } | Machines::AutoScaling { launch, .. } => Some(launch),
             Machines::Hosts(_) => None,
         }
     }
 
     pub fn hosts(&self) -> &[Host] {
         match &self.machines {
-            Machines::Instances(_) => &[],
+            Machines::Instances { .. } | Machines::AutoScaling { .. } => &[],
             Machines::Hosts(hosts) => hosts,
         }
     }
@@ -137,9 +164,11 @@ impl InstanceGroup {
     #[must_use]
     pub fn emptied(&self) -> Self {
         let machines = match &self.machines {
-            Machines::Instances(launch) => Machines::Instances(Box::new(Launch { scaling: None, ..*launch.clone() })),
+            Machines::Instances { launch, .. } | Machines::AutoScaling { launch, .. } => {
+                Machines::Instances { launch: launch.clone(), count: 0 }
+            }
             Machines::Hosts(_) => Machines::Hosts(vec![]),
         };
-        Self { count: 0, machines, ..self.clone() }
+        Self { machines, ..self.clone() }
     }
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, InstanceGroup, Launch};
+use super::{Cluster, InstanceGroup, Launch, Machines};
 
 /// The API server's flag for the file that lets these machines in.
 pub const AUTHENTICATION: &str = "authentication-config";
@@ -34,9 +34,9 @@ pub struct Federation {
 }
 
 impl Cluster {
-    /// The groups that are Auto Scaling groups. Their `count` is 0: their machines have no slots.
+    /// The groups that are Auto Scaling groups.
     pub fn scaled(&self) -> impl Iterator<Item = (&InstanceGroup, &Launch, &Scaling)> {
-        self.launches().filter_map(|(group, launch)| Some((group, launch, launch.scaling.as_ref()?)))
+        self.launches().filter_map(|(group, launch)| Some((group, launch, group.scaling()?)))
     }
 
     pub fn scales(&self) -> bool {
@@ -53,7 +53,7 @@ impl Cluster {
     /// Every launch, once for each of its machine types.
     pub fn launches_by_type(&self) -> impl Iterator<Item = (&InstanceGroup, Launch)> {
         self.launches().flat_map(|(group, launch)| {
-            let types = launch.scaling.as_ref().map_or(std::slice::from_ref(&launch.machine_type), |of| &of.machine_types);
+            let types = group.scaling().map_or(std::slice::from_ref(&launch.machine_type), |of| &of.machine_types);
             types.iter().map(move |name| (group, Launch { machine_type: name.clone(), ..launch.clone() }))
         })
     }
@@ -61,16 +61,19 @@ impl Cluster {
 
 impl InstanceGroup {
     pub fn scaling(&self) -> Option<&Scaling> {
-        self.launch()?.scaling.as_ref()
+        match &self.machines {
+            Machines::AutoScaling { scaling, .. } => Some(scaling),
+            Machines::Instances { .. } | Machines::Hosts(_) => None,
+        }
     }
 
     /// The fewest machines that it is to have.
     pub fn least(&self) -> u32 {
-        self.scaling().map_or(self.count, |scaling| scaling.min)
+        self.scaling().map_or(self.slot_count(), |scaling| scaling.min)
     }
 
     /// The most, without those that a rolling update adds.
     pub fn most(&self) -> u32 {
-        self.scaling().map_or(self.count, |scaling| scaling.max)
+        self.scaling().map_or(self.slot_count(), |scaling| scaling.max)
     }
 }

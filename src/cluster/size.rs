@@ -30,7 +30,7 @@ impl Cluster {
         ];
         let failed = checks.into_iter().filter(|(check, fails, _)| *fails && !self.ignores(group, check));
         let machine = match group.machines {
-            Machines::Instances(_) => "machine type",
+            Machines::Instances { .. } | Machines::AutoScaling { .. } => "machine type",
             Machines::Hosts(_) => "machine",
         };
         let fix =

@@ -86,59 +86,32 @@ impl From<Group> for InstanceGroup {
             metadata_hop_limit,
             security_groups,
             subnets,
-            scaling,
             ..
         } = stored;
-        let launch = Launch {
-            zones,
-            machine_type,
-            image,
-            volume,
-            tags,
-            instance_profile,
-            metadata_hop_limit,
-            security_groups,
-            subnets,
-            scaling,
+        let launch =
+            Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets };
+        let machines = match stored.scaling {
+            _ if launch.machine_type.is_empty() => Machines::Hosts(stored.hosts),
+            Some(scaling) => Machines::AutoScaling { launch: Box::new(launch), scaling, detached: stored.count },
+            None => Machines::Instances { launch: Box::new(launch), count: stored.count },
         };
-        let machines =
-            if launch.machine_type.is_empty() { Machines::Hosts(stored.hosts) } else { Machines::Instances(Box::new(launch)) };
-        let Group { name, role, count, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras, .. } = stored;
-        Self { name, role, count, machines, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras }
+        let Group { name, role, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras, .. } = stored;
+        Self { name, role, machines, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras }
     }
 }
 
 impl From<InstanceGroup> for Group {
     fn from(group: InstanceGroup) -> Self {
-        let InstanceGroup {
-            name,
-            role,
-            count,
-            machines,
-            ssh_user,
-            labels,
-            taints,
-            run_workloads,
-            rolling_update,
-            settings,
-            extras,
-        } = group;
-        let (launch, hosts) = match machines {
-            Machines::Instances(launch) => (*launch, vec![]),
-            Machines::Hosts(hosts) => (placeholder(role), hosts),
+        let count = group.slot_count();
+        let InstanceGroup { name, role, machines, ssh_user, labels, taints, run_workloads, rolling_update, settings, extras } =
+            group;
+        let (launch, scaling, hosts) = match machines {
+            Machines::Instances { launch, .. } => (*launch, None, vec![]),
+            Machines::AutoScaling { launch, scaling, .. } => (*launch, Some(scaling), vec![]),
+            Machines::Hosts(hosts) => (placeholder(role), None, hosts),
         };
-        let Launch {
-            zones,
-            machine_type,
-            image,
-            volume,
-            tags,
-            instance_profile,
-            metadata_hop_limit,
-            security_groups,
-            subnets,
-            scaling,
-        } = launch;
+        let Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets } =
+            launch;
         Self {
             name,
             role,
@@ -177,7 +150,6 @@ fn placeholder(role: Role) -> Launch {
         metadata_hop_limit: 1,
         security_groups: vec![],
         subnets: vec![],
-        scaling: None,
     }
 }
 

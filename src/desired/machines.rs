@@ -31,7 +31,7 @@ pub struct Machine {
 /// fullest zone gives up its highest number first. `closed` slots are given to nobody.
 pub fn slots(group: &InstanceGroup, taken: &BTreeSet<Slot>, closed: &BTreeSet<Slot>) -> BTreeSet<Slot> {
     match &group.machines {
-        Machines::Instances(_) => instance_slots(group, taken, closed),
+        Machines::Instances { .. } | Machines::AutoScaling { .. } => instance_slots(group, taken, closed),
         Machines::Hosts(hosts) => {
             hosts.iter().map(|host| Slot::of_host(&group.name, &host.name)).filter(|slot| !closed.contains(slot)).collect()
         }
@@ -47,7 +47,7 @@ fn instance_slots(group: &InstanceGroup, taken: &BTreeSet<Slot>, closed: &BTreeS
             numbers.insert(slot.n);
         }
     }
-    let wanted = group.count as usize;
+    let wanted = group.slot_count() as usize;
     let order = |zone: &str| group.zones().iter().position(|name| name == zone);
     // Below these numbers a zone has no gap any more.
     let mut filled: BTreeMap<&str, u32> = BTreeMap::new();

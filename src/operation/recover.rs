@@ -243,7 +243,7 @@ async fn pinned(
         let of_group = |instance: &&Instance| {
             instance.is_live()
                 && instance.tags.get(tags::GROUP) == Some(&group.name)
-                && (instance.machine_type == launch.machine_type || launch.scaling.is_some())
+                && (instance.machine_type == launch.machine_type || group.scaling().is_some())
         };
         if let Some(instance) = instances.iter().find(of_group) {
             used.insert(images::key(launch), instance.image.clone());

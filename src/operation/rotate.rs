@@ -92,7 +92,7 @@ async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
 pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     let site = LiveCluster::open(env, name).await?;
     let model = &site.state.model;
-    let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.count).sum();
+    let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.slot_count()).sum();
     let (what, next) = if let Some(restore) = site.store.restore().await? {
         ("a restore of etcd is not finished".into(), format!("kubewright etcd restore {} {name} --yes", restore.snapshot))
     } else if !site.unready.is_empty() || site.planes().len() != wanted as usize {

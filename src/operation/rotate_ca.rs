@@ -205,7 +205,7 @@ fn batches(site: &LiveCluster) -> Vec<(Vec<&str>, usize)> {
             site.state.nodes.get(slot).is_some_and(|node| node.phase.serves() || node.phase == NodePhase::Drained)
         };
         let machines = site.fleet.machines.values().filter(|machine| machine.group == group.name && has_joined(&machine.slot));
-        let (_, unavailable) = resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
+        let (_, unavailable) = resolve(group.slot_count(), group.rolling_update.max_surge, group.rolling_update.max_unavailable);
         (machines.map(|machine| machine.slot.as_str()).collect(), (unavailable as usize).max(1))
     });
     [(planes, 1)].into_iter().chain(workers).collect()

@@ -215,7 +215,7 @@ async fn finish(recorder: &Recorder, prepared: &Prepared, outcome: &Outcome, rol
 }
 
 pub fn joined(cluster: &Cluster, state: &State) -> (usize, usize) {
-    let want: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.count).sum();
+    let want: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.slot_count()).sum();
     let of_etcd = state.served(cluster, Role::Etcd).filter(|(_, node, _)| node.phase == NodePhase::Joined).count();
     (state.nodes.values().filter(|node| node.phase == NodePhase::Joined).count() - of_etcd, want as usize)
 }

@@ -65,8 +65,8 @@ pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Depar
             // As many at once as a rolling update of the group would drain.
             let earlier = drains.entry(&worker.slot.group).or_default();
             let group = builder.applied_or_begun().group(&worker.slot.group).or(whole.group(&worker.slot.group));
-            let amounts =
-                group.map(|group| resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable));
+            let amounts = group
+                .map(|group| resolve(group.slot_count(), group.rolling_update.max_surge, group.rolling_update.max_unavailable));
             let at_once = amounts.map_or(1, |(surge, unavailable)| surge.saturating_add(unavailable) as usize);
             drain.after.extend(earlier.len().checked_sub(at_once).and_then(|place| earlier.get(place)).cloned());
             drain.after.push(join);
@@ -118,7 +118,7 @@ pub(super) fn control_planes(builder: &mut Builder<'_>, leaving: &[Departure]) -
 fn refuse(builder: &mut Builder<'_>, leaving: &[Departure]) -> bool {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let is_explained = |plane: &Departure| {
-        let counts = |spec: &&crate::cluster::Cluster| spec.group(&plane.slot.group).map(|group| group.count);
+        let counts = |spec: &&crate::cluster::Cluster| spec.group(&plane.slot.group).map(|group| group.slot_count());
         let has_shrunk = [builder.applied_or_begun(), &state.model].iter().map(counts).any(|count| count != counts(&cluster));
         has_left(builder, &plane.slot) || has_shrunk || plane.phase == NodePhase::Leaving
     };

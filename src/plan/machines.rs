@@ -157,11 +157,11 @@ pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
             (Some(id), _) if builder.ends(&machine.id, id) => format!("instead of {id}"),
             (Some(id), _) => format!("{id} is gone"),
             (None, Some(before)) => {
-                let count = builder.group(machine).map_or(0, |group| group.count);
+                let count = builder.group(machine).map_or(0, |group| group.slot_count());
                 let closed = builder.slots.closed.iter().filter(|closed| closed.group == machine.group);
                 let closed: Vec<String> = closed.map(ToString::to_string).collect();
-                match (before.count == count, closed.is_empty()) {
-                    (false, _) => format!("count {} -> {count}", before.count),
+                match (before.slot_count() == count, closed.is_empty()) {
+                    (false, _) => format!("count {} -> {count}", before.slot_count()),
                     (true, true) => "missing".into(),
                     (true, false) => format!("replaces {}", closed.join(", ")),
                 }
@@ -203,7 +203,7 @@ pub(super) fn summarise(builder: &mut Builder<'_>) {
             role: group.role.as_str().into(),
             machine_type: group.launch().map(|launch| launch.machine_type.clone()).unwrap_or_default(),
             have: have_by_group.get(group.name.as_str()).copied().unwrap_or(0),
-            want: group.count,
+            want: group.slot_count(),
             behind: behind_by_group.get(group.name.as_str()).copied().unwrap_or(0),
         })
         .collect();

@@ -103,7 +103,7 @@ pub fn tell(builder: &mut Builder<'_>) {
 /// Machines of a group whose kubelets may be away at the same time.
 fn room(builder: &Builder<'_>, machine: &Machine) -> usize {
     let amount = builder.group(machine).map(|group| {
-        let (_, unavailable) = resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
+        let (_, unavailable) = resolve(group.slot_count(), group.rolling_update.max_surge, group.rolling_update.max_unavailable);
         unavailable as usize
     });
     amount.unwrap_or_default().max(1)

@@ -12,7 +12,7 @@ pub(super) fn authorize(list: &mut List, place: Place<'_>) -> Result<(), String>
     let old = place.machine.login.keys.iter().filter(|old| old.public != key);
     let retired: Vec<&str> = old.filter_map(|old| old.public.split(' ').nth(1)).collect();
     let rotates = match place.group.machines {
-        Machines::Instances(_) => !retired.is_empty(),
+        Machines::Instances { .. } | Machines::AutoScaling { .. } => !retired.is_empty(),
         Machines::Hosts(_) => false,
     };
     if !rotates {

@@ -16,7 +16,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     let apt = cluster.has_apt();
     list.add("cloud-init", 16 * MINUTE, Work::Unit(body("cloud-init", json!({}))?));
     match place.group.machines {
-        Machines::Instances(_) => {
+        Machines::Instances { .. } | Machines::AutoScaling { .. } => {
             let values = json!({"instance": place.machine.node, "identity": identity(cluster, pki)?});
             list.add("hostname", MINUTE, Work::Now(body("hostname", values)?));
         }

@@ -45,7 +45,9 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
         }
         put("etc/systemd/system/containerd.service.d/20-kubewright.conf", &containerd::containerd_limits());
         match group.machines {
-            Machines::Instances(_) => put("var/lib/cloud/instance/user-data.txt", &super::user_data(cluster, group)?),
+            Machines::Instances { .. } | Machines::AutoScaling { .. } => {
+                put("var/lib/cloud/instance/user-data.txt", &super::user_data(cluster, group)?)
+            }
             Machines::Hosts(_) => {}
         }
         if group.settings.runtime == Runtime::Containerd {

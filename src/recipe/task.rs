@@ -22,7 +22,7 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
             hosts::claim(&mut list, fleet, place, None)?
         }
         (_, NodeTask::JoinWorker) if !cluster.has_zone() => peers::planes(&mut list, place, false)?,
-        (Machines::Hosts(_) | Machines::Instances(_), _) => {}
+        (Machines::Hosts(_) | Machines::Instances { .. } | Machines::AutoScaling { .. }, _) => {}
     }
     if matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) && has_registries {
         registries::write(&mut list, "mirrors", cluster, Some(group.settings.runtime))?;

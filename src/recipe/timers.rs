@@ -15,7 +15,7 @@ pub(super) const ADDRESS: &str = "node-restriction.kubernetes.io/kubewright-addr
 
 pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> {
     match place.group.machines {
-        Machines::Instances(_) => list.add("updates", MINUTE, Work::Now(updates::let_in()?)),
+        Machines::Instances { .. } | Machines::AutoScaling { .. } => list.add("updates", MINUTE, Work::Now(updates::let_in()?)),
         // Only user data masks apt's timers, and hosts get none.
         Machines::Hosts(_) => {}
     }

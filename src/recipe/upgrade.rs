@@ -29,7 +29,7 @@ pub(crate) fn fetch(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) 
 
 /// Clients of a control plane may go to another one.
 pub(crate) fn has_others(cluster: &Cluster) -> bool {
-    cluster.groups_of(Role::ControlPlane).map(|group| group.count).sum::<u32>() > 1
+    cluster.groups_of(Role::ControlPlane).map(|group| group.slot_count()).sum::<u32>() > 1
 }
 
 pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>, first: bool) -> Result<(), String> {
@@ -212,7 +212,11 @@ mod tests {
     fn an_api_server_parts_with_its_clients_where_there_is_another_one() {
         for (count, role) in [(3, Role::ControlPlane), (1, Role::ControlPlane), (3, Role::Node)] {
             let mut cluster = cluster("1.35.4");
-            cluster.groups.iter_mut().filter(|group| group.role == Role::ControlPlane).for_each(|group| group.count = count);
+            cluster
+                .groups
+                .iter_mut()
+                .filter(|group| group.role == Role::ControlPlane)
+                .for_each(|group| group.set_slot_count(count));
             let steps = steps(&cluster, role, false, None);
             let body = body_of(steps.iter().find(|step| step.name == "upgrade").unwrap());
             // The API server answers again at the third question; nothing of kubeadm runs before.

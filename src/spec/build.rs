@@ -147,17 +147,19 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
     let types = keys.machine_type.iter().map(|at| &at.value).chain(keys.machine_types.iter().flat_map(|at| at.value.values()));
     let types: Vec<String> = types.map(|name| name.0.clone()).collect();
     let machines = match types.first() {
-        Some(first) => Machines::Instances(Box::new(Launch {
-            scaling: scaling(keys, &types),
-            ..launch(keys, role, first.clone(), cluster_zones)?
-        })),
+        Some(first) => {
+            let launch = Box::new(launch(keys, role, first.clone(), cluster_zones)?);
+            match keys.scale {
+                Some(_) => Machines::AutoScaling { launch, scaling: scaling(keys, &types)?, detached: 0 },
+                None => Machines::Instances { launch, count: keys.size()?.value },
+            }
+        }
         None => Machines::Hosts(hosts.collect::<Option<_>>()?),
     };
     let rolling = &keys.rolling_update.as_ref()?.value;
     Some(InstanceGroup {
         name: value(&keys.name)?.0,
         role,
-        count: if keys.scale.is_some() { 0 } else { keys.size()?.value },
         machines,
         ssh_user: value(&keys.ssh_user).map(|user| user.0),
         labels: keys.labels.as_ref()?.value.0.iter().map(|(k, v)| (k.value.0.clone(), v.value.0.clone())).collect(),
@@ -193,7 +195,6 @@ fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[S
     Some(Launch {
         zones: cluster_zones.iter().filter(wanted).cloned().collect(),
         machine_type,
-        scaling: None,
         image: value(&keys.image)?,
         volume: Volume {
             size_gib: value(&volume.size_gib).map_or(role.default_volume_gib(), |size| size.0),

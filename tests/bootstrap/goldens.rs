@@ -66,7 +66,7 @@ fn files(cluster: &Cluster) -> String {
     let mut text = String::new();
     let mut first = true;
     for group in cluster.groups.iter().filter(|group| group.role != Role::Bastion) {
-        for n in 1..=group.count.min(2) {
+        for n in 1..=group.slot_count().min(2) {
             let slot = format!("{}-{}-{n}", group.name, cluster.zones()[0]);
             let address = format!("10.20.0.{}", n + if group.role == Role::Node { 20 } else { 10 });
             let machine = machine(&slot, &group.name, &format!("i-0{n}234567890abcdef"), &address);

@@ -133,7 +133,7 @@ async fn no_control_plane_leaves_before_another_is_healthy_and_none_ends_while_c
                 _ => {}
             }
         }
-        assert_eq!(ended, world.state().model.groups[0].count);
+        assert_eq!(ended, world.state().model.groups[0].slot_count());
         leads_to_the_control_planes(&world).await;
     }
 }

@@ -479,7 +479,6 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             run_workloads: _,
             name: _,
             role: _,
-            count: _,
             machines,
             ssh_user: _,
             labels: _,
@@ -489,7 +488,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             extras: _,
         } = group;
         // `hosts.rs` changes hosts, their network and their endpoint.
-        let Machines::Instances(launch) = machines else { continue };
+        let Machines::Instances { launch, count: _ } = machines else { continue };
         // `existing.rs` changes the security groups, and the keys of a VPC that exists.
         let Launch {
             zones: _,
@@ -500,7 +499,6 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             instance_profile: _,
             metadata_hop_limit: _,
             // `scaling.rs` changes these.
-            scaling: _,
             security_groups: _,
             subnets: _,
         } = *launch;

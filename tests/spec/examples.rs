@@ -40,8 +40,8 @@ fn every_example_works_on_aws_as_it_stands() {
 fn the_examples_mean_what_their_comments_say() {
     let ha = load(HA).unwrap().cluster;
     assert_eq!(ha.name, "demo.k8s.example.com");
-    assert_eq!(ha.groups_of(Role::ControlPlane).map(|group| group.count).sum::<u32>(), 3);
-    assert_eq!(ha.groups_of(Role::Node).map(|group| group.count).sum::<u32>(), 3);
+    assert_eq!(ha.groups_of(Role::ControlPlane).map(|group| group.slot_count()).sum::<u32>(), 3);
+    assert_eq!(ha.groups_of(Role::Node).map(|group| group.slot_count()).sum::<u32>(), 3);
     assert!(ha.groups.iter().all(|group| group.zones() == ha.zones()), "groups without zones span those of the cluster");
     assert_eq!(ha.network.topology, Topology::Public);
     assert_eq!(ha.ssh.address, SshAddress::Public);

@@ -17,18 +17,17 @@ pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal
     let command = format!("kubewright scale {} {cluster} --count {}", args.group, args.count);
     let apply = ApplyArgs { yes: args.yes, ..ApplyArgs::default() };
     match group(&env, cluster, &args.group).await? {
-        Machines::Instances(launch) => {
-            if let Some(Scaling { min, max, .. }) = launch.scaling {
-                if !(min..=max).contains(&args.count) {
-                    let (key, name) = (if args.count < min { "min" } else { "max" }, &args.group);
-                    let next = format!("instance_group.{name}.scale.{key}={}", args.count);
-                    let next = format!("kubewright update {cluster} --set {}", crate::shell::word(next));
-                    return Err(Diagnostic::new(format!("instance group {name} has {min} to {max} machines")).next(next).into());
-                }
-                let request =
-                    UpdateRequest { name: Some(stored.cluster), capacity: Some((args.group, args.count)), ..Default::default() };
-                return change::run(session, request, apply, &command).await;
+        Machines::Instances { .. } => {}
+        Machines::AutoScaling { scaling: Scaling { min, max, .. }, .. } => {
+            if !(min..=max).contains(&args.count) {
+                let (key, name) = (if args.count < min { "min" } else { "max" }, &args.group);
+                let next = format!("instance_group.{name}.scale.{key}={}", args.count);
+                let next = format!("kubewright update {cluster} --set {}", crate::shell::word(next));
+                return Err(Diagnostic::new(format!("instance group {name} has {min} to {max} machines")).next(next).into());
             }
+            let request =
+                UpdateRequest { name: Some(stored.cluster), capacity: Some((args.group, args.count)), ..Default::default() };
+            return change::run(session, request, apply, &command).await;
         }
         Machines::Hosts(_) => {
             let next = format!("add or remove them with:  kubewright edit ig {} --name {cluster}", args.group);

@@ -139,7 +139,7 @@ fn insist(text: &str, beginnings: &[&str]) {
 #[test]
 fn a_change_shows_its_reason_and_what_is_behind() {
     let mut before = cluster();
-    before.groups[1].count = 4;
+    before.groups[1].set_slot_count(4);
     let mut plan = first_plan(&before);
     plan.actions.retain(|action| action.id == "create instance/nodes-us-east-1a-2" || action.id == "join nodes-us-east-1a-2");
     plan.actions[0].reasons = vec!["count 3 -> 4".into()];
@@ -243,7 +243,7 @@ fn a_delete_lists_what_goes_by_id() {
 #[test]
 fn a_large_plan_is_counted_rather_than_listed_and_fits_every_width() {
     let mut cluster = cluster();
-    cluster.groups[1].count = 300;
+    cluster.groups[1].set_slot_count(300);
     cluster.groups[1].name = "workers-with-a-name-that-is-quite-long-indeed".into();
     let plan = first_plan(&cluster);
     for width in [60, 80, 100, 140] {

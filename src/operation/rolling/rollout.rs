@@ -137,7 +137,7 @@ impl Rollout {
         }
         let mut cluster = self.cluster.clone();
         for group in cluster.groups.iter_mut().filter(|group| group.role != Role::Etcd) {
-            group.count = group.count.max(counts.get(&group.name).copied().unwrap_or(0));
+            group.set_slot_count(group.slot_count().max(counts.get(&group.name).copied().unwrap_or(0)));
         }
         // Machines that are gone are the roll's own business, but for those of etcd.
         let mut recorded = state.clone();

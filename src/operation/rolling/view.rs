@@ -23,12 +23,12 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
     let of_spec: Vec<&InstanceGroup> = rollout.cluster.groups.iter().filter(|group| group.role.has_kubelet()).collect();
     let groups = of_spec.iter().map(|group| {
         let (max_surge, max_unavailable) =
-            resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
+            resolve(group.slot_count(), group.rolling_update.max_surge, group.rolling_update.max_unavailable);
         Group {
             name: group.name.clone(),
             control_plane: group.role.serves_api(),
             etcd: group.role == Role::Etcd,
-            count: group.count,
+            count: group.slot_count(),
             max_surge,
             max_unavailable,
             drain_timeout: Time::from(group.rolling_update.drain_timeout),

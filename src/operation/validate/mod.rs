@@ -341,8 +341,8 @@ fn machines(state: &State, observed: &Observed) -> Vec<Diagnostic> {
             .iter()
             .filter(|instance| instance.is_live() && instance.tags.get(tags::GROUP) == Some(&group.name))
             .collect();
-        if live.len() < group.count as usize {
-            let what = format!("instance group {}: {} of {} instances exist", group.name, live.len(), group.count);
+        if live.len() < group.slot_count() as usize {
+            let what = format!("instance group {}: {} of {} instances exist", group.name, live.len(), group.slot_count());
             // `update` makes no lost control plane anew.
             let next = (!group.role.serves_api()).then(|| format!("kubewright update {} --yes", state.cluster));
             problems.push(Diagnostic::new(what).maybe_next(next));

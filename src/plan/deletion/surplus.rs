@@ -95,13 +95,13 @@ pub fn surplus(builder: &mut Builder<'_>) {
 fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
     let phase = builder.input.recorded.nodes.get(name).filter(|node| node.instance == id)?.phase;
     let slot = Slot::read(name, builder.input.cluster.region())?;
-    let before = builder.input.previous.and_then(|cluster| cluster.group(&slot.group)).map(|group| group.count);
+    let before = builder.input.previous.and_then(|cluster| cluster.group(&slot.group)).map(|group| group.slot_count());
     let reason = match (before, builder.input.cluster.group(&slot.group)) {
         (_, None) => format!("instance group {} was removed from the spec", slot.group),
         _ if departures::has_left(builder, &slot) => format!("zone {} was removed from the instance group", slot.zone),
         (_, Some(now)) if now.scaling().is_some() => "a machine of the Auto Scaling group takes its place".into(),
-        (Some(before), Some(now)) if before != now.count => format!("count {before} -> {}", now.count),
-        (_, Some(now)) => format!("exceeds the count of {}", now.count),
+        (Some(before), Some(now)) if before != now.slot_count() => format!("count {before} -> {}", now.slot_count()),
+        (_, Some(now)) => format!("exceeds the count of {}", now.slot_count()),
     };
     Some(Departure { name: name.to_owned(), slot, phase, reason })
 }

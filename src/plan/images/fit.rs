@@ -117,10 +117,14 @@ pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
         return;
     }
     let of = |launch: &Launch| catalogue.machine_types.iter().find(|known| known.name == launch.machine_type);
-    let types =
-        || cluster.launches().filter(|(group, _)| group.count > 0).filter_map(|(group, launch)| Some((group, of(launch)?)));
+    let types = || {
+        cluster.launches().filter(|(group, _)| group.slot_count() > 0).filter_map(|(group, launch)| Some((group, of(launch)?)))
+    };
     let vcpus = |wanted: fn(&str) -> bool| -> u32 {
-        types().filter(|(_, known)| wanted(&known.name)).map(|(group, known)| known.vcpus.saturating_mul(group.count)).sum()
+        types()
+            .filter(|(_, known)| wanted(&known.name))
+            .map(|(group, known)| known.vcpus.saturating_mul(group.slot_count()))
+            .sum()
     };
     let (all, standard) = (vcpus(|_| true), vcpus(is_standard));
     let mut left_out: Vec<&str> =

@@ -93,7 +93,10 @@ fn larger(wanted: u32) -> Option<u32> {
 pub(super) fn spread(builder: &mut Builder<'_>) {
     let Some(previous) = builder.input.previous else { return };
     for group in &builder.input.cluster.groups {
-        if previous.group(&group.name).is_none_or(|before| (before.zones(), before.count) == (group.zones(), group.count)) {
+        if previous
+            .group(&group.name)
+            .is_none_or(|before| (before.zones(), before.slot_count()) == (group.zones(), group.slot_count()))
+        {
             continue;
         }
         let zones = |taken| slots(group, taken, builder.slots.closed).into_iter().map(|slot| slot.zone).collect::<Vec<_>>();

@@ -20,7 +20,7 @@ fn wanted(builder: &Builder<'_>, group: &InstanceGroup, launch: &Launch) -> Opti
 /// Whether a template stays. It also does while the image of its group is not known.
 pub(in crate::plan) fn is_wanted(builder: &Builder<'_>, name: &str) -> bool {
     let group = name.split('/').next().and_then(|group| builder.input.cluster.group(group));
-    let launch = group.and_then(|group| Some((group, group.launch().filter(|launch| launch.scaling.is_some())?)));
+    let launch = group.and_then(|group| Some((group, group.launch().filter(|_| group.scaling().is_some())?)));
     launch.is_some_and(|(group, launch)| wanted(builder, group, launch).is_none_or(|template| template.to_string() == name))
 }
 

@@ -151,10 +151,12 @@ fn registration(place: Place<'_>, api: KubeadmApi) -> NodeRegistration {
     });
     let mut args = vec![("node-ip", place.machine.private_address.clone())];
     match place.group.machines {
-        Machines::Instances(_) if place.machine.instance.starts_with("i-") || place.machine.instance.starts_with('<') => {
+        Machines::Instances { .. } | Machines::AutoScaling { .. }
+            if place.machine.instance.starts_with("i-") || place.machine.instance.starts_with('<') =>
+        {
             args.push(("provider-id", format!("aws:///{}/{}", place.machine.zone, place.machine.instance)));
         }
-        Machines::Instances(_) | Machines::Hosts(_) => {}
+        Machines::Instances { .. } | Machines::AutoScaling { .. } | Machines::Hosts(_) => {}
     }
     let ignored: std::collections::BTreeSet<String> = place
         .cluster

@@ -70,8 +70,8 @@ mod tests {
     fn the_digest_is_of_the_scripts_and_needs_no_secret() {
         let mut cluster = crate::desired::fixture::cluster();
         let group = cluster.groups.iter_mut().find(|group| group.role == Role::Node).unwrap();
-        let Machines::Instances(launch) = &mut group.machines else { panic!("the fixture has instances") };
-        launch.scaling = Some(Scaling::default());
+        let launch = Box::new(group.launch().unwrap().clone());
+        group.machines = Machines::AutoScaling { launch, scaling: Scaling::default(), detached: 0 };
         let unset = || "KUBEWRIGHT_NEVER_SET".to_owned();
         cluster.registries.push(Registry { name: "docker.io".into(), mirrors: vec![], credentials_env: Some(unset()) });
         let file = MachineFile { path: "/etc/a".into(), mode: "0600".into(), content: Content::Env(unset()) };

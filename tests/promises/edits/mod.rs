@@ -167,8 +167,9 @@ fn floors(from: &Cluster, to: &Cluster, is_rolling: bool) -> BTreeMap<String, us
     let workers = |cluster: &Cluster, name: &str| {
         let groups = cluster.groups_of(Role::Node).filter(|group| name.is_empty() || group.name == name);
         groups.fold((0, 0), |(count, missing), group| {
-            let (_, unavailable) = resolve(group.count, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
-            (count + group.count, missing + unavailable.max(u32::from(is_rolling && cluster.hosts().next().is_some())))
+            let (_, unavailable) =
+                resolve(group.slot_count(), group.rolling_update.max_surge, group.rolling_update.max_unavailable);
+            (count + group.slot_count(), missing + unavailable.max(u32::from(is_rolling && cluster.hosts().next().is_some())))
         })
     };
     let floor = |name: &str| {
