@@ -140,7 +140,7 @@ pub fn groups(outcome: &Outcome) -> Vec<Group<'_>> {
             Failure::Record(why) => why.what.clone(),
             Failure::Blocked { blocker, .. } => blocker.clone(),
             Failure::Ended { reason, .. } => reason.clone(),
-            Failure::Node(_) | Failure::Timeout(_) | Failure::Stopped | Failure::Defect(_) => failed.action.id.clone(),
+            Failure::Node(_) | Failure::Timeout(_) | Failure::Stopped | Failure::Defect(_) => failed.action.id.to_string(),
         };
         match places.get(&key).and_then(|place| groups.get_mut(*place)) {
             Some(group) => group.others.push(failed),
@@ -153,7 +153,7 @@ pub fn groups(outcome: &Outcome) -> Vec<Group<'_>> {
     for skipped in &outcome.skipped {
         let Some(because) = &skipped.because else { continue };
         let of = |group: &&mut Group<'_>| {
-            group.first.action.id == *because || group.others.iter().any(|failed| failed.action.id == *because)
+            group.first.action.id.as_str() == because || group.others.iter().any(|failed| failed.action.id.as_str() == because)
         };
         if let Some(group) = groups.iter_mut().find(of) {
             group.waiting.push(skipped);

@@ -26,7 +26,7 @@ impl<'a> Graph<'a> {
         let mut behind = vec![vec![]; actions.len()];
         let mut open = vec![];
         for (n, action) in actions.iter().enumerate() {
-            let after: BTreeSet<&String> = action.after.iter().collect();
+            let after: BTreeSet<_> = action.after.iter().collect();
             open.push(after.len());
             for before in after.iter().filter_map(|id| index.get(id.as_str())) {
                 if let Some(behind) = behind.get_mut(*before) {
@@ -112,7 +112,7 @@ mod tests {
             resource: ResourceId::Vpc,
             reasons: vec![],
             details: vec![],
-            after: after.iter().map(ToString::to_string).collect(),
+            after: after.iter().map(|id| (*id).into()).collect(),
             disruptive: None,
             work: Work::Calls(vec![]),
         }

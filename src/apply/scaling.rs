@@ -57,7 +57,7 @@ pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &
             what = format!("waited {} min for {what}", waited.as_secs() / 60);
             return Err(Failure::Timeout(what));
         }
-        (world.events)(Event::Waiting { action: action.id.clone(), what });
+        (world.events)(Event::Waiting { action: action.id.to_string(), what });
         paused = pause(BETWEEN_READS, waited / 2);
         world.pause(paused).await?;
     }

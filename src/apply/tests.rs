@@ -277,7 +277,7 @@ async fn a_lost_worker_is_made_anew_and_its_node_forgotten_and_a_lost_control_pl
     let _ = lab.cloud.instances(&Scope::Uid(UID.into())).await;
     let plan = lab.plan().await;
     assert!(plan.actions.iter().any(|action| action.reasons.contains(&format!("{worker} is gone"))), "{plan:#?}");
-    assert!(plan.actions.iter().any(|action| action.id == "forget nodes-us-east-1b-1"));
+    assert!(plan.actions.iter().any(|action| action.id.as_str() == "forget nodes-us-east-1b-1"));
     assert!(lab.run(&plan).await.is_complete());
     assert_ne!(id("nodes-us-east-1b-1"), worker);
     lab.assert_nothing_to_do().await;

@@ -191,7 +191,7 @@ async fn change_one(shared: &Shared, action: &Action, mut change: Change) -> Res
     let answer = call::make(world, &action.id, &change, false).await;
     let is_refused = answer.as_ref().is_err_and(refused);
     if !is_refused {
-        shared.effective.write().await.insert(action.id.clone());
+        shared.effective.write().await.insert(action.id.to_string());
     }
     if is_refused && is_first_document || answer.is_ok() && issuers::deletes_last_document(&change) {
         issuers::forget(world, &action.resource).await?;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::change::{Change, Ref};
 use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
-use crate::plan::{Blocker, Drift};
+use crate::plan::{ActionId, ActionKind, Blocker, Drift};
 use crate::recorded::PinnedImage;
 use crate::task::NodeTask;
 
@@ -100,7 +100,7 @@ pub enum Verb {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Action {
     /// Unique in the plan and readable: `create subnet/us-east-1a`.
-    pub id: String,
+    pub id: ActionId,
     pub verb: Verb,
     pub resource: ResourceId,
     /// Field-level reasons, shown beside the action; they never steer apply.
@@ -108,7 +108,7 @@ pub struct Action {
     /// Lines that show what changes inside, each with its sign: `+ tcp 6443 from 198.51.100.0/24`.
     pub details: Vec<String>,
     /// Ids of actions that must have succeeded before.
-    pub after: Vec<String>,
+    pub after: Vec<ActionId>,
     /// What a user of the cluster may notice; `None`: nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disruptive: Option<String>,
@@ -313,7 +313,7 @@ impl Action {
 
     /// AWS id of the duplicate that it takes away, which an interrupted run left.
     pub fn twin(&self) -> Option<&str> {
-        self.id.split_once(TWIN).map(|(_, id)| id)
+        self.id.twin()
     }
 
     /// Whether it only takes the rules out of a security group, so that groups that refer to each other can be deleted.
@@ -328,10 +328,11 @@ impl Action {
     }
 }
 
-/// Stands before the AWS id of a duplicate in the id of the action that deletes it.
-const TWIN: &str = " twin ";
-
 /// `delete instance/nodes-us-east-1a-1`, and of a duplicate its own id as well.
-pub fn delete_id(resource: &ResourceId, twin: Option<&str>) -> String {
-    twin.map_or_else(|| format!("delete {resource}"), |id| format!("delete {resource}{TWIN}{id}"))
+pub fn delete_id(resource: &ResourceId, twin: Option<&str>) -> ActionId {
+    let id = ActionKind::Delete.of(resource);
+    match twin {
+        Some(twin) => id.for_twin(twin),
+        None => id,
+    }
 }

@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, Packages};
 use crate::desired::addons::{AUTOSCALER, CLOUD_CONTROLLER, VOLUMES, digests, wanted};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
+use crate::plan::ActionId;
 use crate::plan::action::{Action, Plan, Work};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::{task, task_id};
@@ -86,7 +87,7 @@ pub(super) fn only_leave(builder: &Builder<'_>) -> bool {
 }
 
 /// The action that applies add-ons, if there is one.
-pub fn ids(plan: &Plan) -> Vec<String> {
+pub fn ids(plan: &Plan) -> Vec<ActionId> {
     let applies = |action: &&Action| matches!(action.work, Work::Node { task, .. } if task.applies_addons());
     plan.actions.iter().filter(applies).map(|action| action.id.clone()).collect()
 }

@@ -8,7 +8,7 @@ use crate::plan::action::{Action, Call};
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
 use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::nodes::task_id;
-use crate::plan::{dns, firewall, zone};
+use crate::plan::{ActionId, ActionKind, dns, firewall, zone};
 use crate::recorded::NodePhase;
 use crate::task::NodeTask;
 
@@ -21,18 +21,14 @@ pub fn call(edit: Elb) -> Call {
     Call::Change(Change::Elb { edit })
 }
 
-fn targets_id() -> String {
-    format!("targets {GROUP}")
+fn targets_id() -> ActionId {
+    ActionKind::Targets.of(&GROUP)
 }
 
 /// Ids of the actions after which the balancer leads to the control planes.
-pub fn ready() -> Vec<String> {
-    let updates = [
-        format!("settings {GROUP}"),
-        format!("settings {BALANCER}"),
-        targets_id(),
-        format!("{} {BALANCER}", balancer_subnets::NARROW),
-    ];
+pub fn ready() -> Vec<ActionId> {
+    let updates =
+        [ActionKind::Settings.of(&GROUP), ActionKind::Settings.of(&BALANCER), targets_id(), ActionKind::Narrow.of(&BALANCER)];
     [create_id(&GROUP), create_id(&BALANCER)].into_iter().chain(updates).collect()
 }
 
@@ -87,10 +83,10 @@ fn security_group(builder: &Builder<'_>) -> Ref {
 }
 
 /// What a balancer names. A public one also needs the VPC's internet gateway.
-fn beneath(builder: &Builder<'_>) -> Vec<String> {
+fn beneath(builder: &Builder<'_>) -> Vec<ActionId> {
     let others = [GROUP, ResourceId::SecurityGroup(Role::ControlPlane), ResourceId::InternetGateway];
     let made = balancer::subnets(builder.input.cluster).into_iter().chain(others).map(|resource| create_id(&resource));
-    made.chain([format!("attach {}", ResourceId::InternetGateway)]).collect()
+    made.chain([ActionKind::Attach.of(&ResourceId::InternetGateway)]).collect()
 }
 
 fn new_balancer(builder: &mut Builder<'_>, scheme: Scheme) {
@@ -140,7 +136,7 @@ fn balancer_settings(builder: &mut Builder<'_>, scheme: Scheme, have: &LoadBalan
 }
 
 /// Sets what differs. That counts as changed by hand where neither the spec nor a killed run explains it.
-fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differences: Vec<Drift>, after: Vec<String>) {
+fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differences: Vec<Drift>, after: Vec<ActionId>) {
     if calls.is_empty() {
         return;
     }
@@ -148,8 +144,10 @@ fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differ
     let has_its_subnets =
         |spec: &&crate::cluster::Cluster| spec.zones() == cluster.zones() && spec.network.existing == cluster.network.existing;
     let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(has_its_subnets);
-    let mut action =
-        Action { after, ..update("settings", resource, calls, if by_hand { BY_HAND } else { "settings differ" }.into()) };
+    let mut action = Action {
+        after,
+        ..update(ActionKind::Settings, resource, calls, if by_hand { BY_HAND } else { "settings differ" }.into())
+    };
     if by_hand {
         builder.drifted(&mut action, differences);
     } else {
@@ -189,7 +187,11 @@ pub fn targets(builder: &mut Builder<'_>) {
     let made =
         planes.iter().flat_map(|machine| joins(machine).into_iter().chain([create_id(&machine.id), await_id(&machine.id)]));
     let after = made.chain(ready()).chain([firewall::rules_id(Role::ControlPlane)]).collect();
-    builder.add(Action { details, after, ..update("targets", GROUP, calls, "control-plane nodes that serve the API".into()) });
+    builder.add(Action {
+        details,
+        after,
+        ..update(ActionKind::Targets, GROUP, calls, "control-plane nodes that serve the API".into())
+    });
 }
 
 /// Makes `api.<name>` an alias of the load balancer, once that has a healthy target. Until then clients keep the addresses that they have.
@@ -220,6 +222,6 @@ pub fn alias(builder: &mut Builder<'_>) {
     builder.add(Action {
         after,
         details,
-        ..update("alias", ResourceId::Records, calls, "the load balancer serves the API".into())
+        ..update(ActionKind::Alias, ResourceId::Records, calls, "the load balancer serves the API".into())
     });
 }

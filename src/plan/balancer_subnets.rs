@@ -6,9 +6,7 @@ use crate::desired::{ResourceId, balancer};
 use crate::observed::LoadBalancer;
 use crate::plan::balancer::{call, ready};
 use crate::plan::builder::{Builder, update};
-use crate::plan::{Action, Call};
-
-pub(super) const NARROW: &str = "narrow";
+use crate::plan::{Action, ActionKind, Call};
 
 /// The subnets that the spec calls for, sorted.
 pub(super) fn wanted(builder: &Builder<'_>) -> Vec<Ref> {
@@ -69,8 +67,12 @@ pub(super) fn narrow(builder: &mut Builder<'_>) {
     let Some(have) = builder.found.load_balancers.values().flatten().next() else { return };
     let details: Vec<String> = leaving(builder, have).iter().map(|subnet| format!("- subnet {subnet}")).collect();
     if !details.is_empty() && builder.input.cluster.api.load_balancer.is_some() {
-        let action =
-            update(NARROW, ResourceId::LoadBalancer, vec![set(have, wanted(builder))], "a zone was removed from the spec".into());
+        let action = update(
+            ActionKind::Narrow,
+            ResourceId::LoadBalancer,
+            vec![set(have, wanted(builder))],
+            "a zone was removed from the spec".into(),
+        );
         builder.add(Action { details, after: ready(), ..action });
     }
 }

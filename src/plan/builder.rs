@@ -13,6 +13,7 @@ use crate::plan::action::{Action, Call, Plan, Verb, Work};
 use crate::plan::drift::Drift;
 use crate::plan::found::Found;
 use crate::plan::request::{Findings, Options};
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
 use crate::task::NodeTask;
 
@@ -64,15 +65,15 @@ pub struct Builder<'a> {
     pub their_groups: BTreeMap<&'a str, Vec<String>>,
     /// By instance group and zone, the subnets that groups name for themselves.
     pub group_subnets: BTreeMap<(String, String), String>,
-    ids: BTreeSet<String>,
+    ids: BTreeSet<ActionId>,
     /// Access that was given by hand: taken away before anything else is done.
     pub revoked: Vec<Action>,
     /// Changes of etcd's members and of the control planes: settings and joins wait for them.
-    pub members: Vec<String>,
+    pub members: Vec<ActionId>,
     /// Waits for Auto Scaling groups: no worker is drained before them.
-    pub capacity: Vec<String>,
+    pub capacity: Vec<ActionId>,
     /// What opens the way to the machines: work on them waits for it.
-    pub way_in: Vec<String>,
+    pub way_in: Vec<ActionId>,
     /// Groups whose files and scripts the plan already lists for a new machine.
     pub described: BTreeSet<String>,
     pub plan: Plan,
@@ -145,7 +146,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Those that are in the plan, in order.
-    pub fn planned(&self, mut ids: Vec<String>) -> Vec<String> {
+    pub fn planned(&self, mut ids: Vec<ActionId>) -> Vec<ActionId> {
         ids.retain(|id| self.ids.contains(id));
         ids.sort();
         ids.dedup();
@@ -166,7 +167,7 @@ impl<'a> Builder<'a> {
     /// anything else happens.
     pub fn revoke_first(&mut self) {
         let mut first = std::mem::take(&mut self.revoked);
-        let ids: Vec<String> = first.iter().map(|action| action.id.clone()).collect();
+        let ids: Vec<ActionId> = first.iter().map(|action| action.id.clone()).collect();
         for action in self.plan.actions.iter_mut().filter(|action| action.after.is_empty()) {
             action.after.clone_from(&ids);
         }
@@ -185,7 +186,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    pub fn has(&self, id: &str) -> bool {
+    pub fn has(&self, id: &ActionId) -> bool {
         self.ids.contains(id)
     }
 
@@ -240,17 +241,17 @@ impl<'a> Builder<'a> {
 }
 
 /// `create subnet/us-east-1a`
-pub fn create_id(resource: &ResourceId) -> String {
-    format!("create {resource}")
+pub fn create_id(resource: &ResourceId) -> ActionId {
+    ActionKind::Create.of(resource)
 }
 
 /// `await instance/nodes-us-east-1a-1`: what an earlier run made and did not see ready.
-pub fn await_id(resource: &ResourceId) -> String {
-    format!("await {resource}")
+pub fn await_id(resource: &ResourceId) -> ActionId {
+    ActionKind::Await.of(resource)
 }
 
 /// An action that makes a resource with these calls.
-pub fn create(resource: ResourceId, calls: Vec<Call>, after: Vec<String>) -> Action {
+pub fn create(resource: ResourceId, calls: Vec<Call>, after: Vec<ActionId>) -> Action {
     Action {
         id: create_id(&resource),
         verb: Verb::Create,
@@ -263,10 +264,10 @@ pub fn create(resource: ResourceId, calls: Vec<Call>, after: Vec<String>) -> Act
     }
 }
 
-/// An action that changes a resource in place; `what` makes the id unique.
-pub fn update(what: &str, resource: ResourceId, calls: Vec<Call>, reason: String) -> Action {
+/// An action that changes a resource in place; `kind` makes the id unique.
+pub fn update(kind: ActionKind, resource: ResourceId, calls: Vec<Call>, reason: String) -> Action {
     Action {
-        id: format!("{what} {resource}"),
+        id: kind.of(&resource),
         verb: Verb::Update,
         resource,
         reasons: vec![reason],
@@ -302,7 +303,7 @@ impl<'a> Builder<'a> {
     pub fn drifted(&mut self, action: &mut Action, drift: Vec<Drift>) {
         for mut drift in drift {
             action.details.push(drift.words());
-            drift.action = Some(action.id.clone());
+            drift.action = Some(action.id.to_string());
             self.plan.drift.push(drift);
         }
     }
@@ -326,7 +327,7 @@ impl<'a> Builder<'a> {
         let of_names = || self.desired.names.owner.clone();
         let was = if action.resource == ResourceId::Records { of_names() } else { record.id.clone() };
         let mut drift = Drift::new(&action.resource, &was, "", "gone", &was);
-        drift.action = Some(action.id.clone());
+        drift.action = Some(action.id.to_string());
         // A machine may have ended in many ways.
         if !matches!(action.resource, ResourceId::Instance(_)) {
             action.reasons.push(drift.words());

@@ -13,6 +13,7 @@ use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::observed::Instance;
 use crate::observed::InstanceState;
+use crate::plan::ActionId;
 use crate::plan::action::{Action, Call, Dead, Until, Verb, Work, delete_id};
 use crate::plan::builder::{Builder, Input};
 use crate::plan::drift::{BY_HAND, Drift};
@@ -211,7 +212,7 @@ fn group_of(cluster: &Cluster, slot: &str) -> Option<(String, Role)> {
 }
 
 /// The machine that had a slot before, as a resource of its own.
-fn end_id(resource: &ResourceId, instance: &str) -> String {
+fn end_id(resource: &ResourceId, instance: &str) -> ActionId {
     delete_id(resource, Some(instance))
 }
 

@@ -12,7 +12,7 @@ use crate::observed::{Observed, RecordSet, SecurityGroup, interfaces_of, meant};
 use crate::plan::action::{Action, Call, Plan, Until, Verb, Work, delete_id};
 use crate::plan::found::Found;
 use crate::plan::zone::{Tie, tie};
-use crate::plan::{balancer, dns, roles, scaling};
+use crate::plan::{ActionId, ActionKind, balancer, dns, roles, scaling};
 use crate::recorded::State;
 
 mod surplus;
@@ -29,9 +29,9 @@ struct Doomed {
 }
 
 impl Doomed {
-    fn action_id(&self) -> String {
+    fn action_id(&self) -> ActionId {
         if self.leaving {
-            return format!("end of {} {}", self.resource, self.id);
+            return ActionKind::EndOf.of(&self.resource).for_object(&self.id);
         }
         delete_id(&self.resource, Some(self.id.as_str()).filter(|_| self.twin))
     }
@@ -144,7 +144,7 @@ fn records(plan: &mut Plan, cluster: &str, uid: &str, recorded: &State, observed
     let changes = ours.iter().copied().map(dns::deletion).collect();
     let details = ours.iter().map(|record| format!("- {} {} {}", record.name, record.kind, record.values.join(", "))).collect();
     Some(Action {
-        id: format!("delete {}", ResourceId::Records),
+        id: ActionKind::Delete.of(&ResourceId::Records),
         verb: Verb::Delete,
         resource: ResourceId::Records,
         reasons: vec![],
@@ -177,14 +177,14 @@ fn actions(
     }
     // In the order of their ranks, so that what goes before an object is the start of the list.
     let ranks: Vec<u8> = doomed.iter().map(Doomed::rank).collect();
-    let ids: Vec<String> = doomed.iter().map(Doomed::action_id).collect();
-    let disarmed: Vec<String> = out.iter().filter(|action| action.empties_group()).map(|action| action.id.clone()).collect();
-    let records_first: Vec<String> =
+    let ids: Vec<ActionId> = doomed.iter().map(Doomed::action_id).collect();
+    let disarmed: Vec<ActionId> = out.iter().filter(|action| action.empties_group()).map(|action| action.id.clone()).collect();
+    let records_first: Vec<ActionId> =
         out.iter().filter(|action| action.resource == ResourceId::Records).map(|action| action.id.clone()).collect();
     for doomed in &doomed {
         let before = ranks.partition_point(|rank| *rank < doomed.rank());
         let earlier = ids.iter().zip(&ranks).take(before);
-        let mut after: Vec<String> = earlier.filter(|(_, rank)| doomed.waits_for(**rank)).map(|(id, _)| id.clone()).collect();
+        let mut after: Vec<ActionId> = earlier.filter(|(_, rank)| doomed.waits_for(**rank)).map(|(id, _)| id.clone()).collect();
         let mut reasons = vec![];
         match &doomed.resource {
             ResourceId::SecurityGroup(_) => after.extend(disarmed.clone()),
@@ -299,7 +299,7 @@ fn disarm(group: &SecurityGroup, going: &BTreeSet<&str>) -> Option<Action> {
         })
         .collect();
     Some(Action {
-        id: format!("disarm {resource} {}", group.id),
+        id: ActionKind::Disarm.of(&resource).for_object(&group.id),
         verb: Verb::Delete,
         resource,
         reasons: vec![],

@@ -12,7 +12,7 @@ use crate::desired::dns::{DEREGISTERING, TTL};
 use crate::desired::{ResourceId, Slot};
 use crate::plan::builder::{Builder, update};
 use crate::plan::nodes::{forced_drain, task};
-use crate::plan::{Action, Call, Dead, Work, dead};
+use crate::plan::{Action, ActionId, ActionKind, Call, Dead, Work, dead};
 use crate::recorded::NodePhase;
 use crate::task::NodeTask;
 
@@ -25,10 +25,10 @@ pub(super) struct Departure {
 }
 
 /// By instance, the action after which it may be terminated, and why it is.
-pub(super) type Departed = BTreeMap<ResourceId, (String, String)>;
+pub(super) type Departed = BTreeMap<ResourceId, (ActionId, String)>;
 
 impl Departure {
-    fn drain(&self, builder: &Builder<'_>, after: Vec<String>) -> Action {
+    fn drain(&self, builder: &Builder<'_>, after: Vec<ActionId>) -> Action {
         Action {
             reasons: vec![self.reason.clone()],
             details: Vec::from_iter(forced_drain(builder, &self.name)),
@@ -45,7 +45,7 @@ impl Departure {
 /// Each worker that joins stands for one that leaves, first within a group. So a launch or a join that fails costs no capacity.
 pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Departed {
     let region = builder.input.cluster.region();
-    let mut joins = BTreeMap::<String, Vec<String>>::new();
+    let mut joins = BTreeMap::<String, Vec<ActionId>>::new();
     for action in builder.plan.actions.iter().rev() {
         if let Work::Node { task: NodeTask::JoinWorker, slot, .. } = &action.work {
             joins.entry(Slot::read(slot, region).map(|slot| slot.group).unwrap_or_default()).or_default().push(action.id.clone());
@@ -53,11 +53,11 @@ pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Depar
     }
     // A drain that has begun is finished at once.
     let waits = |worker: &Departure| worker.phase != NodePhase::Leaving;
-    let within: Vec<Option<String>> =
+    let within: Vec<Option<ActionId>> =
         leaving.iter().map(|worker| joins.get_mut(&worker.slot.group).filter(|_| waits(worker))?.pop()).collect();
     let mut others = joins.into_values().flat_map(|ids| ids.into_iter().rev());
     let whole = builder.input.recorded.with_leaving(builder.input.cluster);
-    let mut drains = BTreeMap::<&str, Vec<String>>::new();
+    let mut drains = BTreeMap::<&str, Vec<ActionId>>::new();
     let mut departed = Departed::new();
     for (worker, join) in leaving.iter().zip(within) {
         let mut drain = worker.drain(builder, [builder.members.as_slice(), &builder.capacity].concat());
@@ -84,7 +84,7 @@ pub(super) fn control_planes(builder: &mut Builder<'_>, leaving: &[Departure]) -
         return Departed::new();
     }
     let cluster = builder.input.cluster;
-    let mut last: Vec<String> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
+    let mut last: Vec<ActionId> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
     let mut serving = leaving.iter().filter(|plane| (NodePhase::Serving..NodePhase::Leaving).contains(&plane.phase));
     if !cluster.has_zone() {
         for plane in serving.clone() {
@@ -95,7 +95,7 @@ pub(super) fn control_planes(builder: &mut Builder<'_>, leaving: &[Departure]) -
     if serving.next().is_some() {
         let seconds = if builder.input.observed.behind_balancer().is_some() { DEREGISTERING } else { TTL };
         let why = format!("clients get {seconds} s to stop using the control-plane nodes that leave");
-        builder.then(&mut last, update("await", ResourceId::Records, vec![Call::Pause(seconds)], why));
+        builder.then(&mut last, update(ActionKind::Await, ResourceId::Records, vec![Call::Pause(seconds)], why));
     }
     let mut departed = Departed::new();
     for plane in leaving {

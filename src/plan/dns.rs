@@ -12,6 +12,7 @@ use crate::plan::action::{Action, Call};
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
 use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::zone;
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::NodePhase;
 
 pub(super) fn observed<'a>(builder: &Builder<'a>, name: &str, kind: &str) -> Option<&'a RecordSet> {
@@ -125,12 +126,12 @@ fn wanted(builder: &Builder<'_>, control_planes: &[&Machine]) -> Vec<RecordChang
 }
 
 /// Publishes control planes whose API answers. Returns the action's id.
-pub fn publish(builder: &mut Builder<'_>, ready: &[&Machine], after: Vec<String>, reason: String) -> String {
+pub fn publish(builder: &mut Builder<'_>, ready: &[&Machine], after: Vec<ActionId>, reason: String) -> ActionId {
     let last = ready.last().map_or("", |machine| &machine.name);
-    let id = format!("publish {last}");
+    let id = ActionKind::Publish.of_slot(last);
     let zone_id = zone::of(builder).map(|zone| zone.id.clone()).unwrap_or_default();
     let change = Change::ChangeRecords { zone: zone_id, changes: wanted(builder, ready) };
-    let mut action = update("publish", ResourceId::Records, vec![Call::Change(change)], reason);
+    let mut action = update(ActionKind::Publish, ResourceId::Records, vec![Call::Change(change)], reason);
     action.id.clone_from(&id);
     action.after = after;
     action.after.extend([create_id(&ResourceId::Records), refresh_id()]);
@@ -147,8 +148,8 @@ pub(super) fn refuse_foreign(builder: &mut Builder<'_>, name: &str) {
     );
 }
 
-pub(super) fn refresh_id() -> String {
-    format!("addresses {}", ResourceId::Records)
+pub(super) fn refresh_id() -> ActionId {
+    ActionKind::Addresses.of(&ResourceId::Records)
 }
 
 /// Names whose addresses changed under us (a stop and start, a lost machine), and the bastion's name. `publishing`: the plan writes those of the API anyway.
@@ -213,8 +214,11 @@ pub fn refresh(builder: &mut Builder<'_>, publishing: bool) {
         .collect();
     let change = Change::ChangeRecords { zone: zone.id, changes };
     let reason = if drift.is_empty() { "addresses of machines" } else { BY_HAND };
-    let mut action =
-        Action { after, details, ..update("addresses", ResourceId::Records, vec![Call::Change(change)], reason.into()) };
+    let mut action = Action {
+        after,
+        details,
+        ..update(ActionKind::Addresses, ResourceId::Records, vec![Call::Change(change)], reason.into())
+    };
     builder.drifted(&mut action, drift);
     builder.add(action);
 }

@@ -9,6 +9,7 @@ use crate::desired::{Peer, Protocol, ResourceId, Rule};
 use crate::plan::action::Call;
 use crate::plan::builder::{Builder, create, create_id, update};
 use crate::plan::drift::{BY_HAND, BY_SPEC, BY_VERSION, Drift};
+use crate::plan::{ActionId, ActionKind};
 
 /// `kubernetes.io/cluster/<name> = owned` stands on the groups of Kubernetes machines only, and each machine has exactly one
 /// group: the AWS cloud controller adds its rules there and refuses to choose between two.
@@ -37,8 +38,8 @@ pub fn groups(builder: &mut Builder<'_>) {
 }
 
 /// Id of the action that sets a group's rules.
-pub fn rules_id(role: Role) -> String {
-    format!("rules {}", ResourceId::SecurityGroup(role))
+pub fn rules_id(role: Role) -> ActionId {
+    ActionKind::Rules.of(&ResourceId::SecurityGroup(role))
 }
 
 /// Every new group comes with a rule that lets everything out, without a description (EC2 user guide, "Default security groups").
@@ -76,7 +77,8 @@ pub fn rules(builder: &mut Builder<'_>) {
         let widened = |rule: &Rule| by_hand(rule) && widens(rule);
         let (gained, remove): (Vec<Rule>, Vec<Rule>) = remove.into_iter().partition(widened);
         if !gained.is_empty() {
-            let mut action = update("revoke", resource.clone(), calls(builder, &resource, &gained, true), BY_HAND.into());
+            let mut action =
+                update(ActionKind::Revoke, resource.clone(), calls(builder, &resource, &gained, true), BY_HAND.into());
             action.details = gained.iter().map(|rule| format!("- {}", words(rule))).collect();
             action.disruptive = Some("connections that the removed rules allowed are dropped".to_owned());
             builder.drifted(
@@ -104,7 +106,7 @@ pub fn rules(builder: &mut Builder<'_>) {
         let mut all = calls(builder, &resource, &first, true);
         all.extend(calls(builder, &resource, &add, false));
         all.extend(calls(builder, &resource, &last, true));
-        let mut action = update("rules", resource, all, String::new());
+        let mut action = update(ActionKind::Rules, resource, all, String::new());
         action.reasons = match is_new {
             true => vec!["new group".into()],
             false => reasons(builder, &add, &remove, |rule| match rule {
@@ -113,7 +115,6 @@ pub fn rules(builder: &mut Builder<'_>) {
                 _ => "differs in the account",
             }),
         };
-        action.id = rules_id(group.role);
         action.after = builder.desired.security_groups.iter().map(|g| create_id(&ResourceId::SecurityGroup(g.role))).collect();
         if !is_new {
             action.details = add.iter().map(|rule| format!("+ {}", words(rule))).collect();

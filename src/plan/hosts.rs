@@ -10,7 +10,7 @@ use crate::plan::builder::{Builder, create};
 use crate::plan::leaving::{release, release_id, retire};
 use crate::plan::nodes::{forced_drain, task, task_id};
 use crate::plan::settings::{Follows, follows, other_runtime};
-use crate::plan::{Blocker, machines, peers};
+use crate::plan::{ActionId, Blocker, machines, peers};
 use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::{self, Fact};
 use crate::task::NodeTask;
@@ -105,7 +105,7 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
 /// Live hosts go after all other work, one after the other: nobody is pointed at them, then pods, member and Node go, then the host is reset.
 pub(super) fn let_go(builder: &mut Builder<'_>) {
     keep_quorum(builder);
-    let mut last: Vec<String> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
+    let mut last: Vec<ActionId> = builder.plan.actions.iter().map(|action| action.id.clone()).collect();
     let going: Vec<_> =
         builder.hosts().filter(|(slot, ..)| !builder.is_wanted(slot) && !builder.has(&release_id(slot))).collect();
     for (slot, ..) in going.iter().filter(|(.., phase)| (NodePhase::Serving..NodePhase::Leaving).contains(phase)) {
@@ -156,7 +156,7 @@ fn keep_quorum(builder: &mut Builder<'_>) {
     }
 }
 
-pub(super) fn give_back(builder: &mut Builder<'_>, last: &mut Vec<String>, slot: &str) {
+pub(super) fn give_back(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, slot: &str) {
     match builder.input.recorded.hosts.get(slot).filter(|_| builder.is_dead(slot)) {
         Some(_) if Slot::is_former(slot) => {}
         Some(known) => {

@@ -4,10 +4,11 @@ use crate::desired::ResourceId;
 use crate::plan::action::{Action, Call, Verb, Work};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::NodePhase;
 use crate::task::NodeTask;
 
-fn note(id: String, slot: &str, call: Call, why: &str) -> Action {
+fn note(id: ActionId, slot: &str, call: Call, why: &str) -> Action {
     Action {
         id,
         verb: Verb::Delete,
@@ -18,11 +19,11 @@ fn note(id: String, slot: &str, call: Call, why: &str) -> Action {
 }
 
 pub fn retire(slot: &str, why: &str) -> Action {
-    note(format!("retire {slot}"), slot, Call::Retire, why)
+    note(ActionKind::Retire.of_slot(slot), slot, Call::Retire, why)
 }
 
-pub(super) fn release_id(slot: &str) -> String {
-    format!("release {slot}")
+pub(super) fn release_id(slot: &str) -> ActionId {
+    ActionKind::Release.of_slot(slot)
 }
 
 pub(super) fn release(slot: &str, why: &str) -> Action {
@@ -31,13 +32,13 @@ pub(super) fn release(slot: &str, why: &str) -> Action {
 
 impl Builder<'_> {
     /// Adds an action that waits for `last`, and is the last one then.
-    pub(super) fn then(&mut self, last: &mut Vec<String>, mut action: Action) {
+    pub(super) fn then(&mut self, last: &mut Vec<ActionId>, mut action: Action) {
         action.after.extend(std::mem::replace(last, vec![action.id.clone()]));
         self.add(action);
     }
 
     /// etcd is saved, then the member goes. The script counts the quorum at that very moment.
-    pub(super) fn remove_member(&mut self, last: &mut Vec<String>, slot: &str) {
+    pub(super) fn remove_member(&mut self, last: &mut Vec<ActionId>, slot: &str) {
         let is_gone = !self.exists(&ResourceId::Instance(slot.to_owned()));
         let instance = self.input.recorded.nodes.get(slot).filter(|_| is_gone).map(|node| node.instance.clone());
         let retiring = retire(slot, "leaves etcd");

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use crate::change::{Change, Tags};
 use crate::desired::{Leftover, ResourceId, tags};
 use crate::observed::{Around, Balancer, Claimed, is_made_in};
+use crate::plan::ActionId;
 use crate::plan::Blocker;
 use crate::plan::action::{Action, Call, Plan, Verb, Work, delete_id};
 use crate::recorded::State;
@@ -65,7 +66,7 @@ pub fn balancers(plan: &mut Plan, site: &Premises<'_>, around: &mut Around) -> B
         }
     }
     around.interfaces.retain(|interface| !awaited.contains(&interface.description));
-    let ended: Vec<String> = actions.iter().map(|action| action.id.clone()).chain(machines).collect();
+    let ended: Vec<ActionId> = actions.iter().map(|action| action.id.clone()).chain(machines).collect();
     let groups = going.iter().filter(|one| one.kind == Leftover::TargetGroup);
     actions.extend(groups.map(|one| action(one.kind, &one.name, vec![delete(one.kind, &one.id)], whose(&one.tags), &ended)));
     // Rules of the cluster's own groups name these, and go with them.
@@ -115,7 +116,7 @@ fn before_network(plan: &mut Plan, actions: Vec<Action>) {
     plan.actions.splice(first..first, actions);
 }
 
-fn ids(plan: &Plan, wanted: fn(&ResourceId) -> bool) -> Vec<String> {
+fn ids(plan: &Plan, wanted: fn(&ResourceId) -> bool) -> Vec<ActionId> {
     plan.actions.iter().filter(|action| wanted(&action.resource)).map(|action| action.id.clone()).collect()
 }
 
@@ -123,7 +124,7 @@ fn delete(kind: Leftover, id: &str) -> Call {
     Call::Change(Change::DeleteLeftover { kind, id: id.to_owned() })
 }
 
-fn action(kind: Leftover, name: &str, calls: Vec<Call>, reason: String, after: &[String]) -> Action {
+fn action(kind: Leftover, name: &str, calls: Vec<Call>, reason: String, after: &[ActionId]) -> Action {
     let resource = ResourceId::Leftover(kind, name.to_owned());
     Action {
         id: delete_id(&resource, None),

@@ -18,7 +18,7 @@ use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::found::Found;
 use crate::plan::nodes::task_id;
 use crate::plan::settings::{Follows, follows};
-use crate::plan::{firewall, images, roles};
+use crate::plan::{ActionId, ActionKind, firewall, images, roles};
 use crate::recorded::{NodePhase, State};
 use crate::task::NodeTask;
 
@@ -72,7 +72,7 @@ pub fn key_pair(builder: &mut Builder<'_>) {
                 .any(|cluster| have.public_key.as_deref().is_some_and(|old| same_key(old, &cluster.ssh.public_key)));
             let by_hand = !asked && builder.was_finished(&resource);
             let reason = if by_hand { BY_HAND } else { "ssh.public_key changed" };
-            let mut action = update("replace", resource.clone(), calls, reason.into());
+            let mut action = update(ActionKind::Replace, resource.clone(), calls, reason.into());
             action.details = vec!["~ public key of new machines".into()];
             if let (true, Some(before)) = (by_hand, builder.input.previous) {
                 let is = logins::short(have.public_key.as_deref().unwrap_or_default());
@@ -209,7 +209,7 @@ pub(super) fn summarise(builder: &mut Builder<'_>) {
         .collect();
 }
 
-fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<String>, reason: String) {
+fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<ActionId>, reason: String) {
     let cluster = builder.input.cluster;
     let Some(group) = builder.group(machine) else { return };
     let Some((launch, made_from)) = group.launch().zip(machine.made_from.as_ref()) else { return };
@@ -254,13 +254,14 @@ pub(super) fn security_groups(builder: &Builder<'_>, group: &str, role: Role) ->
 }
 
 /// What a new machine of this subnet and role waits for.
-pub(super) fn before(builder: &Builder<'_>, subnet: &ResourceId, role: Role) -> Vec<String> {
+pub(super) fn before(builder: &Builder<'_>, subnet: &ResourceId, role: Role) -> Vec<ActionId> {
     let routes = builder.desired.network.route_tables.iter().filter(|table| table.subnets.contains(subnet));
-    let mut before: Vec<String> =
-        routes.flat_map(|table| [create_id(&table.id), await_id(&table.default_route), format!("routes {}", table.id)]).collect();
+    let mut before: Vec<ActionId> = routes
+        .flat_map(|table| [create_id(&table.id), await_id(&table.default_route), ActionKind::Routes.of(&table.id)])
+        .collect();
     // Rules first: a machine must not stand for a moment with other rules than its own.
     before.extend(builder.desired.security_groups.iter().map(|group| firewall::rules_id(group.role)));
-    before.extend([create_id(subnet), create_id(&ResourceId::KeyPair), format!("replace {}", ResourceId::KeyPair)]);
+    before.extend([create_id(subnet), create_id(&ResourceId::KeyPair), ActionKind::Replace.of(&ResourceId::KeyPair)]);
     before.push(create_id(&ResourceId::SecurityGroup(role)));
     before.extend(roles::ready(role));
     // Records that belong to somebody else must stop the run before a machine costs money.
@@ -312,7 +313,7 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
 fn starting(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
     if instance.state == InstanceState::Pending {
         let calls = vec![Call::Wait(Until::InstanceRunning, Ref::Known(instance.id.clone()))];
-        builder.add(update("await", machine.id.clone(), calls, "it is starting".into()));
+        builder.add(update(ActionKind::Await, machine.id.clone(), calls, "it is starting".into()));
     }
 }
 
@@ -323,7 +324,7 @@ fn mend(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
         let calls = vec![Call::Change(Change::ModifySourceDestCheck { instance: Ref::Known(instance.id.clone()), value })];
         let by_hand = builder.was_finished(&machine.id);
         let reason = if by_hand { BY_HAND } else { "differs in the account" };
-        let mut action = update("source/dest check", machine.id.clone(), calls, reason.into());
+        let mut action = update(ActionKind::SourceDestCheck, machine.id.clone(), calls, reason.into());
         action.details = vec![format!("~ source/dest check {} -> {value}", !value)];
         if by_hand {
             let word = |on: bool| if on { "on" } else { "off" };

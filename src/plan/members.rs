@@ -14,7 +14,7 @@ use crate::plan::dead::{first, why};
 use crate::plan::found::Found;
 use crate::plan::leaving::{release, retire};
 use crate::plan::nodes::{prepare, task, task_id};
-use crate::plan::{hosts, peers};
+use crate::plan::{ActionId, hosts, peers};
 use crate::recorded::NodePhase;
 use crate::remedy::{self, Fact};
 use crate::task::NodeTask;
@@ -131,14 +131,14 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
     }
 }
 
-fn end(builder: &mut Builder<'_>, last: &mut Vec<String>, member: &Member<'_>) {
+fn end(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, member: &Member<'_>) {
     match builder.input.cluster.platform {
         Platform::Ec2(_) => terminate(builder, last, member),
         Platform::Hosts => hosts::give_back(builder, last, member.name),
     }
 }
 
-fn terminate(builder: &mut Builder<'_>, last: &mut Vec<String>, member: &Member<'_>) {
+fn terminate(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, member: &Member<'_>) {
     let mut action = release(member.name, member.dead.as_deref().unwrap_or(UNWANTED));
     if let Some(instance) = builder.found.id(&action.resource).map(|id| Ref::Known(id.to_owned())) {
         let terminate = Call::Change(Change::TerminateInstance { instance: instance.clone() });

@@ -1,6 +1,7 @@
 //! Desired, observed and recorded, compared: an inert value that apply runs without a choice of its own.
 
 pub mod action;
+mod action_id;
 pub mod addons;
 pub mod balancer;
 mod balancer_subnets;
@@ -45,6 +46,7 @@ pub mod zone;
 mod zoneless;
 
 pub use action::{Action, Behind, Call, Capacity, Dead, GroupSummary, PHASES, Plan, Totals, Until, Verb, Work};
+pub use action_id::{ActionId, ActionKind};
 pub use blockers::{Blocker, blockers, foreign_rules};
 pub use builder::Input;
 pub use deletion::{delete, going};

@@ -9,6 +9,7 @@ use crate::plan::action::{Call, Until};
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
 use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::firewall;
+use crate::plan::{ActionId, ActionKind};
 
 pub fn own(builder: &mut Builder<'_>) {
     vpc(builder);
@@ -64,7 +65,7 @@ fn vpc(builder: &mut Builder<'_>) {
             .get(&resource)
             .is_some_and(|record| record.complete && Some(record.id.as_str()) == vpc.known());
         if !complete {
-            builder.add(update("attributes", resource, rest.to_vec(), "its creation was interrupted".into()));
+            builder.add(update(ActionKind::Attributes, resource, rest.to_vec(), "its creation was interrupted".into()));
             return;
         }
         let groups = &builder.input.observed.security_groups;
@@ -72,7 +73,8 @@ fn vpc(builder: &mut Builder<'_>) {
         if let Some(group) = default.filter(|group| !group.rules.is_empty()) {
             let resource = ResourceId::DefaultSecurityGroup;
             let calls = vec![Call::EmptyDefaultGroup(vpc)];
-            let mut action = update("empty", resource.clone(), calls, "the VPC's default security group has rules".into());
+            let mut action =
+                update(ActionKind::Empty, resource.clone(), calls, "the VPC's default security group has rules".into());
             if builder.was_finished(&ResourceId::Vpc) {
                 let rules = group.rules.iter().map(|rule| {
                     let words = firewall::words(rule).split_whitespace().collect::<Vec<_>>().join(" ");
@@ -109,7 +111,7 @@ fn internet_gateway(builder: &mut Builder<'_>) {
                 format!("aws ec2 detach-internet-gateway --internet-gateway-id {} --vpc-id {elsewhere}", have.id),
             );
         }
-        let mut action = update("attach", resource.clone(), vec![attach], "not attached to the VPC".into());
+        let mut action = update(ActionKind::Attach, resource.clone(), vec![attach], "not attached to the VPC".into());
         if let (true, Some(vpc)) = (builder.was_finished(&resource), vpc.known()) {
             let is = have.attached.first().map_or("nothing", String::as_str);
             let drift = Drift::new(&resource, &have.id, "attachment", is, vpc);
@@ -161,7 +163,7 @@ fn nat_gateways(builder: &mut Builder<'_>) {
             && pending.state == "pending"
         {
             let calls = vec![Call::Wait(Until::NatAvailable, Ref::Known(pending.id.clone()))];
-            builder.add(update("await", gateway, calls, "it is starting".into()));
+            builder.add(update(ActionKind::Await, gateway, calls, "it is starting".into()));
         }
     }
 }
@@ -173,14 +175,14 @@ fn route_tables(builder: &mut Builder<'_>) {
         let nat = matches!(table.default_route, ResourceId::NatGateway(_));
         let destination = Ipv4Net::default();
         let route = Change::CreateRoute { table: id.clone(), destination, target: target.clone(), nat };
-        let mut wait_for: Vec<String> = table.subnets.iter().map(create_id).collect();
+        let mut wait_for: Vec<ActionId> = table.subnets.iter().map(create_id).collect();
         wait_for.extend([
             create_id(&table.default_route),
             await_id(&table.default_route),
             create_id(&ResourceId::Vpc),
             create_id(&table.id),
         ]);
-        wait_for.push(format!("attach {}", ResourceId::InternetGateway));
+        wait_for.push(ActionKind::Attach.of(&ResourceId::InternetGateway));
         let associate = |subnet: &ResourceId, builder: &Builder<'_>| {
             Call::Change(Change::AssociateRouteTable { table: id.clone(), subnet: builder.id_of(subnet) })
         };
@@ -239,7 +241,7 @@ fn route_tables(builder: &mut Builder<'_>) {
         }
         foreign_routes(builder, table, have);
         if !calls.is_empty() {
-            let mut action = update("routes", table.id.clone(), calls, "routes or subnets differ".into());
+            let mut action = update(ActionKind::Routes, table.id.clone(), calls, "routes or subnets differ".into());
             action.details = details;
             action.after = wait_for;
             builder.drifted(&mut action, drift);

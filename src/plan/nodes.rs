@@ -2,6 +2,7 @@
 
 use crate::cluster::{DrainEnd, Marks, Platform, Role, TaintEffect};
 use crate::desired::{Machine, ResourceId, Slot};
+use crate::plan::ActionId;
 use crate::plan::action::{Action, Verb, Work};
 use crate::plan::builder::{Builder, await_id, create_id};
 use crate::plan::dns;
@@ -10,11 +11,11 @@ use crate::task::NodeTask;
 use crate::task::{UPKEEP, upkeep as upkeep_of};
 
 /// `prepare nodes-us-east-1a-1`
-pub fn task_id(task: NodeTask, slot: &str) -> String {
-    format!("{} {slot}", task.as_str())
+pub fn task_id(task: NodeTask, slot: &str) -> ActionId {
+    ActionId::of_task(task, slot)
 }
 
-pub fn task(task: NodeTask, slot: &str, after: Vec<String>) -> Action {
+pub fn task(task: NodeTask, slot: &str, after: Vec<ActionId>) -> Action {
     Action {
         id: task_id(task, slot),
         verb: Verb::Node,
@@ -203,7 +204,7 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
     let mut ready: Vec<&Machine> = control_planes.iter().copied().filter(|machine| serves(builder, machine)).collect();
     // Nobody joins through a name: a control plane joins by the address of one that serves, so that only the publications wait for each
     // other, each naming those before it as well.
-    let (mut previous, mut published): (Option<String>, Option<String>) = (None, None);
+    let (mut previous, mut published): (Option<ActionId>, Option<ActionId>) = (None, None);
     // Machines that join get what the cluster keeps, which is the old until a control plane has proven the new.
     let told = builder.planned(
         control_planes.iter().map(|machine| task_id(NodeTask::Configure, &machine.name)).chain(builder.members.clone()).collect(),

@@ -2,6 +2,7 @@
 
 use crate::cluster::Role;
 use crate::desired::{Machine, ResourceId, settings};
+use crate::plan::ActionId;
 use crate::plan::action::Action;
 use crate::plan::builder::Builder;
 use crate::plan::dead::{first, why};
@@ -10,7 +11,7 @@ use crate::recorded::NodePhase;
 use crate::task::NodeTask;
 
 /// Workers all at once, control planes one after the other. `changes`: this plan changes whom they need.
-pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<String>, role: Role, changes: bool) {
+pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, role: Role, changes: bool) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let wanted = state.peers(cluster, role);
     let before = last.clone();

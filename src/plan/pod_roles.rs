@@ -8,6 +8,7 @@ use crate::observed::Observed;
 use crate::plan::action::{Action, Call, Verb};
 use crate::plan::builder::{Builder, create, create_id, update};
 use crate::plan::roles;
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
 
 pub(super) fn follow(builder: &mut Builder<'_>) {
@@ -61,7 +62,7 @@ fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str) {
                 true => "its discovery document is out of date".into(),
                 false => "its documents are missing, not public, or not this cluster's".into(),
             };
-            builder.add(Action { details, ..update("publish", resource, documents.into(), reason) });
+            builder.add(Action { details, ..update(ActionKind::Publish, resource, documents.into(), reason) });
         }
         None => {
             let edit = Iam::CreateProvider { url: issuer.url(), tags: tags::for_iam(&builder.tags(&resource, &[])) };
@@ -77,9 +78,9 @@ fn document(issuer: &Issuer, name: &str, text: Option<Ref>) -> Call {
 }
 
 /// The actions after which STS can check tokens.
-pub(super) fn issuer_ready(builder: &Builder<'_>) -> Vec<String> {
+pub(super) fn issuer_ready(builder: &Builder<'_>) -> Vec<ActionId> {
     let resource = builder.input.cluster.iam.issuer.iter().map(|issuer| ResourceId::OidcProvider(issuer.0.clone()));
-    resource.flat_map(|resource| [create_id(&resource), format!("publish {resource}")]).collect()
+    resource.flat_map(|resource| [create_id(&resource), ActionKind::Publish.of(&resource)]).collect()
 }
 
 /// An API server that does not know an issuer answers 401 to the tokens that another one signs.
@@ -110,7 +111,10 @@ pub(super) fn unpublish(state: &State, observed: &Observed, kept: Option<&Issuer
         if !has_provider && kept != Some(&issuer) {
             let calls = delete_documents(&issuer.0).into();
             let reason = format!("only its documents exist, at {}", issuer.url());
-            actions.push(Action { verb: Verb::Delete, ..update("delete", ResourceId::OidcProvider(issuer.0), calls, reason) });
+            actions.push(Action {
+                verb: Verb::Delete,
+                ..update(ActionKind::Delete, ResourceId::OidcProvider(issuer.0), calls, reason)
+            });
         }
     }
     actions

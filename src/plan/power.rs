@@ -9,6 +9,7 @@ use crate::observed::{InstanceState, Observed};
 use crate::plan::action::{Action, Call, Plan, Until};
 use crate::plan::builder::update;
 use crate::plan::scaling;
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
 
 /// Why no other plan is made for a stopped cluster: its machines would count as dead.
@@ -37,20 +38,23 @@ pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed
             _ => continue,
         };
         let is_first = !running && Slot::role(slot, &state.model) == Some(Role::ControlPlane);
-        actions.push((is_first, update(if running { "start" } else { "stop" }, resource.clone(), calls, instance.id.clone())));
+        actions.push((
+            is_first,
+            update(if running { ActionKind::Start } else { ActionKind::Stop }, resource.clone(), calls, instance.id.clone()),
+        ));
     }
     let (first, others): (Vec<_>, Vec<_>) = actions.into_iter().partition(|(is_first, _)| *is_first);
     let mut actions: Vec<Action> = first.into_iter().map(|(_, action)| action).collect();
-    let after: Vec<String> = actions.iter().map(|action| action.id.clone()).collect();
+    let after: Vec<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
     actions.extend(others.into_iter().map(|(_, action)| Action { after: after.clone(), ..action }));
-    let switched: Vec<String> = actions.iter().map(|action| action.id.clone()).collect();
+    let switched: Vec<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
     for group in scaling_groups {
         let edit = if running { Asg::Resume(LAUNCH.into()) } else { Asg::Suspend(LAUNCH.into()) };
         let ending = group.members.iter().filter(|member| !running && (member.serves() || member.is_pending()));
         let ends = ending.map(|member| Call::Change(Change::TerminateInstance { instance: Ref::Known(member.id.clone()) }));
         let calls = [scaling::call(&group.name, edit)].into_iter().chain(ends).collect();
         let resource = ResourceId::ScalingGroup(group.instance_group().to_owned());
-        let action = update(if running { "start" } else { "stop" }, resource, calls, group.name.clone());
+        let action = update(if running { ActionKind::Start } else { ActionKind::Stop }, resource, calls, group.name.clone());
         actions.push(Action { after: if running { switched.clone() } else { after.clone() }, ..action });
     }
     Plan { cluster: state.cluster.clone(), uid: state.uid.clone(), region: state.region.clone(), actions, ..Plan::default() }

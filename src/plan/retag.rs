@@ -12,7 +12,7 @@ use crate::desired::{ResourceId, tags};
 use crate::plan::action::{Call, Verb};
 use crate::plan::builder::{Builder, update};
 use crate::plan::drift::{BY_HAND, Drift};
-use crate::plan::{firewall, network, roles, scaling};
+use crate::plan::{ActionKind, firewall, network, roles, scaling};
 
 pub fn existing(builder: &mut Builder<'_>) {
     let mut actions = vec![];
@@ -26,7 +26,7 @@ pub fn existing(builder: &mut Builder<'_>) {
         builder.plan.actions.iter().filter(|action| action.verb == Verb::Delete).map(|action| action.resource.clone()).collect();
     for (resource, id, have, twin) in builder.found.all() {
         // What is replaced gets its tags with its new object.
-        if twin || deleted.contains(resource) || builder.has(&format!("replace {resource}")) {
+        if twin || deleted.contains(resource) || builder.has(&ActionKind::Replace.of(resource)) {
             continue;
         }
         let shared = match resource {
@@ -82,7 +82,7 @@ pub fn existing(builder: &mut Builder<'_>) {
         let attached = instance.iter().flat_map(|instance| &instance.attached).map(String::as_str);
         let calls = attached.chain([id]).flat_map(|id| calls(builder, resource, id, missing.clone(), surplus.clone())).collect();
         let reason = if all_by_hand { BY_HAND } else { "tags differ" };
-        let mut action = update("tag", resource.clone(), calls, reason.into());
+        let mut action = update(ActionKind::Tag, resource.clone(), calls, reason.into());
         action.details = details;
         actions.push((action, drift));
     }

@@ -13,6 +13,7 @@ use crate::plan::addons;
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
 use crate::plan::drift::{BY_HAND, BY_SPEC, Drift};
 use crate::plan::found::Found;
+use crate::plan::{ActionId, ActionKind};
 
 pub fn name(builder: &Builder<'_>, role: Role) -> String {
     roles::name(&builder.input.cluster.name, builder.input.cluster.region(), role)
@@ -46,9 +47,9 @@ fn calls(name: &str, edits: impl IntoIterator<Item = Iam>) -> Vec<Call> {
 }
 
 /// What a machine of this role waits for.
-pub fn ready(role: Role) -> [String; 2] {
+pub fn ready(role: Role) -> [ActionId; 2] {
     let profile = ResourceId::InstanceProfile(role);
-    [create_id(&profile), format!("fill {profile}")]
+    [create_id(&profile), ActionKind::Fill.of(&profile)]
 }
 
 /// A profile stays as long as a machine has it, or that machine could never get one again.
@@ -128,7 +129,7 @@ fn warn_of_pods(builder: &mut Builder<'_>, role: Role) {
     }
 }
 
-pub(super) fn new_role(builder: &mut Builder<'_>, resource: ResourceId, after: Vec<String>) {
+pub(super) fn new_role(builder: &mut Builder<'_>, resource: ResourceId, after: Vec<ActionId>) {
     let (cluster, name) = (builder.input.cluster, name_of(builder, &resource));
     if builder.input.observed.roles.iter().any(|other| other.name == name) {
         let next = format!("check who owns it, and delete it:  aws iam get-role --role-name {name}");
@@ -183,7 +184,7 @@ fn line(edit: &Iam) -> Option<String> {
     })
 }
 
-pub(super) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec<String>) {
+pub(super) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec<ActionId>) {
     let role = &resource;
     let Some(have) = builder.found.roles.get(&resource).and_then(|twins| twins.first()) else { return };
     let theirs =
@@ -203,7 +204,8 @@ pub(super) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec
         && builder.applied().into_iter().all(|spec| edits(builder, spec, role, have) == all);
     let why = if is_older { "the cloud controller needs more permissions in a new account" } else { BY_SPEC };
     let (details, reason) = (all.iter().filter_map(line).collect(), if by_hand { BY_HAND } else { why });
-    let mut action = Action { details, after, ..update("permissions", resource.clone(), calls(&have.name, all), reason.into()) };
+    let mut action =
+        Action { details, after, ..update(ActionKind::Permissions, resource.clone(), calls(&have.name, all), reason.into()) };
     if by_hand {
         builder.drifted(
             &mut action,
@@ -222,8 +224,10 @@ fn fill_profile(builder: &mut Builder<'_>, role: Role) {
     };
     if have.role.as_ref() != Some(&name) {
         let edits = have.role.clone().map(Iam::RemoveRole).into_iter().chain([Iam::AddRole]);
-        let mut action =
-            Action { after, ..update("fill", resource.clone(), calls(&name, edits), "it does not contain its IAM role".into()) };
+        let mut action = Action {
+            after,
+            ..update(ActionKind::Fill, resource.clone(), calls(&name, edits), "it does not contain its IAM role".into())
+        };
         if builder.was_finished(&resource) {
             builder
                 .drifted(&mut action, vec![Drift::new(&resource, &name, "role", have.role.as_deref().unwrap_or("none"), &name)]);
@@ -245,7 +249,8 @@ pub fn associate(builder: &mut Builder<'_>, machine: &Machine, instance: &Instan
     {
         let calls = vec![Call::Change(Change::AssociateProfile { instance: Ref::Known(instance.id.clone()), profile })];
         let after = ready(machine.role).into_iter().chain([await_id(&machine.id)]).collect();
-        builder.add(Action { after, ..update("profile", machine.id.clone(), calls, "gets its instance profile".into()) });
+        builder
+            .add(Action { after, ..update(ActionKind::Profile, machine.id.clone(), calls, "gets its instance profile".into()) });
     }
 }
 

@@ -7,6 +7,7 @@ use crate::cluster::{InstanceGroup, Platform, Role};
 use crate::desired::machines::is_made_with;
 use crate::desired::settings::{Difference, differences, is_lasting, said};
 use crate::desired::{Machine, tags};
+use crate::plan::ActionId;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
 use crate::task::NodeTask;
@@ -88,7 +89,7 @@ pub fn tell(builder: &mut Builder<'_>) {
         let id = add(builder, machine, of(machine), before);
         before = vec![id];
     }
-    let mut groups: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut groups: BTreeMap<&str, Vec<ActionId>> = BTreeMap::new();
     for machine in others {
         let told = groups.entry(&machine.group).or_default();
         let after = match told.len().checked_sub(room(builder, machine)) {
@@ -109,7 +110,7 @@ fn room(builder: &Builder<'_>, machine: &Machine) -> usize {
     amount.unwrap_or_default().max(1)
 }
 
-fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], after: Vec<String>) -> String {
+fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], after: Vec<ActionId>) -> ActionId {
     let mut action = task(NodeTask::Configure, &machine.name, after);
     action.reasons = vec!["the spec changed".into()];
     action.details = changes.iter().map(line).collect();

@@ -4,12 +4,13 @@
 //! the new ones start.
 
 use crate::cluster::VirtualIp;
+use crate::plan::ActionId;
 use crate::plan::action::Action;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
 use crate::task::NodeTask;
 
-pub(super) fn follow(builder: &mut Builder<'_>, last: &mut Vec<String>) {
+pub(super) fn follow(builder: &mut Builder<'_>, last: &mut Vec<ActionId>) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let planes = || state.hosts.iter().filter(|(_, known)| known.role.serves_api());
     let holders =

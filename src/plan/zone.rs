@@ -7,6 +7,7 @@ use crate::observed::{HostedZone, Observed, meant};
 use crate::plan::action::Call;
 use crate::plan::builder::{Builder, create, create_id, update};
 use crate::plan::drift::{BY_HAND, Drift};
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
 
 /// The hosted zone exists and is one, or the records are in one already.
@@ -70,8 +71,8 @@ pub fn recorded<'a>(builder: &Builder<'a>) -> Option<&'a HostedZone> {
 }
 
 /// Ids of the actions by which the machines come to find names of a private zone.
-pub fn association_ids() -> [String; 2] {
-    [create_id(&ResourceId::ZoneAssociation), format!("associate {}", ResourceId::ZoneAssociation)]
+pub fn association_ids() -> [ActionId; 2] {
+    [create_id(&ResourceId::ZoneAssociation), ActionKind::Associate.of(&ResourceId::ZoneAssociation)]
 }
 
 /// Machines ask the resolver of their VPC. That one knows the names of a private zone only where the zone is associated with the VPC, and
@@ -108,11 +109,12 @@ pub fn association(builder: &mut Builder<'_>) {
         create(resource, calls, after)
     } else if let (true, Some(vpc)) = (builder.was_finished(&resource), vpc.known()) {
         let drift = Drift::new(&resource, &zone.id, format!("association with {vpc}"), "not there", "there");
-        let mut action = update("associate", resource, calls, BY_HAND.into());
+        let mut action = update(ActionKind::Associate, resource, calls, BY_HAND.into());
         builder.drifted(&mut action, vec![drift]);
         action
     } else {
-        let mut action = update("associate", resource, calls, "its creation was interrupted, or the VPC is another one".into());
+        let mut action =
+            update(ActionKind::Associate, resource, calls, "its creation was interrupted, or the VPC is another one".into());
         action.after = after;
         action
     };

@@ -6,7 +6,7 @@ use crate::desired::dns::{bastion_name, owner_uid};
 use crate::desired::{ResourceId, Slot};
 use crate::plan::action::{Action, Call, Verb, Work};
 use crate::plan::builder::{Builder, update};
-use crate::plan::{dns, peers, zone};
+use crate::plan::{ActionId, ActionKind, dns, peers, zone};
 use crate::task::NodeTask;
 
 /// Points workers at the control-plane nodes once those have joined. With a hosted zone, workers that still have addresses lose them
@@ -20,7 +20,7 @@ pub(super) fn point_workers(builder: &mut Builder<'_>) {
         Work::Node { .. } | Work::Calls(_) => false,
     };
     let actions = || builder.plan.actions.iter();
-    let mut last: Vec<String> = actions().filter(changes_planes).map(|action| action.id.clone()).collect();
+    let mut last: Vec<ActionId> = actions().filter(changes_planes).map(|action| action.id.clone()).collect();
     let changes = !last.is_empty() && !cluster.has_zone();
     last.extend(actions().filter(|action| action.resource == ResourceId::Records).map(|action| action.id.clone()));
     last.extend(zone::association_ids());
@@ -29,7 +29,7 @@ pub(super) fn point_workers(builder: &mut Builder<'_>) {
 }
 
 /// The records of a zone that was added to the spec, and removed again before that was applied.
-fn delete_records(builder: &mut Builder<'_>, after: Vec<String>) {
+fn delete_records(builder: &mut Builder<'_>, after: Vec<ActionId>) {
     let (cluster, names) = (builder.input.cluster, &builder.desired.names);
     let Some(zone) = builder.input.recorded.resources.get(&ResourceId::Records).filter(|_| !cluster.has_zone()) else { return };
     let ours = [&names.api, &names.api_internal, &bastion_name(&cluster.name), &names.owner];
@@ -37,7 +37,8 @@ fn delete_records(builder: &mut Builder<'_>, after: Vec<String>) {
     let mut owners = records.iter().flat_map(|record| &record.values).filter_map(|value| owner_uid(&cluster.name, value));
     if owners.any(|uid| uid == builder.input.uid) {
         let change = Change::ChangeRecords { zone: zone.id.clone(), changes: records.into_iter().map(dns::deletion).collect() };
-        let action = update("delete", ResourceId::Records, vec![Call::Change(change)], "the spec has no api.dns_zone".into());
+        let action =
+            update(ActionKind::Delete, ResourceId::Records, vec![Call::Change(change)], "the spec has no api.dns_zone".into());
         builder.add(Action { verb: Verb::Delete, after, ..action });
     }
 }

@@ -14,7 +14,7 @@ pub fn action(id: &str, after: &[&str], work: Work, resource: ResourceId) -> Act
         resource,
         reasons: vec![],
         details: vec![],
-        after: after.iter().map(ToString::to_string).collect(),
+        after: after.iter().map(|id| (*id).into()).collect(),
         disruptive: None,
         work,
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::apply::Event;
 use crate::bootstrap::NodeEvent;
-use crate::plan::{Action, Work};
+use crate::plan::{Action, ActionId, Work};
 use crate::task::NodeTask;
 
 /// What became of something that has an end.
@@ -89,7 +89,7 @@ impl Timeline {
             Event::Again { action, error, .. } => self.wait(action, format!("{}: {}", error.action, error.code), at),
             Event::ActionDone { action, .. } => {
                 self.end(action, Ended::Done, at);
-                self.done.insert(action.id.clone(), at);
+                self.done.insert(action.id.to_string(), at);
             }
             Event::ActionFailed { action, .. } => self.end(action, Ended::Failed, at),
             Event::Node { slot, event } => {
@@ -120,14 +120,14 @@ impl Timeline {
     }
 
     fn start(&mut self, action: &Action, at: f64) {
-        let ended = |id: &String| self.done.get(id).map(|at| (*at, id.clone()));
+        let ended = |id: &ActionId| self.done.get(id.as_str()).map(|at| (*at, id.to_string()));
         let after = action.after.iter().filter_map(ended).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, id)| id);
         let task = match &action.work {
             Work::Node { task, .. } => Some(*task),
             Work::Calls(_) => None,
         };
         let mut bar = Bar {
-            action: action.id.clone(),
+            action: action.id.to_string(),
             task,
             phase: action.phase(),
             after,

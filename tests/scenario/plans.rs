@@ -61,7 +61,7 @@ async fn an_untouched_plan_is_applied_with_exactly_the_actions_that_were_shown()
         let report: serde_json::Value = serde_json::from_str(&applied.out).unwrap();
         let done = report["report"]["outcome"]["done"].as_array().unwrap().iter();
         let done: BTreeSet<String> = done.map(|done| done["id"].as_str().unwrap().to_owned()).collect();
-        let shown: BTreeSet<String> = saved.plan.actions.iter().map(|action| action.id.clone()).collect();
+        let shown: BTreeSet<String> = saved.plan.actions.iter().map(|action| action.id.to_string()).collect();
         assert_eq!(done, shown, "{what}");
         let _ = world.settled().await;
 

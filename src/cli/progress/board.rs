@@ -103,14 +103,14 @@ impl Board {
         let task = |doing| Task { doing, since: now, step: None, waiting: None };
         match &action.work {
             Work::Node { slot, .. } => self.nodes.insert(slot.clone(), task(doing)),
-            Work::Calls(_) => self.calls.insert(action.id.clone(), task(format!("{doing} {}", words::subject(action)))),
+            Work::Calls(_) => self.calls.insert(action.id.to_string(), task(format!("{doing} {}", words::subject(action)))),
         };
     }
 
     fn end(&mut self, action: &Action) {
         match &action.work {
             Work::Node { slot, .. } => self.nodes.shift_remove(slot),
-            Work::Calls(_) => self.calls.shift_remove(&action.id),
+            Work::Calls(_) => self.calls.shift_remove(action.id.as_str()),
         };
     }
 

@@ -18,7 +18,7 @@ fn plan() -> Plan {
 }
 
 fn action(id: &str) -> Action {
-    plan().actions.into_iter().find(|action| action.id == id).unwrap_or_else(|| panic!("no action {id}"))
+    plan().actions.into_iter().find(|action| action.id.as_str() == id).unwrap_or_else(|| panic!("no action {id}"))
 }
 
 fn text(facts: &[Fact]) -> String {
@@ -37,7 +37,7 @@ fn a_call_is_one_live_line_and_then_one_that_stays() {
     let mut board = Board::default();
     let action = action("create instance/nodes-us-east-1a-1");
     assert_eq!(board.take(&Event::ActionStarted(action.clone()), at(0)), []);
-    let waiting = Event::Waiting { action: action.id.clone(), what: "i-0f3c is pending".into() };
+    let waiting = Event::Waiting { action: action.id.to_string(), what: "i-0f3c is pending".into() };
     assert_eq!(text(&board.take(&waiting, at(1))), " create instance/nodes-us-east-1a-1  waiting: i-0f3c is pending\n");
     assert_eq!(live(&board, 3), " creating instance nodes-us-east-1a-1  i-0f3c is pending                  0:03\n");
     let done = board.take(&Event::ActionDone { action, aws_id: Some("i-0f3c".into()), seconds: 3.12 }, at(3));

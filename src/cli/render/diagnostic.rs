@@ -46,7 +46,7 @@ fn of_group(group: &Group<'_>) -> Diagnostic {
         diagnostic.rows.push(("also".into(), some(names.collect())));
     }
     if !group.waiting.is_empty() {
-        let names = group.waiting.iter().map(|skipped| skipped.action.id.clone());
+        let names = group.waiting.iter().map(|skipped| skipped.action.id.to_string());
         diagnostic.rows.push(("waiting".into(), format!("{}: {}", count(group.waiting.len(), "action"), some(names.collect()))));
     }
     diagnostic

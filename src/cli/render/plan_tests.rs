@@ -141,7 +141,9 @@ fn a_change_shows_its_reason_and_what_is_behind() {
     let mut before = cluster();
     before.groups[1].set_slot_count(4);
     let mut plan = first_plan(&before);
-    plan.actions.retain(|action| action.id == "create instance/nodes-us-east-1a-2" || action.id == "join nodes-us-east-1a-2");
+    plan.actions.retain(|action| {
+        action.id.as_str() == "create instance/nodes-us-east-1a-2" || action.id.as_str() == "join nodes-us-east-1a-2"
+    });
     plan.actions[0].reasons = vec!["count 3 -> 4".into()];
     plan.groups[0].have = 3;
     plan.groups[0].behind = 1;

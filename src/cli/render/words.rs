@@ -1,7 +1,7 @@
 //! The words for things that every view shares.
 
 use crate::desired::{Audience, ResourceId, Slot};
-use crate::plan::{Action, Call, Verb, Work};
+use crate::plan::{Action, ActionKind, Call, Verb, Work};
 use crate::task::NodeTask;
 
 /// `subnet us-east-1a`
@@ -88,7 +88,7 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::Addons | NodeTask::AllAddons, .. }, _) => of("applying", "applied", "applied"),
         (Work::Node { task: NodeTask::BootstrapData, .. }, _) => of("storing", "stored", "stored"),
         (Work::Calls(calls), _) if matches!(calls[..], [Call::AwaitGroup { .. }]) => of("waiting for", "waited for", "filled"),
-        (Work::Calls(_), _) if action.id.starts_with("detach ") => of("detaching", "detached", "detached"),
+        (Work::Calls(_), _) if action.id == ActionKind::Detach.of(&action.resource) => of("detaching", "detached", "detached"),
         (Work::Node { task: NodeTask::Drain, .. }, _) => of("draining", "drained", "drained"),
         (Work::Node { task: NodeTask::Forget, .. }, _) => of("forgetting", "forgot", "forgotten"),
         (Work::Node { task: NodeTask::Cordon, .. }, _) => of("cordoning", "cordoned", "cordoned"),

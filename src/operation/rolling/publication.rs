@@ -9,7 +9,7 @@ use crate::cluster::Role;
 use crate::desired::dns::names;
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Observed;
-use crate::plan::{Action, Call, Verb, Work as Does, balancer};
+use crate::plan::{Action, ActionKind, Call, Verb, Work as Does, balancer};
 use crate::recorded::{NodePhase, State};
 use crate::task::NodeTask;
 
@@ -68,7 +68,7 @@ fn at_balancer(rollout: &Rollout, state: &State, observed: &Observed, slot: &str
 
 fn action(resource: ResourceId, slot: &str, publish: bool, calls: Vec<Call>) -> Action {
     Action {
-        id: format!("{} {slot}", if publish { "publish" } else { "withdraw" }),
+        id: if publish { ActionKind::Publish.of_slot(slot) } else { ActionKind::Withdraw.of_slot(slot) },
         verb: Verb::Update,
         resource,
         reasons: vec![format!("{slot} {}", if publish { "serves the API" } else { "goes" })],

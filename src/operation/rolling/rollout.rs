@@ -10,7 +10,7 @@ use crate::desired::{ResourceId, Slot};
 use crate::observe::updates::outdated;
 use crate::observed::Observed;
 use crate::operation::planning::user_data_of;
-use crate::plan::{Action, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
+use crate::plan::{Action, ActionKind, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
 use crate::recorded::{Deleting, State};
 use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
@@ -68,7 +68,7 @@ impl Rollout {
                 matches!(task, NodeTask::Configure | NodeTask::Reset | NodeTask::Authorize)
                     || (task == NodeTask::Drain && state.applied != state.revision)
             }
-            Does::Calls(_) => action.id == "replace key-pair" && state.applied != state.revision,
+            Does::Calls(_) => action.id == ActionKind::Replace.of(&ResourceId::KeyPair) && state.applied != state.revision,
         };
         let gains_zone = state.applied_model.as_ref().is_some_and(|applied| applied.has_zone() != cluster.has_zone());
         if (gains_zone || plan.actions.iter().any(is_untold)) && !request.dead && !request.abort {

@@ -16,7 +16,7 @@ use crate::observe::scaling::groups;
 use crate::observed::{Member, ScalingGroup};
 use crate::plan::scaling::await_serving;
 use crate::plan::scaling::leaving::{detach, undetached, with_slots};
-use crate::plan::{Action, Plan, Work as Does};
+use crate::plan::{Action, ActionId, Plan, Work as Does};
 use crate::recorded::State;
 use crate::rolling::{Time, Work};
 use crate::run::OperationError;
@@ -154,7 +154,7 @@ pub(super) async fn upgrade_templates(
     }
     let mut actions = rollout.plan(&world.record.state(), &BTreeSet::new()).actions;
     actions.retain(is_about_templates);
-    let ids: BTreeSet<String> = actions.iter().map(|action| action.id.clone()).collect();
+    let ids: BTreeSet<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
     actions.iter_mut().for_each(|action| action.after.retain(|id| ids.contains(id)));
     let end = carry_out(world, inputs, rollout, actions, &mut all).await;
     Ok((all, end))

@@ -6,7 +6,7 @@ use crate::change::{Change, Ref};
 use crate::cluster::Role;
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Observed;
-use crate::plan::{Action, Call, Plan, Until, Verb, Work as Does, retire};
+use crate::plan::{Action, ActionId, ActionKind, Call, Plan, Until, Verb, Work as Does, retire};
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Step, Work};
 use crate::task::NodeTask;
@@ -65,9 +65,9 @@ pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
     }
 }
 
-pub(super) fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<String>) -> Action {
+pub(super) fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<ActionId>) -> Action {
     Action {
-        id: format!("{} {slot}", task.as_str()),
+        id: ActionId::of_task(task, slot),
         verb: Verb::Node,
         resource: ResourceId::Instance(slot.to_owned()),
         reasons: vec![],
@@ -126,7 +126,7 @@ fn made(rollout: &Rollout, state: &State, step: &Step, wanted: impl Fn(&Action) 
     };
     let mut actions: Vec<Action> =
         plan.actions.into_iter().filter(|action| action.resource == resource && tasks(action) && wanted(action)).collect();
-    let ids: BTreeSet<String> = actions.iter().map(|action| action.id.clone()).collect();
+    let ids: BTreeSet<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
     for action in &mut actions {
         action.after.retain(|before| ids.contains(before));
     }
@@ -145,7 +145,7 @@ fn ended(state: &State, slot: &str) -> Result<Vec<Action>, String> {
     let calls =
         vec![Call::Change(Change::TerminateInstance { instance: this() }), Call::Wait(Until::InstanceTerminatedFirst, this())];
     let delete = Action {
-        id: format!("delete {resource}"),
+        id: ActionKind::Delete.of(&resource),
         verb: Verb::Delete,
         work: Does::Calls(calls),
         ..task_on(NodeTask::Forget, slot, None, vec![])

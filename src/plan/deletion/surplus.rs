@@ -7,7 +7,7 @@ use crate::desired::{ResourceId, Slot};
 use crate::plan::builder::Builder;
 use crate::plan::departures::{self, Departure};
 use crate::plan::leaving::release_id;
-use crate::plan::{Action, Verb, balancer, firewall, roles, scaling, zoneless};
+use crate::plan::{Action, ActionId, ActionKind, Verb, balancer, firewall, roles, scaling, zoneless};
 use crate::recorded::NodePhase;
 
 /// Objects with the cluster's uid that the cluster does not call for: twins of interrupted runs, machines beyond the count,
@@ -61,15 +61,16 @@ pub fn surplus(builder: &mut Builder<'_>) {
     let ids = |is_meant: fn(&Action) -> bool| {
         builder.plan.actions.iter().filter(|action| is_meant(action)).map(|action| action.id.clone()).collect()
     };
-    let [records, node_work]: [Vec<String>; 2] =
+    let [records, node_work]: [Vec<ActionId>; 2] =
         [ids(|action| action.resource == ResourceId::Records), ids(|action| action.verb == Verb::Node)];
-    let scaled: Vec<String> = ids(|action| {
+    let scaled: Vec<ActionId> = ids(|action| {
         matches!((&action.resource, action.verb), (ResourceId::ScalingGroup(_), _) | (ResourceId::Instance(_), Verb::Delete))
     });
     let scaled = if builder.found.scaling_groups.is_empty() { vec![] } else { scaled };
     let names = [records, balancer::ready()].concat();
-    let tables: Vec<String> = builder.desired.network.route_tables.iter().map(|table| format!("routes {}", table.id)).collect();
-    let rules: Vec<String> = builder.desired.security_groups.iter().map(|group| firewall::rules_id(group.role)).collect();
+    let tables: Vec<ActionId> =
+        builder.desired.network.route_tables.iter().map(|table| ActionKind::Routes.of(&table.id)).collect();
+    let rules: Vec<ActionId> = builder.desired.security_groups.iter().map(|group| firewall::rules_id(group.role)).collect();
     for mut action in actions(doomed, builder.found, builder.input.observed, &departed, None) {
         if !matches!(action.resource, ResourceId::Instance(_)) {
             action.after.extend(scaled.clone());

@@ -4,6 +4,7 @@ use crate::change::{Change, Ref, RunInstance, TemplateRequest};
 use crate::desired::scaling::FIRST_SLOT;
 use crate::desired::{ResourceId, Slot, tags};
 use crate::observed::{Instance, InstanceState};
+use crate::plan::ActionKind;
 use crate::plan::action::{Action, Call, Until, Verb};
 use crate::plan::builder::{create, update};
 use crate::recorded::State;
@@ -76,11 +77,11 @@ pub fn capture(state: &State, resource: &ResourceId, name: &str) -> Action {
         Call::Wait(Until::InstanceStopped, this()),
         Call::Change(Change::CreateImage { instance: this(), name: name.to_owned(), tags }),
     ];
-    update("stop", resource.clone(), calls, "its disk becomes an image".into())
+    update(ActionKind::Stop, resource.clone(), calls, "its disk becomes an image".into())
 }
 
 pub fn terminate(resource: &ResourceId, id: &str) -> Action {
     let this = || Ref::Known(id.to_owned());
     let calls = vec![Call::Change(Change::TerminateInstance { instance: this() }), Call::Wait(Until::InstanceTerminated, this())];
-    Action { verb: Verb::Delete, ..update("delete", resource.clone(), calls, id.to_owned()) }
+    Action { verb: Verb::Delete, ..update(ActionKind::Delete, resource.clone(), calls, id.to_owned()) }
 }

@@ -10,9 +10,10 @@ use crate::cluster::{Cluster, InstanceGroup, Role};
 use crate::desired::scaling::FIRST_SLOT;
 use crate::desired::{ResourceId, Slot, tags};
 use crate::observed::{Member, ScalingGroup};
-use crate::plan::action::{Action, Call, Capacity, Until, Verb, Work, delete_id};
+use crate::plan::action::{Action, Call, Capacity, Until, Verb, Work};
 use crate::plan::builder::{Builder, update};
 use crate::plan::nodes::{forced_drain, task};
+use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
 use crate::task::NodeTask;
 
@@ -35,7 +36,7 @@ pub fn detach(state: &State, group: &ScalingGroup, slot: &str, instance: &str, s
     // This records its addresses, which its `before-leave` scripts need.
     calls.push(Call::Wait(Until::InstanceRunning, Ref::Known(instance.into())));
     calls.push(call(&group.name, Asg::Detach { instance: instance.into(), shrinks }));
-    update("detach", resource, calls, format!("{instance} leaves its Auto Scaling group"))
+    update(ActionKind::Detach, resource, calls, format!("{instance} leaves its Auto Scaling group"))
 }
 
 /// The slots of machines that an interrupted run has recorded and not detached, with their ids.
@@ -44,7 +45,7 @@ pub fn undetached<'s>(state: &'s State, group: &ScalingGroup) -> Vec<(&'s String
     state.nodes.iter().map(|(slot, node)| (slot, &node.instance)).filter(|(_, id)| members.contains(id)).collect()
 }
 
-pub(super) fn finish_detaching(builder: &mut Builder<'_>, group: &ScalingGroup) -> Vec<String> {
+pub(super) fn finish_detaching(builder: &mut Builder<'_>, group: &ScalingGroup) -> Vec<ActionId> {
     let state = builder.input.recorded;
     let actions: Vec<Action> =
         undetached(state, group).into_iter().map(|(slot, id)| detach(state, group, slot, id, false)).collect();
@@ -70,17 +71,18 @@ fn kept<'c>(cluster: &'c Cluster, have: &ScalingGroup) -> Option<&'c InstanceGro
 pub(in crate::plan) fn remove(builder: &mut Builder<'_>) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let joins = builder.plan.actions.iter().filter(|action| matches!(action.work, Work::Node { task: NodeTask::JoinWorker, .. }));
-    let arrived: Vec<String> = joins.map(|action| action.id.clone()).chain(builder.capacity.clone()).collect();
+    let arrived: Vec<ActionId> = joins.map(|action| action.id.clone()).chain(builder.capacity.clone()).collect();
     for (resource, have) in builder.found.scaling_groups.iter().filter_map(|(resource, twins)| Some((resource, *twins.first()?)))
     {
         let (kept, undetached) = (kept(cluster, have), undetached(state, have));
-        let mut after = [arrived.as_slice(), &[format!("update {resource}")]].concat();
+        let mut after = [arrived.as_slice(), &[ActionKind::Update.of(resource)]].concat();
         if kept.is_none() {
             let mut calls = vec![call(&have.name, Asg::Limit { min: 0, max: have.scaling.max })];
             calls.extend(
                 undetached.iter().map(|(_, id)| call(&have.name, Asg::Detach { instance: (*id).clone(), shrinks: true })),
             );
-            let shrink = Action { after, ..update("shrink", resource.clone(), calls, "it is no longer in the spec".into()) };
+            let shrink =
+                Action { after, ..update(ActionKind::Shrink, resource.clone(), calls, "it is no longer in the spec".into()) };
             after = vec![shrink.id.clone()];
             builder.capacity.push(shrink.id.clone());
             builder.add(shrink);
@@ -95,10 +97,9 @@ pub(in crate::plan) fn remove(builder: &mut Builder<'_>) {
             let mut calls = vec![call(&have.name, Asg::Limit { min: 0, max: 0 }), wait(have, Capacity::Empty)];
             calls.extend(deletion(&have.name));
             let deleted = Action {
-                id: delete_id(resource, None),
                 verb: Verb::Delete,
                 reasons: vec![],
-                ..update("", resource.clone(), calls, String::new())
+                ..update(ActionKind::Delete, resource.clone(), calls, String::new())
             };
             builder.add(Action { after: [after, terminated].concat(), ..deleted });
         }
@@ -120,13 +121,13 @@ fn drain<'m>(
     have: &ScalingGroup,
     members: impl Iterator<Item = &'m Member>,
     shrinks: bool,
-    after: &[String],
-) -> Vec<String> {
+    after: &[ActionId],
+) -> Vec<ActionId> {
     let (state, name) = (builder.input.recorded, have.instance_group());
     let group = [builder.input.cluster, builder.applied_or_begun()].into_iter().find_map(|spec| spec.group(name));
     let rolling = group.map(|group| group.rolling_update).unwrap_or_default();
     let (surge, unavailable) = resolve(have.desired, rolling.max_surge, rolling.max_unavailable);
-    let mut terminated: Vec<String> = vec![];
+    let mut terminated: Vec<ActionId> = vec![];
     for (slot, member) in with_slots(state, name, members) {
         let earlier =
             terminated.len().checked_sub(surge.saturating_add(unavailable) as usize).and_then(|place| terminated.get(place));
@@ -144,7 +145,7 @@ fn drain<'m>(
         let calls =
             vec![Call::Change(Change::TerminateInstance { instance: this() }), Call::Wait(Until::InstanceTerminated, this())];
         let why = if shrinks { "its Auto Scaling group is deleted".into() } else { format!("zone {} was removed", member.zone) };
-        let end = update("delete", detach.resource.clone(), calls, why);
+        let end = update(ActionKind::Delete, detach.resource.clone(), calls, why);
         let end = Action { verb: Verb::Delete, after: vec![drain.id.clone()], ..end };
         terminated.push(end.id.clone());
         [detach, drain, end].into_iter().for_each(|action| builder.add(action));

@@ -19,6 +19,7 @@ use crate::plan::builder::{Builder, create, create_id, update};
 use crate::plan::drift::{BY_HAND, BY_SPEC, Drift};
 use crate::plan::machines;
 use crate::plan::nodes::{task, task_id};
+use crate::plan::{ActionId, ActionKind};
 use crate::task::NodeTask;
 
 pub(super) use template::is_wanted as wants_template;
@@ -40,14 +41,14 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         ResourceId::Instance(slot) => crate::desired::Slot::role(slot, cluster) == Some(Role::ControlPlane),
         resource => matches!(resource, ResourceId::Records | ResourceId::IamRole(_) | ResourceId::ZoneAssociation),
     };
-    let mut before: Vec<String> = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
+    let mut before: Vec<ActionId> = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
     before.extend(bootstrap_data(builder, before.clone()));
     for (group, launch, scaling) in cluster.scaled() {
         one(builder, group, launch, scaling, &before);
     }
 }
 
-fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<String>) -> Option<String> {
+fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<ActionId>) -> Option<ActionId> {
     let planes = builder.control_planes();
     let plane = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first())?;
     let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
@@ -71,7 +72,7 @@ fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<String>) -> Option<Strin
     Some(id)
 }
 
-fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scaling: &Scaling, before: &[String]) {
+fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scaling: &Scaling, before: &[ActionId]) {
     let Some(template) = template::ensure(builder, group, launch) else { return };
     let (resource, name) = (ResourceId::ScalingGroup(group.name.clone()), name(&builder.input.cluster.name, &group.name));
     let (mut after, mut subnets) = ([before, &[create_id(&template.id())]].concat(), vec![]);
@@ -138,7 +139,7 @@ fn change(
     have: &ScalingGroup,
     data: GroupRequest,
     asked: Option<u32>,
-    after: Vec<String>,
+    after: Vec<ActionId>,
 ) {
     let resource = ResourceId::ScalingGroup(group.name.clone());
     let mut subnets: Vec<String> = data.subnets.iter().map(ToString::to_string).collect();
@@ -175,12 +176,12 @@ fn change(
         BY_HAND
     } else if differences.is_empty() {
         "requested with scale"
-    } else if is_applied && builder.has(&format!("switch {resource}")) {
+    } else if is_applied && builder.has(&ActionKind::Switch.of(&resource)) {
         renewal::REASON
     } else {
         BY_SPEC
     };
-    let mut action = Action { details, after, ..update("update", resource.clone(), calls, reason.into()) };
+    let mut action = Action { details, after, ..update(ActionKind::Update, resource.clone(), calls, reason.into()) };
     if by_hand {
         let drift = differences.into_iter().map(|(what, is, was)| Drift::new(&resource, &have.name, what, is, was));
         builder.drifted(&mut action, drift.collect());
@@ -193,7 +194,7 @@ fn change(
 /// A group that lacks machines holds a plan up only if the plan asks it for some, or takes other workers away.
 fn await_capacity(builder: &mut Builder<'_>, group: &InstanceGroup, have: Option<&ScalingGroup>, desired: u32) {
     let resource = ResourceId::ScalingGroup(group.name.clone());
-    let mut after = vec![create_id(&resource), format!("update {resource}")];
+    let mut after = vec![create_id(&resource), ActionKind::Update.of(&resource)];
     let detached = have.map(|have| leaving::finish_detaching(builder, have)).unwrap_or_default();
     let applied = builder.input.previous.and_then(|previous| previous.group(&group.name)?.scaling());
     let is_asked = have.is_none_or(|have| have.desired < desired) || applied != group.scaling();
@@ -209,7 +210,7 @@ fn await_capacity(builder: &mut Builder<'_>, group: &InstanceGroup, have: Option
 /// Waits until a group lacks at most so many machines.
 pub fn await_serving(cluster: &str, group: &str, missing: u32) -> Action {
     let calls = vec![Call::AwaitGroup { name: name(cluster, group), until: Capacity::Serving { missing } }];
-    update("await", ResourceId::ScalingGroup(group.to_owned()), calls, "its machines have to join".into())
+    update(ActionKind::Await, ResourceId::ScalingGroup(group.to_owned()), calls, "its machines have to join".into())
 }
 
 /// The tags of a group, but for its name.

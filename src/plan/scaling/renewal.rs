@@ -10,6 +10,7 @@ use crate::desired::scaling::Template;
 use crate::desired::{ResourceId, tags};
 use crate::plan::action::{Action, Verb};
 use crate::plan::builder::{Builder, create_id, update};
+use crate::plan::{ActionId, ActionKind};
 
 pub(super) const REASON: &str = "new machines get the fixes of this version of kubewright";
 const INTERIM: &str = "interim, while the launch template is renewed";
@@ -19,7 +20,7 @@ pub(super) fn renew(
     builder: &mut Builder<'_>,
     template: &Template,
     placement: &GroupRequest,
-    after: &[String],
+    after: &[ActionId],
 ) -> Option<Action> {
     let have = builder.found.launch_templates.get(&template.id())?.first()?;
     let request = builder.plan.launches.get(&template.group)?.0.clone();
@@ -41,12 +42,13 @@ pub(super) fn renew(
     }
     let resource = ResourceId::ScalingGroup(template.group.clone());
     let edit = Asg::Update(GroupRequest { template: builder.id_of(&interim.id()), ..placement.clone() });
-    let switch = update("switch", resource.clone(), vec![call(&group.name, edit)], "it uses the interim launch template".into());
+    let switch =
+        update(ActionKind::Switch, resource.clone(), vec![call(&group.name, edit)], "it uses the interim launch template".into());
     let switched = vec![switch.id.clone()];
     builder.add(Action { after: [after, &[create_id(&interim.id())]].concat(), ..switch });
     builder.add(Action { after: switched, ..renewed });
 
     let delete = call(&interim.name(&builder.input.cluster.name), Asg::DeleteTemplate(Ref::Id(interim.id())));
-    let delete = update("delete", interim.id(), vec![delete], INTERIM.into());
-    (!is_left).then(|| Action { verb: Verb::Delete, after: vec![format!("update {resource}")], ..delete })
+    let delete = update(ActionKind::Delete, interim.id(), vec![delete], INTERIM.into());
+    (!is_left).then(|| Action { verb: Verb::Delete, after: vec![ActionKind::Update.of(&resource)], ..delete })
 }

@@ -7,6 +7,7 @@ use crate::desired::{ResourceId, tags};
 use crate::observed::{Instance, LaunchTemplate};
 use crate::plan::action::{Action, Call, Plan, Verb, Work};
 use crate::plan::builder::update;
+use crate::plan::{ActionId, ActionKind};
 
 /// A copy of a machine has its tags too, but not the one that EC2 gives to the instances of a fleet.
 pub fn is_of_karpenter(instance: &Instance) -> bool {
@@ -21,7 +22,7 @@ pub fn add(plan: &mut Plan, instances: &[Instance], templates: &[LaunchTemplate]
             ResourceId::Records | ResourceId::Instance(_) | ResourceId::ScalingGroup(_) | ResourceId::LoadBalancer
         )
     };
-    let after: Vec<String> = plan.actions.iter().filter(|action| is_first(action)).map(|action| action.id.clone()).collect();
+    let after: Vec<ActionId> = plan.actions.iter().filter(|action| is_first(action)).map(|action| action.id.clone()).collect();
     let machines = instances.iter().map(|Instance { id, .. }| {
         let resource = ResourceId::Instance(id.clone());
         // With these tags it is waited for, and found again, as any other instance.
@@ -38,7 +39,7 @@ pub fn add(plan: &mut Plan, instances: &[Instance], templates: &[LaunchTemplate]
     });
     let templates = templates.iter().map(|LaunchTemplate { id, name, .. }| {
         let calls = vec![call(name, Asg::DeleteTemplate(Ref::Known(id.clone())))];
-        Action { verb: Verb::Delete, ..update("delete", ResourceId::LaunchTemplate(name.clone()), calls, id.clone()) }
+        Action { verb: Verb::Delete, ..update(ActionKind::Delete, ResourceId::LaunchTemplate(name.clone()), calls, id.clone()) }
     });
     let actions: Vec<Action> = machines.chain(templates).map(|action| Action { after: after.clone(), ..action }).collect();
     let place = plan.actions.iter().rposition(is_first).map_or(0, |last| last + 1);
