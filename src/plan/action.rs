@@ -204,6 +204,16 @@ pub struct Totals {
 }
 
 impl Plan {
+    /// The actions of one step of a roll, with the dependencies among them. The roll orders its steps itself.
+    pub fn select_actions(&self, is_wanted: impl Fn(&Action) -> bool) -> Vec<Action> {
+        let mut actions: Vec<Action> = self.actions.iter().filter(|action| is_wanted(action)).cloned().collect();
+        let ids: BTreeSet<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
+        for action in &mut actions {
+            action.after.retain(|id| ids.contains(id));
+        }
+        actions
+    }
+
     pub fn totals(&self) -> Totals {
         let of = |verb: Verb| -> BTreeSet<String> {
             self.actions.iter().filter(|action| action.verb == verb).map(Action::subject).collect()

@@ -15,6 +15,7 @@ mod gate;
 mod members;
 mod nodes;
 mod outline;
+pub mod scaled;
 pub mod upgrade;
 mod view;
 

@@ -10,6 +10,7 @@ mod kops;
 mod model;
 mod observe;
 mod rules;
+mod scaled;
 mod schedule;
 mod schedules;
 mod upgrade;

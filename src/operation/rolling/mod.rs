@@ -143,7 +143,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let view = view::view(&rollout, &state, &seen, &mut memory, observer::now(env));
     let (lines, seconds, end) = outline(&view, env.node_limit);
     let scaled = rollout.outline_scaled();
-    let seconds = seconds + scaled.iter().map(ScaledRoll::seconds).max().unwrap_or_default();
+    let seconds = seconds + scaled.iter().map(|roll| roll.seconds).max().unwrap_or_default();
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     Ok(RollPrepared {
         cluster: opened.cluster.name.clone(),

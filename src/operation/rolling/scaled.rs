@@ -7,18 +7,17 @@ use super::fetch::end_of;
 use super::observer::{Observer, is_selected};
 use super::{End, Rollout, run};
 use crate::apply::{NodeInputs, Outcome, World};
-use crate::cluster::policy::KUBELET_SKEW;
-use crate::cluster::rolling::resolve;
-use crate::cluster::{Cluster, InstanceGroup};
+use crate::cluster::{Cluster, InstanceGroup, KubernetesVersion};
 use crate::desired::scaling::Template;
 use crate::desired::{ResourceId, Slot};
 use crate::observe::scaling::groups;
 use crate::observed::{Member, ScalingGroup};
 use crate::plan::scaling::await_serving;
 use crate::plan::scaling::leaving::{detach, undetached, with_slots};
-use crate::plan::{Action, ActionId, Plan, Work as Does};
+use crate::plan::{Action, Plan, Work as Does};
 use crate::recorded::State;
-use crate::rolling::{Time, Work};
+use crate::rolling::Time;
+use crate::rolling::scaled::{Batch, Pace, ScaledView, is_replaced_at_hop, next_batch};
 use crate::run::OperationError;
 use crate::task::NodeTask;
 
@@ -30,22 +29,15 @@ pub struct ScaledRoll {
     pub at_once: usize,
     /// Instances, each with the reasons for its replacement.
     pub machines: Vec<(String, Vec<String>)>,
+    pub seconds: Time,
 }
 
-impl ScaledRoll {
-    pub fn seconds(&self) -> Time {
-        let one: Time = [Work::Create, Work::Join, Work::Drain { within: Time::MAX, force: false }, Work::Terminate]
-            .iter()
-            .map(Work::usual)
-            .sum();
-        one * self.machines.len().div_ceil(self.at_once) as Time
-    }
+fn version_of(member: &Member) -> Option<KubernetesVersion> {
+    member.template.as_deref().and_then(Template::read).map(|template| template.kubernetes)
 }
 
-/// How many machines are detached at once, and how many the group may lack while they are drained.
-fn amounts(group: &InstanceGroup, seen: &ScalingGroup) -> (usize, u32) {
-    let (surge, unavailable) = resolve(seen.desired, group.rolling_update.max_surge, group.rolling_update.max_unavailable);
-    (surge.saturating_add(unavailable) as usize, unavailable)
+fn live_members(group: &ScalingGroup) -> impl Iterator<Item = &Member> {
+    group.members.iter().filter(|member| member.serves() || member.is_pending())
 }
 
 impl Rollout {
@@ -58,45 +50,57 @@ impl Rollout {
     fn due<'s>(&self, group: &InstanceGroup, seen: &'s ScalingGroup) -> Vec<(&'s Member, Vec<String>)> {
         let reasons = |member: &Member| {
             let Some(to) = self.to else { return self.behind.get(&member.id).cloned() };
-            let has = member.template.as_deref().and_then(Template::read).map(|template| template.kubernetes);
-            let may_wait = self.then.zip(has).is_some_and(|(then, has)| has.minor + KUBELET_SKEW >= then.minor);
-            (has != Some(to) && !may_wait).then(|| vec![format!("Kubernetes {to}")])
+            is_replaced_at_hop(version_of(member), to, self.then).then(|| vec![format!("Kubernetes {to}")])
         };
-        let members = seen.members.iter().filter(|member| member.serves() || member.is_pending());
         let is_asked = is_selected(self, group) && !self.request.abort;
-        members.filter(|_| is_asked).filter_map(|member| Some((member, reasons(member)?))).collect()
+        live_members(seen).filter(|_| is_asked).filter_map(|member| Some((member, reasons(member)?))).collect()
     }
 
     pub(super) fn outline_scaled(&self) -> Vec<ScaledRoll> {
-        let each = self.scaled(&self.observed.scaling_groups).map(|(group, seen)| ScaledRoll {
-            group: group.name.clone(),
-            at_once: amounts(group, seen).0,
-            machines: self.due(group, seen).into_iter().map(|(member, reasons)| (member.id.clone(), reasons)).collect(),
+        let each = self.scaled(&self.observed.scaling_groups).map(|(group, seen)| {
+            let pace = Pace::new(seen.desired, &group.rolling_update);
+            let machines =
+                Vec::from_iter(self.due(group, seen).into_iter().map(|(member, reasons)| (member.id.clone(), reasons)));
+            ScaledRoll {
+                group: group.name.clone(),
+                at_once: pace.batch_size,
+                seconds: pace.estimate_seconds(machines.len()),
+                machines,
+            }
         });
         each.filter(|roll| !roll.machines.is_empty()).collect()
     }
 
-    /// What comes before the next drains. Without `begins`, it only finishes what an earlier run began.
-    fn next_batch(&self, state: &State, seen: &[ScalingGroup], begins: bool, rolled: &mut BTreeSet<String>) -> Vec<Action> {
+    /// The actions before the next drains. Without `begins`, they only finish what an earlier run began.
+    fn plan_batches(&self, state: &State, seen: &[ScalingGroup], begins: bool, rolled: &mut BTreeSet<String>) -> Vec<Action> {
         let mut actions = vec![];
-        for (group, seen) in self.scaled(seen) {
-            let (at_once, unavailable) = amounts(group, seen);
+        // The roll drains no machine of a group that is not selected, so a wait for that would never finish.
+        for (group, seen) in self.scaled(seen).filter(|(group, _)| is_selected(self, group)) {
             let due = if begins { self.due(group, seen) } else { vec![] };
-            let serving = due.iter().map(|(member, _)| *member).filter(|member| member.serves()).take(at_once);
-            let new = with_slots(state, &group.name, serving).into_iter().map(|(slot, member)| (slot, &member.id));
-            let all = undetached(state, seen).into_iter().map(|(slot, id)| (slot.clone(), id)).chain(new);
-            let detached: Vec<Action> = all.map(|(slot, id)| detach(state, seen, &slot, id, false)).collect();
-            let has_surplus =
-                state.nodes.keys().any(|slot| Slot::read(slot, &state.region).is_some_and(|slot| slot.group == group.name));
-            let missing = if has_surplus || !detached.is_empty() {
-                rolled.insert(group.name.clone());
-                unavailable
-            } else if !due.is_empty() || begins && rolled.remove(&group.name) {
-                // Those that are due have not joined yet, or the last new ones have not.
-                0
-            } else {
-                continue;
+            let (serving, pending): (Vec<_>, Vec<_>) = due.iter().map(|(member, _)| *member).partition(|member| member.serves());
+            let slots = state.nodes.keys().filter_map(|slot| Slot::read(slot, &state.region));
+            let view = ScaledView {
+                pace: Pace::new(seen.desired, &group.rolling_update),
+                outdated: serving.len(),
+                outdated_pending: pending.len(),
+                leaving: slots.filter(|slot| slot.group == group.name).count(),
+                may_lack_capacity: rolled.remove(&group.name),
             };
+            let (count, missing) = match next_batch(&view) {
+                Batch::Replace { detach } => {
+                    rolled.insert(group.name.clone());
+                    (detach, view.pace.max_unavailable)
+                }
+                Batch::AwaitCapacity => (0, 0),
+                Batch::Done => continue,
+            };
+            let mut detached = vec![];
+            for (slot, instance) in undetached(state, seen) {
+                detached.push(detach(state, seen, slot, instance, false));
+            }
+            for (slot, member) in with_slots(state, &group.name, serving.into_iter().take(count)) {
+                detached.push(detach(state, seen, &slot, &member.id, false));
+            }
             let after = detached.iter().map(|action| action.id.clone()).collect();
             actions.extend(detached);
             actions.push(Action { after, ..await_serving(&state.cluster, &group.name, missing) });
@@ -118,7 +122,7 @@ pub(super) async fn roll(
     let (mut all, mut rolled, mut begins) = (Outcome::default(), BTreeSet::new(), false);
     loop {
         let state = world.record.state();
-        let actions = rollout.next_batch(&state, &groups(world.cloud.as_ref(), &state).await?, begins, &mut rolled);
+        let actions = rollout.plan_batches(&state, &groups(world.cloud.as_ref(), &state).await?, begins, &mut rolled);
         if begins && actions.is_empty() {
             return Ok((all, End::Done));
         }
@@ -152,10 +156,7 @@ pub(super) async fn upgrade_templates(
     if end != End::Done {
         return Ok((all, end));
     }
-    let mut actions = rollout.plan(&world.record.state(), &BTreeSet::new()).actions;
-    actions.retain(is_about_templates);
-    let ids: BTreeSet<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
-    actions.iter_mut().for_each(|action| action.after.retain(|id| ids.contains(id)));
+    let actions = rollout.plan(&world.record.state(), &BTreeSet::new()).select_actions(is_about_templates);
     let end = carry_out(world, inputs, rollout, actions, &mut all).await;
     Ok((all, end))
 }

@@ -124,12 +124,7 @@ fn made(rollout: &Rollout, state: &State, step: &Step, wanted: impl Fn(&Action) 
         }
         Does::Calls(_) => true,
     };
-    let mut actions: Vec<Action> =
-        plan.actions.into_iter().filter(|action| action.resource == resource && tasks(action) && wanted(action)).collect();
-    let ids: BTreeSet<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
-    for action in &mut actions {
-        action.after.retain(|before| ids.contains(before));
-    }
+    let actions = plan.select_actions(|action| action.resource == resource && tasks(action) && wanted(action));
     match (actions.is_empty(), plan.errors.first()) {
         (false, _) => Ok(actions),
         (true, Some(error)) => Err(error.what.clone()),
