@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::{Failed, Failure, Outcome, Skipped};
+use crate::change::{Asg, Change};
 use crate::cloud::{CloudError, ErrorClass};
 use crate::diagnostic::Diagnostic;
 use crate::plan::{Action, Call, Verb, Work};
@@ -175,22 +176,36 @@ pub struct Counts {
 pub fn counts(outcome: &Outcome) -> Counts {
     let of = |wanted: &dyn Fn(&Action) -> bool| -> BTreeSet<String> {
         let actions = outcome.done.iter().map(|done| &done.action).filter(|action| wanted(action));
-        actions.map(|action| action.subject()).collect()
+        // A roll of an Auto Scaling group uses one slot for many machines.
+        actions.map(|action| terminated_instance(action).unwrap_or_else(|| action.subject())).collect()
     };
     let calls = |verb: Verb| {
         of(&|action| {
             action.verb == verb
                 && matches!(&action.work, Work::Calls(calls) if *calls != [Call::Retire])
                 && !action.empties_group()
+                && !launches_replacement(action)
         })
     };
     let created = calls(Verb::Create);
     Counts {
         changed: calls(Verb::Update).difference(&created).count(),
-        created: created.len(),
+        created: created.len() + outcome.done.iter().filter(|done| launches_replacement(&done.action)).count(),
         deleted: calls(Verb::Delete).len(),
         nodes: of(&|action| matches!(action.work, Work::Node { .. })).len(),
     }
+}
+
+fn terminated_instance(action: &Action) -> Option<String> {
+    action.changes().find_map(|change| match change {
+        Change::TerminateInstance { instance } => instance.known().map(str::to_owned),
+        _ => None,
+    })
+}
+
+/// Whether the action makes an Auto Scaling group launch a machine in place of another one.
+fn launches_replacement(action: &Action) -> bool {
+    action.changes().any(|change| matches!(change, Change::Asg { edit: Asg::Detach { shrinks: false, .. }, .. }))
 }
 
 /// What a run's outcome means for the exit code.

@@ -7,13 +7,14 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::resume::{Settled, adopt};
 use crate::apply::{self, Event, NodeInputs, Outcome, Record, Sink};
 use crate::cloud::Calls;
-use crate::cluster::{Cluster, Cni, Platform, Role};
+use crate::cluster::{Cni, Platform, Role};
+use crate::desired::ResourceId;
 use crate::operation::etcd::{Next, saving_nodes};
 use crate::operation::login;
 use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::request::UpdateRequest;
 use crate::operation::rolling::{End, Rolled, replace_dead};
-use crate::plan::{Blocker, PHASES};
+use crate::plan::{ActionKind, Blocker, PHASES};
 use crate::recorded::{NodePhase, State};
 use crate::run::keys::{pki_of, pki_with, refuse_other_cas};
 use crate::run::locked::LockedRun;
@@ -118,7 +119,7 @@ async fn locked(
     }
     finish(&recorder, &prepared, &outcome, rolled.as_ref()).await?;
     let state = recorder.state();
-    let (joined, wanted) = joined(&prepared.cluster, &state);
+    let (joined, wanted) = count_nodes(&prepared, &state, &outcome);
     let is_node = |slot: &String| state.hosts.get(slot).is_some_and(|known| known.role.joins());
     let dead = prepared.observed.hosts.iter().filter(|(slot, seen)| seen.dead.is_some() && is_node(slot)).count();
     Ok(Report {
@@ -214,10 +215,23 @@ async fn finish(recorder: &Recorder, prepared: &Prepared, outcome: &Outcome, rol
     Ok(())
 }
 
-pub fn joined(cluster: &Cluster, state: &State) -> (usize, usize) {
-    let want: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.slot_count()).sum();
+/// The nodes that have joined, and those that should.
+fn count_nodes(prepared: &Prepared, state: &State, outcome: &Outcome) -> (usize, usize) {
+    let cluster = &prepared.cluster;
     let of_etcd = state.served(cluster, Role::Etcd).filter(|(_, node, _)| node.phase == NodePhase::Joined).count();
-    (state.nodes.values().filter(|node| node.phase == NodePhase::Joined).count() - of_etcd, want as usize)
+    let mut joined = state.nodes.values().filter(|node| node.phase == NodePhase::Joined).count() - of_etcd;
+    let mut wanted: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.slot_count()).sum();
+    // The state records no members of Auto Scaling groups.
+    for (group, ..) in cluster.scaled() {
+        let desired = prepared.plan.groups.iter().find(|summary| summary.name == group.name).map_or(0, |summary| summary.want);
+        let wait = ActionKind::Await.of(&ResourceId::ScalingGroup(group.name.clone()));
+        let is_full = outcome.done.iter().any(|done| done.action.id == wait);
+        let observed = prepared.observed.scaling_groups.iter().find(|seen| seen.instance_group() == group.name);
+        let serving = if is_full { desired } else { observed.map_or(0, |seen| seen.serving()).min(desired) };
+        joined += serving as usize;
+        wanted += desired;
+    }
+    (joined, wanted as usize)
 }
 
 /// How long each part of the run took, from its first start to its last end.

@@ -12,6 +12,7 @@ mod cases;
 mod codes;
 mod colleague;
 mod cost;
+mod counts;
 mod damage;
 mod dead;
 mod desk;

@@ -40,6 +40,26 @@ fn live_members(group: &ScalingGroup) -> impl Iterator<Item = &Member> {
     group.members.iter().filter(|member| member.serves() || member.is_pending())
 }
 
+/// Seconds that Auto Scaling groups add to each hop of an upgrade. They are rolled beside each other.
+pub(super) fn estimate_hops(cluster: &Cluster, seen: &[ScalingGroup], hops: &[KubernetesVersion]) -> Vec<Time> {
+    let mut estimates = vec![0; hops.len()];
+    for seen in seen {
+        let Some(group) = cluster.group(seen.instance_group()) else { continue };
+        let pace = Pace::new(seen.desired, &group.rolling_update);
+        let mut versions: Vec<_> = live_members(seen).map(version_of).collect();
+        for (number, (&to, estimate)) in hops.iter().zip(&mut estimates).enumerate() {
+            let next = hops.get(number + 1).copied();
+            let mut replaced = 0;
+            for version in versions.iter_mut().filter(|version| is_replaced_at_hop(**version, to, next)) {
+                *version = Some(to);
+                replaced += 1;
+            }
+            *estimate = pace.estimate_seconds(replaced).max(*estimate);
+        }
+    }
+    estimates
+}
+
 impl Rollout {
     fn scaled<'s>(&'s self, seen: &'s [ScalingGroup]) -> impl Iterator<Item = (&'s InstanceGroup, &'s ScalingGroup)> {
         seen.iter()

@@ -130,6 +130,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
     let mut view = way.view.clone();
     let mut from = way.applied;
     let mut hops = vec![];
+    let scaled_seconds = super::scaled::estimate_hops(&opened.cluster, &observed.scaling_groups, &way.hops);
     for (number, &to) in way.hops.iter().enumerate() {
         let patch = way.patch(number);
         (view.to, view.then, view.etcd) = (Some(to), way.hops.get(number + 1).copied(), patch.least);
@@ -137,6 +138,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
             view.machines.iter().filter(|machine| view.waits(machine)).map(|machine| machine.slot.to_string()).collect();
         let Outline { lines, seconds, end, view: after } = outlined(&view, env.node_limit);
         view = after;
+        let seconds = seconds + scaled_seconds.get(number).copied().unwrap_or_default();
         let blocked = blocks(&opened.cluster, to).first().map(|what| stop(what, &opened.cluster.name));
         let begun = number == 0 && to == opened.cluster.kubernetes;
         let blocked = blocked.or(end.stop().cloned());

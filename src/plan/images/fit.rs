@@ -117,22 +117,22 @@ pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
         return;
     }
     let of = |launch: &Launch| catalogue.machine_types.iter().find(|known| known.name == launch.machine_type);
-    let types = || {
-        cluster.launches().filter(|(group, _)| group.slot_count() > 0).filter_map(|(group, launch)| Some((group, of(launch)?)))
-    };
-    let vcpus = |wanted: fn(&str) -> bool| -> u32 {
-        types()
-            .filter(|(_, known)| wanted(&known.name))
-            .map(|(group, known)| known.vcpus.saturating_mul(group.slot_count()))
-            .sum()
-    };
-    let (all, standard) = (vcpus(|_| true), vcpus(is_standard));
+    let types =
+        || cluster.launches().filter(|(group, _)| group.least() > 0).filter_map(|(group, launch)| Some((group, of(launch)?)));
+    let (mut all, mut standard) = (0_u64, 0_u64);
+    for (group, known) in types() {
+        all += u64::from(known.vcpus) * u64::from(group.least());
+        // Spot Instances have a quota of their own.
+        if is_standard(&known.name) {
+            standard += u64::from(known.vcpus) * u64::from(group.least_on_demand());
+        }
+    }
     let mut left_out: Vec<&str> =
         types().filter(|(_, known)| known.free_plan == Some(false)).map(|(_, known)| known.name.as_str()).collect();
     left_out.sort_unstable();
     left_out.dedup();
     let mut said = vec![];
-    if standard > NEW_ACCOUNT {
+    if standard > u64::from(NEW_ACCOUNT) {
         said.push(format!("a new account may run {NEW_ACCOUNT} (quota L-1216C47A)"));
     }
     if !left_out.is_empty() {
