@@ -120,7 +120,8 @@ async fn dry_run(
     args: ApplyArgs,
     command: &str,
 ) -> Result<u8, Refusal> {
-    let prepared = match (prepare_update(env, request).await, &request.saved) {
+    let begun = env.clock.now();
+    let mut prepared = match (prepare_update(env, request).await, &request.saved) {
         (Ok(prepared), _) => prepared,
         // What was asked for is to see it; that it cannot be applied any more is said below it.
         (Err(error @ OperationError::PlanMoved { .. }), Some(saved)) => {
@@ -134,8 +135,6 @@ async fn dry_run(
         Some(saved) => session.show(&saved.document, || page(session, &prepared))?,
         // The document has a digest of every object, which a table does not show.
         None if session.is_for_people() => {
-            session.ui.result(&page(session, &prepared));
-            // After the plan, which waits for no machine.
             let mut below = Page::new(session.ui.width());
             let changes = !plan.is_empty() || prepared.new_revision;
             let cost = estimate(session, &prepared.cluster, prepared.applied(), changes && plan.errors.is_empty());
@@ -144,6 +143,9 @@ async fn dry_run(
                 .filter(|_| plan.errors.is_empty())
                 .chain(&updates)
                 .for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
+            // The time in the plan is all that the user has waited for.
+            prepared.seconds = env.clock.now().duration_since(begun).as_secs_f64();
+            session.ui.result(&page(session, &prepared));
             session.ui.result(&below);
         }
         None => session.show(&prepared.document()?, || page(session, &prepared))?,
