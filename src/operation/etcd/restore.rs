@@ -4,20 +4,18 @@
 //! which members, and what is being done; from the first swap on there is no way back but another restore; none is started before all are swapped, so
 //! that old and new data never serve beside each other.
 
+mod nodes;
 mod revision;
+mod scaled;
 mod since;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::StreamExt as _;
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::{Event, Sink};
 use crate::bootstrap::{EtcdWork, Events, NodeEvent, Stage};
-use crate::cluster::{Cni, Role, policy};
-use crate::inspect::{self, Query};
+use crate::cluster::policy;
 use crate::run::keys::set_keyring;
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
@@ -28,11 +26,6 @@ use super::{LiveCluster, Reader, newest};
 
 /// The snapshot that is meant where no name is.
 const LATEST: &str = "latest";
-/// How long nodes may take to become Ready afterwards.
-const READY: Duration = Duration::from_secs(300);
-const BETWEEN_LOOKS: Duration = Duration::from_secs(5);
-/// Machines that are marked at the same time.
-const AT_ONCE: usize = 4;
 
 /// What a restore would do.
 #[derive(Debug)]
@@ -212,9 +205,11 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     if let Some(slot) = servers.first() {
         site.run(&locked, NodeTask::Point, slot).await?;
     }
-    let (removed, registered) = run.nodes().await?;
+    let (removed, mut registered) = run.nodes().await?;
     run.cas().await?;
-    let unready = run.settled().await;
+    let scaled = run.register_scaled().await?;
+    let unready = run.settled(&scaled).await;
+    registered.extend(scaled);
     run.settings().await;
     run.addons().await;
     locked.lock.check().await?;
@@ -301,75 +296,6 @@ impl Restoring<'_> {
         };
         self.note("restoring the data next to the old");
         self.on_all(|_| EtcdWork::Stage(Box::new(stage.clone()))).await
-    }
-
-    /// Nodes of machines that are gone are deleted, those that the snapshot lacks are registered with all marks of their groups, and the others get what
-    /// changed since: a start-up taint that a driver has taken away would evict every pod.
-    async fn nodes(&self) -> Result<(Vec<String>, Vec<String>), OperationError> {
-        let Some(plane) = self.site.planes().first() else { return Ok((vec![], vec![])) };
-        let machines: Vec<_> =
-            self.site.fleet.machines.values().filter(|machine| self.site.role(&machine.slot).is_some_and(Role::joins)).collect();
-        let live = machines.iter().map(|machine| machine.node.clone()).collect();
-        let removed = self.on(EtcdWork::Tidy { live }, plane).await?;
-        let removed: Vec<String> = String::from_utf8_lossy(&removed).lines().map(|line| line.trim().to_owned()).collect();
-        let there = self.seen(plane).await?;
-        let there: BTreeSet<&String> = there.iter().map(|(name, _)| name).collect();
-        // Machines that have not joined yet have no Node.
-        let joined: Vec<&str> =
-            machines.iter().filter(|machine| self.has_joined(&machine.slot)).map(|one| one.slot.as_str()).collect();
-        let missing: Vec<&str> = joined.iter().copied().filter(|slot| !there.contains(&self.site.node(slot))).collect();
-        if !missing.is_empty() {
-            self.note(&format!("registering {} again", missing.join(", ")));
-        }
-        let marked = Arc::new(self.marked(&missing));
-        let each = futures::stream::iter(joined.iter().map(|slot| async {
-            if missing.contains(slot) {
-                self.on(EtcdWork::Register, slot).await?;
-            }
-            // A Node that the snapshot has keeps the taints that it has there.
-            let control_plane = missing.contains(slot) && self.site.role(slot).is_some_and(Role::serves_api);
-            self.on(EtcdWork::Node { node: self.site.node(slot), control_plane }, plane).await?;
-            let labels = EtcdWork::Labels { of: (*slot).to_owned() };
-            let done = self.site.nodes.etcd(&labels, plane, Arc::clone(&marked), self.listener(plane)).await;
-            done.map(drop).map_err(|error| OperationError::Node(Box::new(error)))
-        }));
-        let done: Vec<Result<(), OperationError>> = each.buffered(AT_ONCE).collect().await;
-        done.into_iter().collect::<Result<Vec<()>, _>>()?;
-        Ok((removed, missing.into_iter().map(str::to_owned).collect()))
-    }
-
-    fn has_joined(&self, slot: &str) -> bool {
-        self.site.state.nodes.get(slot).is_some_and(|node| node.phase.serves())
-    }
-
-    /// Names of the Nodes, and whether they are Ready.
-    async fn seen(&self, plane: &str) -> Result<Vec<(String, bool)>, OperationError> {
-        let said = self.site.nodes.ask(Query::Nodes, plane, Arc::clone(&self.site.fleet)).await;
-        let said = said.map_err(|error| OperationError::Node(Box::new(error)))?;
-        let nodes = inspect::nodes(&said).map_err(OperationError::Failed)?;
-        Ok(nodes.into_iter().map(|node| (node.name, node.ready)).collect())
-    }
-
-    /// Waits until the nodes are Ready; gives those that are not.
-    async fn settled(&self) -> Vec<String> {
-        let Some(plane) = self.site.planes().first() else { return vec![] };
-        let deadline = self.locked.env.clock.now() + READY;
-        let of = |slot: &&String| self.has_joined(slot) && self.site.role(slot).is_some_and(Role::joins);
-        let joined: Vec<&String> = self.site.fleet.machines.keys().filter(of).collect();
-        loop {
-            let seen = self.seen(plane).await.unwrap_or_default();
-            let ready = |slot: &&String| seen.contains(&(self.site.node(slot), true));
-            let unready: Vec<String> = joined.iter().filter(|slot| !ready(slot)).map(|slot| (*slot).clone()).collect();
-            let waits_for_nothing = self.site.state.model.network.cni == Cni::None || self.locked.stop.is_cancelled();
-            if unready.is_empty() || waits_for_nothing || self.locked.env.clock.now() >= deadline {
-                return unready;
-            }
-            (self.locked.events)(Event::Waiting {
-                action: "restore".into(),
-                what: format!("{} to be Ready", unready.join(", ")),
-            });
-            self.locked.env.clock.wait(BETWEEN_LOOKS).await;
-        }
     }
 }
 
