@@ -201,14 +201,22 @@ impl<'a> Crew<'a> {
             if !machine.is_ready() && !dead {
                 continue;
             }
-            if machine.cordon == Cordon::Foreign {
-                return Some(if dead { self.step(machine, Work::Terminate) } else { drain(self.view, machine) });
-            }
-            if dead || available > floor {
-                return Some(self.step(machine, Work::Cordon));
+            match machine.cordon {
+                Cordon::Foreign if dead => return Some(self.step(machine, Work::Terminate)),
+                Cordon::Foreign if available + self.count_cordoned_besides(machine) >= floor => {
+                    return Some(drain(self.view, machine));
+                }
+                Cordon::No | Cordon::Ours if dead || available > floor => return Some(self.step(machine, Work::Cordon)),
+                Cordon::Foreign | Cordon::No | Cordon::Ours => {}
             }
         }
         None
+    }
+
+    /// Other outdated machines that somebody else has cordoned. They still run their pods.
+    fn count_cordoned_besides(&self, machine: &Machine) -> usize {
+        let others = self.idle().filter(|other| other.slot != machine.slot && other.cordon == Cordon::Foreign);
+        others.filter(|other| other.is_ready() && !other.drained && self.view.is_due(other)).count()
     }
 
     /// The work that is waited for, if there is some.

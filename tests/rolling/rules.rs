@@ -112,6 +112,12 @@ fn too_few(model: &Model, step: &Step, machine: &Machine) -> Option<String> {
     let needed = (group.count as usize).saturating_sub(group.max_unavailable as usize + out_before.count());
     let after = of_group().filter(|(other, truth)| other.slot != machine.slot && serves(other, truth)).count();
     let itself = of_group().any(|(other, truth)| other.slot == machine.slot && serves(other, truth));
+    // Pods run on a node that somebody else has cordoned, until it is drained.
+    let has_pods = |other: &Machine| other.cordon == Cordon::Foreign && !other.drained && !takes(&other.work);
+    let cordoned = of_group().filter(|(other, _)| other.slot != machine.slot && behind(&model.view, other) && has_pods(other));
+    if has_pods(machine) && after + cordoned.count() < needed {
+        return Some(format!("max_unavailable: a cordoned node is drained, and {needed} others are needed"));
+    }
     let drains = matches!(step.work, Work::Drain { .. }) && machine.cordon == Cordon::Ours;
     ((itself || drains) && after < needed).then(|| format!("max_unavailable: {after} are left, {needed} are needed"))
 }

@@ -9,6 +9,7 @@ mod etcd;
 mod fetch;
 mod hops;
 mod observer;
+mod progress;
 mod publication;
 mod refusals;
 mod rollout;

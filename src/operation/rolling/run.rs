@@ -16,6 +16,7 @@ use crate::rolling::{Decision, LOOK, Machine, Stage, Step, View, Work, next_step
 use crate::run::OperationError;
 
 use super::observer::{Memory, Observer};
+use super::progress::Watchdog;
 use super::{End, Rollout, steps, view};
 
 /// How often a step is tried whose connection was lost.
@@ -36,6 +37,7 @@ pub(super) async fn roll(
     let mut all = Outcome::default();
     let mut works: FuturesUnordered<BoxFuture<'static, Ended>> = FuturesUnordered::new();
     let mut refused = 0;
+    let mut watchdog = Watchdog::default();
     let mut told = String::new();
     loop {
         if world.stop.is_cancelled() && works.is_empty() {
@@ -62,7 +64,7 @@ pub(super) async fn roll(
         rollout.observed.records.clone_from(&seen.records);
         rollout.observed.instances.clone_from(&seen.instances);
         let mut view = view::view(rollout, &state, &seen, &mut memory, super::observer::now(observer.env));
-        let decision = begin(rollout, &world, &inputs, &mut view, &mut memory);
+        let decision = begin(rollout, &world, &inputs, &mut view, &mut memory, &mut watchdog);
         let (begun, decision) = decision;
         for work in begun {
             works.push(work);
@@ -79,6 +81,9 @@ pub(super) async fn roll(
             }
             _ => view.now + LOOK,
         };
+        if let Err(stop) = watchdog.check_idle(view.now, !works.is_empty(), &told) {
+            return Ok((all, End::Blocked(stop)));
+        }
         // While nothing of ours is in work only looking again can tell what has changed.
         let drains = memory.works.values().any(|(_, work, _)| matches!(work, Work::Drain { .. }));
         let pause = match (works.is_empty(), drains) {
@@ -109,6 +114,7 @@ fn begin(
     inputs: &Arc<NodeInputs>,
     view: &mut View,
     memory: &mut Memory,
+    watchdog: &mut Watchdog,
 ) -> (Vec<BoxFuture<'static, Ended>>, Decision) {
     let mut begun: Vec<BoxFuture<'static, Ended>> = vec![];
     loop {
@@ -119,6 +125,9 @@ fn begin(
         if world.stop.is_cancelled() || (step.work.is_over_ssh() && busy >= world.node_limit.max(1)) {
             let what = "a free slot: the limit of concurrent machines is reached".to_owned();
             return (begun, Decision::Wait { what, until: view.now + LOOK });
+        }
+        if let Err(stop) = watchdog.count(format!("{} {}", step.work.as_str(), step.slot)) {
+            return (begun, Decision::Blocked(stop));
         }
         if step.work == Work::Create {
             view.machines.push(Machine { stage: Stage::Requested, ..Machine::new(step.slot.clone(), "", step.group) });

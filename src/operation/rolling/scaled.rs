@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::fetch::end_of;
 use super::observer::{Observer, is_selected};
+use super::progress::Watchdog;
 use super::{End, Rollout, run};
 use crate::apply::{NodeInputs, Outcome, World};
 use crate::cluster::{Cluster, InstanceGroup, KubernetesVersion};
@@ -140,11 +141,17 @@ pub(super) async fn roll(
         return run::roll(rollout, observer, world, inputs).await;
     }
     let (mut all, mut rolled, mut begins) = (Outcome::default(), BTreeSet::new(), false);
+    let mut watchdog = Watchdog::default();
     loop {
         let state = world.record.state();
-        let actions = rollout.plan_batches(&state, &groups(world.cloud.as_ref(), &state).await?, begins, &mut rolled);
+        let seen = groups(world.cloud.as_ref(), &state).await?;
+        let actions = rollout.plan_batches(&state, &seen, begins, &mut rolled);
         if begins && actions.is_empty() {
             return Ok((all, End::Done));
+        }
+        let due: usize = rollout.scaled(&seen).map(|(group, seen)| rollout.due(group, seen).len()).sum();
+        if let Err(stop) = watchdog.count(format!("replace a batch of the {due} outdated machines of Auto Scaling groups")) {
+            return Ok((all, End::Blocked(stop)));
         }
         let mut end = carry_out(&world, &inputs, rollout, actions, &mut all).await;
         if end == End::Done {

@@ -175,7 +175,10 @@ fn machine(
     };
     let ours = node.is_some_and(|node| node.cordoned);
     let marked = its_node.map(|node| node.is_some_and(|node| node.unschedulable));
+    let deleted = matches!(its_node, Some(None));
     let cordon = match (marked, ours) {
+        // Without a Node only the record shows a cordon.
+        (_, true) if deleted => Cordon::Ours,
         (Some(true), true) | (None, true) => Cordon::Ours,
         // An upgrade that died around the mark: it is set, or taken back, again, and the record with it.
         (Some(false), true) if rollout.is_in_place() => Cordon::Ours,
@@ -183,7 +186,6 @@ fn machine(
         (Some(false) | None, _) => Cordon::No,
     };
     // A Node that is deleted already has nobody to evict.
-    let deleted = matches!(its_node, Some(None));
     let drained = node.is_some_and(|node| node.phase >= NodePhase::Drained) && (cordon != Cordon::No || deleted);
     // Pods may have come back to one that is open.
     let drained = drained && !(rollout.is_in_place() && marked == Some(false) && !deleted);
