@@ -108,6 +108,7 @@ fn env(cloud: &FakeCloud, store: &Arc<Counting>, clock: &Arc<VirtualClock>) -> E
         settle: Duration::from_secs(60),
         node_limit: 32,
         lock: LockOptions::default(),
+        kind: Default::default(),
         hold: None,
         here: Here::default(),
     }

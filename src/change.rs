@@ -209,6 +209,11 @@ pub enum Change {
         instance: Ref,
         running: bool,
     },
+    /// Only of a stopped instance.
+    SetMachineType {
+        instance: Ref,
+        machine_type: String,
+    },
     /// The name is unique in the account, so a second call makes no second image.
     CreateImage {
         instance: Ref,
@@ -305,7 +310,7 @@ impl Change {
             Self::TerminateInstance { .. } => "TerminateInstances",
             Self::SetPower { running: true, .. } => "StartInstances",
             Self::SetPower { running: false, .. } => "StopInstances",
-            Self::ModifySourceDestCheck { .. } => "ModifyInstanceAttribute",
+            Self::ModifySourceDestCheck { .. } | Self::SetMachineType { .. } => "ModifyInstanceAttribute",
             Self::CreateImage { .. } => "CreateImage",
             Self::CreateTags { .. } => "CreateTags",
             Self::DeleteTags { .. } => "DeleteTags",
@@ -364,6 +369,7 @@ impl Change {
             Self::AssociateProfile { instance, .. }
             | Self::TerminateInstance { instance }
             | Self::SetPower { instance, .. }
+            | Self::SetMachineType { instance, .. }
             | Self::CreateImage { instance, .. }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],
             Self::CreateTags { resource, .. } | Self::DeleteTags { resource, .. } => vec![resource],

@@ -34,6 +34,26 @@ pub fn restore_afterwards(cluster: &str, what: &str) -> String {
     format!("{what}; restore the data right afterwards with `kubewright etcd restore latest {cluster} --yes`")
 }
 
+/// What to do with an etcd that was just begun anew. `snapshot` is the last one of the old etcd.
+pub fn refill_etcd(cluster: &str, snapshot: Option<&str>) -> String {
+    match snapshot {
+        Some(id) => format!("kubewright etcd restore {id} {cluster} --yes"),
+        None => format!("no snapshot can be restored, so deploy your workloads again after:  kubewright update {cluster} --yes"),
+    }
+}
+
+/// What to do with instances that do not start. `members` is the size of etcd, if this group runs it.
+pub fn replace_stopped(group: &str, members: Option<u32>) -> String {
+    match members {
+        None => format!("If you terminate an instance of {group}, `start` replaces it with an empty disk."),
+        Some(..3) => format!("Do not terminate an instance of {group}: etcd's data is on its disk."),
+        Some(members) => format!(
+            "The disks of {group} hold etcd's data. Terminate an instance only while {} others run; `start` then replaces it.",
+            members / 2 + 1
+        ),
+    }
+}
+
 /// Wipes a host. `ssh` leads to it, and may be empty. The script refuses a host that is not this Node.
 pub fn reset(ssh: &str, node: &str, cluster_needs_it: &Fact<bool>) -> Option<String> {
     cluster_needs_it.is(false).then(|| format!("{ssh} sudo sh /var/lib/kubewright/reset {node}").trim().to_owned())

@@ -60,6 +60,7 @@ impl Outside for Inside {
             settle: std::time::Duration::from_secs(10),
             node_limit: 8,
             lock: kubewright::run::LockOptions::default(),
+            kind: Default::default(),
             hold: None,
             here: kubewright::run::Here::default(),
         })

@@ -62,7 +62,7 @@ pub(super) fn nature(change: &Change) -> Nature {
         | Change::AuthorizeRules { .. }
         | Change::AssociateProfile { .. }
         | Change::ModifySourceDestCheck { .. }
-        | Change::SetPower { .. }
+        | Change::SetPower { .. } | Change::SetMachineType { .. }
         | Change::PublicObject { .. }
         | Change::CreateImage { .. }
         // "Not found" is the object, not the tag: it does not mean that the tag is gone.

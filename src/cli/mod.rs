@@ -9,6 +9,7 @@ pub mod args;
 pub mod command;
 mod estimate;
 mod help;
+mod kind;
 pub mod kubeconfig;
 mod output_file;
 pub mod outside;
@@ -122,7 +123,7 @@ impl Parsed {
         let named = cli.command.cluster().map(str::to_owned);
         let twice = typed.option.clone().zip(named.clone()).filter(|(option, word)| option != word);
         typed.name = named.or_else(|| typed.option.clone());
-        let session = Session { global: cli.global, ui, outside, command, typed };
+        let session = Session { global: cli.global, ui, outside, command, kind: kind::classify(&cli.command), typed };
         if let Some((option, word)) = twice {
             let refusal = Refusal::Usage(format!("two clusters are named, {word} and --name {option}: remove one of them"));
             session.complain(&refusal);

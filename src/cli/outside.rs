@@ -110,6 +110,7 @@ impl Outside for Process {
             settle: crate::cloud::SETTLE,
             node_limit: NODE_LIMIT,
             lock: LockOptions::default(),
+            kind: Default::default(),
             hold: None,
             here: Here::default(),
         };

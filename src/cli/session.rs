@@ -16,7 +16,7 @@ use crate::cli::text::{Ink, Page, ink};
 use crate::cli::ui::Ui;
 use crate::diagnostic::Diagnostic;
 use crate::report::exit;
-use crate::run::{Env, Here, LockOptions, OperationError, SpecFile, registered_files};
+use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
 use crate::spec::{Code, Loaded, Problems, Typed, place};
 
 /// Why a command ended early.
@@ -68,6 +68,7 @@ pub struct Session<'a> {
     pub outside: &'a dyn Outside,
     /// The command line without the program's name.
     pub command: String,
+    pub kind: CommandKind,
     pub typed: Named,
 }
 
@@ -80,7 +81,7 @@ impl Session<'_> {
             ui.status(&page);
         };
         let lock = LockOptions { wait: self.global.lock_wait.unwrap_or_default(), report: Arc::new(tell) };
-        Ok(Env { lock, here: self.here(), ..self.outside.env(&self.global.state, &self.command).await? })
+        Ok(Env { lock, kind: self.kind, here: self.here(), ..self.outside.env(&self.global.state, &self.command).await? })
     }
 
     /// kops's variable is not read: its bucket has another layout, and may hold a cluster of the same name.

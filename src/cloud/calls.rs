@@ -191,6 +191,8 @@ calls! {
     DISASSOCIATE_ZONE = Route53 Change "DisassociateVPCFromHostedZone" Grant::HostedZone;
 
     GET_ROLE = Iam Read "GetRole" Grant::Apart(Part::ReadRoles);
+    LIST_ROLES = Iam Read "ListRoles" Grant::Apart(Part::ReadRoles);
+    LIST_PROVIDERS = Iam Read "ListOpenIDConnectProviders" Grant::Apart(Part::ReadRoles);
     GET_ROLE_POLICY = Iam Read "GetRolePolicy" Grant::Apart(Part::ReadRoles);
     LIST_ROLE_POLICIES = Iam Read "ListRolePolicies" Grant::Apart(Part::ReadRoles);
     LIST_ATTACHED_ROLE_POLICIES = Iam Read "ListAttachedRolePolicies" Grant::Apart(Part::ReadRoles);
@@ -286,6 +288,8 @@ pub static OPTIONAL: &[(&Call, &str)] = &[
     (&DESCRIBE_DHCP_OPTIONS, "which DNS servers the machines will ask is not known"),
     (&LIST_HOSTED_ZONES_BY_VPC, "whether a private hosted zone hides the API's name is not known"),
     (&GET_DEFAULT_EBS_KEY, "whether Auto Scaling groups may use the account's default KMS key for EBS is not known"),
+    (&LIST_ROLES, WITHOUT_STATE),
+    (&LIST_PROVIDERS, WITHOUT_STATE),
     (&DESCRIBE_NETWORK_INTERFACES, IN_THE_WAY),
     (&DESCRIBE_VPC_ENDPOINTS, IN_THE_WAY),
     (&DESCRIBE_VPC_PEERING_CONNECTIONS, IN_THE_WAY),
@@ -294,6 +298,7 @@ pub static OPTIONAL: &[(&Call, &str)] = &[
     (&DESCRIBE_NETWORK_ACLS, IN_THE_WAY),
 ];
 
+const WITHOUT_STATE: &str = "roles of pods and the OIDC provider are not found without a state, and may remain";
 const IN_THE_WAY: &str = "some resources that block the deletion of the VPC may not be shown";
 
 /// The listing of what others put into a VPC.
@@ -341,7 +346,7 @@ pub fn of(change: &Change) -> &'static Call {
         Change::SetPower { running: true, .. } => &START_INSTANCES,
         Change::SetPower { running: false, .. } => &STOP_INSTANCES,
         Change::TerminateInstance { .. } => &TERMINATE_INSTANCES,
-        Change::ModifySourceDestCheck { .. } => &MODIFY_INSTANCE_ATTRIBUTE,
+        Change::ModifySourceDestCheck { .. } | Change::SetMachineType { .. } => &MODIFY_INSTANCE_ATTRIBUTE,
         Change::CreateTags { .. } => &CREATE_TAGS,
         Change::DeleteTags { .. } => &DELETE_TAGS,
         Change::ChangeRecords { .. } => &CHANGE_RESOURCE_RECORD_SETS,

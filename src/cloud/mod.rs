@@ -102,6 +102,10 @@ pub trait Cloud: Send + Sync {
     async fn profile(&self, name: &str) -> Result<Option<InstanceProfile>, CloudError>;
     /// Whether a managed policy exists.
     async fn has_policy(&self, arn: &str) -> Result<bool, CloudError>;
+    /// The names of all roles below kubewright's path, of whatever cluster.
+    async fn role_names(&self) -> Result<Vec<String>, CloudError>;
+    /// The ARNs of all OIDC providers of the account.
+    async fn provider_arns(&self) -> Result<Vec<String>, CloudError>;
     /// An OIDC provider by its ARN, without its issuer's documents.
     async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>, CloudError>;
     /// A small object of a bucket, read without credentials; `None`: it is not there, or not public.

@@ -63,6 +63,8 @@ empty! {
     scaling_groups(_: &Scope) -> Vec<ScalingGroup>;
     launch_templates(_: &Scope) -> Vec<LaunchTemplate>;
     activities(_: &str) -> Vec<Activity>;
+    role_names() -> Vec<String>;
+    provider_arns() -> Vec<String>;
     provider(_: &str) -> Option<crate::observed::OidcProvider>;
     public_object(_: &str, _: &str) -> Option<String>;
     kms_key(_: &str) -> Option<crate::observed::KmsKey>;

@@ -83,7 +83,7 @@ pub async fn observe(
         cloud.instances(scope),
         names,
         Box::pin(roles(cloud, cluster, recorded)),
-        Box::pin(super::pod_roles::roles_and_providers(cloud, recorded)),
+        Box::pin(super::pod_roles::roles_and_providers(cloud, cluster, recorded)),
         Box::pin(balancer(cloud, cluster, recorded)),
         Box::pin(super::scaling::groups_and_templates(cloud, scope, recorded)),
         Box::pin(borrowed(cloud, recorded)),

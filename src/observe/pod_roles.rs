@@ -1,21 +1,25 @@
-//! Reads the roles of pods and the OIDC providers that a cluster wants or had, by their names.
+//! Reads the roles of pods and the OIDC providers that a cluster wants or had, by their names. Without a state IAM is listed.
 
 use std::collections::BTreeSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
 
+use crate::cloud::optional::if_allowed;
 use crate::cloud::{Cloud, CloudError};
 use crate::cluster::pod_roles::Issuer;
-use crate::desired::ResourceId;
 use crate::desired::pod_roles::{arns, name, provider_arn};
+use crate::desired::{ResourceId, tags};
 use crate::observed::{IamRole, OidcProvider};
 use crate::recorded::State;
 
 pub(super) async fn roles_and_providers(
     cloud: &dyn Cloud,
+    cluster: &str,
     state: Option<&State>,
 ) -> Result<(Vec<IamRole>, Vec<OidcProvider>), CloudError> {
-    let Some(state) = state else { return Ok(Default::default()) };
+    let Some(state) = state.filter(|state| !state.model.is_unknown()) else {
+        return futures::try_join!(find_roles(cloud, cluster), find_providers(cloud, cluster));
+    };
     let iam = &state.model.iam;
     let wanted = iam.pod_roles.iter().map(|role| ResourceId::PodRole(role.account.clone()));
     let wanted = wanted.chain(iam.issuer.iter().map(|issuer| ResourceId::OidcProvider(issuer.0.clone())));
@@ -39,4 +43,27 @@ pub(super) async fn roles_and_providers(
     }
     let roles: Vec<_> = stream::iter(names).map(|name| async move { cloud.role(&name).await }).buffered(8).try_collect().await?;
     Ok((roles.into_iter().flatten().collect(), providers))
+}
+
+/// IAM is global, and another region may have a cluster of this name. The digest in a role's name tells them apart.
+async fn find_roles(cloud: &dyn Cloud, cluster: &str) -> Result<Vec<IamRole>, CloudError> {
+    let mut names = if_allowed(cloud.role_names().await)?.unwrap_or_default();
+    names.retain(|name| name.contains(&format!(".{cluster:.20}-")));
+    let each = stream::iter(names).map(|name| async move { if_allowed(cloud.role(&name).await) });
+    let roles: Vec<_> = each.buffered(8).try_collect().await?;
+    let is_own = |role: &IamRole| match role.tags.get(tags::RESOURCE).and_then(|text| text.parse().ok()) {
+        Some(ResourceId::PodRole(account)) => role.name == name(cluster, &cloud.region(), &account),
+        _ => false,
+    };
+    Ok(roles.into_iter().flatten().flatten().filter(is_own).collect())
+}
+
+/// An issuer's URL has the region of its cluster. A policy for one provider shows no other one.
+async fn find_providers(cloud: &dyn Cloud, cluster: &str) -> Result<Vec<OidcProvider>, CloudError> {
+    let mut arns = if_allowed(cloud.provider_arns().await)?.unwrap_or_default();
+    arns.retain(|arn| arn.contains(&format!(".s3.{}.", cloud.region())));
+    let each = stream::iter(arns).map(|arn| async move { if_allowed(cloud.provider(&arn).await) });
+    let providers: Vec<_> = each.buffered(8).try_collect().await?;
+    let is_own = |provider: &OidcProvider| provider.tags.get(tags::CLUSTER).is_some_and(|name| name == cluster);
+    Ok(providers.into_iter().flatten().flatten().filter(is_own).collect())
 }

@@ -35,7 +35,7 @@ pub async fn groups(cloud: &dyn Cloud, state: &State) -> Result<Vec<ScalingGroup
 
 /// The live instances that such groups have launched, but for those that kubewright has taken over.
 pub async fn instances(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>, CloudError> {
-    if !has_any(state) {
+    if !has_any(state) && !state.model.is_unknown() {
         return Ok(vec![]);
     }
     let all = cloud.instances(&Scope::Tag(tags::SCALED_IN.into(), state.uid.clone())).await?;
@@ -44,7 +44,11 @@ pub async fn instances(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>
 
 /// The launch templates that others have made for such instances.
 pub async fn their_templates(cloud: &dyn Cloud, state: &State) -> Result<Vec<LaunchTemplate>, CloudError> {
-    if has_any(state) { cloud.launch_templates(&Scope::Tag(tags::SCALED_IN.into(), state.uid.clone())).await } else { Ok(vec![]) }
+    let scope = Scope::Tag(tags::SCALED_IN.into(), state.uid.clone());
+    if state.model.is_unknown() {
+        return Ok(if_allowed(cloud.launch_templates(&scope).await)?.unwrap_or_default());
+    }
+    if has_any(state) { cloud.launch_templates(&scope).await } else { Ok(vec![]) }
 }
 
 /// For each group that lacks machines and whose last launch has failed: the instance group, and AWS's words.

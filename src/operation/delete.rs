@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::resume::{adopt, look_up};
 use crate::apply::{self, Event, Failure, MemoryRecord, Outcome, Record, Sink};
+use crate::cloud::optional::or_poorer;
 use crate::cloud::{Calls, Cloud, ErrorClass, Scope};
 use crate::cluster::Platform;
 use crate::desired::dns::owner_uid;
@@ -212,6 +213,11 @@ async fn plan_on_ec2(
     };
     let mut plan = delete(&state.cluster, &state.uid, &state.region, state, &observed);
     let leftovers = Box::pin(besides::besides(cloud, &mut plan, state, &observed, also)).await?;
+    if opened.held.is_none() {
+        let (_, unlisted) = or_poorer(futures::try_join!(cloud.role_names(), cloud.provider_arns()))?;
+        let recover = format!("kubewright recover {} -f FILE", state.cluster);
+        plan.warnings.extend(unlisted.map(|why| format!("{why}; if the spec has iam.issuer, first run `{recover}`")));
+    }
     if opened.only_history {
         plan.warnings.push("nothing of it is left in the account; only its entries in the state store are deleted".into());
     }
@@ -274,7 +280,12 @@ async fn locked(
     let ran = Box::pin(scripts::run(&run, &opened.store, &world, scripts::take(&mut prepared.plan), &observed)).await;
     let mut outcome = Outcome::default();
     let features = &before.model.features;
-    if features.cloud_controller || features.volumes || before.model.scales() || !prepared.leftovers.is_empty() {
+    if features.cloud_controller
+        || features.volumes
+        || before.model.scales()
+        || !observed.scaling_groups.is_empty()
+        || !prepared.leftovers.is_empty()
+    {
         // Controllers go on making things until the machines have ended; only then does a look show all.
         let proven = prepared.leftovers.clone();
         world

@@ -12,6 +12,9 @@ use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
 use crate::observe::{images, scaling};
 use crate::observed::Observed;
+use crate::operation::planning::{Prepared, Purpose, make_plan};
+use crate::operation::request::UpdateRequest;
+use crate::plan::scaling::strays::is_of_karpenter;
 use crate::plan::{Plan, power};
 use crate::recorded::State;
 use crate::run::locked::LockedRun;
@@ -28,25 +31,40 @@ pub struct Switched {
     /// Auto Scaling groups, whose machines are terminated and launched again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
-    /// About groups that could not launch them again.
+    /// About groups that could not launch them again, and about Karpenter's machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
 
-/// The dry run.
-pub async fn prepare_power(env: &Env, name: &str, running: bool) -> Result<Switched, OperationError> {
-    let opened = look(env, name, running).await?;
-    let plan = power::plan(&opened.state, &observe(&opened).await?, running);
-    Ok(switched(&plan, running, missing_images(&opened).await))
+/// The dry run. A start is followed by an update, whose plan is returned too.
+pub async fn prepare_power(env: &Env, name: &str, running: bool) -> Result<(Switched, Option<Prepared>), OperationError> {
+    let opened = look(env, name).await?;
+    let observed = observe(&opened).await?;
+    let plan = power::plan(&opened.state, &observed, running);
+    let switched = switched(&plan, running, gather_warnings(&opened, &observed, running).await);
+    if !running {
+        return Ok((switched, None));
+    }
+    let request = UpdateRequest { name: Some(name.to_owned()), ..UpdateRequest::default() };
+    let started = State { stopped: None, ..opened.state.clone() };
+    Ok((switched, Some(Box::pin(make_plan(env, &opened, &request, started, Purpose::Start)).await?)))
 }
 
-async fn missing_images(Opened { cloud, state, .. }: &Opened) -> Vec<String> {
-    images::missing(cloud.as_ref(), &state.model, state, |group, _| group.scaling().is_some()).await.into_values().collect()
+async fn gather_warnings(Opened { cloud, state, .. }: &Opened, observed: &Observed, running: bool) -> Vec<String> {
+    let missing = images::missing(cloud.as_ref(), &state.model, state, |group, _| group.scaling().is_some()).await;
+    let mut warnings: Vec<String> = missing.into_values().collect();
+    let launched = observed.instances.iter().filter(|one| is_of_karpenter(one)).count();
+    if launched > 0 && !running {
+        warnings.push(format!("Karpenter's machines ({launched}) are terminated too, with their disks"));
+    }
+    warnings
 }
 
 async fn observe(Opened { cloud, state, .. }: &Opened) -> Result<Observed, OperationError> {
-    let scope = Scope::Uid(state.uid.clone());
-    let (instances, scaling_groups) = futures::try_join!(cloud.instances(&scope), scaling::groups(cloud.as_ref(), state))?;
+    let (scope, cloud) = (Scope::Uid(state.uid.clone()), cloud.as_ref());
+    let (mut instances, scaled, scaling_groups) =
+        futures::try_join!(cloud.instances(&scope), scaling::instances(cloud, state), scaling::groups(cloud, state))?;
+    instances.extend(scaled.into_iter().filter(is_of_karpenter));
     Ok(Observed { instances, scaling_groups, ..Observed::default() })
 }
 
@@ -57,24 +75,17 @@ pub async fn apply_power(
     events: Sink,
     stop: CancellationToken,
 ) -> Result<(Switched, Outcome), OperationError> {
-    let look = async |env: &Env| look(env, name, running).await;
+    let look = async |env: &Env| look(env, name).await;
     env.locked(&events, &stop, look, async |run, opened| locked(run, opened, running).await).await
 }
 
-async fn look(env: &Env, name: &str, running: bool) -> Result<Opened, OperationError> {
+async fn look(env: &Env, name: &str) -> Result<Opened, OperationError> {
     let opened = open(env, Target { name: Some(name), spec: None, create: false }).await?;
     let state = &opened.state;
     let refuse = |what: String, next: String| Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
     match state.model.platform {
         Platform::Ec2(_) => {}
         Platform::Hosts => return refuse(format!("{name} runs on hosts"), "power them off and on yourself".into()),
-    }
-    let begins = !running && state.stopped.is_none();
-    if begins && state.applied != state.revision {
-        return Err(OperationError::NotApplied { cluster: name.to_owned(), revision: state.revision });
-    }
-    if begins && state.nodes.values().any(|node| node.cordoned || node.withdrawn.is_some()) {
-        return refuse("a rolling update is not finished".into(), format!("kubewright rolling-update {name} --yes"));
     }
     Ok(opened)
 }
@@ -85,7 +96,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, running: bool) -> Result
     let (world, _) = run.settled(&mut opened, &recorder).await?;
     let observed = observe(&opened).await?;
     let plan = power::plan(&recorder.state(), &observed, running);
-    let warnings = missing_images(&opened).await;
+    let warnings = gather_warnings(&opened, &observed, running).await;
     warnings.iter().for_each(|warning| (run.events)(Event::Note(warning.clone())));
     if !running {
         let now = run.env.clock.now();

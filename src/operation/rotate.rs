@@ -93,14 +93,10 @@ pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, Ope
     let site = LiveCluster::open(env, name).await?;
     let model = &site.state.model;
     let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.slot_count()).sum();
-    let (what, next) = if let Some(restore) = site.store.restore().await? {
-        ("a restore of etcd is not finished".into(), format!("kubewright etcd restore {} {name} --yes", restore.snapshot))
-    } else if !site.unready.is_empty() || site.planes().len() != wanted as usize {
-        let what =
-            format!("a control-plane node is joining, leaving or missing: {} serve, the spec has {wanted}", site.planes().len());
-        (what, format!("kubewright status {name}"))
-    } else {
+    if site.unready.is_empty() && site.planes().len() == wanted as usize {
         return Ok(site);
-    };
-    Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]))
+    }
+    let what =
+        format!("a control-plane node is joining, leaving or missing: {} serve, the spec has {wanted}", site.planes().len());
+    Err(OperationError::Refused(vec![Diagnostic::new(what).next(format!("kubewright status {name}"))]))
 }

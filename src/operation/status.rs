@@ -22,7 +22,7 @@ use crate::pki::expiry;
 use crate::recipe::Machine;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::keys::stored_pki;
-use crate::run::{Env, OperationError};
+use crate::run::{CommandKind, Env, Operation, OperationError, Unfinished, unfinished};
 use crate::store::{LockStatus, Snapshot};
 
 /// One cluster. Nothing was written to find it out.
@@ -46,6 +46,8 @@ pub struct Status {
     /// Since when `stop` has parked it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Timestamp>,
+    /// Operations that have begun, and limit which commands may run.
+    pub unfinished: Vec<Unfinished>,
     pub lock: Option<LockSummary>,
     /// Calls that were decided and have no answer.
     pub intents: Vec<OpenIntent>,
@@ -141,7 +143,8 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     let (store, held) = env.held(&name).await?;
     let lock = store.lock_status().await?.map(|lock| env.seen(lock));
     let request = UpdateRequest { name: Some(name), ..UpdateRequest::default() };
-    let (prepared, failure) = match prepare_update(env, &request).await {
+    let as_update = Env { kind: CommandKind::Update, ..env.clone() };
+    let (prepared, failure) = match prepare_update(&as_update, &request).await {
         Ok(prepared) => (Some(prepared), None),
         Err(error) => (None, Some(error)),
     };
@@ -149,6 +152,10 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     if let Some(groups) = prepared.as_ref().map(|seen| &seen.observed.scaling_groups).filter(|groups| !groups.is_empty()) {
         let failed = failed_launches(env.cloud_of(&held.state).await?.as_ref(), groups).await?;
         status.machines.iter_mut().for_each(|phases| phases.add_scaled(groups, &failed));
+    }
+    for operation in Operation::ALL {
+        // What cannot be read is reported with the CAs or with the plan, which read the same objects.
+        status.unfinished.extend(unfinished::find(operation, &store, &held.state).await.unwrap_or_default());
     }
     status.end_of_life = warn_of_end_of_life(&held.state.model, false, env.clock.now());
     if prepared.is_some() && !held.state.images.is_empty() {
@@ -216,6 +223,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         interrupted: state.last_run.as_ref().is_some_and(|run| !run.finished) && !is_under_way,
         last_run: state.last_run.clone(),
         stopped: state.stopped,
+        unfinished: vec![],
         lock: lock.map(|lock| LockSummary {
             stale: lock.stale || lock.gone,
             since: lock.since.map(|since| since.to_string()),

@@ -40,6 +40,8 @@ pub struct Report {
     pub on_hosts: bool,
     /// Dead hosts that left without a reset.
     pub unreset: Vec<Blocker>,
+    /// As [`Prepared::continuation`].
+    pub continuation: Option<String>,
 }
 
 /// The dry run: reads, and writes nothing, not even to the store.
@@ -126,6 +128,7 @@ async fn locked(
         cluster: prepared.cluster.name.clone(),
         joined: (joined.saturating_sub(dead), wanted),
         on_hosts: prepared.plan.on_hosts,
+        continuation: prepared.continuation.clone(),
         unreset: prepared.plan.kept.clone(),
         waits_for_network: prepared.cluster.network.cni == Cni::None,
         phases: phases(&outcome),
@@ -197,9 +200,11 @@ async fn finish(recorder: &Recorder, prepared: &Prepared, outcome: &Outcome, rol
     let complete = rolled.map_or(outcome.is_complete() && !outcome.stopped, |end| *end == End::Done);
     let done = u32::try_from(outcome.done.len()).unwrap_or(u32::MAX);
     let model = prepared.cluster.clone();
+    // A limited plan leaves the rest of its revision to the next whole one.
+    let is_applied = complete && prepared.continuation.is_none();
     recorder
         .update(move |state| {
-            if complete {
+            if is_applied {
                 state.applied = state.revision;
                 state.applied_model = Some(model);
             }

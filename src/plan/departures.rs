@@ -3,7 +3,7 @@
 //! A worker is drained once the worker that replaces it has joined. Control-plane nodes leave after all other work, one at a time and by
 //! the steps of a rolling update.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Change, Ref};
 use crate::cluster::Role;
@@ -40,6 +40,21 @@ impl Departure {
     fn done(&self, last: String) -> (ResourceId, (String, String)) {
         (ResourceId::Instance(self.name.clone()), (last, self.reason.clone()))
     }
+}
+
+/// Workers whose replacements an interrupted roll has launched. They are the ones beyond the count, and the new ones stay.
+pub(super) fn find_superseded(input: &super::Input<'_>, taken: &BTreeSet<Slot>, closed: &BTreeSet<Slot>) -> Vec<Slot> {
+    let state = input.recorded;
+    let mut replaced: Vec<_> = state.nodes.iter().filter(|(_, node)| state.is_being_replaced(node)).collect();
+    replaced.sort_by_key(|(_, node)| !node.cordoned);
+    let replaced: Vec<Slot> = replaced.into_iter().filter_map(|(slot, _)| Slot::read(slot, &state.region)).collect();
+    let mut superseded = vec![];
+    for group in input.cluster.groups_of(Role::Node).filter(|_| !replaced.is_empty()) {
+        let is_open = |slot: &&Slot| slot.group == group.name && group.zones().contains(&slot.zone) && !closed.contains(slot);
+        let surplus = taken.iter().filter(is_open).count().saturating_sub(group.slot_count() as usize);
+        superseded.extend(replaced.iter().filter(is_open).filter(|slot| taken.contains(slot)).take(surplus).cloned());
+    }
+    superseded
 }
 
 /// Each worker that joins stands for one that leaves, first within a group. So a launch or a join that fails costs no capacity.

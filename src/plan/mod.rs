@@ -23,6 +23,7 @@ pub mod images;
 mod immutable;
 mod leaving;
 pub mod leftovers;
+pub mod limited;
 mod logins;
 mod machines;
 mod members;

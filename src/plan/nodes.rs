@@ -87,6 +87,7 @@ pub fn labels(builder: &mut Builder<'_>) {
         let mut details = differences(have, &want);
         let moved = node.and_then(|node| node.moved_from.as_ref());
         details.extend(moved.map(|old| format!("~ label kubewright.io/instance-group: {old} -> {}", group.name)));
+        details.extend(super::limited::describe_new_type(builder, machine));
         if !details.is_empty() {
             let mut label = task(NodeTask::Label, slot, after);
             label.reasons = vec![format!("labels or taints of instance group {} changed", group.name)];

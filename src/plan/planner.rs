@@ -22,15 +22,17 @@ pub fn plan(input: Input<'_>) -> Plan {
 /// With machines in these slots as well, beside those that exist; the groups' counts must have room for them.
 pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     let mut found = Found::new(input.observed, input.uid, input.recorded);
-    let lost = Lost::new(&input, &mut found);
+    // A limited plan replaces nothing, so no machine counts as dead.
+    let lost = if input.options.limit.is_some() { Lost::default() } else { Lost::new(&input, &mut found) };
     let mut taken = machines::taken_slots(&found);
     taken.extend(slots.iter().cloned());
     let mut closed = machines::closed_slots(&found, input.recorded);
-    closed.extend(members::dead(&input, &found));
+    closed.extend(members::dead(&input, &found).into_iter().filter(|_| input.options.limit.is_none()));
+    closed.extend(departures::find_superseded(&input, &taken, &closed));
     let desired = desired(input.cluster, &taken, &closed, input.user_data);
     let mut builder = Builder::new(input, &found, &desired, Slots { taken: &taken, closed: &closed, asked: slots });
-    if let Some(stopped) = super::power::refusal(input.recorded) {
-        builder.plan.errors.push(stopped);
+    if let Some(limit) = input.options.limit {
+        super::limited::plan(&mut builder, limit);
         return builder.plan;
     }
     builder.plan.dead.clone_from(&lost.planes);

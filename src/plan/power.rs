@@ -1,27 +1,41 @@
 //! `stop` and `start`: all instances of a cluster, without any change to the cluster itself.
 
+use std::collections::BTreeSet;
+
 use crate::change::{Asg, Change, Ref};
-use crate::cluster::Role;
+use crate::cluster::{Cluster, Role};
 use crate::desired::scaling::LAUNCH;
-use crate::desired::{ResourceId, Slot};
-use crate::diagnostic::Diagnostic;
+use crate::desired::{ResourceId, Slot, tags};
 use crate::observed::{InstanceState, Observed};
-use crate::plan::action::{Action, Call, Plan, Until};
+use crate::plan::action::{Action, Call, Plan, Until, Work};
 use crate::plan::builder::update;
 use crate::plan::scaling;
 use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
+use crate::task::NodeTask;
 
-/// Why no other plan is made for a stopped cluster: its machines would count as dead.
-pub fn refusal(state: &State) -> Option<Diagnostic> {
-    let what = format!("{} has been stopped since {}", state.cluster, state.stopped?.strftime("%F %H:%M UTC"));
-    Some(Diagnostic::new(what).next(format!("kubewright start {} --yes", state.cluster)))
+/// Makes a listing what it is right after the start, so that a dry run can plan the update that follows.
+pub fn assume_started(state: &State, observed: &mut Observed) {
+    let recorded: BTreeSet<&String> = state.resources.values().map(|record| &record.id).collect();
+    for instance in observed.instances.iter_mut().filter(|one| one.is_stopped() && recorded.contains(&one.id)) {
+        (instance.state, instance.public_address, instance.unreachable) = (InstanceState::Pending, None, None);
+    }
+    for group in &mut observed.scaling_groups {
+        group.suspended.retain(|process| process != LAUNCH);
+    }
+}
+
+/// Whether a plan initialises etcd on a machine that it launches.
+pub fn begins_empty_etcd(plan: &Plan, cluster: &Cluster) -> bool {
+    let first = if cluster.has_etcd_apart() { NodeTask::InitEtcd } else { NodeTask::Init };
+    let init = plan.actions.iter().find(|action| matches!(action.work, Work::Node { task, .. } if task == first));
+    init.is_some_and(|init| plan.actions.iter().any(|action| action.id == ActionKind::Create.of(&init.resource)))
 }
 
 /// Control-plane nodes stop first, so that nothing evicts the pods of workers that are gone. All start at once.
 ///
 /// Spot Instances cannot be stopped, and a group replaces a stopped machine. So Auto Scaling groups launch no more, and their machines
-/// are terminated. The desired capacity stays, and comes back with the start.
+/// are terminated, as are those of Karpenter. The desired capacity stays, and comes back with the start.
 pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed, running: bool) -> Plan {
     let mut actions: Vec<(bool, Action)> = vec![];
     for (resource, record) in &state.resources {
@@ -51,7 +65,10 @@ pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed
     for group in scaling_groups {
         let edit = if running { Asg::Resume(LAUNCH.into()) } else { Asg::Suspend(LAUNCH.into()) };
         let ending = group.members.iter().filter(|member| !running && (member.serves() || member.is_pending()));
-        let ends = ending.map(|member| Call::Change(Change::TerminateInstance { instance: Ref::Known(member.id.clone()) }));
+        let launched = instances.iter().filter(|one| !running && scaling::strays::is_of_karpenter(one));
+        let launched = launched.filter(|one| one.tags.get(tags::GROUP).is_some_and(|name| name == group.instance_group()));
+        let ending = ending.map(|member| &member.id).chain(launched.map(|one| &one.id));
+        let ends = ending.map(|id| Call::Change(Change::TerminateInstance { instance: Ref::Known(id.clone()) }));
         let calls = [scaling::call(&group.name, edit)].into_iter().chain(ends).collect();
         let resource = ResourceId::ScalingGroup(group.instance_group().to_owned());
         let action = update(if running { ActionKind::Start } else { ActionKind::Stop }, resource, calls, group.name.clone());

@@ -21,6 +21,8 @@ pub struct Options<'a> {
     pub abandon_command: Option<&'a str>,
     /// `scale`: the desired capacity that this Auto Scaling group is to get.
     pub capacity: Option<(&'a str, u32)>,
+    /// The unfinished operation that limits this plan.
+    pub limit: Option<&'a super::limited::Limit>,
     /// Returns `FILE:LINE` of a key of the spec.
     pub locate_key: Option<&'a Locate<'a>>,
 }

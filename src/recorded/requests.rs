@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::{Node, State};
+
 /// By instance group, the instances that `rolling-update --all` replaces.
 pub type Replacing = BTreeMap<String, BTreeSet<String>>;
 
@@ -17,5 +19,18 @@ pub struct Deleting {
 impl Deleting {
     pub fn names(&self, typed: &str) -> bool {
         self.slot == typed || self.instance == typed
+    }
+}
+
+impl State {
+    /// An upgrade registers its version before the first machine gets it.
+    pub fn is_upgrading(&self) -> bool {
+        self.applied_model.as_ref().is_some_and(|applied| applied.kubernetes != self.model.kubernetes)
+    }
+
+    /// Whether a roll has begun to replace this machine, or was asked to.
+    pub fn is_being_replaced(&self, node: &Node) -> bool {
+        let is_deleted = self.deleting.as_ref().is_some_and(|deleting| deleting.instance == node.instance);
+        node.cordoned || is_deleted || self.replacing.values().any(|instances| instances.contains(&node.instance))
     }
 }

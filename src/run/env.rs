@@ -65,6 +65,8 @@ pub struct Env {
     pub process_exists: fn(u32) -> Option<bool>,
     /// The command line, for the lock; it never holds a secret.
     pub command: String,
+    /// Decides during which unfinished operations the command may run.
+    pub kind: super::CommandKind,
     /// How long an object may be missing from a listing after it was made.
     pub settle: Duration,
     /// Machines worked on at the same time.

@@ -37,6 +37,9 @@ pub enum OperationError {
     LostKeys { name: String, location: String },
     #[error("cluster {0} is protected: prevent_destroy = true")]
     Protected(String),
+    /// Another operation has to be finished first.
+    #[error("{0}")]
+    Unfinished(Diagnostic),
     /// The plan names what is wrong.
     #[error("the plan cannot be applied")]
     Refused(Vec<Diagnostic>),
@@ -96,7 +99,7 @@ impl OperationError {
         match self {
             Self::Store(error) => error.exit_code(),
             Self::UnknownGroup { .. } | Self::UnknownMachine { .. } | Self::OtherRole { .. } => 64,
-            Self::Refused(_) | Self::OtherName { .. } => 5,
+            Self::Refused(_) | Self::Unfinished(_) | Self::OtherName { .. } => 5,
             Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => 5,
             Self::NoWay { .. } | Self::NotApplied { .. } => 5,
             Self::Node(_) => 7,
@@ -172,6 +175,7 @@ impl OperationError {
             Self::UnknownSnapshot { cluster, .. } => format!("kubewright etcd list {cluster}"),
             Self::SnapshotRefused { next, .. } => next.clone(),
             Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => "run the same command again".into(),
+            Self::Unfinished(refusal) => return refusal.next.clone(),
             Self::Store(error) => return error.next(),
             Self::Node(_) | Self::Cloud(_) | Self::Refused(_) | Self::Unsettled(_) | Self::Failed(_) => {
                 return None;

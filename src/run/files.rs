@@ -136,8 +136,8 @@ impl Env {
     /// The state of a registered cluster for whoever connects to its machines.
     pub(crate) async fn reached(&self, name: &str) -> Result<(ClusterStore, Held), OperationError> {
         let (store, mut held) = self.held(name).await?;
-        if let Some(stopped) = crate::plan::power::refusal(&held.state) {
-            return Err(OperationError::Refused(vec![stopped]));
+        if let Some(limit) = self.check_order(&store, &held.state).await? {
+            return Err(OperationError::Unfinished(limit.refusal));
         }
         self.locate(&store, Some(&mut held.state), None).await?;
         Ok((store, held))

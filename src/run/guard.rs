@@ -234,6 +234,14 @@ impl Cloud for Guarded {
         self.cloud.activities(group).await
     }
 
+    async fn role_names(&self) -> Result<Vec<String>, CloudError> {
+        self.cloud.role_names().await
+    }
+
+    async fn provider_arns(&self) -> Result<Vec<String>, CloudError> {
+        self.cloud.provider_arns().await
+    }
+
     async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>, CloudError> {
         self.cloud.provider(arn).await
     }

@@ -9,7 +9,9 @@ pub(crate) mod keys;
 pub(crate) mod lock;
 pub(crate) mod locked;
 pub(crate) mod opened;
+mod order;
 mod resolver;
+pub(crate) mod unfinished;
 
 pub(crate) use env::same_account;
 pub use env::{CloudConsoles, Connect, Env, LockOptions, MakeNodes};
@@ -17,6 +19,8 @@ pub use error::OperationError;
 pub use files::{SpecFile, registered_files};
 pub use guard::{Ask, Guarded};
 pub use here::Here;
+pub use order::{CommandKind, Operation, Verdict};
 #[cfg(any(test, feature = "stand-ins"))]
 pub use resolver::FakeResolver;
 pub use resolver::{Resolver, SystemResolver};
+pub use unfinished::Unfinished;

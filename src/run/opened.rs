@@ -6,6 +6,7 @@ use crate::cloud::Cloud;
 use crate::cluster::Cluster;
 use crate::diagnostic::Diagnostic;
 use crate::observed::Account;
+use crate::plan::limited::Limit;
 use crate::recorded::State;
 use crate::run::SpecFile;
 use crate::run::files::Given;
@@ -35,6 +36,8 @@ pub(crate) struct Opened {
     pub revision: u32,
     /// What was found of the spec that was given, if one was.
     pub given: Given,
+    /// The unfinished operation that limits an update.
+    pub limit: Option<Limit>,
 }
 
 /// The cluster that a command is about.
@@ -63,6 +66,10 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
     {
         return Err(OperationError::Exists { name, location: env.objects.location() });
     }
+    let limit = match &held {
+        Some(held) => env.check_order(&store, &held.state).await?,
+        None => None,
+    };
     let given = env.locate(&store, held.as_mut().map(|held| &mut held.state), request.spec).await?;
     let cluster = match (&given.cluster, &held) {
         (Some(cluster), Some(_)) => cluster.clone(),
@@ -94,7 +101,7 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
         },
         _ => state.revision,
     };
-    Ok(Opened { store, held, cluster, state, cloud, account, new_revision, revision, given })
+    Ok(Opened { store, held, cluster, state, cloud, account, new_revision, revision, given, limit })
 }
 
 impl Lockable for Opened {

@@ -27,7 +27,6 @@ pub const ZONE: &str = "k8s.example.com";
 pub const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f demo@example";
 pub const OTHER_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPIdMxaDYhlCwc8ZfbIQVEJxpL0IX39CPxuS0Bg5dCu5 ops";
 
-/// The specs that are shipped.
 pub const EXAMPLES: [(&str, &str); 3] = [
     ("minimal", include_str!("../../clusters/minimal.toml")),
     ("ha", include_str!("../../clusters/ha.toml")),
@@ -280,6 +279,7 @@ impl Outside for World {
             settle: Duration::from_secs(10),
             node_limit: 8,
             lock: LockOptions::default(),
+            kind: Default::default(),
             hold: None,
             here: Here::default(),
         })

@@ -177,7 +177,7 @@ fn pending(plan: &Plan, args: &ApplyArgs) -> u8 {
     if args.detailed_exitcode && !plan.is_empty() { exit::CHANGES_PENDING } else { exit::DONE }
 }
 
-fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
+pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
     let meant = session.meant();
     let view = PlanView {
         meant: &meant,
@@ -274,7 +274,7 @@ fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
     if report.outcome.is_complete() {
         let command =
             if first { format!("kubewright export kubeconfig {cluster}") } else { format!("kubewright validate {cluster}") };
-        return session.next("Next:", &command, None);
+        return session.next("Next:", report.continuation.as_ref().unwrap_or(&command), None);
     }
     if report
         .outcome

@@ -1,21 +1,31 @@
 //! `stop` and `start`.
 
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use serde::Serialize;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::Outcome;
+use crate::apply::{Failure, Outcome};
 use crate::cli::args::{PowerArgs, ValidateArgs, cluster_in};
 use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::command::validate;
+use crate::cli::command::{change, rolling, validate};
 use crate::cli::progress::Progress;
 use crate::cli::render::outcome;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, count, ink};
-use crate::operation::{Switched, UpdateRequest, apply_power, apply_update, prepare_power};
+use crate::cloud::ErrorClass;
+use crate::cluster::{Cluster, Role};
+use crate::desired::{ResourceId, Slot};
+use crate::diagnostic::Diagnostic;
+use crate::operation::{End, Prepared, Switched, UpdateRequest, apply_power, apply_update, etcd_snapshots, prepare_power};
+use crate::plan::Plan;
+use crate::plan::power::begins_empty_etcd;
+use crate::remedy;
 use crate::report::{self, exit};
-use crate::run::OperationError;
+use crate::run::Env;
 
 /// How long machines may take from their boot until the cluster works.
 const BOOT: Duration = Duration::from_secs(15 * 60);
@@ -28,41 +38,25 @@ pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Resul
     let verb = if running { "start" } else { "stop" };
     let again = format!("kubewright {verb} {name} --yes");
     if !args.yes {
-        let switched = prepare_power(&env, &name, running).await?;
-        session.show(&switched, || page(session, &switched))?;
-        session.next(&format!("Nothing was changed. To {verb} it:"), &again, None);
-        return Ok(exit::DONE);
+        return dry_run(session, &env, &name, running, &again).await;
     }
     let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let is_whole = |outcome: &Outcome| outcome.is_complete() && !outcome.stopped;
-    let work = async {
-        let (switched, mut outcome) = Box::pin(apply_power(&env, &name, running, progress.sink(), stop.clone())).await?;
-        if running && is_whole(&outcome) {
-            // The records get the new public addresses.
-            let request = UpdateRequest { name: Some(name.clone()), ..UpdateRequest::default() };
-            outcome = Box::pin(apply_update(&env, &request, progress.sink(), stop.clone(), &|_| {})).await?.outcome;
-        }
-        Ok::<_, OperationError>((switched, outcome))
-    };
+    let work = Box::pin(apply_power(&env, &name, running, progress.sink(), stop.clone()));
     let done = session.interruptible(&progress, &stop, work).await;
     progress.end();
     let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
     let (switched, outcome) = done?;
-    if !is_whole(&outcome) {
-        session.ui.status(&outcome::failures(&outcome, session.ui.width()));
-        session.show(&json!({ "cluster": name, "complete": false }), || session.ui.page())?;
-        let or = if running { "terminate an instance that cannot start, and it is replaced" } else { "`start` reverts it" };
-        session.next("Next:", &again, Some(&format!("continues; {or}")));
+    if !outcome.is_complete() || outcome.stopped {
+        show_failures(session, &name, &outcome)?;
+        if let (true, Ok((_, held))) = (running, env.held(&name).await) {
+            advise_on_stuck_instances(session, &held.state.model, &outcome);
+        }
+        session.next("Next:", &again, Some(if running { "continues" } else { "continues; `start` reverts it" }));
         return Ok(report::exit_code(&outcome));
     }
     if running {
-        session.say(&format!("Started {}. Waiting until the cluster works.", count(switched.machines.len(), "machine")));
-        let words = vec!["cluster".into(), name];
-        let validating = Box::pin(validate::run(session, ValidateArgs { words, wait: Some(BOOT), network: false }));
-        return tokio::select! {
-            code = validating => code,
-            () = session.outside.interrupted() => Ok(exit::INTERRUPTED),
-        };
+        session.say(&format!("Started {}.", count(switched.machines.len(), "machine")));
+        return Box::pin(update_and_validate(session, &env, &name, &again, stop)).await;
     }
     session.show(&switched, || {
         let mut page = session.ui.page();
@@ -75,6 +69,115 @@ pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Resul
     })?;
     session.next("Next:", &format!("kubewright start {name} --yes"), None);
     Ok(exit::DONE)
+}
+
+#[derive(Serialize)]
+struct Preview<'a> {
+    #[serde(flatten)]
+    switched: &'a Switched,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    update: Option<&'a Plan>,
+}
+
+async fn dry_run(session: &Session<'_>, env: &Env, name: &str, running: bool, again: &str) -> Result<u8, Refusal> {
+    let (switched, update) = prepare_power(env, name, running).await?;
+    let preview = Preview { switched: &switched, update: update.as_ref().map(|update| &update.plan) };
+    session.show(&preview, || page(session, &switched))?;
+    if let Some(update) = &update {
+        show_update(session, update);
+    }
+    session.next(&format!("Nothing was changed. To {} it:", if running { "start" } else { "stop" }), again, None);
+    Ok(exit::DONE)
+}
+
+/// The operator's address may have changed while the cluster was stopped, and the wait for SSH is long.
+fn show_update(session: &Session<'_>, update: &Prepared) {
+    if session.is_for_people() {
+        session.ui.result(&change::page(session, update));
+    }
+    let Cluster { name, ssh, .. } = &update.cluster;
+    if !ssh.access.is_empty() && ssh.access.iter().all(|range| range.prefix_len() > 0) {
+        let ranges = Vec::from_iter(ssh.access.iter().map(ToString::to_string)).join(", ");
+        session.say(&format!("ssh.access allows {ranges}. If your address is not in it, add it with `kubewright edit {name}`."));
+    }
+}
+
+fn show_failures(session: &Session<'_>, name: &str, outcome: &Outcome) -> Result<(), Refusal> {
+    session.ui.status(&outcome::failures(outcome, session.ui.width()));
+    session.show(&json!({ "cluster": name, "complete": false }), || session.ui.page())
+}
+
+fn advise_on_stuck_instances(session: &Session<'_>, cluster: &Cluster, outcome: &Outcome) {
+    let mut groups = BTreeMap::new();
+    for failed in &outcome.failed {
+        let ResourceId::Instance(slot) = &failed.action.resource else { continue };
+        let Some(group) = Slot::read(slot, cluster.region()).and_then(|slot| cluster.group(&slot.group)) else { continue };
+        let lacks_capacity = match &failed.failure {
+            // A new machine would not help.
+            Failure::Cloud(error) if error.class == ErrorClass::Denied => continue,
+            Failure::Cloud(error) => matches!(error.class, ErrorClass::Capacity | ErrorClass::Quota),
+            _ => false,
+        };
+        groups.entry(&group.name).or_insert((group.role, false)).1 |= lacks_capacity;
+    }
+    let of_etcd = if cluster.has_etcd_apart() { Role::Etcd } else { Role::ControlPlane };
+    let members = cluster.groups_of(of_etcd).map(|group| group.slot_count()).sum();
+    for (group, (role, lacks_capacity)) in groups {
+        session.say(&remedy::replace_stopped(group, (role == of_etcd).then_some(members)));
+        if lacks_capacity {
+            let command = format!("kubewright update {} --set instance_group.{group}.machine_type=TYPE --yes", cluster.name);
+            session.next("Another machine type keeps the disks:", &command, None);
+        }
+    }
+}
+
+/// The records get the new public addresses, and machines that are gone are replaced.
+async fn update_and_validate(
+    session: &Session<'_>,
+    env: &Env,
+    name: &str,
+    again: &str,
+    stop: CancellationToken,
+) -> Result<u8, Refusal> {
+    let (progress, begun) = (Progress::begin(&session.ui, session.outside.clock()), env.clock.now());
+    let request = UpdateRequest { name: Some(name.to_owned()), ..UpdateRequest::default() };
+    let is_empty = AtomicBool::new(false);
+    let on_plan = |update: &Prepared| {
+        show_update(session, update);
+        is_empty.store(update.applied().is_some() && begins_empty_etcd(&update.plan, &update.cluster), Ordering::Relaxed);
+    };
+    let work = Box::pin(apply_update(env, &request, progress.sink(), stop.clone(), &on_plan));
+    let done = session.interruptible(&progress, &stop, work).await;
+    progress.end();
+    let Some(done) = done else { return Ok(stopped_at_once(session, env, name, again).await) };
+    let report = done?;
+    if let Some(end @ (End::Blocked(_) | End::Stopped)) = &report.rolled {
+        show_failures(session, name, &report.outcome)?;
+        if let End::Blocked(stop) = end {
+            session.say(&stop.what);
+        }
+        return Ok(rolling::ended(session, name, end, &report.outcome, again, ""));
+    }
+    if !report.outcome.is_complete() || report.outcome.stopped {
+        show_failures(session, name, &report.outcome)?;
+        session.next("Next:", again, Some("continues"));
+        return Ok(report::exit_code(&report.outcome));
+    }
+    if is_empty.into_inner() {
+        // By its name: a scheduled snapshot of the empty etcd may be the latest soon.
+        let list = etcd_snapshots(env, Some(name)).await?;
+        let mut snapshots = list.snapshots.into_iter().filter_map(|listed| listed.snapshot.ok());
+        let last = snapshots.rfind(|snapshot| snapshot.uid == list.uid && snapshot.taken <= begun);
+        let what = Diagnostic::new(format!("{name} runs with an empty etcd: the machines that had its data are gone"));
+        return Err(what.next(remedy::refill_etcd(name, last.as_ref().map(|snapshot| snapshot.id.as_str()))).into());
+    }
+    session.say("Waiting until the cluster works.");
+    let words = vec!["cluster".into(), name.to_owned()];
+    let validating = Box::pin(validate::run(session, ValidateArgs { words, wait: Some(BOOT), network: false }));
+    tokio::select! {
+        code = validating => code,
+        () = session.outside.interrupted() => Ok(exit::INTERRUPTED),
+    }
 }
 
 const STILL_BILLED: &str = "Volumes, NAT gateways and load balancers are still billed.";
@@ -92,7 +195,7 @@ fn page(session: &Session<'_>, switched: &Switched) -> Page {
     switched.groups.iter().for_each(|group| page.flow(2, 4, vec![format!("Auto Scaling group {group}: {fate}").into()]));
     switched.warnings.iter().for_each(|warning| page.flow(0, 2, vec![ink(Ink::Warn, "warning:"), format!(" {warning}").into()]));
     let note = match switched.running {
-        true => "Public addresses change, so an update follows. Then the cluster is validated.".to_owned(),
+        true => "Public addresses change, so this update follows. Then the cluster is validated.".to_owned(),
         false => format!("The API and all pods stop. EBS volumes keep their data; instance stores lose it. {STILL_BILLED}"),
     };
     page.flow(0, 2, vec![note.into()]);

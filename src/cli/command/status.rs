@@ -10,6 +10,7 @@ use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
 use crate::operation::{GroupPhases, Pending, Status, status};
 use crate::recorded::Run;
 use crate::report::exit;
+use crate::run::{Operation, Unfinished};
 
 /// Column of the text beside labels.
 const LABEL: usize = 11;
@@ -35,15 +36,26 @@ fn next(session: &Session<'_>, status: &Status) {
         let command = format!("kubewright lock break {name} --yes");
         return session.next("Next:", &command, Some("if you are sure that the run is dead"));
     }
-    if status.stopped.is_some() {
-        return session.next("Next:", &format!("kubewright start {name} --yes"), Some("the cluster is stopped"));
-    }
-    if status.interrupted {
-        return session.next("Next:", &format!("kubewright update {name} --yes"), Some("resumes it"));
+    if let Some(command) = find_continuation(status) {
+        let remark = if status.stopped.is_some() { "the cluster is stopped" } else { "resumes it" };
+        return session.next("Next:", &command, Some(remark));
     }
     let is_still = status.pending.as_ref().is_some_and(|pending| pending.changes == 0 && pending.errors.is_empty());
     let command = if is_still { format!("kubewright validate {name}") } else { format!("kubewright update {name}") };
     session.next("Next:", &command, (!is_still).then_some("shows the changes"));
+}
+
+/// Rotations come last, because they need all machines as the spec has them.
+fn find_continuation(status: &Status) -> Option<String> {
+    let is_rotation = |one: &&Unfinished| matches!(one.operation, Operation::CaRotation | Operation::KeyRotation);
+    if let Some(first) = status.unfinished.iter().find(|one| !is_rotation(one)) {
+        return Some(first.next.clone());
+    }
+    if status.interrupted {
+        return Some(format!("kubewright update {} --yes", status.cluster));
+    }
+    let has_changes = status.pending.as_ref().is_some_and(|pending| pending.changes > 0 || !pending.errors.is_empty());
+    status.unfinished.first().filter(|_| !has_changes).map(|rotation| rotation.next.clone())
 }
 
 fn page(session: &Session<'_>, status: &Status) -> Page {
@@ -55,9 +67,7 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
             2,
             vec![
                 ink(Ink::Warn, text.trim_end_matches('.')),
-                "; `kubewright update ".into(),
-                Span::from(&status.cluster),
-                " --yes` resumes it.".into(),
+                Span::from(format!("; `{}` resumes it.", find_continuation(status).unwrap_or_default())),
             ],
         );
         page.blank();
@@ -76,6 +86,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         applied => format!("{applied} is applied"),
     };
     row("revision", format!("{}, {applied}", status.revision));
+    for unfinished in &status.unfinished {
+        row("unfinished", unfinished.what.clone());
+    }
     row("last run", status.last_run.as_ref().map_or_else(|| "none".to_owned(), |run| last_run(run, status.interrupted)));
     row(
         "lock",

@@ -143,6 +143,14 @@ impl AwsCloud {
         Ok(Changed::default())
     }
 
+    pub(super) async fn set_machine_type(&self, instance: &Ref, machine_type: &str) -> Result<Changed> {
+        let call = &calls::MODIFY_INSTANCE_ATTRIBUTE;
+        let request = self.ec2.modify_instance_attribute().instance_id(known(instance).map_err(hole(call))?);
+        let request = request.instance_type(sdk::AttributeValue::builder().value(machine_type).build());
+        send(&self.pace, call, Repeat::Harmless, || request.clone().send()).await?;
+        Ok(Changed::default())
+    }
+
     pub(super) async fn associate_profile(&self, instance: &Ref, profile: &str) -> Result<Changed> {
         let call = &calls::ASSOCIATE_IAM_INSTANCE_PROFILE;
         let profile = IamInstanceProfileSpecification::builder().name(profile).build();

@@ -266,6 +266,14 @@ impl Cloud for AwsCloud {
         self.list_activities(group).await
     }
 
+    async fn role_names(&self) -> Result<Vec<String>> {
+        self.list_role_names().await
+    }
+
+    async fn provider_arns(&self) -> Result<Vec<String>> {
+        self.list_provider_arns().await
+    }
+
     async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>> {
         self.get_provider(arn).await
     }
@@ -325,6 +333,7 @@ impl Cloud for AwsCloud {
             Change::DeleteKeyPair { name } => self.delete_key_pair(name).await,
             Change::RunInstance { token, request } => self.run_instance(token, request).await,
             Change::CreateImage { instance, name, tags } => self.create_image(instance, name, tags).await,
+            Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type).await,
             Change::SetPower { instance, running } => self.set_power(instance, *running).await,
             Change::TerminateInstance { instance } => self.terminate_instance(instance).await,
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value).await,

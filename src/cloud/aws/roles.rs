@@ -59,6 +59,19 @@ impl AwsCloud {
         Ok(if_there(send(&self.pace, &calls::GET_POLICY, Repeat::Harmless, || request.clone().send()).await)?.is_some())
     }
 
+    pub(super) async fn list_role_names(&self) -> Result<Vec<String>> {
+        let request = Client::new(&self.sdk).list_roles().path_prefix(PATH).max_items(1000);
+        let fetch = |marker| request.clone().set_marker(marker).send();
+        let pages = pages(&self.pace, &calls::LIST_ROLES, fetch, |page| page.marker()).await?;
+        Ok(pages.iter().flat_map(|page| page.roles()).map(|role| role.role_name().to_owned()).collect())
+    }
+
+    pub(super) async fn list_provider_arns(&self) -> Result<Vec<String>> {
+        let request = Client::new(&self.sdk).list_open_id_connect_providers();
+        let answer = send(&self.pace, &calls::LIST_PROVIDERS, Repeat::Harmless, || request.clone().send()).await?;
+        Ok(answer.open_id_connect_provider_list().iter().filter_map(|provider| provider.arn.clone()).collect())
+    }
+
     pub(super) async fn get_provider(&self, arn: &str) -> Result<Option<OidcProvider>> {
         let request = Client::new(&self.sdk).get_open_id_connect_provider().open_id_connect_provider_arn(arn);
         let answer = if_there(send(&self.pace, &calls::GET_PROVIDER, Repeat::Harmless, || request.clone().send()).await)?;

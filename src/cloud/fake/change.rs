@@ -38,6 +38,7 @@ impl World {
             Change::DeleteKeyPair { name } => self.delete_key_pair(name),
             Change::RunInstance { token, request } => self.run_instance(token, request),
             Change::CreateImage { instance, name, .. } => self.create_image(instance, name),
+            Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type),
             Change::SetPower { instance, running } => self.set_power(instance, *running),
             Change::TerminateInstance { instance } => self.terminate_instance(instance),
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value),

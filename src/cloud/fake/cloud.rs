@@ -207,6 +207,14 @@ impl Cloud for FakeCloud {
         self.perform(&calls::DESCRIBE_SCALING_ACTIVITIES.name(), None, last).await
     }
 
+    async fn role_names(&self) -> Result<Vec<String>> {
+        self.perform(&calls::LIST_ROLES.name(), None, |world| Ok(world.roles.keys().cloned().collect())).await
+    }
+
+    async fn provider_arns(&self) -> Result<Vec<String>> {
+        self.perform(&calls::LIST_PROVIDERS.name(), None, |world| Ok(world.providers.keys().cloned().collect())).await
+    }
+
     async fn provider(&self, arn: &str) -> Result<Option<crate::observed::OidcProvider>> {
         self.perform(&calls::GET_PROVIDER.name(), None, |world| Ok(world.providers.get(arn).cloned())).await
     }

@@ -246,6 +246,16 @@ impl World {
         }
     }
 
+    pub(super) fn set_machine_type(&mut self, instance: &Ref, machine_type: &str) -> Answer<Changed> {
+        let id = known(instance)?;
+        let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
+        if instance.seen.state != InstanceState::Stopped {
+            return Err(Refusal::new("IncorrectInstanceState", format!("The instance '{id}' is not in the 'stopped' state.")));
+        }
+        instance.seen.machine_type = machine_type.to_owned();
+        Ok(Changed::default())
+    }
+
     pub(super) fn modify_source_dest_check(&mut self, instance: &Ref, value: bool) -> Answer<Changed> {
         let id = known(instance)?;
         let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;

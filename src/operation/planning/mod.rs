@@ -52,6 +52,8 @@ pub struct Prepared {
     pub changed: Vec<String>,
     /// Names of images that new machines are to get, where aliases stand for others until now.
     pub new_images: Vec<String>,
+    /// If an unfinished operation limits the plan, the command that continues that operation.
+    pub continuation: Option<String>,
     /// What the plan stands on, but for the account's objects.
     pub(super) basis: Basis,
     pub(super) command: Command,
@@ -173,6 +175,8 @@ async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     DryRun,
+    /// The dry run of `start`: the update that follows once the machines run.
+    Start,
     Apply,
     /// A rolling update or an upgrade. It has refusals of its own, and does not join a reinstalled host again.
     Roll,
@@ -190,7 +194,7 @@ pub(super) async fn make_plan(
     let is_new = opened.held.is_none();
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
-    let Read { observed, catalogue, errors, warnings, newer } = match cluster.platform {
+    let Read { mut observed, catalogue, errors, warnings, newer } = match cluster.platform {
         Platform::Ec2(_) => read(env, opened, request, &state).await?,
         Platform::Hosts => {
             let HostReport { observed, errors, warnings, .. } =
@@ -198,6 +202,10 @@ pub(super) async fn make_plan(
             Read { observed, errors, warnings, catalogue: None, newer: vec![] }
         }
     };
+    if purpose == Purpose::Start {
+        crate::plan::power::assume_started(&state, &mut observed);
+    }
+    let limit = opened.limit.as_ref().filter(|limit| limit.holds(&state, &observed));
     let user_data = user_data_of(cluster)?;
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
@@ -214,6 +222,7 @@ pub(super) async fn make_plan(
         refuse_failed_launches: asks_for_consent && !request.retry && purpose != Purpose::Roll,
         abandon_command: (asks_for_consent && !request.abandon).then_some(&abandon_command),
         capacity: request.capacity.as_ref().map(|(group, count)| (group.as_str(), *count)),
+        limit,
         locate_key: Some(&locate_key),
     };
     let input = Input {
@@ -262,6 +271,7 @@ pub(super) async fn make_plan(
         new_revision: opened.new_revision,
         changed: changed::keys(&state.model, cluster).into_iter().chain(opened.given.retyped.clone()).collect(),
         new_images,
+        continuation: limit.map(|limit| limit.refusal.advice().to_owned()),
         state,
         observed,
     };

@@ -237,20 +237,13 @@ async fn way(
     observed: &Observed,
     state: &State,
 ) -> Result<Way, OperationError> {
-    if let Some(stopped) = crate::plan::power::refusal(state) {
-        return Err(OperationError::Refused(vec![stopped]));
-    }
-    if pki.ca_phase().is_some() {
-        let what =
-            crate::diagnostic::Diagnostic::new("a rotation of the CAs is not finished, and kubeadm upgrades with one CA only");
-        return Err(OperationError::Refused(vec![what.next(format!("kubewright certs rotate ca {}", state.cluster))]));
-    }
     let cluster = &state.model;
     let Some(applied) = &state.applied_model else {
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
     };
     // An upgrade moves these two, and what it has begun it finishes.
     let same = Cluster { kubernetes: cluster.kubernetes, packages: cluster.packages.clone(), ..applied.clone() };
+    let same = if state.is_upgrading() { crate::plan::limited::with_permitted(&same, cluster) } else { same };
     if same != *cluster {
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
     }

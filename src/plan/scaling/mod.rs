@@ -160,6 +160,7 @@ fn change(
             edits.push(if is_suspended { Asg::Suspend(process.into()) } else { Asg::Resume(process.into()) });
         }
     }
+    report_suspended(builder, &resource, have);
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let is_applied = builder.applied().into_iter().all(|spec| spec == cluster) && state.last_run.iter().all(|run| run.finished);
     let by_hand = is_applied && !is_new_template && builder.was_finished(&resource) && !differences.is_empty();
@@ -189,6 +190,19 @@ fn change(
         action.details.extend(differences.into_iter().map(|(what, was, is)| format!("~ {what}: {was} -> {is}")));
     }
     builder.add(action);
+}
+
+/// kubewright sets two processes. It resumes no other one, since that may terminate a machine that somebody wants to keep.
+fn report_suspended(builder: &mut Builder<'_>, resource: &ResourceId, have: &ScalingGroup) {
+    for process in have.suspended.iter().filter(|process| ![REBALANCE, LAUNCH].contains(&process.as_str())) {
+        let next = format!(
+            "aws autoscaling resume-processes --auto-scaling-group-name {} --scaling-processes {} --region {}",
+            have.name,
+            crate::shell::word(process),
+            builder.input.cluster.region()
+        );
+        builder.left_alone(Drift::new(resource, &have.name, format!("process {process}"), "suspended", "running"), next);
+    }
 }
 
 /// A group that lacks machines holds a plan up only if the plan asks it for some, or takes other workers away.

@@ -1,0 +1,114 @@
+//! An update while the cluster is stopped, restored or upgraded. It changes who has access and machine types, since either can keep that
+//! operation from finishing. It touches no machine over SSH, and replaces none.
+
+use crate::change::{Change, Ref};
+use crate::cluster::{Cluster, Machines, Platform, Role};
+use crate::desired::{Machine, Slot};
+use crate::diagnostic::Diagnostic;
+use crate::observed::{InstanceState, Observed};
+use crate::plan::action::{Action, Call, Until};
+use crate::plan::builder::{Builder, update};
+use crate::plan::{ActionKind, dead, firewall, images, machines};
+use crate::recorded::State;
+
+/// An unfinished operation that limits an update.
+#[derive(Clone, Debug)]
+pub struct Limit {
+    /// The answer to any other change.
+    pub refusal: Diagnostic,
+    /// Of a restore: the instances of etcd's members.
+    pub restored_members: Option<Vec<String>>,
+}
+
+impl Limit {
+    /// A restore that has lost its machines needs a whole update, which gives it others.
+    pub fn holds(&self, state: &State, observed: &Observed) -> bool {
+        let Some(members) = &self.restored_members else { return true };
+        let is_live = |id: &String| observed.instances.iter().any(|one| one.id == *id && one.is_live());
+        let planes = state.nodes.iter().filter(|(slot, _)| Slot::role(slot, &state.model) == Some(Role::ControlPlane));
+        let planes: Vec<_> = planes.map(|(_, node)| node).filter(|node| is_live(&node.instance)).collect();
+        let has_planes = !planes.is_empty() && planes.iter().all(|node| node.phase.serves());
+        let has_dead_host = observed.hosts.values().any(|host| host.dead.is_some());
+        members.iter().any(is_live) && has_planes && !has_dead_host
+    }
+}
+
+/// `base` with the values of `edited` that a limited update may change.
+pub fn with_permitted(base: &Cluster, edited: &Cluster) -> Cluster {
+    let mut cluster = base.clone();
+    cluster.ssh.access.clone_from(&edited.ssh.access);
+    cluster.api.access.clone_from(&edited.api.access);
+    cluster.node_ports.clone_from(&edited.node_ports);
+    for group in &mut cluster.groups {
+        match (&mut group.machines, edited.group(&group.name).map(|group| &group.machines)) {
+            (Machines::Instances { launch, .. }, Some(Machines::Instances { launch: new, .. })) => {
+                launch.machine_type.clone_from(&new.machine_type);
+            }
+            (Machines::AutoScaling { launch, scaling, .. }, Some(Machines::AutoScaling { launch: new, scaling: sizes, .. })) => {
+                launch.machine_type.clone_from(&new.machine_type);
+                scaling.machine_types.clone_from(&sizes.machine_types);
+            }
+            _ => {}
+        }
+    }
+    cluster
+}
+
+pub(super) fn plan(builder: &mut Builder<'_>, Limit { refusal, .. }: &Limit) {
+    match builder.input.cluster.platform {
+        Platform::Ec2(_) => {}
+        Platform::Hosts => return builder.plan.errors.push(refusal.clone()),
+    }
+    let what = format!("{}; meanwhile only access rules and machine types can change", refusal.what);
+    if !is_permitted(builder) {
+        return builder.error(what, refusal.advice());
+    }
+    builder.plan.warnings.push(what);
+    builder.plan.federation.clone_from(&builder.input.recorded.federation);
+    images::resolve(builder);
+    firewall::rules(builder);
+    for machine in &builder.desired.machines {
+        resize(builder, machine);
+    }
+    machines::summarise(builder);
+    builder.revoke_first();
+}
+
+/// Whether something permitted changes, or has changed since the last whole update, and nothing else does.
+fn is_permitted(builder: &Builder<'_>) -> bool {
+    let (cluster, registered, options) = (builder.input.cluster, &builder.input.recorded.model, builder.input.options);
+    let asks_for_more = options.new_network || options.all_addons || options.capacity.is_some();
+    let changes = [registered, builder.applied_or_begun()].into_iter().any(|base| with_permitted(base, cluster) != *base);
+    changes && !asks_for_more && with_permitted(registered, cluster) == *cluster
+}
+
+/// A stopped instance gets its new type in place, and keeps its disk.
+fn resize(builder: &mut Builder<'_>, machine: &Machine) {
+    let state = builder.input.recorded;
+    let Some(launch) = builder.group(machine).and_then(|group| group.launch()) else { return };
+    let Some(instance) = dead::first(builder.found, &machine.id) else { return };
+    let (was, is) = (&instance.machine_type, &launch.machine_type);
+    if state.stopped.is_none() || !instance.is_stopped() || was == is {
+        return;
+    }
+    let old_image = state.images.values().find(|image| image.id == instance.image);
+    let new_image = builder.plan.images.get(&images::key(launch));
+    if old_image.zip(new_image).is_some_and(|(old, new)| old.architecture != new.architecture) {
+        let warning = format!("{} stays a {was} until a rolling update: {is} has another architecture", machine.name);
+        return builder.plan.warnings.push(warning);
+    }
+    let this = || Ref::Known(instance.id.clone());
+    let mut calls =
+        Vec::from_iter((instance.state == InstanceState::Stopping).then(|| Call::Wait(Until::InstanceStopped, this())));
+    calls.push(Call::Change(Change::SetMachineType { instance: this(), machine_type: is.clone() }));
+    let action = update(ActionKind::Update, machine.id.clone(), calls, "it is stopped, and keeps its disk".into());
+    builder.add(Action { details: vec![format!("~ machine type {was} -> {is}")], ..action });
+}
+
+/// The change of a Node's label after [`resize`], in the first whole update.
+pub(super) fn describe_new_type(builder: &Builder<'_>, machine: &Machine) -> Option<String> {
+    let was = &builder.input.previous?.group(&machine.group)?.launch()?.machine_type;
+    let is = &builder.group(machine)?.launch()?.machine_type;
+    let is_resized = was != is && dead::first(builder.found, &machine.id)?.machine_type == *is;
+    is_resized.then(|| format!("~ label node.kubernetes.io/instance-type: {was} -> {is}"))
+}

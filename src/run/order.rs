@@ -1,0 +1,118 @@
+//! The one table of which command may run during which unfinished operation.
+
+use serde::Serialize;
+
+/// Commands that the table treats alike.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CommandKind {
+    /// Changes nothing in the cluster and needs none of its machines, such as `get`, `export` and `lock`.
+    Read,
+    /// Only asks machines, such as `validate`, `ssh` and `etcd status`.
+    Inspect,
+    /// Also `create`, `edit`, `scale` and `rollback`.
+    #[default]
+    Update,
+    /// `rolling-update` and `delete instance`.
+    Roll,
+    Upgrade,
+    Stop,
+    Start,
+    Bake,
+    Snapshot,
+    Defrag,
+    ImportSnapshot,
+    Restore,
+    Renew,
+    RotateCa,
+    RotateKey,
+    Delete,
+    Recover,
+    MoveState,
+}
+
+/// What can be unfinished.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Operation {
+    /// From before the first instance stops until the last one runs again.
+    Stop,
+    Restore,
+    CaRotation,
+    KeyRotation,
+    Upgrade,
+    RollingUpdate,
+    Update,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Runs,
+    /// The command continues this operation. No later one of [`Operation::ALL`] refuses it, so two never wait for each other.
+    Continues,
+    /// An update changes only what the operation may need in order to finish: see `plan/limited.rs`.
+    Limited,
+    Refused,
+}
+
+impl Operation {
+    /// Of several that are unfinished, the first can always be continued.
+    pub const ALL: [Self; 7] =
+        [Self::Stop, Self::Restore, Self::CaRotation, Self::KeyRotation, Self::Upgrade, Self::RollingUpdate, Self::Update];
+
+    /// No arm has a wildcard: a new command or operation needs a decision for every pair.
+    pub fn judge(self, command: CommandKind) -> Verdict {
+        use CommandKind::*;
+        match self {
+            // Stopped machines would count as dead.
+            Self::Stop => match command {
+                Stop | Start => Verdict::Continues,
+                Update => Verdict::Limited,
+                Inspect | Roll | Upgrade | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Refused,
+                Renew | RotateCa | RotateKey => Verdict::Refused,
+                Read | Delete | Recover | MoveState => Verdict::Runs,
+            },
+            // Members may hold different data. The restore may need another snapshot, or certificates that have expired.
+            Self::Restore => match command {
+                Restore => Verdict::Continues,
+                Update => Verdict::Limited,
+                Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag | RotateCa | RotateKey => Verdict::Refused,
+                Read | Inspect | ImportSnapshot | Renew | Delete | Recover | MoveState => Verdict::Runs,
+            },
+            // kubeadm upgrades with one CA only. All else goes on, since the rotation waits for days.
+            Self::CaRotation => match command {
+                RotateCa => Verdict::Continues,
+                Upgrade => Verdict::Refused,
+                Read | Inspect | Update | Roll | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
+                Restore | Renew | RotateKey | Delete | Recover | MoveState => Verdict::Runs,
+            },
+            // Every phase is one in which all API servers read all Secrets.
+            Self::KeyRotation => match command {
+                RotateKey => Verdict::Continues,
+                Read | Inspect | Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag => Verdict::Runs,
+                ImportSnapshot | Restore | Renew | RotateCa | Delete | Recover | MoveState => Verdict::Runs,
+            },
+            // The spec has a version that not all machines have.
+            Self::Upgrade => match command {
+                Upgrade => Verdict::Continues,
+                Update => Verdict::Limited,
+                Roll | Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
+                Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
+                Delete | Recover | MoveState => Verdict::Runs,
+            },
+            // An update is how the spec is fixed that the roll has failed with.
+            Self::RollingUpdate => match command {
+                Roll => Verdict::Continues,
+                Upgrade | Stop => Verdict::Refused,
+                Read | Inspect | Update | Start | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Runs,
+                Renew | RotateCa | RotateKey | Delete | Recover | MoveState => Verdict::Runs,
+            },
+            // Rolls, upgrades and `bake` refuse by themselves if their machines would lack what is pending.
+            Self::Update => match command {
+                Update => Verdict::Continues,
+                Stop => Verdict::Refused,
+                Read | Inspect | Roll | Upgrade | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
+                Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState => Verdict::Runs,
+            },
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Finds the unfinished operations of a cluster in its store, and holds a command to the table of `order`.
+
+use serde::Serialize;
+
+use crate::diagnostic::Diagnostic;
+use crate::pki::CaPhase;
+use crate::plan::limited::Limit;
+use crate::recorded::{NodePhase, State};
+use crate::run::keys::stored_pki;
+use crate::run::order::{Operation, Verdict};
+use crate::run::{Env, OperationError};
+use crate::shell::word;
+use crate::store::ClusterStore;
+
+#[derive(Clone, Debug, Serialize)]
+pub struct Unfinished {
+    pub operation: Operation,
+    /// A sentence for people.
+    pub what: String,
+    /// The command that continues it.
+    pub next: String,
+    /// Of a restore: the instances of etcd's members.
+    #[serde(skip)]
+    members: Option<Vec<String>>,
+}
+
+impl Unfinished {
+    fn into_limit(self, cluster: &str) -> Limit {
+        let mut next = self.next;
+        if self.operation == Operation::RollingUpdate {
+            next += &format!("; or give it up:  kubewright rolling-update {cluster} --abort --yes");
+        }
+        Limit { refusal: Diagnostic::new(self.what).next(next), restored_members: self.members }
+    }
+}
+
+impl Env {
+    /// Refuses this command if an unfinished operation rules it out. Returns what limits it, if something does.
+    pub(crate) async fn check_order(&self, store: &ClusterStore, state: &State) -> Result<Option<Limit>, OperationError> {
+        for operation in Operation::ALL {
+            let verdict = operation.judge(self.kind);
+            // Most pairs run, and cost no read of the store.
+            if verdict == Verdict::Runs {
+                continue;
+            }
+            let Some(unfinished) = find(operation, store, state).await? else { continue };
+            let limit = unfinished.into_limit(&state.cluster);
+            return match verdict {
+                Verdict::Runs | Verdict::Continues => Ok(None),
+                Verdict::Limited => Ok(Some(limit)),
+                Verdict::Refused => Err(OperationError::Unfinished(limit.refusal)),
+            };
+        }
+        Ok(None)
+    }
+}
+
+pub(crate) async fn find(
+    operation: Operation,
+    store: &ClusterStore,
+    state: &State,
+) -> Result<Option<Unfinished>, OperationError> {
+    let name = &state.cluster;
+    let mut members = None;
+    let found = match operation {
+        Operation::Stop => state.stopped.map(|since| {
+            (
+                format!("{name} has been stopped since {}", since.strftime("%F %H:%M UTC")),
+                format!("kubewright start {name} --yes"),
+            )
+        }),
+        Operation::Restore => store.restore().await?.map(|restore| {
+            members = Some(restore.members);
+            (
+                "a restore of etcd is not finished".into(),
+                format!("kubewright etcd restore {} {name} --yes", word(&restore.snapshot)),
+            )
+        }),
+        Operation::CaRotation => stored_pki(store).await?.and_then(|pki| pki.ca_phase()).map(|phase| {
+            let finish = if phase >= CaPhase::Wait { " --finish" } else { "" };
+            ("a rotation of the CAs is not finished".into(), format!("kubewright certs rotate ca {name}{finish} --yes"))
+        }),
+        Operation::KeyRotation => stored_pki(store).await?.and_then(|pki| pki.encryption.phase()).map(|_| {
+            (
+                "a rotation of the encryption key is not finished".into(),
+                format!("kubewright certs rotate encryption-key {name} --yes"),
+            )
+        }),
+        Operation::Upgrade => describe_upgrade(state),
+        Operation::RollingUpdate => describe_roll(state),
+        Operation::Update => (state.applied != state.revision && !state.is_upgrading()).then(|| {
+            let what = format!("revision {} of the spec of {name} is not fully applied yet", state.revision);
+            (what, format!("kubewright update {name} --yes"))
+        }),
+    };
+    Ok(found.map(|(what, next)| Unfinished { operation, what, next, members }))
+}
+
+fn describe_upgrade(state: &State) -> Option<(String, String)> {
+    let (from, to) = (state.applied_model.as_ref()?.kubernetes, state.model.kubernetes);
+    let what = format!("an upgrade of Kubernetes {from} -> {to} is in progress and must be finished first");
+    state.is_upgrading().then(|| (what, format!("kubewright upgrade {} --to {to} --yes", state.cluster)))
+}
+
+fn describe_roll(state: &State) -> Option<(String, String)> {
+    let name = &state.cluster;
+    // An upgrade cordons too.
+    if state.is_upgrading() {
+        return None;
+    }
+    let exists = |instance: &String| state.nodes.values().any(|node| node.instance == *instance);
+    if let Some(deleting) = state.deleting.as_ref().filter(|deleting| exists(&deleting.instance)) {
+        let next = format!("kubewright delete instance {} --name {name} --yes", deleting.instance);
+        return Some((format!("the replacement of {} is not finished", deleting.slot), next));
+    }
+    // An update finishes those that are leaving.
+    let mut staying = state.nodes.values().filter(|node| node.phase != NodePhase::Leaving);
+    let has_begun = staying.any(|node| node.cordoned || node.withdrawn.is_some()) || !state.replacing.is_empty();
+    has_begun.then(|| ("a rolling update is not finished".into(), format!("kubewright rolling-update {name} --yes")))
+}
