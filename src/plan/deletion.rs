@@ -165,7 +165,7 @@ fn actions(
     mut doomed: Vec<Doomed>,
     found: &Found<'_>,
     observed: &Observed,
-    drains: &BTreeMap<ResourceId, (String, String)>,
+    drains: &BTreeMap<ResourceId, (ActionId, String)>,
     records: Option<Action>,
 ) -> Vec<Action> {
     doomed.sort_by_key(|doomed| (doomed.rank(), doomed.resource.clone(), doomed.id.clone()));

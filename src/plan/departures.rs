@@ -37,7 +37,7 @@ impl Departure {
         }
     }
 
-    fn done(&self, last: String) -> (ResourceId, (String, String)) {
+    fn done(&self, last: ActionId) -> (ResourceId, (ActionId, String)) {
         (ResourceId::Instance(self.name.clone()), (last, self.reason.clone()))
     }
 }
