@@ -25,7 +25,11 @@ const NETWORK: &str = r"\[sig-network\].*\[Conformance\]";
 
 pub fn run() -> ExitCode {
     let trial = Trial::test("kubernetes_own_tests_pass", kubernetes_own_tests_pass);
-    libtest_mimic::run(&Arguments::from_args(), vec![trial]).exit_code()
+    let of_reports = Trial::test("a_report_is_told_as_it_is", || {
+        report::a_report_is_told_as_it_is();
+        Ok(())
+    });
+    libtest_mimic::run(&Arguments::from_args(), vec![trial, of_reports]).exit_code()
 }
 
 /// `./test all` can spare the time for one kind of machines; `./test conformance` takes both.

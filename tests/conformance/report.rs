@@ -64,8 +64,7 @@ pub fn table(parts: &[Part], left_out: &[(&str, &str)]) -> String {
 }
 
 /// A judge that overlooks a failure is worse than none.
-#[test]
-fn a_report_is_told_as_it_is() {
+pub fn a_report_is_told_as_it_is() {
     let spec = |kind: &str, text: &str, state: &str, said: &str| {
         json!({"ContainerHierarchyTexts": ["[sig-network]", "DNS"], "LeafNodeText": text, "LeafNodeType": kind, "State": state,
             "Failure": {"Message": said}})
