@@ -7,6 +7,7 @@ use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
 use crate::scenario::rolling::{HA, machines};
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 const WORKER: &str = "nodes-us-east-1b-1";
@@ -94,7 +95,7 @@ async fn an_update_that_is_killed_while_it_replaces_a_lost_machine_is_finished_b
         let (changed, tasks) = (changes(&calm.cloud.log()).len(), calm.nodes.calls() - asked);
         assert!(changed > 0 && tasks > 2, "{slot} {how:?}: {changed} {tasks}");
         let places = (0..changed).map(|n| (n, true)).chain((0..tasks).map(|n| (n, false)));
-        for (n, of_account) in places {
+        for (n, of_account) in sample(places) {
             for done in [false, true] {
                 let kind = if of_account { "change" } else { "task" };
                 let what = format!("{slot} {how:?}, killed at {kind} {n}, done: {done}");

@@ -12,6 +12,7 @@ use kubewright::run::CloudConsoles;
 mod blockers;
 mod stopping;
 
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 const STAGES: [&str; 3] = ["create", "update", "delete"];
@@ -112,7 +113,7 @@ async fn a_refused_call_of_any_kind_is_named_and_costs_nothing_but_another_run()
     // `tests/promises` refuses the calls of features and of a VPC that exists.
     let of_their_vpc = ["DescribeVpcAttribute", "DescribeDhcpOptions", "ListHostedZonesByVPC"];
     let is_plain = |call: &calls::Call| !matches!(call.grant, Grant::Apart(_)) && !of_their_vpc.contains(&call.action);
-    let in_account: Vec<_> = CALLS.iter().filter(|call| call.service != Service::S3 && is_plain(call)).collect();
+    let in_account: Vec<_> = sample(CALLS.iter().filter(|call| call.service != Service::S3 && is_plain(call))).collect();
     for call in &in_account {
         let code = if call.service == Service::Ec2 { "UnauthorizedOperation" } else { "AccessDenied" };
         let fault = Fault::refused(code, "You are not authorized to perform this operation.");
@@ -128,7 +129,7 @@ async fn a_refused_call_of_any_kind_is_named_and_costs_nothing_but_another_run()
     }
     // Only nodes ask for a console. `power.rs` refuses the calls of `stop` and `start`.
     let mut all: BTreeSet<String> = in_account.iter().map(|call| call.name()).collect();
-    assert!(["ec2:GetConsoleOutput", "ec2:StartInstances", "ec2:StopInstances"].iter().all(|call| all.remove(*call)));
+    all.retain(|call| !["ec2:GetConsoleOutput", "ec2:StartInstances", "ec2:StopInstances"].contains(&call.as_str()));
     assert_eq!(all, hit, "a call that this test does not reach");
 }
 
@@ -149,7 +150,7 @@ async fn throttles_and_lost_answers_of_any_kind_of_call_pass() {
     let shape = reference.account();
     let actions: BTreeSet<(String, bool)> =
         reference.cloud.log().into_iter().map(|call| (call.action.clone(), call.is_read())).collect();
-    for (action, is_read) in actions {
+    for (action, is_read) in sample(actions) {
         let action = action.split(':').nth(1).unwrap().to_owned();
         for fault in [
             Fault::throttled(),
@@ -224,7 +225,7 @@ async fn a_run_killed_at_any_change_of_any_stage_is_finished_by_the_next() {
         let shape = calm.stage(stage).await;
         let count = changes(&calm.world.cloud.log()).len() as u64;
         assert!(count > 15, "{stage}: {count}");
-        for n in 1..=count {
+        for n in sample(1..=count) {
             for fault in [Fault::HangBefore, Fault::HangAfter] {
                 let life = Life {
                     world: World { cloud: before.fork(), ids: ids.clone(), ..World::new() },

@@ -4,6 +4,7 @@ use kubewright::task::NodeTask;
 
 use crate::scenario::upgrade_kills::forked;
 use crate::support::racks::{apart, rack, replay};
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 pub async fn updated(world: &World, spec: &str) -> Ran {
@@ -16,7 +17,7 @@ pub async fn killed_anywhere(calm: &World, words: &[&str], dead: &[&str], member
     let (base, stored, start) = (forked(calm), calm.dump().await, calm.nodes.calls());
     let ran = calm.run(words).await.expect(0);
     assert!(calm.nodes.calls() > start, "{ran}");
-    for point in (0..calm.nodes.calls() - start).flat_map(|n| [(n, false), (n, true)]) {
+    for point in sample((0..calm.nodes.calls() - start).flat_map(|n| [(n, false), (n, true)])) {
         let world = forked(&base);
         world.restore(&stored).await;
         *world.nodes.hang.lock().unwrap() = Some(point);

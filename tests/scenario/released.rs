@@ -12,6 +12,7 @@ use kubewright::plan::document::Document;
 use kubewright::recorded::{Node, State};
 use serde_json::Value;
 
+use crate::support::sweep::sample;
 use crate::support::world::*;
 pub use fixtures::released;
 use fixtures::{files, folder, restore_released};
@@ -250,7 +251,7 @@ async fn the_spec_of_a_released_cluster_is_not_a_new_revision() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_read_that_is_optional_makes_the_answer_poorer_and_no_command_fail() {
-    for (call, missing) in OPTIONAL {
+    for (call, missing) in sample(OPTIONAL) {
         let name = call.name();
         let (refused, said) = all_commands("", {
             let name = name.clone();

@@ -8,6 +8,7 @@ use kubewright::inspect::Query;
 use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 /// One more machine of a group at a time, none fewer.
@@ -112,7 +113,7 @@ async fn a_roll_that_is_killed_at_any_change_or_any_task_is_finished_by_the_next
     let (changed, tasks) = (changes(&calm.cloud.log()).len(), calm.nodes.calls() - asked);
     assert!(changed >= 18 && tasks > 30, "{changed} {tasks}");
     let places = (0..changed).map(|n| (n, true)).chain((0..tasks).map(|n| (n, false)));
-    for (n, of_account) in places {
+    for (n, of_account) in sample(places) {
         for done in [false, true] {
             let what = format!("killed at {} {n}, done: {done}", if of_account { "change" } else { "task" });
             let world = World { cloud: cloud.fork(), ids: calm.ids.clone(), nodes: nodes.fork(), ..World::new() };

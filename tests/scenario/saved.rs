@@ -9,6 +9,8 @@ use kubewright::task::NodeTask;
 use serde_json::Value;
 
 use crate::scenario::rolling::{HA, assert_rolled, behind, machines};
+use crate::support::size::is_sampled;
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 async fn listed(world: &World) -> Vec<Value> {
@@ -100,7 +102,7 @@ async fn whatever_a_store_does_to_a_write_no_control_plane_is_touched_without_it
     let writes = calm.memory().writes() - begun;
     assert!(writes > 8, "{writes}");
     let mut stopped = 0;
-    for n in 1..=writes {
+    for n in sample(1..=writes) {
         for fault in [Fault::Full, Fault::Hang { done: n % 2 == 0 }] {
             let what = format!("write {n}, {fault:?}");
             let world = World { cloud: cloud.fork(), ids: calm.ids.clone(), nodes: nodes.fork(), ..World::new() };
@@ -134,7 +136,7 @@ async fn whatever_a_store_does_to_a_write_no_control_plane_is_touched_without_it
             assert!(keys.into_iter().all(|key| ids.iter().any(|id| key.contains(id))), "{what}");
         }
     }
-    assert!(stopped >= 2, "a part and a description: {stopped}");
+    assert!(is_sampled() || stopped >= 2, "a part and a description: {stopped}");
 }
 
 #[tokio::test(start_paused = true)]

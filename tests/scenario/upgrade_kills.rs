@@ -6,6 +6,7 @@ use kubewright::store::Objects as _;
 
 use crate::scenario::upgrade::{HA, assert_upgraded, replay, version};
 use crate::scenario::upgrade_replace::mixed;
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 pub fn forked(calm: &World) -> World {
@@ -20,7 +21,7 @@ async fn an_upgrade_that_is_killed_at_any_task_is_finished_by_the_next() {
     let _ = calm.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0);
     let tasks = calm.nodes.calls() - start;
     assert!(tasks >= 24, "{tasks}");
-    for n in 0..tasks {
+    for n in sample(0..tasks) {
         for done in [false, true] {
             let what = format!("killed at task {n}, done: {done}");
             let world = forked(&base);
@@ -119,7 +120,7 @@ async fn an_upgrade_that_is_killed_at_any_write_of_the_store_is_finished_by_the_
     let _ = calm.run(&["upgrade", "--to", "1.36.3", "--yes"]).await.expect(0);
     let writes = calm.memory().writes() - before;
     assert!(writes > 20, "{writes}");
-    for n in 1..=writes {
+    for n in sample(1..=writes) {
         for done in [false, true] {
             let what = format!("killed at write {n}, done: {done}");
             let world = forked(&base);

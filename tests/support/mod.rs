@@ -12,4 +12,5 @@ pub mod machine;
 pub mod racks;
 pub mod size;
 pub mod suites;
+pub mod sweep;
 pub mod world;

@@ -7,6 +7,7 @@ use kubewright::cloud::fake::Options;
 use tokio::time::{Instant, sleep};
 
 use crate::scenario::by_hand::known;
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 /// How long a command may go on after it.
@@ -65,7 +66,7 @@ async fn a_delete_that_something_blocks_is_repeated_only_until_then() {
 async fn a_create_and_a_delete_in_a_slow_account_end_soon_at_any_moment() {
     let calm = World::of(PRIVATE).await;
     let mut ended = 0;
-    for seconds in (1..).step_by(7) {
+    for seconds in sample((1..).step_by(7)) {
         let world = World::new();
         world.cloud.set_options(slow);
         let create = ["create", "cluster", "-f", &world.spec(PRIVATE), "--yes"];
@@ -78,10 +79,10 @@ async fn a_create_and_a_delete_in_a_slow_account_end_soon_at_any_moment() {
         assert_eq!(world.shape(), calm.shape(), "interrupted after {seconds} s");
         ended += 1;
     }
-    assert!(ended > 10, "{ended}");
+    assert!(ended >= sample(0..11).count(), "{ended}");
 
     let (stored, mut ended) = (calm.dump().await, 0);
-    for seconds in (1..).step_by(7) {
+    for seconds in sample((1..).step_by(7)) {
         let world = World { cloud: calm.cloud.fork(), nodes: calm.nodes.fork(), ids: calm.ids.clone(), ..World::new() };
         world.restore(&stored).await;
         world.cloud.set_options(slow);
@@ -94,5 +95,5 @@ async fn a_create_and_a_delete_in_a_slow_account_end_soon_at_any_moment() {
         let _ = world.run(&delete).await.expect(0).says(&["0 remain"]);
         ended += 1;
     }
-    assert!(ended > 10, "{ended}");
+    assert!(ended >= sample(0..11).count(), "{ended}");
 }

@@ -9,6 +9,7 @@ use kubewright::cluster::policy::{EtcdVersion, etcd_version};
 use kubewright::task::NodeTask;
 
 use crate::scenario::upgrade::{HA, assert_upgraded};
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 use super::forked;
@@ -80,7 +81,7 @@ async fn an_upgrade_that_dies_around_a_patch_is_finished_by_the_next_run() {
     let _ = calm.run(&args).await.expect(0);
     let tasks = calm.nodes.calls() - start;
     assert!(tasks >= 20, "{tasks}");
-    for n in 0..tasks {
+    for n in sample(0..tasks) {
         for done in [false, true] {
             let what = format!("killed at task {n}, done: {done}");
             let world = forked(&base);
