@@ -57,8 +57,8 @@ pub struct Template {
 impl Template {
     /// `security_groups` are the ids of those that the spec names.
     pub fn of(cluster: &Cluster, group: &InstanceGroup, launch: &Launch, image: &str, security_groups: &[String]) -> Self {
-        let Launch { volume, metadata_hop_limit, machine_type, scaling, .. } = launch;
-        let spot = scaling.as_ref().map(|scaling| scaling.spot);
+        let Launch { volume, metadata_hop_limit, machine_type, .. } = launch;
+        let spot = group.scaling().map(|scaling| scaling.spot);
         let lasting = json!([
             image,
             frozen::volume(volume),
@@ -155,7 +155,7 @@ pub fn statements(cluster: &Cluster, role: Role, uid: &str) -> Vec<Value> {
         "ForAllValues:StringEquals": {"sts:IdentityTokenAudience": audience(&cluster.name)},
         "NumericLessThanEquals": {"sts:DurationSeconds": "300"},
     });
-    let mut all = match role {
+    match role {
         Role::Node if cluster.scales() => vec![
             allow("Joins", actions("sts", "GetWebIdentityToken"), json!("*"), Some(token)),
             on_own("CompletesHooks", "CompleteLifecycleAction RecordLifecycleActionHeartbeat"),
@@ -167,21 +167,7 @@ pub fn statements(cluster: &Cluster, role: Role, uid: &str) -> Vec<Value> {
             ]
         }
         Role::ControlPlane | Role::Node | Role::Bastion | Role::Etcd => vec![],
-    };
-    if role.serves_api() && cluster.features.cluster_autoscaler {
-        let of_groups = "DescribeAutoScalingGroups DescribeAutoScalingInstances DescribeLaunchConfigurations \
-                         DescribeScalingActivities DescribeTags";
-        let of_ec2 =
-            "DescribeImages DescribeInstanceTypes DescribeLaunchTemplateVersions GetInstanceTypesFromInstanceRequirements";
-        all.push(allow(
-            "AutoscalerReads",
-            [actions("autoscaling", of_groups), actions("ec2", of_ec2)].concat(),
-            json!("*"),
-            None,
-        ));
-        all.push(on_own("AutoscalerScales", "SetDesiredCapacity TerminateInstanceInAutoScalingGroup"));
     }
-    all
 }
 
 /// The ARN of the workers' role, as STS writes it into their tokens.
