@@ -9,7 +9,7 @@ pub struct PowerArgs {
     /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// Do it; without this, only list the machines
+    /// Do it; without this, only show what would happen
     #[arg(short, long)]
     pub yes: bool,
 }
