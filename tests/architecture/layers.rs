@@ -157,28 +157,14 @@ fn stages_that_compute_have_no_clock_no_files_and_never_wait() {
 
 #[test]
 fn the_world_enters_where_it_is_said_to() {
+    let manifest = crate::read("Cargo.toml").replace('-', "_");
+    let crates = manifest.lines().filter_map(|line| Some(line.split_once(" = {").or(line.split_once(" = \""))?.0));
+    // aws-lc-rs is cryptography, and no part of the SDK.
+    let sdk: Vec<&str> = crates.filter(|name| name.starts_with("aws_") && *name != "aws_lc_rs").collect();
+    assert!(sdk.contains(&"aws_sdk_ec2") && sdk.contains(&"aws_smithy_types"), "{sdk:?}");
     // What, and the only places that may name it.
     let doors: &[(&[&str], &[&str])] = &[
-        (
-            &[
-                "aws_sdk_autoscaling",
-                "aws_sdk_kms",
-                "aws_smithy_http_client",
-                "aws_sdk_ec2",
-                "aws_sdk_route53",
-                "aws_sdk_iam",
-                "aws_sdk_pricing",
-                "aws_sdk_elasticloadbalancing",
-                "aws_sdk_elasticloadbalancingv2",
-                "aws_sdk_s3",
-                "aws_sdk_sts",
-                "aws_config",
-                "aws_credential_types",
-                "aws_smithy_types",
-                "aws_smithy_runtime_api",
-            ],
-            &["src/cloud/aws"],
-        ),
+        (&sdk, &["src/cloud/aws"]),
         (&["ssh2"], &["src/bootstrap/ssh"]),
         (&["println", "eprintln", "print", "eprint", "stdout", "stderr()", "stdin", "indicatif", "anstream"], &["src/cli/ui.rs"]),
         (&["Timestamp::now", "SystemTime"], &["src/clock.rs"]),
