@@ -1,4 +1,4 @@
-//! `lab tables`: the flags and feature gates of each minor, read from the sources that Go's module proxy has. Nothing of Kubernetes is compiled.
+//! `lab tables`: the flags, feature gates, admission plugins and fields of each minor, read from the sources that Go's module proxy has. Nothing of Kubernetes is compiled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,9 +15,10 @@ use crate::{pins, run};
 /// Reads flags and feature gates out of sources.
 const NAMES: Module = Module {
     name: "names",
-    version: "1",
+    version: "2",
     files: &[
         ("go.mod", include_str!("../components/names/go.mod")),
+        ("fields.go", include_str!("../components/names/fields.go")),
         ("main.go", include_str!("../components/names/main.go")),
         ("source.go", include_str!("../components/names/source.go")),
     ],
@@ -37,6 +38,8 @@ const STAGING: [&str; 7] = [
     "kube-aggregator",
     "client-go",
 ];
+/// Modules with the types of configuration files, which are the same in all patches of a minor.
+const CONFIGURATIONS: [&str; 2] = ["k8s.io/kubelet", "k8s.io/kube-proxy"];
 const COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"];
 const ETCD: [&str; 3] = ["server", "pkg", "client/pkg"];
 /// The oldest minor of etcd 3 that a supported Kubernetes runs.
@@ -58,7 +61,13 @@ pub fn run(lab: &Lab, servers: &Servers, folder: &Path, only: &[u32]) -> Result<
         let patch = patch.with_context(|| format!("the module proxy has no source of Kubernetes 1.{minor}"))?;
         eprintln!("Kubernetes 1.{minor}.{patch}");
         let staging = STAGING.iter().map(|module| (format!("k8s.io/{module}"), format!("v0.{minor}.{patch}")));
-        let modules = [("k8s.io/kubernetes".to_owned(), format!("v1.{minor}.{patch}"))].into_iter().chain(staging).collect();
+        let mut modules: Vec<_> =
+            [("k8s.io/kubernetes".to_owned(), format!("v1.{minor}.{patch}"))].into_iter().chain(staging).collect();
+        for module in CONFIGURATIONS {
+            let released = newest(module, 0)?.into_iter().find(|(of, _)| of == minor);
+            let patch = released.map_or_else(|| patch.to_owned(), |(_, patch)| patch.to_string());
+            modules.push((module.to_owned(), format!("v0.{minor}.{patch}")));
+        }
         let roots = COMPONENTS.map(|name| (name, format!("k8s.io/kubernetes/cmd/{name}")));
         read(program.path("names")?, modules, &roots, ("kubernetes", *minor), &mut names)?;
     }
@@ -133,6 +142,7 @@ fn read(
                 let of = roots.iter().find(|(_, root)| root == package).context("flags of another program")?;
                 format!("{} flags", of.0)
             }
+            Some(kind @ ("plugins" | "fields")) => format!("{} {kind}", words.next().unwrap_or_default()),
             _ => format!("{project} gates"),
         };
         names.entry(key).or_default().insert(minor, words.map(str::to_owned).collect());
@@ -157,7 +167,8 @@ fn parse_names(text: &str) -> Names {
 
 /// A line for all names that came and went together: `kubelet flags 29-33: cloud-config ...`
 fn text(names: &Names) -> String {
-    let mut text = "# Flags and feature gates, by the first and the last minor that knows them.\n".to_owned();
+    let mut text =
+        "# Flags, feature gates, admission plugins and fields, by the first and the last minor that knows them.\n".to_owned();
     for (key, minors) in names {
         let mut lines = BTreeMap::<(u32, u32), Vec<&str>>::new();
         for name in minors.values().flatten().collect::<BTreeSet<_>>() {

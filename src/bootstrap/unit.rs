@@ -42,6 +42,7 @@ impl Run<'_> {
                 let (first, rest) = said.split_once('\n').unwrap_or((&said, ""));
                 match first.split_once(' ').unwrap_or((first, "")) {
                     ("done", status) => {
+                        self.report_warnings(rest);
                         let output = Output { status: status.parse().ok(), stdout: rest.into(), stderr: output.stderr };
                         return self.judge_output(line, step, &output).await;
                     }
@@ -73,6 +74,15 @@ impl Run<'_> {
             &step.name,
             format!("unit {unit} vanished from the node {} times: does the machine reboot?", RESTARTS + 1),
         ))
+    }
+
+    /// A script warns with a line of its output that begins with `kubewright warns: `.
+    fn report_warnings(&self, said: &str) {
+        for warning in said.lines().filter_map(|line| line.strip_prefix("kubewright warns: ")) {
+            for line in clean::last_lines(warning.as_bytes(), 1, &self.secrets()) {
+                (self.events)(NodeEvent::Warning(line));
+            }
+        }
     }
 
     fn tell_progress(&self, said: &str) {

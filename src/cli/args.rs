@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use crate::store::Location;
-pub use etcd::{EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
+pub use etcd::{DefragArgs, EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
 
 pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Rotated};
@@ -38,7 +38,7 @@ mod words;
 #[command(
     name = "kubewright",
     version,
-    max_term_width = 100,
+    max_term_width = 80,
     arg_required_else_help = true,
     after_help = "Examples:\n  kubewright create cluster -f clusters/minimal.toml        shows the plan, changes nothing\n  \
                   kubewright create cluster -f clusters/minimal.toml --yes  applies it"
@@ -118,7 +118,7 @@ pub enum Command {
     Rollback(RollbackArgs),
     /// Stop all instances of a cluster, and keep their disks
     ///
-    /// Until `start`, commands that would change the cluster refuse, so no machine is replaced. `delete cluster` works.
+    /// Until `start`, no machine is replaced, and `update` changes only access rules and machine types. `delete cluster` works.
     #[command(after_help = "Example:\n  kubewright stop demo.k8s.example.com --yes")]
     Stop(PowerArgs),
     /// Start a stopped cluster, update its records, and wait until it works
@@ -237,7 +237,7 @@ pub struct GetArgs {
     /// What to show
     #[arg(value_enum, value_name = "KIND")]
     pub kind: Kind,
-    /// Name of the cluster
+    /// Name of the cluster; after `ig` also that of an instance group
     #[arg(value_name = "NAME")]
     pub cluster: Option<String>,
     /// An earlier revision of the spec

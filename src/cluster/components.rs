@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 /// Fields of a component's configuration file, by the names of its API.
 pub type Fields = serde_json::Map<String, serde_json::Value>;
 
+/// The directory that the API server's pod mounts for its audit log.
+pub const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
+
 /// Settings of the whole cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

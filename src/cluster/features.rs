@@ -21,6 +21,9 @@ pub struct Features {
     /// Images that take the place of pinned ones, by the last part of the pinned name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub images: std::collections::BTreeMap<String, String>,
+    /// They may overwrite objects that somebody else has created.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub take_over: bool,
 }
 
 /// Where a machine has the kubelet's credential providers, and their configuration.
@@ -35,6 +38,16 @@ pub const ECR_FLAGS: [(&str, &str); 2] =
 pub struct Addon {
     pub name: String,
     pub manifest: Manifest,
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub take_over: TakeOver,
+}
+
+/// What an add-on may overwrite although somebody else has created it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TakeOver {
+    /// The objects of a manifest, or the release of a chart.
+    pub objects: bool,
+    pub crds: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -39,7 +39,9 @@ pub mod version;
 pub use charts::{Chart, ChartSource, Values};
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};
 pub use existing::{Existing, Selector};
-pub use features::{Addon, Bucket, Destination, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule};
+pub use features::{
+    Addon, Bucket, Destination, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule, TakeOver,
+};
 pub use hooks::{Content, Extras, Hook, HookAction, MachineFile, Script, When};
 pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
@@ -83,6 +85,9 @@ pub struct Cluster {
     /// Snapshots of etcd that stay in the store, of each kind.
     #[serde(default = "snapshots_kept")]
     pub snapshots_kept: u32,
+    /// Days for which the last snapshot of each day stays as well.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshots_kept_for: Option<u32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<Schedule>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -335,6 +340,7 @@ impl Cluster {
             components: Box::default(),
             prevent_destroy: false,
             snapshots_kept: snapshots_kept(),
+            snapshots_kept_for: None,
             schedule: None,
             features: Default::default(),
             addons: vec![],

@@ -10,6 +10,7 @@
 use super::{ImageAlias, KubernetesVersion, pins};
 
 pub mod etcd;
+pub mod fields;
 pub mod names;
 pub mod support;
 

@@ -10,6 +10,7 @@ pub mod firewall;
 pub mod fixture;
 mod frozen;
 pub mod id;
+mod letters;
 pub mod machines;
 pub mod network;
 pub mod pod_roles;

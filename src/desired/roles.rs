@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Bucket, Cluster, InstanceGroup, Role, Schedule};
+use crate::cluster::{Cluster, InstanceGroup, Role};
+use crate::desired::addons::{Policy, list_enabled};
 use crate::desired::machines::digest;
-use crate::desired::tags;
 
 /// The path of roles and instance profiles, to which the operator's policy is limited.
 pub const PATH: &str = "/kubewright/";
@@ -12,6 +12,9 @@ pub const PATH: &str = "/kubewright/";
 pub const POLICY: &str = "kubewright";
 /// Bastions never have one.
 pub const ROLES: [Role; 2] = [Role::ControlPlane, Role::Node];
+
+/// Where the statements for Auto Scaling groups stand among those of add-ons.
+const POSITION_OF_SCALING: u8 = 3;
 
 /// Who may assume a role, and what it may do.
 #[derive(Default)]
@@ -30,7 +33,7 @@ pub fn name(cluster: &str, region: &str, role: Role) -> String {
 
 /// Whether machines of a role ask something of AWS.
 pub fn asks(cluster: &Cluster, role: Role) -> bool {
-    let has_policy = role.serves_api() && (cluster.features.cloud_controller || cluster.schedule.is_some());
+    let has_policy = list_addon_policies(cluster, role).next().is_some();
     let scales = !super::scaling::statements(cluster, role, "").is_empty();
     has_policy || scales || !own_statements(cluster, role).is_empty() || !managed(cluster, role, "").is_empty()
 }
@@ -50,33 +53,38 @@ pub fn trust(partition: &str) -> Value {
     document(vec![json!({"Effect": "Allow", "Principal": {"Service": service}, "Action": "sts:AssumeRole"})])
 }
 
-/// ARNs of the policies that are attached. The driver's is AWS's own, since copies of it go stale (eksctl-io/eksctl#8422).
-/// Unlike its first version, it is not under the path `service-role`.
+/// ARNs of the policies that are attached.
 pub fn managed(cluster: &Cluster, role: Role, partition: &str) -> Vec<String> {
     let mut all = match role {
         Role::ControlPlane => cluster.iam.control_plane_policies.clone(),
         Role::Node => cluster.iam.node_policies.clone(),
         Role::Bastion | Role::Etcd => vec![],
     };
-    if role.serves_api() && cluster.features.volumes {
-        all.push(format!("arn:{partition}:iam::aws:policy/AmazonEBSCSIDriverPolicyV2"));
+    for policy in list_addon_policies(cluster, role) {
+        if let Policy::Managed(name) = policy {
+            all.push(format!("arn:{partition}:iam::aws:policy/{name}"));
+        }
     }
     all
 }
 
 /// The inline policy; `None`: it has none.
 pub fn policy(cluster: &Cluster, role: Role, uid: &str, partition: &str) -> Option<Value> {
-    let mut statements = vec![];
-    if cluster.features.cloud_controller {
-        statements.extend(cloud_controller(&cluster.name, partition));
+    let mut parts = vec![(POSITION_OF_SCALING, super::scaling::statements(cluster, role, uid))];
+    for policy in list_addon_policies(cluster, role) {
+        if let Policy::Inline { position, statements } = policy {
+            parts.push((position, statements(cluster, uid, partition)));
+        }
     }
-    if let Some(bucket) = cluster.schedule.as_ref().and_then(|schedule| schedule.bucket.as_ref()) {
-        statements.extend(snapshots(bucket, &cluster.name, uid, partition));
-    }
-    statements.retain(|_| role.serves_api());
-    statements.extend(super::scaling::statements(cluster, role, uid));
+    parts.sort_by_key(|(position, _)| *position);
+    let mut statements: Vec<Value> = parts.into_iter().flat_map(|(_, part)| part).collect();
     statements.extend(own_statements(cluster, role));
     (!statements.is_empty()).then(|| document(statements))
+}
+
+/// Add-ons call AWS only from control-plane nodes.
+fn list_addon_policies(cluster: &Cluster, role: Role) -> impl Iterator<Item = Policy> {
+    list_enabled(cluster).filter(move |_| role.serves_api()).filter_map(|addon| addon.policy)
 }
 
 /// Those that workers may have too: for pulls from ECR, and the spec's.
@@ -115,55 +123,4 @@ pub fn as_released(policy: &Value) -> Value {
         list.retain(|action| added.iter().all(|new| action != new));
     }
     policy
-}
-
-/// It changes only what has the cluster's tag.
-fn cloud_controller(cluster: &str, partition: &str) -> Vec<Value> {
-    let both = |ec2, balancing| [actions("ec2", ec2), actions("elasticloadbalancing", balancing)].concat();
-    let equals = |key: &str, value: &str| Some(json!({"StringEquals": {key: value}}));
-    let tagged = |by: &str| equals(&format!("aws:{by}/{}", tags::of_kubernetes(cluster)), "owned");
-    // Until an account has had a load balancer, ELB reads EC2 in the caller's name (kubernetes/cloud-provider-aws#59).
-    let reads = both(
-        "DescribeAccountAttributes DescribeAddresses DescribeAvailabilityZones DescribeInstances DescribeInternetGateways
-         DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSubnets DescribeVpcs GetSecurityGroupsForVpc",
-        "DescribeListeners DescribeLoadBalancerAttributes DescribeLoadBalancerPolicies DescribeLoadBalancers
-         DescribeTargetGroupAttributes DescribeTargetGroups DescribeTargetHealth",
-    );
-    let changes = both(
-        "AuthorizeSecurityGroupIngress CreateTags DeleteSecurityGroup RevokeSecurityGroupIngress",
-        "AddTags ApplySecurityGroupsToLoadBalancer AttachLoadBalancerToSubnets ConfigureHealthCheck CreateListener
-         CreateLoadBalancerListeners CreateLoadBalancerPolicy DeleteListener DeleteLoadBalancer DeleteLoadBalancerListeners
-         DeleteTargetGroup DeregisterInstancesFromLoadBalancer DeregisterTargets DetachLoadBalancerFromSubnets ModifyListener
-         ModifyLoadBalancerAttributes ModifyTargetGroup ModifyTargetGroupAttributes RegisterInstancesWithLoadBalancer
-         RegisterTargets SetLoadBalancerPoliciesForBackendServer SetLoadBalancerPoliciesOfListener SetSecurityGroups",
-    );
-    let creates = both("CreateSecurityGroup", "CreateListener CreateLoadBalancer CreateTargetGroup");
-    let in_create = Some(json!({"Null": {"elasticloadbalancing:CreateAction": "false"}}));
-    let linked = equals("iam:AWSServiceName", "elasticloadbalancing.amazonaws.com");
-    vec![
-        allow("ControllerReads", reads, json!("*"), None),
-        allow("ControllerChanges", changes, json!("*"), tagged("ResourceTag")),
-        allow("ControllerCreates", creates, json!("*"), tagged("RequestTag")),
-        allow("ControllerCreatesInVpc", both("CreateSecurityGroup", ""), json!(format!("arn:{partition}:ec2:*:*:vpc/*")), None),
-        allow("ControllerTagsGroups", both("CreateTags", ""), json!("*"), equals("ec2:CreateAction", "CreateSecurityGroup")),
-        allow("ControllerTagsBalancers", both("", "AddTags"), json!("*"), in_create),
-        allow("ControllerLinksRole", actions("iam", "CreateServiceLinkedRole"), json!("*"), linked),
-    ]
-}
-
-/// Control planes write and drop their own snapshots. They read no object, and touch neither other snapshots nor the state.
-fn snapshots(bucket: &Bucket, cluster: &str, uid: &str, partition: &str) -> Vec<Value> {
-    let (arn, folder) = (format!("arn:{partition}:s3:::{}", bucket.name), bucket.snapshots(cluster));
-    let own = format!("{arn}/{folder}/*{}.*", Schedule::mark(uid));
-    let inside = json!({"StringEquals": {"s3:prefix": format!("{folder}/")}});
-    let mut all = vec![
-        allow("SnapshotsWrite", actions("s3", "DeleteObject PutObject"), json!(own), None),
-        allow("SnapshotsList", actions("s3", "ListBucket"), json!(arn), Some(inside)),
-    ];
-    if bucket.kms_key.is_some() {
-        // The key may be named by an alias, which is no resource of a policy.
-        let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": [arn, own]}});
-        all.push(allow("SnapshotsEncrypt", actions("kms", "GenerateDataKey"), json!("*"), Some(of_bucket)));
-    }
-    all
 }

@@ -42,7 +42,7 @@ pub fn is_reserved(key: &str) -> bool {
 
 /// Those tags that every service takes. EC2 takes any character; IAM does not.
 pub fn plain(tags: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-    let fits = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || " _.:/=+-@".contains(c));
+    let fits = |text: &str| text.chars().all(|c| super::letters::is_letter_or_number(c) || " \u{a0}\u{3000}_.:/=+-@".contains(c));
     tags.clone().into_iter().filter(|(key, value)| fits(key) && fits(value)).collect()
 }
 
@@ -52,6 +52,6 @@ pub fn for_iam(tags: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let is_own_twin = |key: &str| is_reserved(&key.to_ascii_lowercase());
     plain(tags)
         .into_iter()
-        .filter(|(key, _)| is_reserved(key) || (!is_own_twin(key) && taken.insert(key.to_ascii_lowercase())))
+        .filter(|(key, _)| is_reserved(key) || (!is_own_twin(key) && taken.insert(key.to_lowercase())))
         .collect()
 }

@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::yaml::{Content, Node};
 use super::{Import, Kind, Object, cluster};
+use crate::cluster::components::AUDIT_LOGS;
 use crate::cluster::policy::names::flag_named;
 
 /// kops's names that are not the flag's own.
@@ -48,11 +49,24 @@ fn flags(import: &mut Import, cluster: Object<'_>, field: &str, component: &str,
         if value.starts_with('/') && !flag.ends_with("-path") {
             let text = format!("left out, because machines lack that file; name it in {table}.files, and add the flag {flag}");
             import.note(Kind::Differs, cluster, &format!("{field}.{name}"), text);
+        } else if let Some(text) = explain_refusal(&flag, &value) {
+            import.note(Kind::Differs, cluster, &format!("{field}.{name}"), text);
         } else {
             args.insert(flag, value.into());
         }
     }
     args
+}
+
+/// Flags that work with the mounts and the probes of kops, and that a plan would refuse.
+fn explain_refusal(flag: &str, value: &str) -> Option<String> {
+    match flag {
+        "audit-log-path" if value.starts_with('/') && !value.starts_with("/dev/") => {
+            Some(format!("left out; the audit log is in {AUDIT_LOGS}"))
+        }
+        "anonymous-auth" if value == "false" => Some("left out, because the kubelet's probes need anonymous access".into()),
+        _ => None,
+    }
 }
 
 fn flag_value(node: &Node) -> Option<String> {

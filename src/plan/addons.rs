@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::change::Change;
-use crate::cluster::serving::ASKS;
-use crate::cluster::{Cluster, Packages};
-use crate::desired::addons::{AUTOSCALER, CLOUD_CONTROLLER, VOLUMES, digests, wanted};
+use crate::cluster::{Cluster, Manifest, Packages};
+use crate::desired::addons::{BUILT_IN, Wanted, digests, list_enabled, wanted};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::plan::ActionId;
@@ -23,7 +22,7 @@ pub fn follow(builder: &mut Builder<'_>) {
     let Some(plane) = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first()) else { return };
     let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
     let have = if is_new { BTreeMap::new() } else { state.addons.clone() };
-    let details = differences(cluster, builder.input.uid, &have);
+    let details = describe_changes(builder, &have);
     if details.is_empty() {
         return;
     }
@@ -56,32 +55,73 @@ pub(super) fn fetch_all(builder: &mut Builder<'_>, why: &str) {
     }
 }
 
-fn differences(cluster: &Cluster, uid: &str, have: &BTreeMap<String, String>) -> Vec<String> {
-    let wanted = wanted(cluster, uid);
-    let changed = wanted.iter().filter(|addon| have.get(&addon.name) != Some(&addon.digest));
-    let changed = changed.map(|addon| format!("{} {}", if have.contains_key(&addon.name) { '~' } else { '+' }, addon.name));
-    let gone = have.keys().filter(|name| wanted.iter().all(|addon| addon.name != **name));
-    changed.chain(gone.map(|name| format!("- {name} (Namespaces, CRDs, PVCs stay)"))).collect()
+/// A line for each add-on that changes, and below it what is taken over or uninstalled.
+fn describe_changes(builder: &Builder<'_>, have: &BTreeMap<String, String>) -> Vec<String> {
+    let now = wanted(builder.input.cluster, builder.input.uid);
+    let before = builder.input.previous.map(|previous| wanted(previous, builder.input.uid)).unwrap_or_default();
+    // After a run that failed, only the cluster's ledger knows what is installed.
+    let find_installed = |name: &str| before.iter().find(|addon| addon.name == name && have.get(name) == Some(&addon.digest));
+    let mut lines = vec![];
+    for addon in now.iter().filter(|addon| have.get(&addon.name) != Some(&addon.digest)) {
+        if have.contains_key(&addon.name) {
+            lines.push(format!("~ {}", addon.name));
+            lines.extend(describe_uninstall(&addon.name, find_installed(&addon.name), release_namespace(addon)));
+        } else {
+            lines.push(format!("+ {}", addon.name));
+        }
+        lines.extend(describe_take_over(addon));
+    }
+    for name in have.keys().filter(|name| now.iter().all(|addon| addon.name != **name)) {
+        lines.push(format!("- {name} (Namespaces, CRDs, PVCs stay)"));
+        lines.extend(describe_uninstall(name, find_installed(name), None));
+    }
+    lines
+}
+
+fn release_namespace(addon: &Wanted) -> Option<&str> {
+    match addon.manifests.as_slice() {
+        [Manifest::Chart(chart)] => Some(&chart.namespace),
+        _ => None,
+    }
+}
+
+/// `kept` is the namespace in which the add-on has a release from now on.
+fn describe_uninstall(name: &str, installed: Option<&Wanted>, kept: Option<&str>) -> Option<String> {
+    if BUILT_IN.iter().any(|addon| addon.name == name) {
+        return None;
+    }
+    let Some(installed) = installed else {
+        let outside = kept.map(|namespace| format!(" outside of the namespace {namespace}")).unwrap_or_default();
+        return Some(format!("  uninstalls a Helm release {name}, if kubewright installed one{outside}"));
+    };
+    let namespace = release_namespace(installed).filter(|namespace| Some(*namespace) != kept)?;
+    Some(format!("  uninstalls the Helm release {name} in the namespace {namespace}"))
+}
+
+fn describe_take_over(addon: &Wanted) -> Vec<String> {
+    let objects = match release_namespace(addon) {
+        Some(_) => "  takes over an existing release, and replaces its values by the spec's",
+        None => "  takes over those of its objects that exist",
+    };
+    let lines =
+        [(addon.take_over.objects, objects), (addon.take_over.crds, "  overwrites CRDs of other owners, also newer ones")];
+    lines.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line.to_owned()).collect()
 }
 
 fn refuse(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
-    if cluster.schedule.as_ref().is_some_and(|schedule| schedule.bucket.is_none() && schedule.to.is_none()) {
-        let what = "etcd.snapshot_every needs the state in a bucket: control-plane nodes do not reach this directory";
-        builder.error_at("etcd.snapshot_every", what, "remove it, or keep the state in S3: --state s3://BUCKET");
-    }
-    if cluster.features.metrics_server && !cluster.components.asks_for_serving_certificates() {
-        let what = "metrics-server would refuse the kubelets, whose serving certificates are self-signed";
-        builder.error_at("features.metrics_server", what, format!("add {ASKS} = true to [kubelet]"));
+    for addon in list_enabled(cluster) {
+        if let Some(unmet) = addon.precondition.as_ref().filter(|condition| !(condition.holds)(cluster)) {
+            builder.error_at(addon.name, unmet.refusal, unmet.advice);
+        }
     }
 }
 
 /// Whether a controller that calls AWS leaves, and none comes.
 pub(super) fn only_leave(builder: &Builder<'_>) -> bool {
-    let (features, have) = (&builder.input.cluster.features, &builder.input.recorded.addons);
-    let moves =
-        [(CLOUD_CONTROLLER, features.cloud_controller), (VOLUMES, features.volumes), (AUTOSCALER, features.cluster_autoscaler)]
-            .map(|(name, is)| (have.contains_key(name), is));
+    let (cluster, have) = (builder.input.cluster, &builder.input.recorded.addons);
+    let controllers = BUILT_IN.iter().filter(|addon| addon.is_aws_controller());
+    let moves: Vec<_> = controllers.map(|addon| (have.contains_key(addon.name), (addon.is_wanted)(cluster))).collect();
     let scaling_comes = builder.input.cluster.scales() && builder.input.recorded.bootstrap_data.is_none();
     moves.contains(&(true, false)) && !moves.contains(&(false, true)) && !scaling_comes
 }

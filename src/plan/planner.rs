@@ -11,7 +11,7 @@ use crate::plan::found::Found;
 use crate::plan::{
     addons, balancer, balancer_subnets, customization, dead, deletion, departures, dns, existing, failed_launches, firewall,
     hosts, images, immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, scaling,
-    settings, versions, zone,
+    settings, values, versions, zone,
 };
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
@@ -60,14 +60,17 @@ fn on_hosts(builder: &mut Builder<'_>) {
 
 /// What is done over SSH, whatever the machines are. Tells whether addresses are published.
 fn kubernetes(builder: &mut Builder<'_>) -> bool {
+    values::refuse_wrong(builder);
     versions::check(builder);
     nodes::way_in(builder);
     customization::follow(builder);
+    super::registration::register_again(builder);
     members::follow(builder);
     settings::tell(builder);
     let publishing = nodes::bootstrap(builder);
     logins::authorize(builder);
     nodes::labels(builder);
+    super::registration::order_after(builder);
     nodes::upkeep(builder);
     peers::registries(builder);
     pod_network::follow_spec(builder);

@@ -1,5 +1,6 @@
 //! Another release of the pod network, where somebody asks for it.
 
+use crate::cluster::releases::NetworkRelease;
 use crate::cluster::{Cluster, Cni};
 use crate::desired::customization::cilium_values;
 use crate::diagnostic::Diagnostic;
@@ -7,6 +8,7 @@ use crate::plan::action::Work;
 use crate::plan::addons::{fetch_all, fetches, serving};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::{task, task_id};
+use crate::shell::word;
 use crate::task::NodeTask;
 
 /// How a cluster's pod network gets to a newer release: only what has run in tests is done by kubewright.
@@ -25,6 +27,7 @@ pub fn way(cluster: &Cluster) -> String {
 /// The spec's release and Cilium's values, after all other work on machines. A new cluster gets them when it is initialised.
 /// A release that is no longer named stays.
 pub(super) fn follow_spec(builder: &mut Builder<'_>) {
+    refuse_stale_checksum(builder);
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let has_other_values = cluster.network.cni == Cni::Cilium && cilium_values(cluster) != state.cilium_values;
     let has_other_release =
@@ -45,6 +48,20 @@ pub(super) fn follow_spec(builder: &mut Builder<'_>) {
     action.details.push(describe_release(cluster));
     action.disruptive = Some("its agents restart one at a time; pods keep running".into());
     builder.add(action);
+}
+
+/// A release is known by its checksum, so a new version with the checksum of another would install nothing, or that other one.
+fn refuse_stale_checksum(builder: &mut Builder<'_>) {
+    let cluster = builder.input.cluster;
+    let applied = builder.input.previous.and_then(|previous| previous.releases.pod_network.as_ref());
+    let Some(named) = cluster.releases.pod_network.as_ref().filter(|named| applied != Some(*named)) else { return };
+    let pins = cluster.network.cni.project().into_iter().flat_map(|project| project.pins);
+    let mut known = pins.filter_map(|pin| NetworkRelease::pinned(cluster.network.cni, pin)).chain(applied.cloned());
+    if let Some(other) = known.find(|known| known.sha256 == named.sha256).filter(|known| known.version != named.version) {
+        let what = format!("releases.pod_network names version {}, but has the checksum of {}", named.version, other.version);
+        let advice = format!("set sha256 to what this prints: `curl -fsSL {} | sha256sum`", word(&named.url));
+        builder.error_at("releases.pod_network.sha256", what, advice);
+    }
 }
 
 /// `--new-network`: if the plan has no other work, the pod network moves to its pinned release.

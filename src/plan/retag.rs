@@ -151,6 +151,10 @@ fn drift(builder: &Builder<'_>, resource: &ResourceId, id: &str, have: &Tags, mi
     let mut all = vec![];
     for (key, want) in missing.iter().filter(|(key, _)| !key.starts_with(AUTOSCALER)) {
         let is = have.get(key);
+        // Released versions sent only ASCII to IAM and ELB.
+        if is.is_none() && !(key.is_ascii() && want.is_ascii()) && limits_characters(resource) {
+            continue;
+        }
         // What the spec says of this tag, in each that may have been applied; ours were always as they are.
         let was: Vec<Option<&String>> = match tags::is_reserved(key) {
             true => vec![Some(want)],
@@ -162,6 +166,11 @@ fn drift(builder: &Builder<'_>, resource: &ResourceId, id: &str, have: &Tags, mi
         }
     }
     all
+}
+
+fn limits_characters(resource: &ResourceId) -> bool {
+    use ResourceId::{IamRole, InstanceProfile, LoadBalancer, OidcProvider, PodRole, TargetGroup};
+    matches!(resource, IamRole(_) | InstanceProfile(_) | PodRole(_) | OidcProvider(_) | LoadBalancer | TargetGroup)
 }
 
 fn of_spec<'c>(cluster: &'c Cluster, resource: &ResourceId, have: &Tags, key: &str) -> Option<&'c String> {

@@ -1,7 +1,6 @@
 //! Whether what new machines are made of suits the cluster's version of Kubernetes.
 
 use crate::cluster::image::UNTESTED;
-use crate::cluster::policy::names::unknown;
 use crate::cluster::policy::support::warn_of_untested_minor;
 use crate::cluster::policy::{containerd_of, containerd_recommended, has_old_signatures, newest};
 use crate::cluster::{Cluster, Cni, ImageAlias, InstanceGroup, Runtime};
@@ -23,18 +22,6 @@ pub fn check(builder: &mut Builder<'_>) {
     let names = |refuses: &dyn Fn(&InstanceGroup) -> bool| {
         groups.iter().filter(|group| refuses(group)).map(|group| group.name.as_str()).collect::<Vec<_>>().join(", ")
     };
-
-    // A name that the cluster runs with already is only warned of.
-    let before = builder.input.previous.map(|before| unknown(before, before.kubernetes)).unwrap_or_default();
-    for name in unknown(cluster, cluster.kubernetes) {
-        let what = format!("Kubernetes {minor} has no {}, which {} sets", name.what, name.place);
-        match before.contains(&name) {
-            true => builder.plan.warnings.push(what),
-            false => {
-                builder.error(what, "a component does not start with an unknown flag or feature gate: correct it, or remove it")
-            }
-        }
-    }
 
     let refusing = names(&|group| has_old_signatures(cluster) && group.image_alias() == Some(ImageAlias::Debian13));
     if !refusing.is_empty() {

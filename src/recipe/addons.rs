@@ -8,18 +8,19 @@ use super::steps::{List, MINUTE, Step, Work, body};
 use super::template::render;
 use super::{Bundle, Fleet, helm};
 use crate::cluster::{ChartSource, Cluster, Cni, Manifest, Packages};
-use crate::desired::addons::{CLOUD_CONTROLLER, LOCAL_VOLUMES, VOLUMES, Wanted, wanted};
+use crate::desired::addons::{BUILT_IN, Wanted, wanted};
 
 pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
     let (cluster, addons) = (&fleet.cluster, wanted(&fleet.cluster, &fleet.uid));
     let limit = (12 * MINUTE).saturating_mul(u32::try_from(addons.len() + 1).unwrap_or(u32::MAX));
+    let in_use: Vec<_> = BUILT_IN.iter().filter_map(|addon| Some((addon.name, addon.users.as_ref()?))).collect();
     let script = |secrets| {
         // A secret that is not set matters only if its add-on has changed, which the cluster's ledger decides.
         let unusable = |addon: &Wanted, why| json!({"name": addon.name, "digest": addon.digest, "unusable": why});
         let addons: Vec<Value> =
             addons.iter().map(|addon| described(fleet, addon, secrets).unwrap_or_else(|why| unusable(addon, why))).collect();
         let values = json!({
-            "addons": addons, "all": all, "controller": CLOUD_CONTROLLER, "driver": VOLUMES, "provisioner": LOCAL_VOLUMES,
+            "addons": addons, "all": all, "in_use": in_use,
             // Without a pod network no pod starts until some add-on, or somebody, brings one.
             "waits": cluster.network.cni != Cni::None,
             "helm": helm::program(cluster, &helm_archives(cluster)),
@@ -33,13 +34,17 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
 }
 
 fn described(fleet: &Fleet, addon: &Wanted, secrets: Secrets) -> Result<Value, String> {
-    let Wanted { name, digest, .. } = addon;
+    let Wanted { name, digest, take_over, .. } = addon;
     Ok(match addon.manifests.as_slice() {
         [Manifest::Chart(chart)] => {
+            let pull = chart.source.pull();
             let texts = helm::values(&chart.values, secrets, &format!("add-on {name}"))?;
-            json!({"name": name, "digest": digest, "chart": chart, "pull": chart.source.pull(), "texts": texts})
+            json!({"name": name, "digest": digest, "take_over": take_over, "chart": chart, "pull": pull, "texts": texts})
         }
-        _ => json!({"name": name, "digest": digest, "manifests": manifests(&fleet.cluster, &fleet.iam_arns, addon, secrets)?}),
+        _ => {
+            let manifests = manifests(&fleet.cluster, &fleet.iam_arns, addon, secrets)?;
+            json!({"name": name, "digest": digest, "take_over": take_over, "manifests": manifests})
+        }
     })
 }
 
@@ -101,6 +106,7 @@ pub(crate) fn unbundled(cluster: &Cluster) -> Option<String> {
 mod tests {
     use super::*;
     use crate::cluster::{Addon, Bucket, Chart, Features, Proxy, Schedule, Values};
+    use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
 
     #[test]
     fn every_feature_of_every_minor_is_objects_that_run_its_images_and_hold_any_value_as_it_is() {
@@ -120,6 +126,7 @@ mod tests {
                 volumes: true,
                 volume_snapshots,
                 ecr: true,
+                take_over: false,
                 metrics_server: true,
                 cluster_autoscaler: true,
                 images: Default::default(),
@@ -153,6 +160,7 @@ mod tests {
             let values = Values { file: Some(odd.clone()), env: [("a.b".into(), variable.into())].into(), ..Values::default() };
             Addon {
                 name: odd.clone(),
+                take_over: Default::default(),
                 manifest: Manifest::Chart(Box::new(Chart { source, sha256: odd.clone(), namespace: odd.clone(), values })),
             }
         });
@@ -200,7 +208,7 @@ mod tests {
         features.cluster_autoscaler = true;
         let pinned = wanted(&cluster, "0123456789");
         let mut replaced = std::collections::BTreeSet::new();
-        for name in crate::desired::addons::IMAGES {
+        for name in crate::desired::addons::list_image_keys() {
             cluster.features.images = [(name.into(), "example.com/own:1".into())].into();
             let now = wanted(&cluster, "0123456789");
             let changed: Vec<_> = pinned.iter().zip(&now).filter(|(old, new)| old.digest != new.digest).collect();

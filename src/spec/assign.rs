@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Key, Table, TableLike, Value};
 
 use super::{nearest, schema, source};
+use crate::cluster::policy::fields::FieldTypes;
 
 /// One edit. In a list of tables, such as `instance_group`, the next part of the key is the name of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,9 +61,12 @@ fn dotted(parts: &[String]) -> String {
 pub fn assign(bytes: &[u8], edits: &[Assignment]) -> Result<(Vec<u8>, Vec<String>), String> {
     let text = source::plain(std::str::from_utf8(bytes).map_err(|_| "the spec is not UTF-8")?);
     let mut document: DocumentMut = text.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
-    let (schema, mut instructions) = (schema(), vec![]);
-    for edit in edits {
-        let done = apply(document.as_table_mut(), &schema, &edit.key, edit.value.as_deref(), Vec::new());
+    let (schema, mut instructions) = (build_typed_schema(), vec![]);
+    for (index, edit) in edits.iter().enumerate() {
+        let of_key = edits.iter().take(index + 1).filter(|other| other.key == edit.key);
+        let values: Vec<&str> = of_key.filter_map(|other| other.value.as_deref()).collect();
+        let values = edit.value.as_ref().map(|_| values.as_slice());
+        let done = apply(document.as_table_mut(), &schema, &edit.key, values, Vec::new());
         instructions.push(done.map_err(|why| format!("{} {edit}: {why}", edit.flag()))?);
     }
     let edited = document.to_string();
@@ -70,12 +74,27 @@ pub fn assign(bytes: &[u8], edits: &[Assignment]) -> Result<(Vec<u8>, Vec<String
     Ok((edited.into_bytes(), instructions))
 }
 
-/// `above`: the keys that lead to `table`, from the top or from an entry of a list.
+/// The spec's schema, with the types of the fields that Kubernetes defines.
+fn build_typed_schema() -> Json {
+    let mut schema = schema();
+    for (pointer, component) in [
+        ("/properties/kubelet", "kubelet"),
+        ("/properties/instance_group/items/properties/kubelet", "kubelet"),
+        ("/properties/kube_proxy", "kube-proxy"),
+    ] {
+        if let Some(table) = schema.pointer_mut(pointer) {
+            *table = FieldTypes::build_schema(component);
+        }
+    }
+    schema
+}
+
+/// `value`: all that was typed for this key so far. `above`: the keys that lead to `table`, from the top or from an entry of a list.
 fn apply(
     table: &mut dyn TableLike,
     schema: &Json,
     key: &[String],
-    value: Option<&str>,
+    value: Option<&[&str]>,
     mut above: Vec<String>,
 ) -> Result<String, String> {
     const FREE: &Json = &Json::Null;
@@ -89,15 +108,20 @@ fn apply(
             };
             (key, known.get(name).ok_or_else(unknown)?)
         }
+        // Released versions wrote `evictionHard.memory.available` as nested tables.
+        (None, Some(_)) if value.is_none() && key.first().and_then(|name| table.get(name)).is_some_and(Item::is_table_like) => {
+            (key.get(..1).unwrap_or(key), FREE)
+        }
         // Names of labels, tags and flags may contain dots.
         (None, Some(values)) => (joined.as_slice(), values),
-        (None, None) => (key, FREE),
+        (None, None) => (key, key.first().and_then(|name| schema.get("fields")?.get(name)).unwrap_or(FREE)),
     };
     let Some((name, rest)) = key.split_first() else { return Err("it names no key".into()) };
     let is_top = above.is_empty() && table.contains_key("schema");
     above.push(name.clone());
     if rest.is_empty() {
-        return Ok(write(table, name, value.map(|text| typed(text, schema)), &above));
+        let value = value.and_then(|texts| texts.iter().map(|text| typed(text, schema)).reduce(merge_values));
+        return Ok(write(table, name, value, &above));
     }
     if let (Some(entries), Some((entry, rest))) = (schema.get("items"), rest.split_first()) {
         if rest.is_empty() {
@@ -143,12 +167,42 @@ fn write(table: &mut dyn TableLike, name: &str, value: Option<Value>, path: &[St
     instruction
 }
 
+/// Lists and maps that are set twice add up, as in kops. Of other values the last counts.
+fn merge_values(earlier: Value, later: Value) -> Value {
+    match (earlier, later) {
+        (Value::Array(earlier), Value::Array(later)) => Array::from_iter(earlier.into_iter().chain(later)).into(),
+        (Value::InlineTable(earlier), Value::InlineTable(later)) => {
+            InlineTable::from_iter(earlier.into_iter().chain(later)).into()
+        }
+        (_, later) => later,
+    }
+}
+
+/// The items of `a,b`, or of `[a,b]` after the shell has removed their quotes.
+fn split_items(text: &str, [open, close]: [char; 2]) -> impl Iterator<Item = &str> {
+    let inner = text.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).unwrap_or(text);
+    inner.split(',').map(str::trim).filter(|item| !item.is_empty())
+}
+
+/// `cpu=1,memory=1Gi` or `memory.available<1Gi`, as the kubelet's flags have maps.
+fn parse_map(text: &str, schema: &Json) -> Option<Value> {
+    let values = schema.get("additionalProperties").filter(|values| !values.is_boolean())?;
+    let mut map = InlineTable::new();
+    for entry in split_items(text, ['{', '}']) {
+        let (key, value) = entry.split_once(['=', '<'])?;
+        map.insert(key.trim().trim_matches(['"', '\'']), typed(value.trim(), values));
+    }
+    (!map.is_empty()).then(|| map.into())
+}
+
 /// A value needs neither quotes nor brackets where the schema tells its type.
 fn typed(text: &str, schema: &Json) -> Value {
     match (schema.get("type").and_then(Json::as_str), text.parse::<Value>().ok()) {
         (Some("string"), Some(value @ Value::String(_))) | (Some("array"), Some(value @ Value::Array(_))) => value,
+        (Some("object"), None) => parse_map(text, schema).unwrap_or_else(|| text.into()),
+        (Some("array"), Some(item @ Value::InlineTable(_))) => Array::from_iter([item]).into(),
         (Some("array"), _) => {
-            let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
+            let items = split_items(text, ['[', ']']);
             Array::from_iter(items.map(|item| typed(item, schema.get("items").unwrap_or(&Json::Null)))).into()
         }
         (Some("string"), _) | (_, None | Some(Value::Datetime(_))) => text.into(),

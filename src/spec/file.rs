@@ -26,7 +26,7 @@ use super::values::components::{
 use super::values::hooks::{FilePath, PackageName, SnapshotPlace, SysctlName, SysctlValue};
 use super::values::hosts::{HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts};
 use super::values::images::{FeatureImage, ImageName};
-use super::values::kube::{LabelKey, LabelValue, Period};
+use super::values::kube::{Days, LabelKey, LabelValue, Period};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
 use super::values::net::{Cidr, MirrorUrl, Region, Zone};
@@ -332,6 +332,8 @@ table! {
         extra_envs: Map<EnvName, FlagValue> = default({});
         /// How many snapshots of each kind the state store keeps: manual, before a rolling update or upgrade, and scheduled.
         snapshots_kept: Int<1, 1000> = default(10);
+        /// Besides those, the last snapshot of each day is kept for this long, from "1d" to "3650d".
+        snapshots_kept_for: Days = optional;
         /// Control-plane nodes back up etcd this often, from "5m" to "24h": on EC2 to the state bucket, on hosts to
         /// `snapshot_to`. Default: never.
         snapshot_every: Period = optional;
@@ -437,6 +439,8 @@ table! {
         ecr: bool = default(false) on Ec2;
         /// cluster-autoscaler: groups with `scale` grow for pending pods, and shrink when nodes are not needed.
         cluster_autoscaler: bool = default(false) on Ec2;
+        /// Let the features overwrite objects that somebody else has created, except CRDs. They are then deleted with the feature.
+        take_over: bool = default(false);
         /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
     }

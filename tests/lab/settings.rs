@@ -79,7 +79,7 @@ fn wrong(live: &Live<'_>, spec: &Spec) {
     let before = files();
     for (table, line, says, restarts) in [
         ("[api_server]", "extra_args = { event-ttl = \"soon\" }", ["nothing was restarted", "event-ttl"], ""),
-        ("[kubelet]", "maxPod = 60", ["nothing was restarted", "maxPod"], ""),
+        ("[kubelet]", "maxPods = 9000000000", ["nothing was restarted", "maxPods"], ""),
         ("[api_server]", "extra_args = { max-requests-inflight = \"-1\" }", ["was rolled back", "negative"], "kube-apiserver 0"),
         // Only the leader reads this file.
         (

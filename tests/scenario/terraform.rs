@@ -50,7 +50,7 @@ async fn a_module_has_the_subnets_of_the_spec_and_is_never_overwritten() {
         async |spec: &str| world.run(&["export", "terraform", "-f", &world.spec(spec), "--out", out.to_str().unwrap()]).await;
     let lines = export(PRIVATE).await.expect(0).out;
     let module = std::fs::read_to_string(out.join("main.tf")).unwrap();
-    assert_eq!((module.matches("\"cidr\":").count(), module.contains("{\"team\":\"blue\"}")), (4, true), "{module}");
+    assert_eq!((module.matches("  cidr   = ").count(), module.contains("{ \"team\" = \"blue\" }")), (4, true), "{module}");
     let _ = export(PRIVATE).await.expect(0);
     let _ = export(SMALL).await.expect(1).says(&["says something else"]);
     let using = edit(PRIVATE, "nat = \"per-zone\"", &Vec::from_iter(lines.lines()).join(", "));

@@ -40,7 +40,7 @@ END
     --disable-admission-plugins=ServiceAccount >/tmp/api.log 2>&1 &
   eventually api_ready
   cd /tmp || exit
-  touch applied objects
+  touch applied objects releases names
 }
 
 # admit SPEC: prints the variables and the mounts of each container of such a pod.
@@ -156,7 +156,7 @@ crds_of_enabled_subcharts_are_upgraded() {
   install_stack first
   expect "$(list_fields)" '^nesteds=first packeds=first plains=foreign stacks=first $'
   install_stack second
-  expect "$(list_fields)" '^nesteds=second packeds=second plains=second stacks=second $'
+  expect "$(list_fields)" '^nesteds=second packeds=second plains=foreign stacks=second $'
   write_chart bare none
   rm -r bare/crds
   for digest in 1 2; do

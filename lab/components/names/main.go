@@ -216,4 +216,8 @@ func main() {
 		os.Exit(1)
 	}
 	fmt.Println("gates", sorted(gates))
+	if err := all.printSettings(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 }

@@ -254,7 +254,10 @@ impl HostFacts {
         let selinux = (self.said("selinux") == "Enforcing").then(|| "SELinux is set to permissive".into());
         let firewall =
             self.opens_firewall().then(|| "firewalld lets in the API, pods, and Kubernetes' ports from the other hosts".into());
-        [swap, runtime, selinux, firewall].into_iter().flatten().collect()
+        let restarts =
+            group.settings.runtime == Runtime::Containerd && cluster.is_empty() && !self.facts.runtime_version.is_empty();
+        let restart = restarts.then(|| "containerd restarts, also for Docker and others that use it".into());
+        [swap, runtime, restart, selinux, firewall].into_iter().flatten().collect()
     }
 
     /// Why a host that has joined needs a roll.

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use crate::cluster::KubernetesVersion;
+use crate::cluster::policy::newest;
 
 /// Replace the machines that need an update, keeping etcd's quorum and workloads available
 ///
@@ -55,7 +56,7 @@ pub struct UpgradeArgs {
     /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// The target version
+    /// The target version; a minor such as 1.35 means the newest patch that kubewright knows
     #[arg(long, value_name = "VERSION", value_parser = version)]
     pub to: KubernetesVersion,
     /// The version to use for an intermediate minor; the default is the newest that kubewright knows. May be repeated
@@ -73,5 +74,8 @@ pub struct UpgradeArgs {
 }
 
 fn version(text: &str) -> Result<KubernetesVersion, String> {
-    text.parse().map_err(|_| "write it as 1.34.2".to_owned())
+    match text.trim_start_matches('v').strip_prefix("1.").and_then(|minor| minor.parse().ok()) {
+        Some(minor) => newest(minor).ok_or_else(|| format!("kubewright knows no release of Kubernetes 1.{minor}")),
+        None => text.parse().map_err(|_| "write it as 1.34.2, or as 1.34".to_owned()),
+    }
 }

@@ -24,6 +24,8 @@ impl Command {
             Self::Recover(args) => &args.words,
             Self::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => return None,
             Self::Delete(args) => return args.words.get(1).map(String::as_str),
+            // The word may be an instance group.
+            Self::Get(args) if args.kind == super::Kind::InstanceGroups => return None,
             Self::Get(args) => return args.cluster.as_deref(),
             Self::Render(args) => return args.cluster.as_deref(),
             Self::Export(ExportCommand::Kubeconfig(args)) => return args.cluster.as_deref(),
@@ -35,6 +37,7 @@ impl Command {
             Self::Certs(CertsCommand::Rotate(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Status(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Snapshot(args)) => return args.cluster.as_deref(),
+            Self::Etcd(EtcdCommand::Defrag(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Import(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::List(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Restore(args)) => return args.cluster.as_deref(),

@@ -10,6 +10,7 @@ use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
 use crate::cluster::Image;
 use crate::desired::{ResourceId, Slot};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{ClusterSummary, InstanceRow, Registered, clusters, instances, registered};
 use crate::report::exit;
 use crate::run::Env;
@@ -22,7 +23,7 @@ pub async fn run(session: &Session<'_>, args: GetArgs) -> Result<u8, Refusal> {
     let name = session.cluster(args.cluster.as_deref());
     match args.kind {
         Kind::Clusters => list_clusters(session, &env, session.typed.name.as_deref()).await?,
-        Kind::InstanceGroups => list_groups(session, &env, name.as_deref()).await?,
+        Kind::InstanceGroups => list_groups(session, &env, args.cluster.as_deref()).await?,
         Kind::Instances => {
             let rows = instances(&env, name.as_deref()).await?;
             let wide = session.global.output == Output::Wide;
@@ -93,10 +94,25 @@ struct GroupRow {
     zones: Vec<String>,
 }
 
-async fn list_groups(session: &Session<'_>, env: &Env, name: Option<&str>) -> Result<(), Refusal> {
-    let name = env.name(name).await?;
+/// The cluster and the group that `get ig WORD` means. A cluster of that name wins, unless `--name` names another.
+async fn resolve_word<'a>(session: &Session<'_>, env: &Env, word: Option<&'a str>) -> Result<(String, Option<&'a str>), Refusal> {
+    if let Some(word) = word.filter(|word| session.typed.option.as_deref().is_none_or(|option| option == *word)) {
+        // No group has a dot in its name.
+        if word.contains('.') || clusters(env).await?.iter().any(|cluster| cluster.name == word) {
+            return Ok((word.to_owned(), None));
+        }
+    }
+    Ok((env.name(session.cluster(None).as_deref()).await?, word))
+}
+
+async fn list_groups(session: &Session<'_>, env: &Env, word: Option<&str>) -> Result<(), Refusal> {
+    let (name, only) = resolve_word(session, env, word).await?;
     let (_, held) = env.held(&name).await?;
     let (state, model) = (&held.state, &held.state.model);
+    if let Some(unknown) = only.filter(|group| model.group(group).is_none()) {
+        let what = format!("{unknown:?} is neither an instance group of {name} nor that cluster's name");
+        return Err(Diagnostic::new(what).next(format!("kubewright get instance-groups {name}")).into());
+    }
     let group_of = |resource: &ResourceId| match resource {
         ResourceId::Instance(slot) => Some(Slot::read(slot, model.region())?.group),
         _ => None,
@@ -113,6 +129,7 @@ async fn list_groups(session: &Session<'_>, env: &Env, name: Option<&str>) -> Re
     let rows: Vec<GroupRow> = model
         .groups
         .iter()
+        .filter(|group| only.is_none_or(|name| name == group.name))
         .map(|group| GroupRow {
             name: group.name.clone(),
             role: group.role.as_str().into(),

@@ -1,4 +1,4 @@
-//! Flags and feature gates that components know, minor by minor, as their source has them: `lab tables` reads it.
+//! Flags, feature gates, admission plugins and fields that components know, minor by minor, as their source has them: `lab tables` reads it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
+use super::fields::FieldTypes;
 use super::{etcd_version, policy};
 use crate::cluster::{Cluster, Fields, KubernetesVersion};
 
@@ -49,6 +50,12 @@ fn knows(spans: &[Span], minor: u32, name: &str) -> bool {
 
 fn spans(key: &str) -> &'static [Span] {
     NAMES.get(key).map_or(&[], Vec::as_slice)
+}
+
+/// The names of one minor, or else of all.
+pub(super) fn list_names(key: &str, minor: Option<u32>) -> Vec<&'static str> {
+    let spans = spans(key).iter().filter(|span| minor.is_none_or(|minor| span.minors.contains(&minor)));
+    spans.flat_map(|span| &span.names).copied().collect()
 }
 
 /// Whether a component of Kubernetes had a flag that it does not know any more.
@@ -123,7 +130,11 @@ fn look(found: &mut Vec<Unknown>, component: &str, kind: &str, name: &str, place
     };
     let of = if component != "etcd" && kind == "gates" { "kubernetes" } else { component };
     if !knows(spans(&format!("{of} {kind}")), minor, name) {
-        let what = if kind == "flags" { format!("flag --{name}") } else { format!("feature gate {name}") };
+        let what = match kind {
+            "flags" => format!("flag --{name}"),
+            "plugins" => format!("admission plugin {name}"),
+            _ => format!("feature gate {name}"),
+        };
         found.push(Unknown { place: place.to_owned(), what: format!("{what} of {component}") });
     }
 }
@@ -131,6 +142,11 @@ fn look(found: &mut Vec<Unknown>, component: &str, kind: &str, name: &str, place
 fn of_args(found: &mut Vec<Unknown>, component: &str, args: &BTreeMap<String, String>, place: &str, version: KubernetesVersion) {
     for (flag, value) in args {
         look(found, component, "flags", flag, place, version);
+        if flag.ends_with("-admission-plugins") {
+            for plugin in value.split(',').filter(|plugin| !plugin.is_empty()) {
+                look(found, component, "plugins", plugin, place, version);
+            }
+        }
         let gates = value.split(',').filter(|_| flag == "feature-gates").filter_map(|gate| gate.split('=').next());
         for gate in gates.map(str::trim).filter(|gate| !gate.is_empty()) {
             look(found, component, "gates", gate, place, version);
@@ -139,6 +155,9 @@ fn of_args(found: &mut Vec<Unknown>, component: &str, args: &BTreeMap<String, St
 }
 
 fn of_fields(found: &mut Vec<Unknown>, component: &str, fields: &Fields, place: &str, version: KubernetesVersion) {
+    for path in FieldTypes::check(component, version.minor, fields).unknown {
+        found.push(Unknown { place: place.to_owned(), what: format!("field {path} of {component}") });
+    }
     for gate in fields.get("featureGates").and_then(Value::as_object).into_iter().flat_map(|gates| gates.keys()) {
         look(found, component, "gates", gate, place, version);
     }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::check::document;
 use super::model::HostPathMount;
 use super::{FOLDER, File};
+use crate::cluster::components::AUDIT_LOGS;
 use crate::pki::Keyring;
 use crate::secret::Secret;
 
@@ -12,8 +13,6 @@ use crate::secret::Secret;
 pub(super) fn folder() -> String {
     format!("{FOLDER}/api-server")
 }
-
-const LOGS: &str = "/var/log/kubernetes/audit";
 
 /// TLS 1.2 suites with forward secrecy and authenticated encryption; those of TLS 1.3 cannot be chosen.
 pub(crate) const CIPHERS: [&str; 6] = [
@@ -37,7 +36,7 @@ pub(crate) fn flags() -> Vec<(&'static str, String)> {
         ("admission-control-config-file", file("admission.yaml")),
         // 1.2.16 to 1.2.19, 3.2.1
         ("audit-policy-file", file("audit-policy.yaml")),
-        ("audit-log-path", format!("{LOGS}/audit.log")),
+        ("audit-log-path", format!("{AUDIT_LOGS}/audit.log")),
         ("audit-log-maxage", "30".into()),
         ("audit-log-maxbackup", "10".into()),
         ("audit-log-maxsize", "100".into()),
@@ -62,7 +61,7 @@ pub(crate) fn volumes() -> Vec<HostPathMount> {
         read_only,
         path_type: "DirectoryOrCreate".into(),
     };
-    vec![mount("files", &folder(), true), mount("audit", LOGS, false)]
+    vec![mount("files", &folder(), true), mount("audit", AUDIT_LOGS, false)]
 }
 
 /// The files that [`flags`] names.

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::components::text;
 use super::{Surroundings, resolve, sorted, value};
 use crate::cluster::pod_roles::{Issuer, PodRole};
-use crate::cluster::{Addon, Destination, Features, Iam, Manifest, Schedule};
+use crate::cluster::{Addon, Destination, Features, Iam, Manifest, Schedule, TakeOver};
 use crate::spec::file::{AddonKeys, EtcdKeys, FeatureKeys, PodRoleKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
@@ -22,6 +22,7 @@ pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
         volumes: value(&keys.volumes)?,
         volume_snapshots: value(&keys.volume_snapshots)?,
         metrics_server: value(&keys.metrics_server)?,
+        take_over: value(&keys.take_over)?,
         ecr: value(&keys.ecr)?,
         cluster_autoscaler: value(&keys.cluster_autoscaler)?,
         local_volumes: value(&keys.local_volumes)?.then_some(value(&keys.local_volumes_path)?.0),
@@ -73,7 +74,11 @@ fn statements(list: &Option<At<List<FreeFields>>>) -> Vec<Value> {
 
 /// All files are looked at, so that all problems are told.
 pub(super) fn addons(spec: &SpecFile, around: &Surroundings, findings: &mut Findings) -> Option<Vec<Addon>> {
-    let one = |keys| Some(Addon { manifest: manifest(keys, around, findings)?, name: value(&keys.name)?.0 });
+    let one = |keys: &AddonKeys| {
+        let manifest = manifest(keys, around, findings)?;
+        let take_over = TakeOver { objects: value(&keys.take_over)?, crds: value(&keys.take_over_crds)? };
+        Some(Addon { name: value(&keys.name)?.0, manifest, take_over })
+    };
     let all: Vec<_> = spec.addons.as_ref()?.value.values().map(one).collect();
     all.into_iter().collect()
 }

@@ -39,6 +39,10 @@ table! {
         values: FreeFields = optional;
         /// With `chart`: secret values from environment variables, such as `"auth.password" = "DB_PASSWORD"`.
         values_env: Map<ValuePath, EnvName> = optional;
+        /// Take over a release of this name, or objects of this manifest, that somebody else has created. They are then removed with the add-on.
+        take_over: bool = default(false);
+        /// Overwrite CRDs of other owners. An older CRD drops fields from live objects.
+        take_over_crds: bool = default(false);
     }
 }
 

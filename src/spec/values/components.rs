@@ -9,7 +9,7 @@ use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{Read, Text};
 
-/// Fields of a component's configuration file, whatever they are: kubeadm and the component check them.
+/// Fields of a component's configuration file, whatever they are: the plan or the component checks them.
 #[derive(Clone, Debug)]
 pub(crate) struct FreeFields(pub Vec<(At<String>, Json)>);
 

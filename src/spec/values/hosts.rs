@@ -82,7 +82,9 @@ impl Text for Socket {
     fn parse(text: &str) -> Result<Self, Fault> {
         let (address, port) =
             text.split_once(':').map_or((text, None), |(address, port)| (address, Some(port.parse().unwrap_or(0))));
-        if is_address(address) && port != Some(0) { Ok(Self { address: address.into(), port }) } else { Err(not::<Self>(text)) }
+        // DNS ignores case, and known_hosts has names in lower case.
+        let address = address.to_ascii_lowercase();
+        if is_address(&address) && port != Some(0) { Ok(Self { address, port }) } else { Err(not::<Self>(text)) }
     }
 }
 

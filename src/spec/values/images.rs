@@ -1,6 +1,6 @@
 //! Container images of features.
 
-use crate::desired::addons::IMAGES;
+use crate::desired::addons::list_image_keys;
 use crate::spec::problem::{Code, Fault, quoted};
 use crate::spec::read::Text;
 
@@ -12,8 +12,9 @@ impl Text for FeatureImage {
     const WHAT: &'static str = "an image of a feature, such as \"metrics-server\"";
 
     fn parse(text: &str) -> Result<Self, Fault> {
-        let message = || format!("no feature has an image {}; they have {}", quoted(text), IMAGES.join(", "));
-        if IMAGES.contains(&text) { Ok(Self(text.to_owned())) } else { Err(Fault::new(Code::Addon, message())) }
+        let keys = Vec::from_iter(list_image_keys());
+        let message = || format!("no feature has an image {}; they have {}", quoted(text), keys.join(", "));
+        if keys.contains(&text) { Ok(Self(text.to_owned())) } else { Err(Fault::new(Code::Addon, message())) }
     }
 }
 

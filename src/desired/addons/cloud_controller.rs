@@ -1,0 +1,63 @@
+//! AWS's cloud controller, which creates the load balancers of Services.
+
+use serde_json::{Value, json};
+
+use super::built_in::{BuiltIn, Image, Policy, Users, with_proxy};
+use crate::cluster::{Cluster, pins};
+use crate::desired::roles::{actions, allow};
+use crate::desired::tags;
+
+pub const ADDON: BuiltIn = BuiltIn {
+    name: "features.cloud_controller",
+    is_wanted: |cluster| cluster.features.cloud_controller,
+    template: "cloud-controller",
+    values: build_values,
+    images: &[Image::always("controller", &pins::CLOUD_CONTROLLER)],
+    downloads: None,
+    policy: Some(Policy::Inline { position: 1, statements: build_statements }),
+    precondition: None,
+    users: Some(Users {
+        kind: "service",
+        field: ".metadata.finalizers[*]",
+        value: "service.kubernetes.io/load-balancer-cleanup",
+    }),
+};
+
+fn build_values(cluster: &Cluster, _uid: &str) -> Value {
+    let have_groups = cluster.kubernetes.minor >= 35;
+    with_proxy(cluster, json!({"cluster": cluster.name, "region": cluster.region(), "balancers_have_groups": have_groups}))
+}
+
+/// It changes only what has the cluster's tag.
+fn build_statements(cluster: &Cluster, _uid: &str, partition: &str) -> Vec<Value> {
+    let both = |ec2, balancing| [actions("ec2", ec2), actions("elasticloadbalancing", balancing)].concat();
+    let equals = |key: &str, value: &str| Some(json!({"StringEquals": {key: value}}));
+    let tagged = |by: &str| equals(&format!("aws:{by}/{}", tags::of_kubernetes(&cluster.name)), "owned");
+    // Until an account has had a load balancer, ELB reads EC2 in the caller's name (kubernetes/cloud-provider-aws#59).
+    let reads = both(
+        "DescribeAccountAttributes DescribeAddresses DescribeAvailabilityZones DescribeInstances DescribeInternetGateways
+         DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSubnets DescribeVpcs GetSecurityGroupsForVpc",
+        "DescribeListeners DescribeLoadBalancerAttributes DescribeLoadBalancerPolicies DescribeLoadBalancers
+         DescribeTargetGroupAttributes DescribeTargetGroups DescribeTargetHealth",
+    );
+    let changes = both(
+        "AuthorizeSecurityGroupIngress CreateTags DeleteSecurityGroup RevokeSecurityGroupIngress",
+        "AddTags ApplySecurityGroupsToLoadBalancer AttachLoadBalancerToSubnets ConfigureHealthCheck CreateListener
+         CreateLoadBalancerListeners CreateLoadBalancerPolicy DeleteListener DeleteLoadBalancer DeleteLoadBalancerListeners
+         DeleteTargetGroup DeregisterInstancesFromLoadBalancer DeregisterTargets DetachLoadBalancerFromSubnets ModifyListener
+         ModifyLoadBalancerAttributes ModifyTargetGroup ModifyTargetGroupAttributes RegisterInstancesWithLoadBalancer
+         RegisterTargets SetLoadBalancerPoliciesForBackendServer SetLoadBalancerPoliciesOfListener SetSecurityGroups",
+    );
+    let creates = both("CreateSecurityGroup", "CreateListener CreateLoadBalancer CreateTargetGroup");
+    let in_create = Some(json!({"Null": {"elasticloadbalancing:CreateAction": "false"}}));
+    let linked = equals("iam:AWSServiceName", "elasticloadbalancing.amazonaws.com");
+    vec![
+        allow("ControllerReads", reads, json!("*"), None),
+        allow("ControllerChanges", changes, json!("*"), tagged("ResourceTag")),
+        allow("ControllerCreates", creates, json!("*"), tagged("RequestTag")),
+        allow("ControllerCreatesInVpc", both("CreateSecurityGroup", ""), json!(format!("arn:{partition}:ec2:*:*:vpc/*")), None),
+        allow("ControllerTagsGroups", both("CreateTags", ""), json!("*"), equals("ec2:CreateAction", "CreateSecurityGroup")),
+        allow("ControllerTagsBalancers", both("", "AddTags"), json!("*"), in_create),
+        allow("ControllerLinksRole", actions("iam", "CreateServiceLinkedRole"), json!("*"), linked),
+    ]
+}

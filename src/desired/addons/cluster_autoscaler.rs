@@ -1,0 +1,38 @@
+//! cluster-autoscaler, which sets the capacity of Auto Scaling groups.
+
+use serde_json::{Value, json};
+
+use super::built_in::{BuiltIn, Image, Policy};
+use crate::cluster::{Cluster, pins};
+use crate::desired::roles::{actions, allow};
+use crate::desired::tags;
+
+pub const ADDON: BuiltIn = BuiltIn {
+    name: "features.cluster_autoscaler",
+    is_wanted: |cluster| cluster.features.cluster_autoscaler,
+    template: "cluster-autoscaler",
+    values: |cluster, _| json!({"cluster": cluster.name, "region": cluster.region(), "ignored_labels": LABELS_THAT_DIFFER}),
+    images: &[Image::always("autoscaler", &pins::AUTOSCALER)],
+    downloads: None,
+    policy: Some(Policy::Inline { position: 4, statements: build_statements }),
+    precondition: None,
+    users: None,
+};
+
+/// cluster-autoscaler balances only groups whose Nodes have the same labels, apart from these and a list of its own.
+const LABELS_THAT_DIFFER: [&str; 4] = [
+    "kubewright.io/instance-group",
+    "node-restriction.kubernetes.io/kubewright-address",
+    "node-restriction.kubernetes.io/kubewright-scaled",
+    "topology.k8s.aws/zone-id",
+];
+
+fn build_statements(_: &Cluster, uid: &str, _partition: &str) -> Vec<Value> {
+    let of_groups = "DescribeAutoScalingGroups DescribeAutoScalingInstances DescribeLaunchConfigurations \
+                         DescribeScalingActivities DescribeTags";
+    let of_ec2 = "DescribeImages DescribeInstanceTypes DescribeLaunchTemplateVersions GetInstanceTypesFromInstanceRequirements";
+    let reads = [actions("autoscaling", of_groups), actions("ec2", of_ec2)].concat();
+    let changes = actions("autoscaling", "SetDesiredCapacity TerminateInstanceInAutoScalingGroup");
+    let is_own = json!({"StringEquals": {format!("aws:ResourceTag/{}", tags::CLUSTER_UID): uid}});
+    vec![allow("AutoscalerReads", reads, json!("*"), None), allow("AutoscalerScales", changes, json!("*"), Some(is_own))]
+}

@@ -1,0 +1,24 @@
+//! The admission policy that gives pods the tokens of their IAM roles.
+
+use serde_json::{Value, json};
+
+use super::built_in::BuiltIn;
+use crate::cluster::Cluster;
+use crate::desired::pod_roles;
+
+pub const ADDON: BuiltIn = BuiltIn {
+    name: "iam.pod_roles",
+    is_wanted: |cluster| cluster.mutation_version().is_some() && !cluster.iam.pod_roles.is_empty(),
+    template: "pod-roles",
+    values: build_values,
+    images: &[],
+    downloads: None,
+    policy: None,
+    precondition: None,
+    users: None,
+};
+
+fn build_values(cluster: &Cluster, _uid: &str) -> Value {
+    // The revision brings a changed policy to existing clusters.
+    json!({"version": cluster.mutation_version(), "region": cluster.region(), "roles": pod_roles::paths(cluster), "revision": 2})
+}

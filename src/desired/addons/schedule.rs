@@ -1,0 +1,71 @@
+//! The settings of scheduled etcd snapshots, which a timer on each control-plane node reads.
+
+use serde_json::{Value, json};
+
+use super::built_in::{BuiltIn, Policy, Precondition};
+use crate::cluster::{Bucket, Cluster, Destination, Schedule};
+use crate::desired::roles::{actions, allow};
+
+pub const ADDON: BuiltIn = BuiltIn {
+    name: "etcd.snapshot_every",
+    is_wanted: |cluster| cluster.schedule.is_some(),
+    template: "schedule",
+    values: |cluster, uid| json!({"settings": build_settings(cluster, uid).unwrap_or_else(|| json!({}))}),
+    images: &[],
+    downloads: None,
+    policy: Some(Policy::Inline { position: 2, statements: build_statements }),
+    precondition: Some(Precondition {
+        holds: |cluster| build_settings(cluster, "").is_some(),
+        refusal: "etcd.snapshot_every needs the state in a bucket: control-plane nodes do not reach this directory",
+        advice: "remove it, or keep the state in S3: --state s3://BUCKET",
+    }),
+    users: None,
+};
+
+/// `None`: snapshots have no place to go.
+fn build_settings(cluster: &Cluster, uid: &str) -> Option<Value> {
+    let Schedule { every, bucket, to } = cluster.schedule.as_ref()?;
+    let in_bucket = |bucket: &Bucket, region: &str| {
+        let key = bucket.kms_key.clone().unwrap_or_default();
+        vec![
+            ("region", region.to_owned()),
+            ("bucket", bucket.name.clone()),
+            ("folder", bucket.snapshots(&cluster.name)),
+            ("key", key),
+        ]
+    };
+    let place = match to {
+        None => in_bucket(bucket.as_ref()?, cluster.region()),
+        Some(Destination::Directory(path)) => vec![("directory", format!("{path}/{}/etcd", cluster.name))],
+        Some(Destination::S3 { bucket, endpoint, region, .. }) => {
+            in_bucket(bucket, region).into_iter().chain(endpoint.clone().map(|url| ("endpoint", url))).collect()
+        }
+    };
+    let general = [
+        ("every", every.to_string()),
+        ("kept", cluster.snapshots_kept.to_string()),
+        ("cluster", cluster.name.clone()),
+        ("uid", uid.to_owned()),
+        ("mark", Schedule::mark(uid)),
+    ];
+    let days = cluster.snapshots_kept_for.map(|days| ("days", days.to_string()));
+    Some(general.into_iter().chain(days).chain(place).collect())
+}
+
+/// Control planes write and drop their own snapshots. They read no object, and touch neither other snapshots nor the state.
+fn build_statements(cluster: &Cluster, uid: &str, partition: &str) -> Vec<Value> {
+    let Some(Schedule { bucket: Some(bucket), .. }) = &cluster.schedule else { return vec![] };
+    let (arn, folder) = (format!("arn:{partition}:s3:::{}", bucket.name), bucket.snapshots(&cluster.name));
+    let own = format!("{arn}/{folder}/*{}.*", Schedule::mark(uid));
+    let inside = json!({"StringEquals": {"s3:prefix": format!("{folder}/")}});
+    let mut all = vec![
+        allow("SnapshotsWrite", actions("s3", "DeleteObject PutObject"), json!(own), None),
+        allow("SnapshotsList", actions("s3", "ListBucket"), json!(arn), Some(inside)),
+    ];
+    if bucket.kms_key.is_some() {
+        // The key may be named by an alias, which is no resource of a policy.
+        let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": [arn, own]}});
+        all.push(allow("SnapshotsEncrypt", actions("kms", "GenerateDataKey"), json!("*"), Some(of_bucket)));
+    }
+    all
+}

@@ -1,0 +1,46 @@
+//! The EBS CSI driver and the default StorageClass.
+
+use serde_json::{Value, json};
+
+use super::built_in::{BuiltIn, Image, Policy, Users, with_proxy};
+use crate::cluster::{Cluster, pins};
+use crate::desired::tags;
+
+pub const ADDON: BuiltIn = BuiltIn {
+    name: "features.volumes",
+    is_wanted: |cluster| cluster.features.volumes,
+    template: "volumes",
+    values: build_values,
+    images: &[
+        Image::always("driver", &pins::EBS_DRIVER),
+        Image::always("provisioner", &pins::CSI_PROVISIONER),
+        Image::always("attacher", &pins::CSI_ATTACHER),
+        Image::always("resizer", &pins::CSI_RESIZER),
+        Image::always("registrar", &pins::CSI_REGISTRAR),
+        Image { name: "snapshotter", pin: &pins::CSI_SNAPSHOTTER, is_wanted: |cluster| cluster.features.volume_snapshots },
+    ],
+    downloads: None,
+    policy: Some(Policy::Managed(POLICY)),
+    precondition: None,
+    users: Some(Users { kind: "pv", field: ".spec.csi.driver", value: "ebs.csi.aws.com" }),
+};
+
+/// AWS's own, since copies of it go stale (eksctl-io/eksctl#8422). Unlike its first version, it is not under the path `service-role`.
+const POLICY: &str = "AmazonEBSCSIDriverPolicyV2";
+
+fn build_values(cluster: &Cluster, uid: &str) -> Value {
+    let values = json!({
+        "cluster": cluster.name, "region": cluster.region(), "tags": volume_tags(cluster, uid),
+        "snapshots": cluster.features.volume_snapshots,
+    });
+    with_proxy(cluster, values)
+}
+
+/// The driver's flag cannot hold every tag, and the driver does not start with one of its own.
+fn volume_tags(cluster: &Cluster, uid: &str) -> String {
+    let is_its_own = |key: &str| ["kubernetes.io", "ebs.csi.aws.com", "CSIVolume"].iter().any(|own| key.starts_with(own));
+    let fitting = tags::plain(&cluster.tags).into_iter().filter(|(key, _)| !key.contains('=') && !is_its_own(key));
+    // Other tags would change the digest of existing clusters.
+    let fitting = fitting.filter(|(key, value)| key.is_ascii() && value.is_ascii());
+    fitting.fold(format!("{}={uid}", tags::CLAIMED_IN), |all, (key, value)| format!("{all},{key}={value}"))
+}
