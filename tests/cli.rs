@@ -5,8 +5,6 @@ use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use clap::CommandFactory;
-use tokio::sync::Semaphore;
-
 use kubewright::bootstrap::FakeNodes;
 use kubewright::cli::args::Cli;
 use kubewright::cli::outside::Outside;
@@ -18,6 +16,7 @@ use kubewright::plan::{Plan, Totals};
 use kubewright::run::{Env, OperationError};
 use kubewright::store::{Location, MemoryObjects};
 use kubewright::task::NodeTask;
+use tokio::sync::Semaphore;
 
 const NAME: &str = "demo.k8s.example.com";
 
