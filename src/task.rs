@@ -31,6 +31,8 @@ pub enum NodeTask {
     Ready,
     /// Labels and taints of a node that has joined.
     Label,
+    /// Registers the deleted Node of a running machine again, and gives a Node the labels that it has lost.
+    Register,
     /// What a machine that was made by an earlier version lacks of what new ones get; all that a bastion gets.
     Maintain,
     /// Brings `authorized_keys` of a machine to the spec's keys. A new key has to log in before the old one is removed.
@@ -100,7 +102,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 8] = [
+pub const UPKEEP: [Upkeep; 9] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -109,6 +111,7 @@ pub const UPKEEP: [Upkeep; 8] = [
     ("machines that install from apt renew the keys of their repositories", Role::has_kubelet),
     ("systemd-networkd keeps pod routes, and cloud-init keeps the lines in /etc/hosts", Role::has_kubelet),
     ("machines of Auto Scaling groups join whether or not STS names their role's path", Role::serves_api),
+    ("scheduled snapshots can be kept by age", Role::serves_api),
 ];
 
 /// How far a machine can be maintained.
@@ -127,7 +130,7 @@ pub enum Needs {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 44] = [
+    pub const ALL: [Self; 45] = [
         Self::RotateCa,
         Self::PublishCa,
         Self::AcceptIssuer,
@@ -142,6 +145,7 @@ impl NodeTask {
         Self::JoinWorker,
         Self::Ready,
         Self::Label,
+        Self::Register,
         Self::Maintain,
         Self::Configure,
         Self::Renew,
@@ -182,6 +186,7 @@ impl NodeTask {
             Self::JoinWorker => "join",
             Self::Ready => "ready",
             Self::Label => "label",
+            Self::Register => "register",
             Self::Maintain => "maintain",
             Self::Authorize => "authorize",
             Self::Configure => "configure",
@@ -238,7 +243,7 @@ impl NodeTask {
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
             || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer | Self::RotateCa | Self::PublishCa)
-            || self == Self::ChangeRuntime
+            || matches!(self, Self::ChangeRuntime | Self::Register)
             || self.applies_addons()
     }
 
@@ -296,7 +301,7 @@ impl NodeTask {
             Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
             Self::BootstrapData | Self::PublishCa | Self::ChangeRuntime => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
-            Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict => false,
+            Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict | Self::Register => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
             Self::Upgrade | Self::UpgradeFirst | Self::Refresh | Self::AcceptIssuer | Self::RotateCa => false,
         }

@@ -158,8 +158,11 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         // Whoever only changes a tag need not reach a machine for it.
         return Ok(Performed::PutOff(error.cause.clone()));
     }
-    if let (NodeTask::Point | NodeTask::Divert, Some(Role::Node), Err(error @ NodeError { retryable: true, .. })) =
-        (task, role, &done)
+    if let (
+        NodeTask::Point | NodeTask::Divert | NodeTask::Register,
+        Some(Role::Node),
+        Err(error @ NodeError { retryable: true, .. }),
+    ) = (task, role, &done)
     {
         // A worker that is down holds no control plane up.
         return Ok(Performed::PutOff(error.cause.clone()));

@@ -30,6 +30,12 @@ pub enum EtcdWork {
     Read { name: String, part: u32, size: usize },
     /// Takes that file away.
     Drop { name: String },
+    /// Drops the history before this revision, on all members.
+    Compact { revision: u64 },
+    /// Rewrites the database of this machine's member, which answers nobody meanwhile.
+    Defrag,
+    /// Ends the alarm NOSPACE.
+    Disarm,
     /// Sends a part of a snapshot, from 1.
     Write { name: String, part: u32, bytes: Arc<Vec<u8>> },
     /// Makes new data out of the parts that were sent, beside that of etcd.
@@ -76,6 +82,9 @@ impl EtcdWork {
             Self::Drop { .. } => "etcd-drop",
             Self::Write { .. } => "etcd-write",
             Self::Stage(_) => "etcd-stage",
+            Self::Compact { .. } => "etcd-compact",
+            Self::Defrag => "etcd-defrag",
+            Self::Disarm => "etcd-disarm",
             Self::Stop => "etcd-stop",
             Self::Swap { .. } => "etcd-swap",
             Self::Start => "etcd-start",
@@ -91,12 +100,14 @@ impl EtcdWork {
             Self::Read { .. } | Self::Drop { .. } | Self::Swap { .. } | Self::Register => 2 * MINUTE,
             Self::Write { .. } | Self::Stop | Self::Tidy { .. } | Self::Node { .. } | Self::Labels { .. } => 6 * MINUTE,
             Self::Save { .. } | Self::Stage(_) | Self::Start => 20 * MINUTE,
+            Self::Compact { .. } | Self::Defrag | Self::Disarm => 20 * MINUTE,
         }
     }
 
     fn left(&self) -> &'static str {
         match self {
             Self::Save { .. } | Self::Read { .. } | Self::Drop { .. } => "etcd is unchanged",
+            Self::Compact { .. } | Self::Defrag | Self::Disarm => "etcd has all its objects; later members were not touched",
             Self::Write { .. } | Self::Stage(_) => "etcd is unchanged; the restored data is not in place yet",
             Self::Stop | Self::Swap { .. } | Self::Start => "control-plane nodes are stopped; the same command continues",
             Self::Tidy { .. } | Self::Register | Self::Node { .. } | Self::Labels { .. } => {
@@ -114,6 +125,8 @@ impl EtcdWork {
             Self::Save { name } => asking(reading(script(json!({"name": name}))?)?),
             Self::Read { name, part, size } => script(json!({"name": name, "size": size, "skip": part.saturating_sub(1)})),
             Self::Drop { name } => script(json!({"name": name})),
+            Self::Compact { revision } => asking(script(json!({"revision": revision}))?),
+            Self::Defrag | Self::Disarm => asking(script(json!({}))?),
             // Sent as a stream, by a command of its own.
             Self::Write { .. } => Ok("main() { :; }\n".into()),
             Self::Stage(stage) => {

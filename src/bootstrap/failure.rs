@@ -46,6 +46,7 @@ impl Failure {
             NodeTask::ChangeRuntime | NodeTask::Refresh => "the host stays out of service; the same command continues with it",
             NodeTask::Reset => "the host is out of the cluster and partly reset; the same command continues with it",
             NodeTask::Ready => "it serves the API and is an etcd member; its Node is not Ready",
+            NodeTask::Register => "the machine runs; its Node may still be missing or lack labels",
             NodeTask::Label => "the node keeps running with its old labels and taints",
             NodeTask::Authorize => "the machine still accepts the old key, unless a login with the new one has succeeded",
             NodeTask::Maintain => "the machine keeps running unchanged",

@@ -296,10 +296,11 @@ impl Nodes for FakeNodes {
                 serde_json::json!({ "gitVersion": version(&instance) }).to_string()
             }
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
-            Query::Pods => serde_json::json!({ "items": [] }).to_string(),
+            Query::NodeLabels | Query::Manifests | Query::Refusals => String::new(),
+            Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),
             Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),
             Query::EtcdStatus if stopped => String::new(),
-            Query::Etcd | Query::EtcdStatus => members::etcd(&inner.tasks, &instance, &inner.silent, inner.etcd.revision),
+            Query::Etcd | Query::EtcdStatus => members::etcd(&inner.tasks, &instance, &inner.silent, &inner.etcd),
             Query::Deprecated => "process_start_time_seconds 1.7672256e+09\n".into(),
             Query::Budgets => "{\"items\":[]}\n{\"items\":[]}".into(),
         })

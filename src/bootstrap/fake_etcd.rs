@@ -12,6 +12,12 @@ pub(super) struct FakeEtcd {
     own: BTreeMap<String, Vec<u8>>,
     common: Vec<u8>,
     pub revision: u64,
+    pub is_full: bool,
+    /// The bytes of a database that was filled, and of its live keys.
+    filled: Option<(u64, u64)>,
+    is_compacted: bool,
+    /// By instance, the size that a defragmentation has left.
+    defragmented: BTreeMap<String, u64>,
     files: BTreeMap<(String, String), Vec<u8>>,
     incoming: BTreeMap<(String, String), BTreeMap<u32, Vec<u8>>>,
     /// By slot: which restore, who the members are, and the data.
@@ -26,6 +32,20 @@ impl FakeEtcd {
     pub fn write(&mut self, data: &[u8]) {
         (self.common, self.own) = (data.to_vec(), BTreeMap::new());
         self.revision += 1;
+    }
+
+    pub fn fill(&mut self, size: u64, live: u64, is_full: bool) {
+        (self.filled, self.is_full, self.is_compacted) = (Some((size, live)), is_full, false);
+        self.defragmented.clear();
+    }
+
+    pub fn size(&self, instance: &str) -> u64 {
+        self.defragmented.get(instance).copied().unwrap_or(self.filled.map_or(20_480, |(size, _)| size))
+    }
+
+    /// The API server compacts unless etcd is full.
+    pub fn in_use(&self) -> u64 {
+        self.filled.map_or(16_384, |(size, live)| if self.is_full && !self.is_compacted { size } else { live })
     }
 
     pub fn data(&self, slot: &str) -> &[u8] {
@@ -74,6 +94,12 @@ impl FakeEtcd {
                 let members = stage.members.iter().map(|(name, _)| name.clone()).collect();
                 self.staged.insert(slot.to_owned(), (stage.restore.clone(), members, data));
             }
+            EtcdWork::Compact { .. } => self.is_compacted = true,
+            EtcdWork::Defrag => {
+                let (_, instance) = planes.iter().find(|(plane, _)| plane == slot).ok_or("it has no member")?;
+                self.defragmented.insert(instance.clone(), self.in_use());
+            }
+            EtcdWork::Disarm => self.is_full = false,
             EtcdWork::Stop => drop(self.stopped.insert(slot.to_owned())),
             EtcdWork::Swap { restore } => {
                 let running = planes.iter().find(|(plane, _)| !self.stopped.contains(plane));

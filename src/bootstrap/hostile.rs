@@ -168,6 +168,9 @@ fn works(machine: &Machine) -> Vec<EtcdWork> {
         EtcdWork::Start,
         EtcdWork::Tidy { live: vec![instance.clone()] },
         EtcdWork::Register,
+        EtcdWork::Compact { revision: 7 },
+        EtcdWork::Defrag,
+        EtcdWork::Disarm,
         EtcdWork::Node { node: instance, control_plane: true },
         EtcdWork::Labels { of: slot },
     ]
@@ -203,6 +206,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::AcceptIssuer,
                 NodeTask::Renew,
                 NodeTask::Identify,
+                NodeTask::Register,
                 NodeTask::Rekey,
                 NodeTask::Encrypt,
                 NodeTask::RotateCa,
@@ -232,6 +236,9 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
+    for query in ["manifests", "node-labels", "refusals"] {
+        scripts += &steps::body(query, json!({}))?;
+    }
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;

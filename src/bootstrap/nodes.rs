@@ -276,7 +276,12 @@ impl SshNodes {
             _ if task.asks_nobody() => None,
             _ if group.role == Role::Etcd && task.is_on_machine() => None,
             // A control plane that has joined answers for itself.
-            NodeTask::Label | NodeTask::Ready | NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::RotateCa
+            NodeTask::Label
+            | NodeTask::Register
+            | NodeTask::Ready
+            | NodeTask::Configure
+            | NodeTask::AcceptIssuer
+            | NodeTask::RotateCa
                 if group.role.serves_api() =>
             {
                 None

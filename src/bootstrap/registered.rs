@@ -24,6 +24,7 @@ impl Run<'_> {
         let mut next_look = self.after(BETWEEN_LOOKS);
         let mut restarts = None;
         let mut in_vain = 0;
+        let mut refusals = 0;
         loop {
             let state = match self.on_control_plane(step, &body).await {
                 Ok(json) => NodeState::read(&json),
@@ -45,19 +46,24 @@ impl Run<'_> {
             if late || self.clock.now() > next_look {
                 let look = self.look().await;
                 let missing = if state.registered { self.missing_image(step).await } else { None };
+                let refused = if state.registered && !state.ready { self.refused_pod(step).await } else { None };
+                refusals = if refused.is_some() { refusals + 1 } else { 0 };
                 // A pull may succeed the next time, but nowhere is anything to pull from where a bundle brings the images.
                 in_vain = if missing.is_some() && self.bundled() { in_vain + 1 } else { 0 };
                 // Only what happens while it is waited for counts: a kubelet may restart until its configuration is there.
                 let before = *restarts.get_or_insert(look.kubelet_restarts);
                 let crashes = look.kubelet_restarts >= before + CRASHES;
-                if late || crashes || in_vain >= PULLS {
+                if late || crashes || in_vain >= PULLS || refusals >= REFUSALS {
                     let log = match self.line {
                         Some(line) => self.logs(line, step).await,
                         None => Vec::new(),
                     };
                     let crash = look.crash().filter(|_| crashes && !late);
-                    let found =
-                        crash.map(|crash| crash.what).or(missing).or_else(|| look.cause().map(|Diagnostic { what, .. }| what));
+                    let found = crash
+                        .map(|crash| crash.what)
+                        .or(missing)
+                        .or(refused)
+                        .or_else(|| look.cause().map(|Diagnostic { what, .. }| what));
                     let cause = found.or_else(|| cause::guess(&log)).unwrap_or(state.why);
                     let after = if late { format!(" after {} minutes", wait.minutes(self.clock.now())) } else { String::new() };
                     return Err(Failure { log, ..Failure::at(&step.name, format!("{what}{after}: {cause}")) });
@@ -81,6 +87,15 @@ impl Run<'_> {
         missing(&String::from_utf8_lossy(&said))
     }
 
+    /// Why the API server refuses a pod that every Node needs.
+    async fn refused_pod(&self, step: &Step) -> Option<String> {
+        let body = self.part("refusals", json!({})).ok()?;
+        let said = self.on_control_plane(step, &body).await.ok()?;
+        let refusals = crate::inspect::pod_refusals(&String::from_utf8_lossy(&said));
+        let problem = refusals.iter().find(|refusal| refusal.daemon_set.is_some())?.diagnose();
+        Some(format!("{}; {}", problem.what, problem.advice()))
+    }
+
     /// What the machine says of its own kubelet; nothing if it cannot be asked.
     async fn look(&self) -> Look {
         let (Some(line), Ok(script)) = (self.line, self.question("look", json!({}))) else { return Look::default() };
@@ -96,6 +111,8 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(15);
 
 /// So many looks in a row at an image that cannot be pulled are enough.
 const PULLS: u32 = 4;
+/// A webhook whose pod only moves to another Node is back within so many looks.
+const REFUSALS: u32 = 8;
 
 /// `NAMESPACE/POD`, and `REASON=IMAGE` of each container, one pod a line.
 fn missing(said: &str) -> Option<String> {

@@ -17,6 +17,7 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Bake(_) => CommandKind::Bake,
         Command::Recover(_) => CommandKind::Recover,
         Command::Etcd(EtcdCommand::Snapshot(_)) => CommandKind::Snapshot,
+        Command::Etcd(EtcdCommand::Defrag(_)) => CommandKind::Defrag,
         Command::Etcd(EtcdCommand::Import(_)) => CommandKind::ImportSnapshot,
         Command::Etcd(EtcdCommand::Restore(_)) => CommandKind::Restore,
         Command::Certs(CertsCommand::Renew(_)) => CommandKind::Renew,

@@ -50,6 +50,7 @@ pub fn cluster() -> Cluster {
         components: Default::default(),
         prevent_destroy: false,
         snapshots_kept: 10,
+        snapshots_kept_for: None,
         schedule: None,
         features: Default::default(),
         addons: vec![],

@@ -70,6 +70,7 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["token id", "is invalid for this cluster or it has expired"], "the bootstrap token has expired or was revoked"),
     (&["could not find a jws signature"], "the bootstrap token has expired or was revoked"),
     (&["can only promote a learner member"], "the new etcd member did not catch up with its leader in time"),
+    (&["database space exceeded"], "etcd has reached its quota and takes no writes: run `kubewright etcd defrag`"),
     (&["etcdserver", "unhealthy cluster"], "etcd has no healthy quorum"),
     (&["a password is required"], "the login user may not use sudo without a password"),
     (&["is not in the sudoers file"], "the login user may not use sudo"),

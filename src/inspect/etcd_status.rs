@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::etcdctl::{self, Endpoint, Member, Status, endpoints, member_id};
+use super::etcd_space::Space;
+use super::etcdctl::{self, Endpoint, Member, NOSPACE, Status, endpoints, member_id};
 use crate::clean::line as clean;
 use crate::cluster::Quorum;
 
@@ -34,6 +35,7 @@ pub struct MemberStatus {
     /// Slot of the machine; empty where it is none of the cluster's.
     pub slot: String,
     pub address: String,
+    /// It votes and answers. Alarms are listed separately.
     pub healthy: bool,
     pub leader: bool,
     pub learner: bool,
@@ -87,12 +89,13 @@ impl EtcdStatus {
                 let row = |member: Member| {
                     let is_it = |status: &&Status| status.member_id() == member.id;
                     let status = of_id(&member.id).or_else(|| own.iter().map(|(_, answer)| &answer.status).find(is_it));
+                    let votes = member.healthy || !member.alarms().is_empty();
                     MemberStatus {
                         slot: slots.get(&member.name).cloned().unwrap_or_default(),
                         id: member.id,
                         name: member.name,
                         address: member.address,
-                        healthy: member.healthy && !member.learner && status.is_some(),
+                        healthy: votes && !member.learner && status.is_some(),
                         learner: member.learner,
                         error: match (member.error.is_empty(), status) {
                             (true, None) => "it does not answer".into(),
@@ -147,7 +150,7 @@ impl EtcdStatus {
             members.iter().find(|member| member.id == member_id(id)).map_or(member_id(id), |member| member.name.clone())
         };
         let kind = |alarm: u64| match alarm {
-            1 => "NOSPACE".to_owned(),
+            1 => NOSPACE.to_owned(),
             2 => "CORRUPT".to_owned(),
             other => format!("alarm {other}"),
         };
@@ -155,6 +158,20 @@ impl EtcdStatus {
         self.alarms = raised.into_iter().map(|raised| Alarm { member: name(raised.member), kind: kind(raised.alarm) }).collect();
         self.members = members;
         self
+    }
+
+    pub fn space(&self) -> Space {
+        Space {
+            size: self.members.iter().filter_map(|member| member.size).max().unwrap_or_default(),
+            in_use: self.members.iter().filter_map(|member| member.in_use).max().unwrap_or_default(),
+            is_full: self.alarms.iter().any(|alarm| alarm.kind == NOSPACE)
+                || self.members.iter().any(|member| member.error.contains(NOSPACE)),
+        }
+    }
+
+    /// Alarms that no free space ends, such as `CORRUPT`.
+    pub fn other_alarms(&self) -> impl Iterator<Item = &Alarm> {
+        self.alarms.iter().filter(|alarm| alarm.kind != NOSPACE)
     }
 
     pub fn has_quorum(&self) -> bool {
@@ -188,7 +205,7 @@ mod tests {
 
     fn said() -> String {
         format!(
-            "local [{}]\nmembers {{\"members\":[{}]}}\nhealth [{}]\nstatus [{},{}]\nalarms {{\"alarms\":[{{\"memberID\":11,\"alarm\":1}}]}}\n",
+            "local [{}]\nmembers {{\"members\":[{}]}}\nhealth [{}]\nstatus [{},{}]\nalarms {{}}\n",
             local(10, 90),
             [10, 11, 12, 13]
                 .map(|id| format!(
@@ -203,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn members_leader_lag_alarms_and_quorum_are_told() {
+    fn members_leader_lag_and_quorum_are_told() {
         let slots = BTreeMap::from([("i-10".to_owned(), "control-plane-a-1".to_owned())]);
         let seen = EtcdStatus::parse(&[("control-plane-a-1".into(), said())], &slots);
         assert_eq!((seen.voters, seen.healthy, seen.quorum, seen.may_lose), (3, 2, 2, 0));
@@ -212,7 +229,6 @@ mod tests {
         assert_eq!(seen.members.iter().map(|one| one.lag).collect::<Vec<_>>(), [Some(0), Some(10), None, None]);
         assert_eq!(seen.members[0].slot, "control-plane-a-1");
         assert!(seen.members[3].learner && !seen.members[3].healthy);
-        assert_eq!(seen.alarms, [Alarm { member: "i-11".into(), kind: "NOSPACE".into() }]);
         assert_eq!(seen.revision, Some(90));
     }
 

@@ -18,6 +18,22 @@ pub struct Member {
     pub error: String,
 }
 
+impl Member {
+    /// The alarms for which etcdctl calls it unhealthy. It reports them only after a read that needs the quorum, so such a member votes.
+    pub fn alarms(&self) -> Vec<&str> {
+        self.error.strip_prefix("Active Alarm(s):").unwrap_or_default().split_whitespace().collect()
+    }
+
+    /// Whether nothing is wrong with it, except that some member has reached its quota.
+    pub fn is_only_full(&self) -> bool {
+        let alarms = self.alarms();
+        !alarms.is_empty() && alarms.iter().all(|alarm| *alarm == NOSPACE)
+    }
+}
+
+/// The alarm of an etcd that has reached its quota.
+pub const NOSPACE: &str = "NOSPACE";
+
 /// One entry of `endpoint status`.
 #[derive(Deserialize)]
 pub struct Endpoint {

@@ -10,23 +10,33 @@ pub mod cause;
 mod certificates;
 mod deprecated;
 mod etcd;
+mod etcd_space;
 mod etcd_status;
 pub mod etcdctl;
 mod look;
+mod manifests;
 mod news;
+mod node_labels;
 mod old_ca;
+mod refusals;
 mod vitals;
+mod volumes;
 
 pub use budgets::{Kept, kept};
 pub use certificates::certificates;
 pub use deprecated::{Api, Deprecated};
 pub use etcd::Etcd;
+pub use etcd_space::{Space, full_etcd, quota_of};
 pub use etcd_status::{Alarm, EtcdStatus, MemberStatus};
 pub use etcdctl::Member;
 pub use look::{CLOCK_LIMIT, CRASHES, Look};
+pub use manifests::Manifests;
 pub use news::News;
+pub use node_labels::node_labels;
 pub use old_ca::OldCa;
+pub use refusals::{PodRefusal, pod_refusals};
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
+pub use volumes::{DISPOSABLE, LocalVolume, local_volumes};
 
 /// A question to a machine, most of them asked with `kubectl` on a control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +44,14 @@ pub enum Query {
     /// `get --raw /readyz`, of that machine's own API server.
     Readyz,
     Nodes,
+    /// The names and labels of the Nodes, and nothing else of them: [`node_labels()`].
+    NodeLabels,
+    /// Dry runs that create pods: [`pod_refusals`].
+    Refusals,
+    /// PVs, and what tells where their data is: [`local_volumes`].
+    Volumes,
+    /// Whether a machine's static pods are those of their manifests: [`Manifests`].
+    Manifests,
     /// Pods of all namespaces.
     Pods,
     /// What a control plane sees beside those: [`Vitals`].
@@ -112,10 +130,29 @@ struct Item {
 }
 
 #[derive(Deserialize, Default)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct Metadata {
     name: String,
     namespace: String,
+    owner_references: Vec<Owner>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Owner {
+    kind: String,
+}
+
+impl Item {
+    /// Whether a pod is expected to be ready. A Job's pods come and go, and a pod that has failed stays beside its replacement.
+    fn is_meant_to_run(&self) -> bool {
+        let owner = self.metadata.owner_references.first().map(|owner| owner.kind.as_str());
+        match (owner, self.status.phase.as_str()) {
+            (Some("Job"), _) | (_, "Succeeded") => false,
+            (Some("Node" | "DaemonSet"), _) => true,
+            (_, phase) => phase != "Failed",
+        }
+    }
 }
 
 #[derive(Deserialize, Default)]
@@ -215,13 +252,13 @@ pub fn nodes(json: &str) -> Result<Vec<SeenNode>, String> {
         .collect())
 }
 
-/// `kubectl get pods -A -o json`; finished pods are left out.
+/// `kubectl get pods -A -o json`; finished pods and those of Jobs are left out.
 pub fn pods(json: &str) -> Result<Vec<SeenPod>, String> {
     let list: List<Item> = serde_json::from_str(json).map_err(|error| format!("kubectl get pods: {error}"))?;
     Ok(list
         .items
         .into_iter()
-        .filter(|item| item.status.phase != "Succeeded")
+        .filter(Item::is_meant_to_run)
         .map(|item| {
             let ready = item.status.conditions.iter().any(|condition| condition.kind == "Ready" && condition.status == "True");
             let waiting = item.status.container_statuses.iter().filter(|status| !status.ready).find_map(ContainerStatus::reason);

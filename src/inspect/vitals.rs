@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::etcdctl::{self, Member};
+use super::{EtcdStatus, Space};
 
 use crate::clean::line as clean;
 
@@ -12,6 +13,8 @@ use crate::clean::line as clean;
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Vitals {
     pub etcd: Option<Vec<Member>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd_space: Option<Space>,
     pub addons: Option<Vec<AddOn>>,
     /// Requests for certificates that nobody has decided on.
     pub pending: Vec<Request>,
@@ -68,8 +71,10 @@ impl Vitals {
             [name, user] => Some(Request { name: clean(name), user: clean(user) }),
             _ => None,
         });
+        let status = EtcdStatus::parse(&[(String::new(), text.to_owned())], &Default::default());
         Self {
             etcd: etcdctl::members(text),
+            etcd_space: status.answers.then(|| status.space()),
             addons: addons.filter(|_| asked),
             pending: pending.collect(),
             leases: leases.collect(),

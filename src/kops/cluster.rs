@@ -150,6 +150,9 @@ fn features(import: &mut Import, cluster: Object<'_>, options: &Options) {
             "kops takes one every 15 minutes; etcd.snapshot_every does that once --state is an S3 bucket",
         );
     }
+    let stores = spec.get("etcdClusters").into_iter().flat_map(Node::items);
+    let days = stores.filter_map(|store| store.take("manager.backupRetentionDays", Node::number)).max();
+    import.draft.set("etcd.snapshots_kept_for", days.filter(|days| *days > 0).map(|days| format!("{days}d")));
     import.draft.set("features.volumes", spec.take("cloudConfig.awsEBSCSIDriver.enabled", Node::flag));
     for (field, key) in [
         ("metricsServer.enabled", "features.metrics_server"),

@@ -39,10 +39,7 @@ const CLUSTER: &[Rule] = &[
     ("certManager nodeProblemDetector addons", differs("name the project's manifest or Helm chart in [[addons]]")),
     ("assets", differs("name mirrors in [[registries]] and packages.mirror")),
     ("etcdClusters.version etcdClusters.image", differs("kubeadm chooses the release of etcd")),
-    (
-        "etcdClusters.manager.backupRetentionDays etcdClusters.backups",
-        differs("the state store keeps etcd.snapshots_kept snapshots"),
-    ),
+    ("etcdClusters.backups", differs("the state store keeps etcd.snapshots_kept snapshots")),
     (
         "etcdClusters.etcdMembers.volumeSize etcdClusters.etcdMembers.volumeType etcdClusters.etcdMembers.volumeIops \
          etcdClusters.etcdMembers.volumeThroughput etcdClusters.etcdMembers.kmsKeyId",

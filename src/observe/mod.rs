@@ -1,6 +1,7 @@
 //! Reads the world into the values of [`crate::observed`]: the AWS account, hosts, DNS, and what only machines know. Nothing here changes it.
 
 pub mod account;
+pub(crate) mod api;
 pub(crate) mod delegation;
 pub(crate) mod hosts;
 pub mod images;

@@ -28,6 +28,7 @@ mod saved;
 mod status;
 mod update;
 mod validate;
+mod volumes;
 
 pub use access::{Route, Routes, Wanted, log_command, routes};
 pub use bake::{Baked, apply_bake, prepare_bake};
@@ -36,8 +37,8 @@ pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, cer
 pub use delete::{Also, DeletePrepared, DeleteReport, apply_delete, prepare_delete};
 pub use dump::{Dumped, dump};
 pub use etcd::{
-    EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_restore, etcd_import, etcd_snapshot,
-    etcd_snapshots, etcd_status, prepare_restore,
+    Defrag, DefragMember, EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_defrag, apply_restore,
+    etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_defrag, prepare_restore,
 };
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use launch::node_class;

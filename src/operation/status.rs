@@ -157,6 +157,9 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         // What cannot be read is reported with the CAs or with the plan, which read the same objects.
         status.unfinished.extend(unfinished::find(operation, &store, &held.state).await.unwrap_or_default());
     }
+    if let Some(seen) = prepared.as_ref().and_then(|prepared| prepared.node_labels.as_ref()) {
+        status.machines.iter_mut().for_each(|phases| phases.count_deleted_nodes(&held.state, seen));
+    }
     status.end_of_life = warn_of_end_of_life(&held.state.model, false, env.clock.now());
     if prepared.is_some() && !held.state.images.is_empty() {
         let cloud = env.cloud_of(&held.state).await?;
@@ -281,6 +284,18 @@ fn machines(state: &State) -> Vec<GroupPhases> {
 }
 
 impl GroupPhases {
+    /// A machine counts as joined only while the cluster has its Node.
+    fn count_deleted_nodes(&mut self, state: &State, seen: &crate::observed::NodeLabels) {
+        let has_nodes = state.model.group(&self.group).is_some_and(|group| group.role.joins());
+        let is_own = |slot: &str| has_nodes && Slot::read(slot, &state.region).is_some_and(|slot| slot.group == self.group);
+        let joined = state.nodes.iter().filter(|(slot, node)| is_own(slot) && node.phase == NodePhase::Joined);
+        let deleted = joined.filter(|(_, node)| !seen.has(crate::desired::machines::node_name(&node.instance))).count();
+        if deleted > 0 {
+            self.phases.entry("joined").and_modify(|joined| *joined = joined.saturating_sub(deleted));
+            self.phases.insert("without a Node", deleted);
+        }
+    }
+
     fn add_scaled(&mut self, groups: &[ScalingGroup], failed: &[(String, String)]) {
         let Some(seen) = groups.iter().find(|seen| seen.instance_group() == self.group) else { return };
         seen.members.iter().for_each(|member| *self.phases.entry(member.phase()).or_default() += 1);

@@ -298,7 +298,7 @@ impl Action {
             (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize, .. }, _) => "settings",
             (Work::Node { task: NodeTask::Customize | NodeTask::VirtualIp, .. }, _) => "settings",
             (Work::Node { task: NodeTask::JoinWorker | NodeTask::BootstrapData, .. }, _) => "join nodes",
-            (Work::Node { task: NodeTask::Label, .. }, _) => "labels",
+            (Work::Node { task: NodeTask::Label | NodeTask::Register, .. }, _) => "labels",
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",
             (Work::Node { .. }, _) => "drain nodes",
             (Work::Calls(_), ResourceId::Instance(_)) => "instances",

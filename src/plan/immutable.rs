@@ -30,6 +30,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         components,
         prevent_destroy: _,
         snapshots_kept: _,
+        snapshots_kept_for: _,
         schedule: _,
         features: _,
         addons: _,

@@ -52,6 +52,10 @@ pub struct Findings {
     pub default_key: Option<String>,
     /// The revision of the bootstrap data that this version writes. Without it, only the spec's part is compared.
     pub bootstrap_data: Option<String>,
+    /// The Nodes of the cluster, if a control-plane node has listed them.
+    pub node_labels: Option<crate::observed::NodeLabels>,
+    /// The refusal to terminate machines that have the data of local PVs.
+    pub lost_volumes: Option<Diagnostic>,
     /// Groups whose user data EC2 would refuse.
     pub oversized_user_data: Vec<Diagnostic>,
     pub warnings: Vec<String>,
@@ -81,6 +85,7 @@ pub(super) fn add_findings(builder: &mut Builder<'_>) {
     }
     plan.errors.extend(unset.into_iter().map(|what| unset_variable(what)));
     plan.errors.extend(findings.oversized_user_data.iter().cloned());
+    plan.errors.extend(findings.lost_volumes.clone());
     plan.errors.extend(findings.login_error.clone());
     if !addons::ids(plan).is_empty() {
         plan.warnings.extend(findings.unbundled_addons.clone());

@@ -89,6 +89,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Configure => configure(&mut list, place)?,
         NodeTask::AcceptIssuer => configure(&mut list, Place { cluster: &kubeadm::issuer::accepting(cluster), ..place })?,
         NodeTask::Label => list.add("labels", MINUTE, Work::Elsewhere(labels(place, &place.machine.marks)?)),
+        NodeTask::Register => register(&mut list, place)?,
         NodeTask::Forget => drain::forget(&mut list, place)?,
         NodeTask::Cordon => drain::mark(&mut list, place, "cordon")?,
         NodeTask::Uncordon => drain::mark(&mut list, place, "uncordon")?,
@@ -129,6 +130,24 @@ fn settled(list: &mut List, place: Place<'_>) -> Result<(), String> {
     maintain(list, place)
 }
 
+/// The labels come after the taints, because they are the sign that nothing is left to do.
+fn register(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    let Place { group, machine, .. } = place;
+    list.add("register", 4 * MINUTE, Work::Now(body("register", json!({}))?));
+    list.add("registered", 10 * MINUTE, Work::Registered { ready: false, version: None });
+    let reserved = group.is_reserved().then(Taint::control_plane);
+    let taints: Vec<String> = group.taints.iter().chain(&reserved).map(taint_argument).collect();
+    let values = json!({"node": machine.node, "taints": taints, "excluded": reserved.map_or("", |_| Marks::EXCLUDED)});
+    list.add("first-taints", MINUTE, Work::Elsewhere(body("first-taints", values)?));
+    let without_labels = Marks { labels: Default::default(), ..machine.marks.clone() };
+    list.add("labels", MINUTE, Work::Elsewhere(labels(place, &without_labels)?));
+    Ok(())
+}
+
+fn taint_argument(taint: &Taint) -> String {
+    format!("{}={}:{}", taint.key, taint.value, taint.effect.as_str())
+}
+
 /// Labels and taints, as `kubectl` takes them. A kubelet may not give itself most of them, so a control plane does. What the Node `has` from its
 /// group is not sent again: a taint that a driver has taken away since must not come back.
 pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
@@ -167,6 +186,6 @@ pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
     labels.extend(lost_labels.into_iter().map(|key| format!("{key}-")));
     let lost_taints: Vec<String> = lost_taints.into_iter().map(|(key, effect)| format!("{key}:{}-", effect.as_str())).collect();
     let new = group.taints.iter().filter(|taint| !has.taints.contains(taint)).chain(is_reserved_again.then_some(&reserved));
-    let taints: Vec<String> = new.map(|taint| format!("{}={}:{}", taint.key, taint.value, taint.effect.as_str())).collect();
+    let taints: Vec<String> = new.map(taint_argument).collect();
     body("labels", json!({"node": machine.node, "labels": labels, "taints": taints, "lost_taints": lost_taints}))
 }

@@ -320,7 +320,7 @@ impl NodePhase {
             NodeTask::JoinWorker | NodeTask::Ready | NodeTask::Label | NodeTask::Uncordon => Some(Self::Joined),
             NodeTask::Evict | NodeTask::DeletePods => Some(Self::Drained),
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
-            NodeTask::ChangeRuntime => None,
+            NodeTask::ChangeRuntime | NodeTask::Register => None,
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
             NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp | NodeTask::BootstrapData => None,
             NodeTask::Drain => Some(Self::Leaving),

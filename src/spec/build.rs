@@ -114,6 +114,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         prevent_destroy: value(&spec.prevent_destroy)?,
         timeout_factor: value(&spec.timeout_factor)?.0,
         snapshots_kept: value(&spec.etcd.as_ref()?.value.snapshots_kept)?.0,
+        snapshots_kept_for: value(&spec.etcd.as_ref()?.value.snapshots_kept_for).map(|days| days.0),
         schedule: features::schedule(&spec.etcd.as_ref()?.value),
         hooks: all_hooks?,
         extras: Box::new(hooks::extras(&spec.packages.as_ref()?.value.extra, &spec.sysctls)),

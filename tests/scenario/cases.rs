@@ -442,6 +442,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         components,
         prevent_destroy: _,
         snapshots_kept: _,
+        snapshots_kept_for: _,
         // `workloads.rs` changes it, with a state in a bucket.
         schedule: _,
         features: _,

@@ -90,6 +90,8 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["rolling-update"], 0),
     (&["rolling-update", "--yes"], 0),
     (&["upgrade", "--to", "VERSION"], 0),
+    (&["etcd", "defrag"], 0),
+    (&["etcd", "defrag", "--yes"], 0),
     (&["etcd", "snapshot"], 0),
     (&["etcd", "import", "file:///backup"], 0),
     (&["etcd", "restore", "latest"], 0),

@@ -238,6 +238,7 @@ pub fn errors() -> Vec<Case> {
         case(Addon, "\n[packages]", "\n[[addons]]\nname = \"a\"\n[packages]", "has one source", "addons"),
         nodes(Addon, "kubelet_args = { cloud-provider = \"external\" }", "keep a taint").and("\n[packages]", "\n[features]\ncloud_controller = true\n[packages]"),
         case(Period, "\n[packages]", "\n[etcd]\nsnapshot_every = \"1m\"\n[packages]", "5 minutes apart", "snapshot_every"),
+        case(Period, "\n[packages]", "\n[etcd]\nsnapshots_kept_for = \"3m\"\n[packages]", "3650 days", "snapshots_kept_for"),
         case(Hook, "\n[packages]", "\n[[files]]\npath = \"/var/lib/kubelet/a\"\ncontent = \"\"\n[packages]", "after-join", "path"),
         nodes(Volume, "volume = { kind = \"ssd\" }", "use \"gp3\""),
         nodes(Label, "labels = { \"-a\" = \"b\" }", "is not a label key"),

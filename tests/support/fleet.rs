@@ -85,6 +85,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         components: Default::default(),
         prevent_destroy: false,
         snapshots_kept: 10,
+        snapshots_kept_for: None,
     }
 }
 

@@ -1,18 +1,25 @@
 //! The members of the stand-in's etcd, replayed from the tasks that were done.
 
 use super::*;
+use crate::bootstrap::fake_etcd::FakeEtcd;
+
+impl super::FakeNodes {
+    /// Every member's database has `size` bytes, of which a compaction leaves `live`. `is_full` raises the alarm NOSPACE.
+    pub fn fill_etcd(&self, size: u64, live: u64, is_full: bool) {
+        self.lock().etcd.fill(size, live, is_full);
+    }
+}
 
 /// Machines that joined etcd and were not removed are healthy members; the first leads until it gives that away.
-pub(super) fn etcd(tasks: &[Asked], asked: &str, silent: &BTreeSet<String>, revision: u64) -> String {
+pub(super) fn etcd(tasks: &[Asked], asked: &str, silent: &BTreeSet<String>, data: &FakeEtcd) -> String {
     let (mut members, mut leader): (Vec<(usize, &str)>, usize) = (vec![], 0);
     for (number, done) in tasks.iter().enumerate().filter(|(_, done)| done.succeeded == Some(true)) {
         let at = members.iter().position(|(_, name)| *name == done.instance);
         match (done.task, at) {
             (NodeTask::InitEtcd, None) => members = vec![(number + 1, &done.instance)],
             (NodeTask::JoinEtcd, None) => members.push((number + 1, &done.instance)),
-            (NodeTask::Init | NodeTask::JoinControlPlane, None) if done.peers.etcd.is_empty() => {
-                members.push((number + 1, &done.instance))
-            }
+            (NodeTask::Init, None) if done.peers.etcd.is_empty() => members = vec![(number + 1, &done.instance)],
+            (NodeTask::JoinControlPlane, None) if done.peers.etcd.is_empty() => members.push((number + 1, &done.instance)),
             (NodeTask::RemoveMember, Some(at)) => drop(members.remove(at)),
             (NodeTask::MoveLeader, Some(_)) => {
                 let other = members.iter().rev().find(|(_, name)| *name != done.instance);
@@ -29,22 +36,27 @@ pub(super) fn etcd(tasks: &[Asked], asked: &str, silent: &BTreeSet<String>, revi
     let list: Vec<_> =
         members.iter().map(|(id, name)| serde_json::json!({"ID": id, "name": name, "clientURLs": [url(name)]})).collect();
     let is_healthy = |name: &str| !silent.contains(name);
-    let health = members.iter().map(|(_, name)| serde_json::json!({"endpoint": url(name), "health": is_healthy(name)}));
+    let health = members.iter().map(|(_, name)| match is_healthy(name) {
+        true if data.is_full => serde_json::json!({"endpoint": url(name), "health": false, "error": "Active Alarm(s): NOSPACE "}),
+        health => serde_json::json!({"endpoint": url(name), "health": health}),
+    });
+    let alarms = Vec::from_iter(data.is_full.then(|| serde_json::json!({"memberID": leader, "alarm": 1})));
     let health: Vec<_> = health.collect();
     let status = |(id, name): &(usize, &str)| {
         serde_json::json!({"Endpoint": "fake", "Status": {
-            "header": {"member_id": id, "revision": revision}, "version": etcd_of(tasks, name), "leader": leader, "dbSize": 20_480,
-            "dbSizeInUse": 16_384, "raftTerm": 2, "raftIndex": 100, "raftAppliedIndex": 100,
+            "header": {"member_id": id, "revision": data.revision}, "version": etcd_of(tasks, name), "leader": leader, "dbSize": data.size(name),
+            "dbSizeInUse": data.in_use(), "raftTerm": 2, "raftIndex": 100, "raftAppliedIndex": 100,
         }})
     };
     let all: Vec<_> = members.iter().map(status).collect();
     let own: Vec<_> = members.iter().filter(|(_, name)| *name == asked).map(status).collect();
     format!(
-        "local {}\nmembers {}\nhealth {}\nstatus {}\nalarms {{}}\n",
+        "local {}\nmembers {}\nhealth {}\nstatus {}\nalarms {}\n",
         serde_json::json!(own),
         serde_json::json!({"members": list}),
         serde_json::json!(health),
-        serde_json::json!(all)
+        serde_json::json!(all),
+        serde_json::json!({"alarms": alarms})
     )
 }
 

@@ -88,6 +88,13 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::Version => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/version",
         Query::Pods => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get pods -A -o json",
+        Query::Volumes => {
+            "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get \
+             nodes,persistentvolumes,persistentvolumeclaims,storageclasses -A -o json"
+        }
+        Query::NodeLabels => return render("queries/node-labels.sh.j2", serde_json::json!({})),
+        Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
+        Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),

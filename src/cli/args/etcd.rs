@@ -9,6 +9,22 @@ pub enum EtcdCommand {
     List(EtcdListArgs),
     Import(EtcdImportArgs),
     Restore(RestoreArgs),
+    Defrag(DefragArgs),
+}
+
+/// Shrink etcd's database, and let a full etcd take writes again
+///
+/// Takes a snapshot, compacts the history, defragments one member at a time with the leader last, and disarms the alarm NOSPACE.
+/// A member does not answer while it is defragmented. Without --yes, shows the sizes.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright etcd defrag demo.k8s.example.com --yes")]
+pub struct DefragArgs {
+    /// Name of the cluster
+    #[arg(value_name = "NAME")]
+    pub cluster: Option<String>,
+    /// Defragment it
+    #[arg(short, long)]
+    pub yes: bool,
 }
 
 /// Copy a scheduled snapshot of hosts into the state store, to restore it

@@ -8,6 +8,7 @@ use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
+use crate::inspect::full_etcd;
 use crate::operation::{apply_restore, etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
 use crate::remedy::{self, Fact};
 use crate::report::exit;
@@ -19,6 +20,7 @@ pub async fn run(session: &Session<'_>, command: EtcdCommand) -> Result<u8, Refu
         EtcdCommand::Snapshot(args) => snapshot(session, args).await,
         EtcdCommand::List(args) => list(session, args).await,
         EtcdCommand::Import(args) => import(session, args).await,
+        EtcdCommand::Defrag(args) => super::defrag::run(session, args).await,
         EtcdCommand::Restore(args) => restore(session, args).await,
     }
 }
@@ -48,15 +50,19 @@ async fn status(session: &Session<'_>, args: EtcdStatusArgs) -> Result<u8, Refus
         session.complain(&Diagnostic::new(format!("etcd of {name} has no quorum")).row("why", why).next(next).into());
         return Ok(exit::ERROR);
     }
-    if let Some(alarm) = etcd.alarms.first() {
-        let next = match alarm.kind.as_str() {
-            "NOSPACE" => "free space (etcdctl compact, defrag), then run etcdctl alarm disarm".to_owned(),
-            _ => format!("kubewright rolling-update {name}      (replace the member's machine)"),
-        };
+    if let Some(alarm) = etcd.other_alarms().next() {
+        let next = format!("kubewright rolling-update {name}      (replace the member's machine)");
         session.complain(
             &Diagnostic::new(format!("etcd of {name} has an alarm: {} of {}", alarm.kind, alarm.member)).next(next).into(),
         );
         return Ok(exit::ERROR);
+    }
+    if etcd.space().is_full {
+        session.complain(&full_etcd(name).into());
+        return Ok(exit::ERROR);
+    }
+    if let Some(warning) = etcd.space().warn(name, report.quota) {
+        session.say(&format!("warning: {warning}"));
     }
     session.next("Next:", &format!("kubewright etcd snapshot {name}"), None);
     Ok(exit::DONE)

@@ -7,6 +7,7 @@ pub mod change;
 pub mod completion;
 mod create;
 mod credential;
+mod defrag;
 pub mod delete;
 pub mod dump;
 pub mod edit;

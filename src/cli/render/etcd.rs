@@ -218,6 +218,13 @@ pub fn restore(plan: &RestorePlan, width: usize) -> Page {
     } else {
         ("the API, etcd, controllers and scheduler", "control-plane nodes")
     };
+    if plan.raises_quota {
+        row(
+            "quota",
+            "the snapshot fills etcd's quota, so the members get a higher one; defragment afterwards, or raise it in the spec"
+                .into(),
+        );
+    }
     row("stops", format!("{parts} of {}; pods keep running", planes.join(", ")));
     page.flow(2, 4, vec![format!("  1. the snapshot is sent to the {who}, and restored next to the old data").into()]);
     page.flow(
@@ -244,6 +251,7 @@ pub fn restore_json(plan: &RestorePlan) -> Value {
         "age_seconds": plan.age,
         "revision": plan.revision,
         "control_planes": plan.planes,
+        "raises_quota": plan.raises_quota,
         "resumes": plan.resumes,
     })
 }
@@ -292,7 +300,7 @@ pub fn age(seconds: u64) -> String {
 }
 
 /// `512 B`, `20.4 MiB`.
-fn bytes(n: u64) -> String {
+pub fn bytes(n: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     let (mut tenths, mut unit) = (n.saturating_mul(10), "B");
     for next in UNITS {

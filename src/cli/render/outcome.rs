@@ -106,6 +106,9 @@ fn unfinished(outcome: &Outcome) -> String {
 pub fn goes_on_at(outcome: &Outcome) -> Option<String> {
     let failed = outcome.failed.first()?;
     match &failed.failure {
+        crate::apply::Failure::Node(error) if !error.retryable => {
+            Some(format!("fix the cause first; continues at step `{}` of {}", error.step, error.slot))
+        }
         crate::apply::Failure::Node(error) => Some(format!("continues at step `{}` of {}", error.step, error.slot)),
         _ => Some(format!("continues at {}", words::subject(&failed.action))),
     }

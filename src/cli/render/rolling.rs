@@ -59,6 +59,9 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     for unhealthy in &prepared.unhealthy {
         page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left alone.").into()]);
     }
+    for warning in &prepared.volumes {
+        page.flow(0, 2, vec![ink(Ink::Warn, "Warning: "), format!("{warning}.").into()]);
+    }
     if !prepared.bastions.is_empty() {
         let list = prepared.bastions.join(", ");
         let text = format!("Left alone: {list}. Terminate a bastion, and kubewright update launches a new one.");
@@ -172,6 +175,7 @@ pub fn json(prepared: &RollPrepared) -> Value {
         "steps": lines.collect::<Vec<_>>(),
         "seconds": prepared.seconds,
         "blocked": blocked(prepared.end.stop()),
+        "volumes": prepared.volumes,
         "left_alone": prepared.bastions,
         "state": prepared.location,
     })

@@ -63,6 +63,7 @@ pub fn tense(action: &Action) -> Tense {
         }
         (Work::Node { task: NodeTask::JoinControlPlane | NodeTask::JoinWorker, .. }, _) => of("joining", "joined", "joined"),
         (Work::Node { task: NodeTask::Ready, .. }, _) => of("waiting for", "Ready", "seen Ready"),
+        (Work::Node { task: NodeTask::Register, .. }, _) => of("registering", "registered", "registered"),
         (Work::Node { task: NodeTask::Label, .. }, _) => of("labelling", "labelled", "labelled"),
         (Work::Node { task: NodeTask::Authorize, .. }, _) => {
             of("updating SSH keys of", "updated SSH keys of", "given its SSH keys")

@@ -1,6 +1,7 @@
 //! etcd: how it is, snapshots of it in the store, and putting one back.
 
 mod before;
+mod defrag;
 mod import;
 mod restore;
 mod save;
@@ -30,6 +31,7 @@ use crate::store::{ClusterStore, Listed, Restore, Snapshot};
 use crate::task::NodeTask;
 
 pub(in crate::operation) use before::{Next, saving_nodes};
+pub use defrag::{Defrag, DefragMember, apply_defrag, prepare_defrag};
 pub use import::etcd_import;
 pub use restore::{RestorePlan, RestoreReport, apply_restore, prepare_restore};
 pub use save::{SnapshotReport, etcd_snapshot};
@@ -40,6 +42,8 @@ pub struct EtcdReport {
     pub cluster: String,
     #[serde(flatten)]
     pub etcd: EtcdStatus,
+    /// The size in bytes at which etcd stops taking writes.
+    pub quota: Option<u64>,
     /// By slot, why a control plane did not say anything.
     pub silent: BTreeMap<String, String>,
     /// The newest usable snapshot of this cluster.
@@ -123,6 +127,11 @@ impl LiveCluster {
         role(&self.fleet, slot)
     }
 
+    /// The spec that the machines have.
+    fn applied(&self) -> &crate::cluster::Cluster {
+        self.state.applied_model.as_ref().unwrap_or(&self.state.model)
+    }
+
     pub fn planes(&self) -> &[String] {
         &self.fleet.ready_control_planes
     }
@@ -177,7 +186,15 @@ pub async fn etcd_status(env: &Env, name: Option<&str>) -> Result<EtcdReport, Op
     let (told, listed, restore) = futures::join!(site.status(), site.store.snapshots(), site.store.restore());
     let (etcd, silent, has_quorum) = told?;
     let newest = newest(listed?, &site.state.uid);
-    Ok(EtcdReport { cluster: site.state.cluster.clone(), etcd, silent, newest, restore: restore?, has_quorum })
+    Ok(EtcdReport {
+        cluster: site.state.cluster.clone(),
+        etcd,
+        quota: inspect::quota_of(site.applied()),
+        silent,
+        newest,
+        restore: restore?,
+        has_quorum,
+    })
 }
 
 /// Reads the store alone.

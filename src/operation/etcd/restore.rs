@@ -40,6 +40,8 @@ pub struct RestorePlan {
     pub planes: Vec<String>,
     /// These are machines of etcd.
     pub has_etcd_apart: bool,
+    /// The snapshot leaves etcd no room, so the members get a higher quota.
+    pub raises_quota: bool,
     /// It was begun by an earlier run: when, and by whom.
     pub resumes: Option<Restore>,
 }
@@ -69,6 +71,8 @@ pub async fn prepare_restore(env: &Env, name: Option<&str>, id: &str) -> Result<
     let (snapshot, revision) = chosen(&site, id).await?;
     Reader::new(&site.store, &snapshot).check().await.map_err(|trouble| damaged(&snapshot, trouble))?;
     Ok(RestorePlan {
+        raises_quota: crate::inspect::quota_of(site.applied())
+            .is_some_and(|quota| snapshot.size.saturating_mul(11) / 10 >= quota),
         cluster: site.state.cluster.clone(),
         age: u64::try_from(env.clock.now().duration_since(snapshot.taken).as_secs()).unwrap_or_default(),
         revision,

@@ -1,7 +1,9 @@
 //! `etcd snapshot`: taken and checked on a control plane, brought here part by part, stored, read back, and only then described.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 
@@ -38,17 +40,22 @@ pub async fn etcd_snapshot(
 ) -> Result<SnapshotReport, OperationError> {
     let name = env.name(name).await?;
     let open = async |env: &Env| LiveCluster::open(env, &name).await;
-    env.locked(&events, &stop, open, async |run, site| locked(run, &site, keep).await).await
+    env.locked(&events, &stop, open, async |run, site| take_snapshot(&run, &site, keep, None).await).await
 }
 
-async fn locked(run: LockedRun<'_>, site: &LiveCluster, keep: Option<u32>) -> Result<SnapshotReport, OperationError> {
+pub(super) async fn take_snapshot(
+    run: &LockedRun<'_>,
+    site: &LiveCluster,
+    keep: Option<u32>,
+    why: Option<String>,
+) -> Result<SnapshotReport, OperationError> {
     let env = &run.env;
     let tell = |text| (run.events)(Event::Note(text));
     let order = Order {
         clock: env.clock.as_ref(),
         fresh: env.ids.fresh(),
         by: &env.by,
-        why: None,
+        why,
         keep: keep.unwrap_or(site.state.model.snapshots_kept),
         hold: &run.lock.hold(),
         stop: run.stop,
@@ -115,14 +122,16 @@ pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Store
 fn source(status: &EtcdStatus) -> Option<String> {
     let of_ours = status.members.iter().filter(|member| !member.slot.is_empty() && !member.learner && member.applied.is_some());
     let well = of_ours.filter(|member| member.healthy || !status.has_quorum());
-    well.max_by_key(|member| (member.applied, !member.leader, std::cmp::Reverse(&member.slot))).map(|member| member.slot.clone())
+    let is_sound = |name: &String| status.other_alarms().all(|alarm| alarm.member != *name);
+    well.max_by_key(|member| (is_sound(&member.name), member.applied, !member.leader, std::cmp::Reverse(&member.slot)))
+        .map(|member| member.slot.clone())
 }
 
 fn nobody() -> Events {
     Arc::new(|_| {})
 }
 
-async fn work(site: &LiveCluster, work: EtcdWork, slot: &str) -> Result<Vec<u8>, OperationError> {
+pub(super) async fn work(site: &LiveCluster, work: EtcdWork, slot: &str) -> Result<Vec<u8>, OperationError> {
     let done = site.nodes.etcd(&work, slot, Arc::clone(&site.fleet), nobody()).await;
     done.map_err(|error| OperationError::Node(Box::new(error)))
 }
@@ -198,10 +207,20 @@ async fn retain(site: &LiveCluster, new: &Snapshot, order: &Order<'_>) -> Result
     }
     let mut dropped = vec![];
     let keep = usize::try_from(order.keep.max(1)).unwrap_or(usize::MAX);
-    for old in ours.iter().take(ours.len().saturating_sub(keep)).filter(|old| *old != new) {
+    let daily = last_of_each_day(&ours, site.state.model.snapshots_kept_for, order.clock.now());
+    for old in ours.iter().take(ours.len().saturating_sub(keep)).filter(|old| *old != new && !daily.contains(old)) {
         order.hold.confirm().await?;
         site.store.drop_snapshot(&old.id).await?;
         dropped.push(old.id.clone());
     }
     Ok(dropped)
+}
+
+/// Of snapshots in the order of their times, the last one of each UTC day that is at most `days` old.
+fn last_of_each_day(snapshots: &[Snapshot], days: Option<u32>, now: Timestamp) -> Vec<&Snapshot> {
+    const DAY: i64 = 86_400;
+    let Some(days) = days else { return vec![] };
+    let young = snapshots.iter().filter(|snapshot| now.duration_since(snapshot.taken).as_secs() <= i64::from(days) * DAY);
+    let by_day: BTreeMap<i64, &Snapshot> = young.map(|snapshot| (snapshot.taken.as_second() / DAY, snapshot)).collect();
+    by_day.into_values().collect()
 }

@@ -55,6 +55,8 @@ pub(super) async fn gather(
         keys,
         default_key,
         bootstrap_data: bootstrap_revision(cluster),
+        node_labels: None,
+        lost_volumes: None,
         oversized_user_data: vec![],
         host_errors,
         unreadable_bundle: match &cluster.packages {

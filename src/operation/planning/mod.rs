@@ -16,6 +16,7 @@ use crate::observe::hosts::{HostReport, gather_facts};
 use crate::observed::{Account, Catalogue, Observed};
 use crate::operation::request::UpdateRequest;
 use crate::operation::saved::settled;
+use crate::operation::volumes;
 use crate::operation::{changed, login};
 use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
@@ -61,6 +62,7 @@ pub struct Prepared {
     pub(super) without_uid: Option<Plan>,
     pub(super) state: State,
     pub(super) observed: Observed,
+    pub(super) node_labels: Option<crate::observed::NodeLabels>,
 }
 
 impl Prepared {
@@ -209,6 +211,9 @@ pub(super) async fn make_plan(
     let user_data = user_data_of(cluster)?;
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
+    if purpose != Purpose::Roll {
+        findings.node_labels = Box::pin(crate::observe::api::list_node_labels(env, &state, &observed)).await;
+    }
 
     let spec = request.spec.as_ref();
     let file = spec.map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
@@ -238,6 +243,11 @@ pub(super) async fn make_plan(
         findings: &findings,
     };
     let first = plan(input);
+    let leaving = if purpose == Purpose::Roll { Default::default() } else { volumes::leaving_by(&first, &state, &observed) };
+    let losses = Box::pin(volumes::find_losses(env, &state, &observed, &leaving)).await;
+    let findings = losses.added_to(&findings);
+    let input = Input { findings: &findings, ..input };
+    let first = if losses.is_empty() { first } else { plan(input) };
     // Keys are read only for a plan that needs a login, so an obstacle means planning again.
     let obstacle =
         if purpose == Purpose::Roll { None } else { login::check(env, opened, &first, purpose == Purpose::Apply).await };
@@ -271,6 +281,7 @@ pub(super) async fn make_plan(
         new_revision: opened.new_revision,
         changed: changed::keys(&state.model, cluster).into_iter().chain(opened.given.retyped.clone()).collect(),
         new_images,
+        node_labels: findings.node_labels,
         continuation: limit.map(|limit| limit.refusal.advice().to_owned()),
         state,
         observed,

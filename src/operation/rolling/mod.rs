@@ -8,6 +8,7 @@ mod asked;
 mod etcd;
 mod fetch;
 mod hops;
+mod losses;
 mod observer;
 mod progress;
 mod publication;
@@ -88,6 +89,8 @@ pub struct RollPrepared {
     pub end: Decision,
     /// What was not well before, and is left as it is.
     pub unhealthy: Vec<String>,
+    /// Warnings about local PVs.
+    pub volumes: Vec<String>,
     /// Bastions that are behind: nothing of a roll is for them.
     pub bastions: Vec<String>,
     pub calls: Calls,
@@ -146,7 +149,10 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let scaled = rollout.outline_scaled();
     let seconds = seconds + scaled.iter().map(|roll| roll.seconds).max().unwrap_or_default();
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
+    let losses = losses::of_roll(env, &state, &rollout).await;
+    let end = losses.refusal.map_or(end, Decision::Blocked);
     Ok(RollPrepared {
+        volumes: losses.warnings,
         cluster: opened.cluster.name.clone(),
         unhealthy: unhealthy.map(|machine| format!("{} is not Ready", machine.slot)).collect(),
         bastions: rollout.bastions,
@@ -236,6 +242,7 @@ async fn rolled(
     let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
     rollout.add_outdated(env, &state).await?;
     let (replacing, deleting) = (rollout.add_asked(&state)?, rollout.deleting.clone());
+    losses::of_roll(env, &state, &rollout).await.accept(run.events)?;
     adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
     let pki = pki_of(env, &opened.store, run.lock).await?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: rollout.is_in_place() });

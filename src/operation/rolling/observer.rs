@@ -123,6 +123,9 @@ impl Observer<'_> {
                     .filter(|etcd| etcd.members.is_some());
             }
         }
+        if etcd.iter().flat_map(|etcd| etcd.members.iter().flatten()).any(inspect::Member::is_only_full) {
+            return Err(OperationError::Refused(vec![inspect::full_etcd(&state.cluster)]));
+        }
         if etcd.is_some() {
             memory.members_listed = Some(now);
         }

@@ -127,6 +127,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
     let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
     let observed = look_around(env, &opened, &opened.state).await?;
     let way = way(env, &opened, request, keys, &observed, &opened.state).await?;
+    let mut losses = super::losses::of_upgrade(env, &opened.state, &observed, &way).await;
     let mut view = way.view.clone();
     let mut from = way.applied;
     let mut hops = vec![];
@@ -141,7 +142,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         let seconds = seconds + scaled_seconds.get(number).copied().unwrap_or_default();
         let blocked = blocks(&opened.cluster, to).first().map(|what| stop(what, &opened.cluster.name));
         let begun = number == 0 && to == opened.cluster.kubernetes;
-        let blocked = blocked.or(end.stop().cloned());
+        let blocked = blocked.or(end.stop().cloned()).or(losses.refusal.take());
         let blocked = blocked.or(patch.stop).or_else(|| way.lacks(number, opened.cluster.kubernetes, request.force));
         let end = blocked.map_or(end, Decision::Blocked);
         let mut changes: Vec<String> = patch.tells.into_iter().chain(changes(from, to)).collect();
@@ -153,6 +154,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         changes.extend(opened.cluster.scaled().map(|(group, ..)| {
             format!("{}: a new launch template after the control-plane nodes; its machines {when}", group.name)
         }));
+        changes.append(&mut losses.warnings);
         let gone = way.apis.gone(&way.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
         hops.push(Hop { from, to, begun, changes, images, gone, waiting, lines, seconds, end });
@@ -294,6 +296,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
             return Err(OperationError::Refused(vec![stop]));
         }
     }
+    super::losses::of_upgrade(env, &state, &observed, &way).await.accept(run.events)?;
     adopt(&world, &observed).await.map_err(OperationError::Unsettled)?;
     let mut images = state.images.clone();
     if replaces(&state.model) {

@@ -100,7 +100,7 @@ impl Seen<'_> {
                 Some(row) if member.learner => {
                     problems.push(Diagnostic::new(format!("etcd of {} is a learner: it has no vote yet", row.slot)));
                 }
-                Some(row) if !member.healthy => {
+                Some(row) if !member.healthy && !member.is_only_full() => {
                     problems.push(Diagnostic::new(format!("etcd of {} is not healthy: {}", row.slot, member.error)));
                 }
                 Some(_) => {}

@@ -6,6 +6,7 @@ mod hosts;
 mod machines;
 mod network;
 mod reach;
+mod results;
 mod scaling;
 #[cfg(test)]
 mod tests;
@@ -84,6 +85,7 @@ pub struct NodeRow {
 impl NodeRow {
     /// The message of a Node that nobody has listed.
     pub const UNKNOWN: &str = "is not known";
+    const UNREGISTERED: &str = "has not registered";
 
     fn node(&self) -> &str {
         node_name(&self.instance)
@@ -198,6 +200,8 @@ impl Examination<'_> {
                 Ok(seen) => {
                     let are_reserved = !seen.is_empty() && seen.iter().all(|node| node.is_reserved);
                     warnings.extend((are_reserved && !self.state.model.scales()).then(|| NO_WORKLOADS.to_owned()));
+                    let cordoned = seen.iter().filter(|node| node.unschedulable);
+                    warnings.extend(cordoned.map(|node| format!("the Node {} is cordoned, and takes no new pods", node.name)));
                     rows = self.rows(Some(&seen));
                 }
                 Err(error) => problems.push(Diagnostic::new(error)),
@@ -223,6 +227,7 @@ impl Examination<'_> {
         // One that could not be asked may serve.
         let serving: Vec<String> = answering.iter().chain(unasked.keys().filter(|slot| self.runs(slot))).cloned().collect();
         problems.extend(self.ways(&serving).await);
+        let first_node = problems.len();
         let asked = answering.first().cloned().unwrap_or_default();
         if !asked.is_empty() {
             problems.extend(rows.iter().filter_map(|row| self.of_node(row, &silent, &fixes)));
@@ -241,7 +246,7 @@ impl Examination<'_> {
         }
         let cluster = self.state.cluster.clone();
         let waits_for_network = waiting > 0;
-        Ok(Validation {
+        let mut validation = Validation {
             cluster,
             problems,
             is_unknown: false,
@@ -251,7 +256,9 @@ impl Examination<'_> {
             vitals,
             certificates,
             ways: None,
-        })
+        };
+        self.check_results(&mut validation, &answering, first_node).await;
+        Ok(validation)
     }
 
     async fn ask(&self, query: Query, slot: &str) -> Result<String, String> {
@@ -294,6 +301,9 @@ impl Examination<'_> {
         if self.waits_for_network(row) || silent.iter().any(|(slot, _)| *slot == row.slot) {
             return None;
         }
+        if let Some(deleted) = self.diagnose_deleted_node(row) {
+            return Some(deleted);
+        }
         let next = fixes.get(&row.slot).cloned().flatten();
         let why = row.cause.as_ref().unwrap_or(&row.message);
         let what = match (row.ready, &row.cause) {
@@ -322,7 +332,7 @@ impl Examination<'_> {
                 ready: node.is_some_and(|node| node.ready),
                 version: node.map(|node| node.version.clone()).unwrap_or_default(),
                 message: node
-                    .map_or_else(|| if seen.is_some() { "has not registered" } else { NodeRow::UNKNOWN }.into(), message),
+                    .map_or_else(|| if seen.is_some() { NodeRow::UNREGISTERED } else { NodeRow::UNKNOWN }.into(), message),
                 cause: None,
                 look: None,
                 ssh: self.nodes.way_to(&self.fleet, machine),

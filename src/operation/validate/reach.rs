@@ -65,7 +65,7 @@ impl Examination<'_> {
                 None => "could not be queried",
                 Some(None) => "is no member",
                 Some(Some(member)) if member.learner => "is a learner: it has no vote yet",
-                Some(Some(member)) if !member.healthy => "is not healthy",
+                Some(Some(member)) if !member.healthy && !member.is_only_full() => "is not healthy",
                 Some(Some(_)) => return None,
             };
             Some(format!("etcd of {} {is}", machine.slot))

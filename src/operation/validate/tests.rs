@@ -54,6 +54,7 @@ impl Case {
         }
         pods.extend(["i-1", "i-2", "i-3", "i-4"].map(|id| pod(&format!("kube-proxy-{id}"), id, "kube-system")));
         let vitals = Vitals {
+            etcd_space: None,
             etcd: Some(control_planes.iter().map(|id| member(id, &id.replace("i-", "10.0.0."))).collect()),
             addons: Some(vec![
                 addon("DaemonSet", "kube-system", "kube-proxy", 4),

@@ -96,7 +96,10 @@ fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
         ("AGE=0 LOOPBACK=80", &format!("{restarts}, restart kube-apiserver")),
         ("LEFT=0 OTHER=", "certificates were renewed, restart kubelet"),
         ("AGE=0 WORD=now OWN= OTHER=", "certificates were renewed, restart kubelet"),
-        ("HOLDER=i-2", "control-plane node i-2 holds it"),
+        (
+            "HOLDER=i-2",
+            "cause: the Lease kube-system/kubewright-control-plane cannot be taken, so nothing is restarted on this node: control-plane node i-2",
+        ),
         ("OTHER=", "cause: control-plane node i-2 does not work"),
         ("BEAT='1 day ago'", "cause: neither a time server nor another Node confirms the clock"),
         ("SIGNS=true", "cause: kubeadm has not renewed"),

@@ -176,6 +176,21 @@ impl Text for Period {
     }
 }
 
+/// A number of days.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Days(pub u32);
+
+impl Text for Days {
+    const WHAT: &'static str = "a number of days, such as \"90d\"";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        match text.strip_suffix('d').and_then(|days| days.parse().ok()) {
+            Some(days @ 1..=3650) => Ok(Self(days)),
+            _ => Err(Fault::new(Code::Period, format!("{} is not from 1 to 3650 days", quoted(text))).help("write \"90d\"")),
+        }
+    }
+}
+
 impl Read for Amount {
     const WANTED: &'static str = "a whole number or a percentage, such as 1 or \"25%\"";
 

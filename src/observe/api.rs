@@ -1,0 +1,47 @@
+//! Questions to the Kubernetes API before a plan. A plan does not need the answers: it may be what lets the operator in again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::select_ok;
+
+use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::inspect::{self, LocalVolume, Query};
+use crate::observed::{NodeLabels, Observed};
+use crate::recorded::State;
+use crate::run::Env;
+use crate::run::keys::stored_pki;
+
+/// Every plan asks this, so it does not wait long.
+pub(crate) async fn list_node_labels(env: &Env, state: &State, observed: &Observed) -> Option<NodeLabels> {
+    if state.applied == 0 || state.stopped.is_some() {
+        return None;
+    }
+    inspect::node_labels(&ask(env, state, observed, Query::NodeLabels, 5).await.ok()?)
+}
+
+/// The error says why they are not known.
+pub(crate) async fn list_local_volumes(env: &Env, state: &State, observed: &Observed) -> Result<Vec<LocalVolume>, String> {
+    inspect::local_volumes(&ask(env, state, observed, Query::Volumes, 60).await?)
+}
+
+/// The first answer of a control-plane node that runs.
+async fn ask(env: &Env, state: &State, observed: &Observed, query: Query, seconds: u64) -> Result<String, String> {
+    let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
+    let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
+    let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
+    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(&observed.instances)));
+    let nodes = env.nodes(env.cloud_of(state).await.map_err(|error| error.to_string())?);
+    let planes = fleet.ready_control_planes.iter().filter_map(|slot| fleet.machines.get(slot));
+    let running = planes.filter(|machine| observed.instances.iter().any(|one| one.id == machine.instance && one.runs()));
+    let questions: Vec<_> = running.map(|machine| nodes.ask(query.clone(), &machine.slot, Arc::clone(&fleet))).collect();
+    if questions.is_empty() {
+        return Err("no control-plane node runs".into());
+    }
+    let patience = Duration::from_secs(seconds * u64::from(state.model.timeout_factor));
+    tokio::select! {
+        biased;
+        answer = select_ok(questions) => answer.map(|(text, _)| text).map_err(|error| error.cause),
+        () = env.clock.wait(patience) => Err("no control-plane node answered in time".into()),
+    }
+}

@@ -1,0 +1,110 @@
+//! What Ready Nodes and pods do not prove: that etcd takes writes, pods can be created, and components and Nodes have what they were given.
+
+use futures::future::join_all;
+
+use super::{Examination, NodeRow, Validation};
+use crate::diagnostic::Diagnostic;
+use crate::inspect::{self, Manifests, Query, full_etcd, quota_of};
+use crate::observed::NodeLabels;
+use crate::recorded::NodePhase;
+use crate::shell::word;
+
+impl Examination<'_> {
+    /// `answering` are the control-plane nodes whose API servers are ready. `first_node` is the index of the first problem of Nodes and pods.
+    pub(super) async fn check_results(&self, validation: &mut Validation, answering: &[String], first_node: usize) {
+        let Some(slot) = answering.first() else { return };
+        let with_pods: Vec<&String> = answering.iter().chain(&self.fleet.etcd_machines).collect();
+        let (refusals, labels, volumes, manifests) = futures::join!(
+            self.ask(Query::Refusals, slot),
+            self.ask(Query::NodeLabels, slot),
+            self.ask(Query::Volumes, slot),
+            join_all(with_pods.iter().map(|slot| self.ask(Query::Manifests, slot))),
+        );
+        if let Some(refusal) = inspect::pod_refusals(&refusals.unwrap_or_default()).first() {
+            // A node that is down may be why a webhook does not answer. One without a pod network is the consequence.
+            let is_down = |row: &NodeRow| row.cause.is_some() && row.look.as_ref().is_none_or(|look| look.cni != Some(0));
+            let down = validation.nodes.iter().filter(|row| is_down(row)).count();
+            validation.problems.insert(validation.problems.len().min(first_node + down), refusal.diagnose());
+        }
+        self.check_space(validation);
+        if let Some(labels) = inspect::node_labels(&labels.unwrap_or_default()) {
+            validation.problems.extend(self.find_lost_labels(&labels));
+            validation.warnings.extend(warn_of_volumes(&volumes.unwrap_or_default(), &validation.nodes, &labels));
+        }
+        for (slot, answer) in with_pods.into_iter().zip(manifests) {
+            self.check_manifests(validation, slot, &Manifests::parse(&answer.unwrap_or_default()));
+        }
+    }
+
+    /// A full etcd comes first: no other fix works without writes.
+    fn check_space(&self, validation: &mut Validation) {
+        let Some(space) = validation.vitals.etcd_space else { return };
+        if space.is_full {
+            validation.problems.insert(0, full_etcd(&self.state.cluster));
+        }
+        let applied = self.state.applied_model.as_ref().unwrap_or(&self.state.model);
+        validation.warnings.extend(space.warn(&self.state.cluster, quota_of(applied)));
+    }
+
+    fn has_joined(&self, slot: &str) -> bool {
+        self.state.nodes.get(slot).is_some_and(|node| node.phase == NodePhase::Joined)
+    }
+
+    fn find_lost_labels(&self, seen: &NodeLabels) -> Vec<Diagnostic> {
+        let joined = self.fleet.machines.values().filter(|machine| self.has_joined(&machine.slot));
+        let problems = joined.filter_map(|machine| {
+            let group = self.fleet.group_of(machine).filter(|group| group.scaling().is_none())?;
+            let lost = seen.lost_labels(&machine.node, group, &machine.marks.labels);
+            let what = format!("the Node of {} has lost labels: {}", machine.slot, lost.join(", "));
+            (!lost.is_empty()).then(|| Diagnostic::new(what).next(format!("kubewright update {} --yes", self.state.cluster)))
+        });
+        problems.collect()
+    }
+
+    /// A kubelet that has joined and runs does not register again by itself, however long one waits.
+    pub(super) fn diagnose_deleted_node(&self, row: &NodeRow) -> Option<Diagnostic> {
+        let has_kubelet = row.look.as_ref().is_some_and(|look| look.joined && look.kubelet == "active");
+        if row.message != NodeRow::UNREGISTERED || !(has_kubelet || row.cause.is_none()) {
+            return None;
+        }
+        let cluster = &self.state.cluster;
+        let next = match row.slot == row.instance {
+            true => format!("kubewright delete instance {} --name {cluster}", row.instance),
+            false if self.has_joined(&row.slot) => format!("kubewright update {cluster} --yes"),
+            false => return None,
+        };
+        Some(Diagnostic::new(format!("{} runs, but the cluster no longer has its Node {}", row.slot, row.node())).next(next))
+    }
+
+    fn check_manifests(&self, validation: &mut Validation, slot: &str, manifests: &Manifests) {
+        let Some(machine) = self.fleet.machines.get(slot) else { return };
+        let ssh = self.nodes.way_to(&self.fleet, machine);
+        for (component, flag) in &manifests.missing_flags {
+            let what = format!("{component} of {slot} does not run with the {flag} of its manifest");
+            validation.problems.push(match manifests.copies.iter().find(|(of, _)| of == component) {
+                Some((_, path)) => Diagnostic::new(format!("{what}: {path} defines the same pod"))
+                    .next(format!("{ssh} sudo mv {} /root/ && {ssh} sudo systemctl restart kubelet", word(&word(path)))),
+                None => Diagnostic::new(what).next(format!("{ssh} sudo systemctl restart kubelet")),
+            });
+        }
+        validation.warnings.extend(manifests.copies.iter().map(|(component, path)| {
+            format!("the kubelet of {slot} may run {path} instead of {component}.yaml; move it out of that directory")
+        }));
+    }
+}
+
+fn warn_of_volumes(json: &str, rows: &[NodeRow], seen: &NodeLabels) -> Vec<String> {
+    let warnings = inspect::local_volumes(json).unwrap_or_default().into_iter().filter_map(|volume| {
+        let which = format!("the local PV {} (PVC {})", volume.name, volume.claim);
+        match rows.iter().find(|row| volume.nodes.contains(row.node())) {
+            None if !volume.nodes.iter().any(|node| seen.has(node)) => {
+                Some(format!("{which} is on a Node that is gone, so no pod can use it"))
+            }
+            Some(row) if row.slot == row.instance && !volume.is_disposable => {
+                Some(format!("{which} is on {}, which its Auto Scaling group or `stop` may terminate", row.instance))
+            }
+            _ => None,
+        }
+    });
+    warnings.collect()
+}

@@ -1,0 +1,45 @@
+//! Nodes that were deleted, or have lost labels, while their machines run.
+
+use super::action::Work;
+use super::builder::Builder;
+use super::nodes::{task, task_id};
+use crate::desired::machines::node_name;
+use crate::recorded::NodePhase;
+use crate::task::NodeTask;
+
+pub(super) fn register_again(builder: &mut Builder<'_>) {
+    let Some(seen) = &builder.input.findings.node_labels else { return };
+    for machine in &builder.desired.machines {
+        let slot = &machine.name;
+        let runs = super::dead::first(builder.found, &machine.id).is_some_and(|instance| instance.runs());
+        if !machine.role.joins() || builder.phase(machine) != NodePhase::Joined || builder.is_dead(slot) || !runs {
+            continue;
+        }
+        let (Some(record), Some(group)) = (builder.input.recorded.nodes.get(slot), builder.group(machine)) else { continue };
+        let node = node_name(&record.instance);
+        let given = record.given(builder.input.previous, &machine.group).unwrap_or_default();
+        let lost = seen.lost_labels(node, group, &given.labels);
+        let mut action = task(NodeTask::Register, slot, vec![]);
+        if seen.was_deleted(node) {
+            action.details =
+                vec![format!("the Node {node} was deleted: it gets its labels and taints again, and its pods may restart")];
+        } else {
+            action.details = lost.iter().map(|key| format!("+ label {key}, which was removed or changed by hand")).collect();
+        }
+        if !action.details.is_empty() {
+            action.reasons = vec!["its Node is missing or lacks labels".into()];
+            builder.add(action);
+        }
+    }
+}
+
+/// Tasks that need the Node wait for it.
+pub(super) fn order_after(builder: &mut Builder<'_>) {
+    let mut actions = std::mem::take(&mut builder.plan.actions);
+    for action in &mut actions {
+        if let Work::Node { task: NodeTask::Label | NodeTask::Configure | NodeTask::AcceptIssuer, slot, .. } = &action.work {
+            action.after.extend(builder.planned(vec![task_id(NodeTask::Register, slot)]));
+        }
+    }
+    builder.plan.actions = actions;
+}
