@@ -5,11 +5,13 @@
 mod ca_keys;
 mod keyring;
 mod own;
+mod read_back;
 mod rotation;
 
 pub use ca_keys::CaKeys;
 pub use keyring::{Keyring, Phase};
 pub use own::OwnCas;
+pub use read_back::NodeKeys;
 pub use rotation::{CaPhase, Rotated};
 
 use std::time::Duration;

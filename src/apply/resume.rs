@@ -134,7 +134,7 @@ pub fn reconcile(state: &mut State, observed: &Observed, uid: &str, now: &str) {
             && state.nodes.get(slot).is_none_or(|node| node.instance != id)
         {
             // Whether it joined is not known; the tasks find out on the node itself and skip what is done.
-            state.nodes.insert(slot.clone(), Node::new(&id));
+            state.nodes.insert(slot.clone(), Node { adopted: true, ..Node::new(&id) });
         }
         let instance: Option<&Instance> = found.instances.get(&resource).and_then(|twins| twins.first().copied());
         let record = Recorded {

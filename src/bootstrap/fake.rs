@@ -1,6 +1,7 @@
 //! [`Nodes`] that remember what they were asked, for tests of what calls them.
 
 mod hosts;
+mod keys;
 mod members;
 mod resumed;
 
@@ -42,6 +43,7 @@ struct Inner {
     etcd: FakeEtcd,
     /// By name.
     hosts: BTreeMap<String, hosts::Disk>,
+    keys: keys::KeyFiles,
     works: Vec<(String, String)>,
     etcd_faults: Vec<(String, String, String)>,
     working: usize,
@@ -95,7 +97,7 @@ impl FakeNodes {
 
     /// Nodes of their own, which start equal.
     pub fn fork(&self) -> Self {
-        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, .. } = &*self.lock();
+        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, .. } = &*self.lock();
         let inner = Inner {
             tasks: tasks.clone(),
             faults: faults.clone(),
@@ -104,6 +106,7 @@ impl FakeNodes {
             silent: silent.clone(),
             etcd: etcd.clone(),
             hosts: hosts.clone(),
+            keys: keys.clone(),
             ..Inner::default()
         };
         Self { inner: Arc::new(Mutex::new(inner)), clock: self.clock.clone() }
@@ -231,7 +234,7 @@ fn made_up(slot: &str, step: &str, cause: &str) -> NodeError {
 impl Nodes for FakeNodes {
     /// Every control plane answers, and every machine that joined is a Ready node.
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        let inner = self.lock();
+        let mut inner = self.lock();
         if let Some(cause) = &inner.barred {
             return Err(NodeError { here: true, exit: None, ..made_up(slot, "ssh", cause) });
         }
@@ -239,7 +242,7 @@ impl Nodes for FakeNodes {
             return said.clone().map_err(|cause| made_up(slot, "ask", &cause));
         }
         let stopped = inner.etcd.stopped.contains(slot);
-        if stopped && !matches!(query, Query::EtcdStatus | Query::Look | Query::Host) {
+        if stopped && !matches!(query, Query::EtcdStatus | Query::Look | Query::Host | Query::Stamp(_) | Query::Keys) {
             return Err(made_up(slot, "ask", "connection refused"));
         }
         let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();
@@ -290,6 +293,8 @@ impl Nodes for FakeNodes {
             Query::Probes(probes) => {
                 (1..).zip(probes).map(|(n, (name, _))| format!("Pod {name} 10.0.0.{n}\nService {name} 10.0.1.{n}\n")).collect()
             }
+            Query::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, new.as_ref()),
+            Query::Keys => inner.keys.read(&fleet, &instance),
             Query::Reach(targets) => targets.into_iter().map(|target| target + " yes\n").collect(),
             Query::Version => {
                 let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();
@@ -357,6 +362,9 @@ impl Nodes for FakeNodes {
         }
         if let Some(machine) = machine.filter(|machine| machine.host.is_some() && fault.is_none()) {
             inner.hosts.entry(machine.instance.clone()).or_default().write(task, &fleet, machine);
+        }
+        if fault.is_none() {
+            inner.keys.write(task, &fleet, slot);
         }
         drop(inner);
         match fault {

@@ -17,6 +17,7 @@ pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
+pub use state::StateCommand;
 pub use words::cluster_in;
 
 mod bundle;
@@ -29,6 +30,7 @@ mod flags;
 mod machines;
 mod own;
 mod rolling;
+mod state;
 mod words;
 
 /// Kubernetes clusters on AWS or on your own machines, from one TOML file
@@ -160,6 +162,9 @@ pub enum Command {
     /// Show or break the lock of a cluster
     #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright lock status demo.k8s.example.com")]
     Lock(LockCommand),
+    /// Move the state of a cluster to another store
+    #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright state move --to s3://acme-state")]
+    State(StateCommand),
     /// Create an air-gapped bundle
     #[command(
         subcommand,
@@ -300,7 +305,8 @@ pub struct RenderArgs {
 
 /// Rebuild a lost state from the tags of the cluster's AWS resources
 ///
-/// Use it when the state is lost or damaged. A readable state is never replaced, and nothing changes in the account.
+/// Use it when the state is lost, damaged or older than the cluster. Lost keys are read from a control-plane node. The current state is
+/// never replaced, and nothing changes in the account.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright recover demo.k8s.example.com\n  \
                   kubewright recover demo.k8s.example.com -f clusters/ha.toml --yes")]

@@ -15,6 +15,7 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Stop(_) => CommandKind::Stop,
         Command::Start(_) => CommandKind::Start,
         Command::Bake(_) => CommandKind::Bake,
+        Command::State(_) => CommandKind::MoveState,
         Command::Recover(_) => CommandKind::Recover,
         Command::Etcd(EtcdCommand::Snapshot(_)) => CommandKind::Snapshot,
         Command::Etcd(EtcdCommand::Defrag(_)) => CommandKind::Defrag,

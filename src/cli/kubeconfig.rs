@@ -1,5 +1,7 @@
 //! A kubeconfig merged into another: of entries of the same name, what leads to the cluster and into it is replaced. Everything else stays.
 
+mod others;
+
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
@@ -105,7 +107,8 @@ fn object(text: &str) -> Result<Map<String, Value>, String> {
 }
 
 /// Merges into a file, at once or not at all; mode 0600, because it holds a client key. A symbolic link stays one.
-pub fn merge_into(path: &Path, new: &str) -> Result<PathBuf, KubeconfigError> {
+/// `cas` are those by which the cluster is known. Returns the file, and a sentence about entries of others that were renamed.
+pub fn merge_into(path: &Path, new: &str, cas: &[String]) -> Result<(PathBuf, Option<String>), KubeconfigError> {
     let path = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let shown = path.display().to_string();
     let unwritable = |error: std::io::Error| KubeconfigError::Unwritable { path: shown.clone(), why: error.to_string() };
@@ -114,10 +117,24 @@ pub fn merge_into(path: &Path, new: &str) -> Result<PathBuf, KubeconfigError> {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
         Err(error) => return Err(KubeconfigError::Unreadable { path: shown, why: error.to_string() }),
     };
-    let merged = merge(&existing, new).map_err(|why| KubeconfigError::Unreadable { path: shown.clone(), why })?;
+    let (merged, renamed) =
+        merge_beside_others(&existing, new, cas).map_err(|why| KubeconfigError::Unreadable { path: shown.clone(), why })?;
     path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(unwritable)?;
     OutputFile::reserve(&path, 0o600).and_then(|file| file.write(&merged)).map_err(unwritable)?;
-    Ok(path)
+    Ok((path, renamed))
+}
+
+fn merge_beside_others(existing: &str, new: &str, cas: &[String]) -> Result<(String, Option<String>), String> {
+    let mut config = Value::Object(if existing.trim().is_empty() { Map::new() } else { object(existing)? });
+    let renamed = others::make_room(&mut config, &Value::Object(object(new)?), cas);
+    let existing = serde_saphyr::to_string(&config).map_err(|error| error.to_string())?;
+    Ok((merge(&existing, new)?, renamed))
+}
+
+/// The `exec` entry that an earlier export has written into this file for the user of `new`.
+pub fn read_plugin(path: &Path, new: &Secret) -> Option<Value> {
+    let config = Value::Object(object(&std::fs::read_to_string(path).ok()?).ok()?);
+    others::find_plugin(&config, &Value::Object(object(new.expose()).ok()?)).cloned()
 }
 
 #[cfg(test)]
@@ -149,7 +166,7 @@ mod tests {
         let path = folder.path().join("config");
         for text in ["- a\n", "clusters: 3\n", "a: [\n"] {
             std::fs::write(&path, text).unwrap();
-            assert!(merge_into(&path, &config("demo", "https://a")).is_err(), "{text}");
+            assert!(merge_into(&path, &config("demo", "https://a"), &[]).is_err(), "{text}");
             assert_eq!(std::fs::read_to_string(&path).unwrap(), text);
         }
     }
@@ -164,11 +181,11 @@ mod tests {
         std::fs::create_dir(folder.path().join("deep")).unwrap();
         std::fs::set_permissions(&real, std::fs::Permissions::from_mode(0o644)).unwrap();
         std::os::unix::fs::symlink(&real, &link).unwrap();
-        merge_into(&link, &config("demo", "https://a")).unwrap();
+        merge_into(&link, &config("demo", "https://a"), &[]).unwrap();
         assert!(link.is_symlink());
         assert_eq!(std::fs::metadata(&real).unwrap().permissions().mode() & 0o777, 0o600);
         let new = folder.path().join("a").join("b");
-        merge_into(&new, &config("demo", "https://a")).unwrap();
+        merge_into(&new, &config("demo", "https://a"), &[]).unwrap();
         assert_eq!(std::fs::metadata(&new).unwrap().permissions().mode() & 0o777, 0o600);
     }
 

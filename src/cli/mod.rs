@@ -188,6 +188,7 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Recover(args) => boxed(|| command::recover::run(session, args)).await,
         Command::Certs(command) => boxed(|| command::certs::run(session, command)).await,
         Command::Etcd(command) => boxed(|| command::etcd::run(session, command)).await,
+        Command::State(command) => boxed(|| command::state::run(session, command)).await,
         Command::Lock(command) => boxed(|| command::lock::run(session, command)).await,
         Command::Import(command) => command::import::run(session, command),
         Command::Bundle(command) => command::bundle::run(session, command),

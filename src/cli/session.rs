@@ -74,6 +74,10 @@ pub struct Session<'a> {
 
 impl Session<'_> {
     pub async fn env(&self) -> Result<Env, OperationError> {
+        self.env_at(&self.global.state).await
+    }
+
+    pub async fn env_at(&self, state: &crate::store::Location) -> Result<Env, OperationError> {
         let ui = self.ui.clone();
         let tell = move |text: &str| {
             let mut page = ui.page();
@@ -81,7 +85,7 @@ impl Session<'_> {
             ui.status(&page);
         };
         let lock = LockOptions { wait: self.global.lock_wait.unwrap_or_default(), report: Arc::new(tell) };
-        Ok(Env { lock, kind: self.kind, here: self.here(), ..self.outside.env(&self.global.state, &self.command).await? })
+        Ok(Env { lock, kind: self.kind, here: self.here(), ..self.outside.env(state, &self.command).await? })
     }
 
     /// kops's variable is not read: its bucket has another layout, and may hold a cluster of the same name.

@@ -17,6 +17,8 @@ pub const MADE_FROM: &str = "kubewright.io/made-from";
 /// Digest of what a launch template holds: differs from the desired one when another version of kubewright wrote it.
 pub const CONTENT: &str = "kubewright.io/content";
 
+/// On the control plane's security group: which state changed the cluster last.
+pub const STATE: &str = "kubewright.io/state";
 /// Name of an instance's group.
 pub const GROUP: &str = "kubewright.io/instance-group";
 

@@ -74,6 +74,10 @@ pub enum Query {
     Deprecated,
     /// What may not know the CAs of this generation: [`OldCa`].
     OldCa(u32),
+    /// Which state changed the cluster last, as a host has noted it; with a text, it notes that first.
+    Stamp(Option<String>),
+    /// The key files of a control-plane node, for `recover`. The answer is a secret.
+    Keys,
     /// The facts of a host, also where sudo is refused.
     Host,
     /// `/readyz` of the API at this URL, asked as the machine's kubelet.

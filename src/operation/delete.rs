@@ -185,6 +185,7 @@ fn stand_in(name: &str, uid: &str, account: &Account) -> State {
 /// The dry run.
 pub async fn prepare_delete(env: &Env, name: &str, also: Also) -> Result<DeletePrepared, OperationError> {
     let opened = open(env, name, also.history).await?;
+    env.refuse_outdated(name).await?;
     Ok(make_plan(env, &opened, &opened.state, also).await?.0)
 }
 

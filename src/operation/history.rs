@@ -10,11 +10,15 @@ use serde_json::Value;
 
 use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
-use crate::run::{Env, OperationError};
+use crate::recorded::State;
+use crate::run::{Env, OperationError, SpecFile};
 use crate::spec::{Typed, tree, with_version};
+use crate::store::ClusterStore;
 
 /// Revisions that are read at the same time.
 const AT_ONCE: usize = 8;
+/// Earlier revisions that a file is compared with.
+const COMPARED: u32 = 50;
 
 /// One line of `history`. Who and when is unknown of revisions that a released version stored, and after a state was recovered.
 #[derive(Debug, Serialize)]
@@ -84,11 +88,58 @@ fn compare(path: &str, before: &Value, now: &Value, changed: &mut Vec<String>) {
     }
 }
 
+fn list_changes(before: &Value, now: &Value) -> Vec<String> {
+    let mut changed = vec![];
+    compare("", before, now, &mut changed);
+    changed
+}
+
+/// Whether a key, or the instance group that it is in, is among these.
+fn covers(changes: &[String], key: &str) -> bool {
+    let is_within =
+        |inner: &str, outer: &str| inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
+    changes.iter().any(|change| is_within(key, change) || is_within(change, key))
+}
+
+/// A warning for each revision whose change a file undoes, by giving a key the value that it had before.
+pub(super) async fn describe_undone(store: &ClusterStore, state: &State, spec: &SpecFile) -> Vec<String> {
+    let oldest = state.first_revision().max(state.revision.saturating_sub(COMPARED));
+    let Some(file) = tree(&spec.bytes).filter(|_| oldest < state.revision) else { return vec![] };
+    let reads: Vec<_> = (oldest..=state.revision).rev().map(|number| store.revision(number)).collect();
+    let texts: Vec<_> = futures::stream::iter(reads).buffered(AT_ONCE).collect().await;
+    // The newest first. A revision that cannot be read costs only the warning.
+    let trees: Vec<Value> = texts.into_iter().map_while(|text| tree(&text.ok()?)).collect();
+    let mut differences = trees.iter().map(|stored| list_changes(stored, &file));
+    let mut undone = differences.next().unwrap_or_default();
+    let earlier: Vec<Vec<String>> = differences.collect();
+    undone.retain(|key| earlier.iter().any(|differences| !covers(differences, key)));
+    let mut warnings = vec![];
+    for (revision, (now, before)) in (oldest..=state.revision).rev().zip(trees.iter().zip(trees.iter().skip(1))) {
+        let changes = list_changes(before, now);
+        let keys: Vec<String> = undone.extract_if(.., |key| covers(&changes, key)).collect();
+        if keys.is_empty() {
+            continue;
+        }
+        let origin = state.history.iter().find(|origin| origin.revision == revision);
+        let whose =
+            origin.map(|origin| format!(" ({} at {}: {})", origin.by, origin.at.strftime("%F %H:%M UTC"), origin.command));
+        let what = format!("{} undoes the change of {} in revision {revision}", spec.file, keys.join(", "));
+        warnings.push(format!(
+            "{what}{}; to keep it, start from:  kubewright get spec {}",
+            whose.unwrap_or_default(),
+            state.cluster
+        ));
+    }
+    warnings
+}
+
 /// What a rollback stores as the next revision.
 pub struct EarlierSpec {
     pub cluster: String,
     pub revision: u32,
     pub current: u32,
+    /// Revisions outlive their cluster, and a new one of the same name continues the numbers.
+    pub is_of_deleted_cluster: bool,
     pub spec: Vec<u8>,
     /// The cluster's version, if the revision had another one.
     pub kept_version: Option<KubernetesVersion>,
@@ -106,7 +157,8 @@ pub async fn earlier_spec(env: &Env, name: Option<&str>, to: Option<u32>) -> Res
         None if state.applied != current && state.applied > 0 => state.applied,
         None => current.saturating_sub(1),
     };
-    if revision == 0 {
+    let is_of_deleted_cluster = revision < state.first_revision();
+    if revision == 0 || (is_of_deleted_cluster && to.is_none()) {
         let refusal = Diagnostic::new(format!("{cluster} has no earlier revision")).next(format!("kubewright history {cluster}"));
         return Err(OperationError::Refused(vec![refusal]));
     }
@@ -119,5 +171,5 @@ pub async fn earlier_spec(env: &Env, name: Option<&str>, to: Option<u32>) -> Res
         let unfit = |why| OperationError::Failed(format!("revision {revision} of the spec cannot be edited: {why}"));
         spec = with_version(&spec, version, bundle.as_deref().map(Path::new)).map_err(unfit)?;
     }
-    Ok(EarlierSpec { cluster, revision, current, spec, kept_version })
+    Ok(EarlierSpec { cluster, revision, current, is_of_deleted_cluster, spec, kept_version })
 }

@@ -15,6 +15,7 @@ mod history;
 mod launch;
 mod login;
 mod machine;
+mod move_state;
 mod planning;
 mod power;
 mod read;
@@ -42,6 +43,7 @@ pub use etcd::{
 };
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use launch::node_class;
+pub use move_state::{Move, MoveRequest};
 pub use planning::{Prepared, available_updates};
 pub use power::{Switched, apply_power, prepare_power};
 pub use read::{

@@ -188,6 +188,8 @@ pub struct Access {
     pub cluster: String,
     pub uid: String,
     pub kubeconfig: Secret,
+    /// The CA that signs for clients, those that are trusted, and the first one.
+    pub cas: Vec<String>,
     /// The last moment at which its certificate is valid.
     pub until: Timestamp,
     /// The control plane that it leads to, slot and address, where the API's name cannot be found from here.
@@ -220,7 +222,9 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let now = env.clock.now();
     let until = valid_until(&keys, now, holder)?;
     let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(unsigned)?;
-    Ok(Access { uid: held.state.uid.clone(), has_zone: model.has_zone(), cluster: name, kubeconfig, until, instead })
+    let current = [keys.for_clients()].into_iter().chain(keys.trusted()).map(|of| of.ca_cert.clone());
+    let cas = current.chain([keys.first_ca().to_owned()]).collect();
+    Ok(Access { cas, uid: held.state.uid.clone(), has_zone: model.has_zone(), cluster: name, kubeconfig, until, instead })
 }
 
 /// A client certificate, its key, and the last moment at which it is valid.

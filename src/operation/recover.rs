@@ -1,10 +1,13 @@
-//! Recover: a state for a cluster whose own is lost or damaged, from the tags of what the account holds.
+//! Recover: a state for a cluster whose own is lost, damaged or older than the cluster, from the tags of what the account holds.
+
+mod keys;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use self::keys::Keys;
 use crate::apply::resume::reconcile;
 use crate::apply::{Addresses, NodeInputs, Sink, fleet_of};
 use crate::cloud::{Cloud, CloudError, Scope};
@@ -17,12 +20,14 @@ use crate::observe::hosts::gather_facts;
 use crate::observed::{Account, Instance, Observed, meant};
 use crate::operation::delete::by_tags;
 use crate::plan::images;
+use crate::recipe::steps::identity;
 use crate::recorded::{NodePhase, PinnedImage, Recorded, Run, State};
-use crate::run::keys::stored_pki;
+use crate::run::keys::restore_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
+use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError, SpecFile};
-use crate::store::{ClusterStore, Earlier, StoreError};
+use crate::store::{ClusterStore, Earlier, Stamp, StoreError};
 use crate::task::upkeep;
 
 /// What would be, or was, recorded.
@@ -39,9 +44,27 @@ pub struct Recovery {
     pub set_aside: Option<String>,
     /// Machines of which nobody could be asked whether they had joined: `update` looks at each.
     pub unknown: Vec<String>,
+    /// The state that changed the cluster last.
+    pub stamp: Option<Stamp>,
+    keys: Option<Keys>,
 }
 
 impl Recovery {
+    /// The node that the keys were read from; `None`: the store has them.
+    pub fn keys_from(&self) -> Option<&String> {
+        self.keys.as_ref()?.read_from.as_ref()
+    }
+
+    /// Instance groups that have more machines than the spec says, with their numbers.
+    pub fn larger_groups(&self) -> BTreeMap<String, u32> {
+        let mut counts = BTreeMap::<String, u32>::new();
+        for slot in self.state.nodes.keys().filter_map(|slot| Slot::read(slot, &self.state.region)) {
+            *counts.entry(slot.group).or_default() += 1;
+        }
+        counts.retain(|name, count| self.state.model.group(name).is_none_or(|group| group.slot_count() < *count));
+        counts
+    }
+
     /// Objects by kind, sorted.
     pub fn kinds(&self) -> BTreeMap<String, usize> {
         let mut kinds = BTreeMap::new();
@@ -55,28 +78,43 @@ impl Recovery {
 struct Opened {
     store: ClusterStore,
     damaged: Option<String>,
+    /// A state that stays, because only its keys are lost.
+    intact: Option<State>,
     cloud: Arc<dyn Cloud>,
     account: Account,
 }
 
 impl Lockable for Opened {
+    const TRUSTS_STATE: bool = false;
+
     fn store(&self) -> &ClusterStore {
         &self.store
     }
 }
 
-/// A state that can be read is never replaced.
+/// The current state is never replaced.
 async fn open(env: &Env, cluster: &Cluster) -> Result<Opened, OperationError> {
     let store = env.store(&cluster.name)?;
+    let mut intact = None;
     let damaged = match store.load().await {
         Ok(None) => None,
-        Ok(Some(_)) => return Err(OperationError::NothingToRecover { name: cluster.name.clone(), location: store.location() }),
+        Ok(Some(mut held)) => {
+            let outdated = env.read_evidence(&held.state).await?.contradict(&held);
+            if outdated.is_none() {
+                if held.state.nodes.is_empty() || keys::read_stored(&store).await?.is_some() {
+                    return Err(OperationError::NothingToRecover { name: cluster.name.clone(), location: store.location() });
+                }
+                env.locate(&store, Some(&mut held.state), None).await?;
+                intact = Some(held.state);
+            }
+            outdated.map(|why| format!("it is older than the cluster: {why}"))
+        }
         // A newer kubewright's state is not damaged, although this one cannot read it.
         Err(StoreError::State { why, .. }) if why.is_damage() => Some(why.to_string()),
         Err(error) => return Err(error.into()),
     };
     let (cloud, account) = env.account_of(&cluster.platform, cluster.region()).await?;
-    Ok(Opened { store, damaged, cloud, account })
+    Ok(Opened { store, damaged, intact, cloud, account })
 }
 
 /// The specs that the store has registered, the newest first, for those who have no file.
@@ -111,12 +149,21 @@ pub async fn apply_recover(env: &Env, sources: &Sources) -> Result<Recovery, Ope
 
 async fn locked(run: LockedRun<'_>, opened: &Opened, sources: &Sources) -> Result<Recovery, OperationError> {
     let mut recovery = look(&run.env, opened, sources).await?;
+    if let Some(keys) = recovery.keys.as_ref().filter(|keys| keys.read_from.is_some()) {
+        restore_pki(&run.env, &opened.store, run.lock, &keys.pki).await?;
+    }
+    if opened.intact.is_some() {
+        return Ok(recovery);
+    }
     if opened.damaged.is_some() {
         recovery.set_aside = opened.store.set_aside().await?;
     }
     let revision = opened.store.register(&sources.spec.bytes).await?;
     recovery.state.revision = revision;
     let mut held = opened.store.first(recovery.state.clone()).await?;
+    if let Some(stamp) = &recovery.stamp {
+        held.succeed(stamp);
+    }
     run.lock.check().await?;
     opened.store.save(&mut held).await?;
     Ok(recovery)
@@ -145,17 +192,26 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
         state.applied_model = Some(model.clone());
     }
     state.last_run = Some(Run { finished: true, ..env.begin(0) });
-    let unknown = match cluster.platform {
-        Platform::Hosts => Box::pin(from_hosts(env, &mut state)).await.map(|()| vec![])?,
-        Platform::Ec2(_) => {
+    let (unknown, stamp, keys) = match (&opened.intact, &cluster.platform) {
+        (Some(intact), _) => {
+            state.clone_from(intact);
+            (vec![], None, keys::find(env, opened, intact).await?)
+        }
+        (None, Platform::Hosts) => {
+            Box::pin(from_hosts(env, opened, &mut state)).await.map(|(stamp, keys)| (vec![], stamp, keys))?
+        }
+        (None, Platform::Ec2(_)) => {
             let observed = settled(env, cloud.as_ref(), cluster).await?;
             let (uid, _) = by_tags(env, cloud.as_ref(), &cluster.name).await?;
             let now = env.clock.now().to_string();
             state.uid.clone_from(&uid);
             reconcile(&mut state, &observed, &uid, &now);
+            state.stopped = is_stopped(&state, &observed).then(|| env.clock.now());
             association(&mut state, &observed, &now);
             state.images = pinned(cloud.as_ref(), cluster, &observed.instances).await?;
-            phases(env, opened, &mut state, &observed).await?
+            let keys = keys::find(env, opened, &state).await?;
+            let unknown = phases(env, opened, &mut state, &observed, keys.as_ref()).await?;
+            (unknown, Evidence::of_account(&observed, &state).stamp, keys)
         }
     };
     Ok(Recovery {
@@ -167,13 +223,20 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
         damaged: opened.damaged.clone(),
         set_aside: None,
         unknown,
+        stamp,
+        keys,
     })
 }
 
 /// Each host has the cluster's uid, and a journal that tells how far it came. One that says nothing counts as joined, so that it leaves as such.
-async fn from_hosts(env: &Env, state: &mut State) -> Result<(), OperationError> {
+async fn from_hosts(env: &Env, opened: &Opened, state: &mut State) -> Result<(Option<Stamp>, Option<Keys>), OperationError> {
     let cluster = state.model.clone();
-    let survey = gather_facts(env, Some(&cluster), false, state).await?;
+    let mut survey = gather_facts(env, Some(&cluster), false, state).await?;
+    let has_name = survey.facts.values().any(|said| said.facts.cluster.split(' ').next() == Some(cluster.name.as_str()));
+    let keys = if has_name { keys::find(env, opened, state).await? } else { None };
+    if let Some(keys) = &keys {
+        survey.identity = identity(&cluster, &keys.pki).map_err(OperationError::Failed)?;
+    }
     let Some(ours) = survey.facts.values().find(|said| said.facts.cluster == survey.identity) else {
         return Err(if survey.errors.is_empty() {
             env.nowhere(&cluster.name).await?
@@ -198,7 +261,7 @@ async fn from_hosts(env: &Env, state: &mut State) -> Result<(), OperationError> 
         }
     }
     state.resources.values_mut().for_each(|record| record.complete = true);
-    Ok(())
+    Ok((survey.evidence().stamp, keys))
 }
 
 /// A listing by tag may lag behind: what counts is the second of two that agree, a settle window apart.
@@ -221,6 +284,12 @@ async fn settled(env: &Env, cloud: &dyn Cloud, cluster: &Cluster) -> Result<Obse
         }
         last = again;
     }
+}
+
+/// Whether `stop` has parked the cluster. Otherwise its machines would count as dead.
+fn is_stopped(state: &State, observed: &Observed) -> bool {
+    let is_stopped = |id: &String| observed.instances.iter().any(|instance| instance.id == *id && instance.is_stopped());
+    !state.nodes.is_empty() && state.nodes.values().all(|node| is_stopped(&node.instance))
 }
 
 /// Nobody knows after a lost state who associated the VPC with a private zone. The association counts as the cluster's, and ends with it.
@@ -265,15 +334,16 @@ async fn pinned(
 }
 
 /// Which machines have joined, as the first control plane that answers tells it. Gives those of which nothing is known.
-async fn phases(env: &Env, opened: &Opened, state: &mut State, observed: &Observed) -> Result<Vec<String>, OperationError> {
+async fn phases(
+    env: &Env,
+    opened: &Opened,
+    state: &mut State,
+    observed: &Observed,
+    keys: Option<&Keys>,
+) -> Result<Vec<String>, OperationError> {
     let planes: Vec<String> =
         state.nodes.keys().filter(|slot| role(state, observed, slot).is_some_and(Role::serves_api)).cloned().collect();
-    if planes.is_empty() {
-        return Ok(vec![]);
-    }
-    let Some(pki) = stored_pki(&opened.store).await? else {
-        return Err(OperationError::LostKeys { name: state.cluster.clone(), location: opened.store.location() });
-    };
+    let Some(pki) = keys.map(|keys| keys.pki.clone()).filter(|_| !planes.is_empty()) else { return Ok(vec![]) };
     state.trust = pki.trust();
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
     let fleet = Arc::new(fleet_of(state, &inputs, &Addresses::new()));

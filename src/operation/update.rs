@@ -96,6 +96,9 @@ async fn locked(
         return Err(OperationError::Refused(prepared.plan.errors));
     }
 
+    if prepared.is_new {
+        opened.store.refuse_public().await?;
+    }
     // Before the state: a run without the flag may continue from there, and would generate CAs.
     if let Some(own) = &request.own_cas {
         refuse_other_cas(&opened.store, &opened.cluster.name, own).await?;

@@ -95,6 +95,25 @@ impl Keyring {
         all
     }
 
+    /// The ring of API servers that have these keys, each by generation and the one that it writes with first. Generations that they
+    /// have dropped come from `stored`, or are lost: random keys hold their places.
+    pub(super) fn rebuild(servers: &[&[(usize, Secret)]], stored: Option<&Self>) -> Result<Self, String> {
+        let seen: std::collections::BTreeMap<usize, Secret> = servers.concat().into_iter().collect();
+        let newest = *seen.keys().next_back().ok_or("no API server has an encryption key")?;
+        let stored_key = |generation: usize| stored?.keys.get(generation.checked_sub(1)?);
+        let is_promoted = servers.iter().any(|keys| keys.first().is_some_and(|(generation, _)| *generation == newest));
+        if let Some(stored) = stored {
+            let has_all = seen.iter().all(|(generation, key)| stored_key(*generation) == Some(key));
+            let lags = stored.phase == Some(Phase::Add) && stored.keys.len() == newest && is_promoted;
+            if has_all && !lags {
+                return Ok(stored.clone());
+            }
+        }
+        let find_key = |generation: usize| seen.get(&generation).or(stored_key(generation)).cloned().map_or_else(random_key, Ok);
+        let phase = if is_promoted { Phase::Promote } else { Phase::Add };
+        Ok(Self { keys: (1..=newest).map(find_key).collect::<Result<_, _>>()?, phase: (seen.len() > 1).then_some(phase) })
+    }
+
     pub(super) fn to_file(&self) -> (&'static str, Secret) {
         if let [first] = self.keys.as_slice() {
             return (FIRST, first.clone());

@@ -41,7 +41,7 @@ impl CaPhase {
 pub struct Rotated {
     /// The newest one, from 2.
     generation: u32,
-    /// The certificate of the first CA, by which machines know their cluster.
+    /// The certificate of the first CA, by which machines know their cluster. Keys that were read back from a node have only its hash.
     first_ca: String,
     /// With the generation that is not [`Pki::signers`]: the new one until [`CaPhase::Serve`], then the old one.
     under_way: Option<(CaPhase, CaKeys)>,
@@ -54,7 +54,20 @@ const SIGNERS: &str = "signers/";
 const OTHER: &str = "other/";
 const AT_REST: &str = "done";
 
+fn hash_ca(certificate_or_hash: &str) -> Result<String, String> {
+    match certificate_or_hash.strip_prefix("sha256:") {
+        Some(digits) if digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit()) => {
+            Ok(certificate_or_hash.to_owned())
+        }
+        _ => super::ca_cert_hash(certificate_or_hash),
+    }
+}
+
 impl Rotated {
+    pub(super) fn finished(generation: u32, first_ca_hash: &str) -> Result<Self, String> {
+        Ok(Self { generation: generation.max(2), first_ca: hash_ca(first_ca_hash)?, under_way: None })
+    }
+
     pub(super) fn to_files(&self, signers: &CaKeys) -> Vec<(String, Secret)> {
         let phase = self.under_way.as_ref().map_or(AT_REST, |(phase, _)| phase.as_str());
         let own = [(GENERATION, format!("{} {phase}", self.generation)), (FIRST_CA, self.first_ca.clone())];
@@ -72,7 +85,7 @@ impl Rotated {
         let phase = CaPhase::ALL.into_iter().find(|phase| phase.as_str() == word);
         let generation = number.parse().ok().filter(|number| *number > 1 && (phase.is_some() || word == AT_REST));
         let generation = generation.ok_or(format!("the secret {GENERATION} is damaged: it is not a number and a phase"))?;
-        let first_ca = read(FIRST_CA).map(|text| text.expose().to_owned()).filter(|text| super::public_key(text).is_ok());
+        let first_ca = read(FIRST_CA).map(|text| text.expose().to_owned()).filter(|text| hash_ca(text).is_ok());
         let first_ca = first_ca.ok_or(format!("the secret {FIRST_CA} is missing or damaged"))?;
         let under_way = phase.map(|phase| CaKeys::from_files(OTHER, read).map(|other| (phase, other))).transpose()?;
         Ok(Some((CaKeys::from_files(SIGNERS, read)?, Self { generation, first_ca, under_way })))
@@ -91,6 +104,10 @@ impl Pki {
 
     pub fn first_ca(&self) -> &str {
         self.rotated.as_ref().map_or(&self.signers.ca_cert, |rotated| &rotated.first_ca)
+    }
+
+    pub fn first_ca_hash(&self) -> Result<String, String> {
+        hash_ca(self.first_ca())
     }
 
     pub(super) fn other(&self) -> Option<&CaKeys> {

@@ -76,6 +76,12 @@ pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Depar
     let mut departed = Departed::new();
     for (worker, join) in leaving.iter().zip(within) {
         let mut drain = worker.drain(builder, [builder.members.as_slice(), &builder.capacity].concat());
+        if worker.phase < NodePhase::Joined {
+            // After a recovery, no API server may be known yet.
+            let inits =
+                builder.plan.actions.iter().filter(|action| matches!(action.work, Work::Node { task: NodeTask::Init, .. }));
+            drain.after.extend(inits.map(|action| action.id.clone()));
+        }
         if let Some(join) = join.or_else(|| waits(worker).then(|| others.next()).flatten()) {
             // As many at once as a rolling update of the group would drain.
             let earlier = drains.entry(&worker.slot.group).or_default();

@@ -101,6 +101,14 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
             format!("an upgrade of Kubernetes {kubernetes} -> {to} is in progress and must be finished first"),
             format!("kubewright upgrade {} --to {to} --yes", cluster.name),
         ),
+        _ if has_nodes && *kubernetes > cluster.kubernetes => builder.error_at(
+            "kubernetes",
+            format!(
+                "the spec has kubernetes {}, which is older than the cluster's {kubernetes}; there is no downgrade",
+                cluster.kubernetes
+            ),
+            format!("write {kubernetes} there; this prints the current spec:  kubewright get spec {}", cluster.name),
+        ),
         _ if has_nodes && *kubernetes != cluster.kubernetes => builder.error(
             format!("kubernetes {kubernetes} -> {} is an upgrade, which `update` does not do", cluster.kubernetes),
             format!("revert it to {kubernetes}; afterwards:  kubewright upgrade {} --to {}", cluster.name, cluster.kubernetes),

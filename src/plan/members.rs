@@ -33,7 +33,7 @@ fn recorded<'a>(input: &Input<'a>, found: &Found<'_>) -> Vec<Member<'a>> {
         return vec![];
     }
     let cluster = input.recorded.with_leaving(input.cluster);
-    let each = input.recorded.nodes.iter().filter(|(_, node)| node.phase >= NodePhase::Prepared).filter_map(|(name, node)| {
+    let each = input.recorded.nodes.iter().filter(|(_, node)| node.may_have_joined()).filter_map(|(name, node)| {
         let slot = Slot::read(name, cluster.region())
             .filter(|slot| cluster.group(&slot.group).is_some_and(|group| group.role == Role::Etcd))?;
         let instance = first(found, &ResourceId::Instance(name.clone())).filter(|one| one.id == node.instance);

@@ -23,6 +23,12 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         builder.add(action);
     }
     let Some(issuer) = &cluster.iam.issuer else { return };
+    let is_applied = builder.input.previous.is_some_and(|previous| previous.iam.issuer.is_some());
+    let is_new = !is_applied && !builder.exists(&ResourceId::OidcProvider(issuer.0.clone()));
+    if is_new && builder.input.findings.state_bucket.as_deref() == Some(issuer.bucket()) {
+        let what = "iam.issuer names the state's bucket: an issuer is public, and the state holds the keys of the CAs";
+        return builder.error_at("iam.issuer", what, "give the issuer a bucket of its own; docs/pod-roles.md has the commands");
+    }
     let arns = arns(&state.partition, &state.account);
     provider(builder, issuer, &provider_arn(&arns, issuer));
     for role in &cluster.iam.pod_roles {

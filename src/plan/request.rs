@@ -56,6 +56,8 @@ pub struct Findings {
     pub node_labels: Option<crate::observed::NodeLabels>,
     /// The refusal to terminate machines that have the data of local PVs.
     pub lost_volumes: Option<Diagnostic>,
+    /// The bucket that holds the state.
+    pub state_bucket: Option<String>,
     /// Groups whose user data EC2 would refuse.
     pub oversized_user_data: Vec<Diagnostic>,
     pub warnings: Vec<String>,

@@ -12,7 +12,7 @@ use crate::pki::{CaKeys, CaPhase, Pki};
 use crate::secret::Secret;
 
 /// A worker gets the CA's certificate alone, and a machine of etcd gets etcd's CA alone.
-pub(super) fn files_of(pki: &Pki, role: Role) -> Vec<File> {
+pub(crate) fn files_of(pki: &Pki, role: Role) -> Vec<File> {
     let file = |path: &str, mode, text: Secret| File { path: format!("/etc/kubernetes/pki/{path}"), mode, text };
     if !role.has_static_pods() {
         return vec![file("ca.crt", "0644", Secret::new(pki.ca_bundle()))];

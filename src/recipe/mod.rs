@@ -3,7 +3,7 @@
 pub(crate) mod addons;
 mod archive;
 pub mod bundle;
-mod cas;
+pub(crate) mod cas;
 pub(crate) mod certificates;
 pub mod cni;
 mod customization;

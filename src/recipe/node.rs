@@ -12,7 +12,7 @@ use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
 use super::{cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
-use crate::pki::{self, Pki};
+use crate::pki::Pki;
 use crate::task::NodeTask;
 
 /// The steps of a task on a machine. `bundle` is there if the cluster's packages come from one.
@@ -51,7 +51,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             list.named("join", 15 * MINUTE, "kubeadm join --config /etc/kubernetes/kubewright/join.yaml", {
                 Work::Join(body("join", values)?)
             });
-            let discovery = Discovery { token: redacted(), ca_cert_hash: pki::ca_cert_hash(pki.first_ca())? };
+            let discovery = Discovery { token: redacted(), ca_cert_hash: pki.first_ca_hash()? };
             list.mix(kubeadm::join_file(place, &discovery)?.expose());
             if control_plane {
                 list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));

@@ -13,7 +13,7 @@ use super::kubeadm::{self, Discovery, File, Place};
 use super::template::render;
 use crate::cluster::{Cluster, KubernetesVersion, Role, Runtime};
 use crate::digest::sha256;
-use crate::pki::{self, Pki};
+use crate::pki::Pki;
 use crate::secret::Secret;
 
 /// One idempotent thing done on one node.
@@ -159,7 +159,7 @@ pub(crate) fn etcd_tool() -> Result<String, String> {
 
 /// Name and first CA of a cluster: what a prepared machine remembers.
 pub(crate) fn identity(cluster: &Cluster, pki: &Pki) -> Result<String, String> {
-    Ok(format!("{} {}", cluster.name, pki::ca_cert_hash(pki.first_ca())?))
+    Ok(format!("{} {}", cluster.name, pki.first_ca_hash()?))
 }
 
 /// Stands for a token where the text is hashed or shown.

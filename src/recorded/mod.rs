@@ -223,6 +223,9 @@ pub struct Node {
     pub moved_from: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_stopped: Option<SeenStopped>,
+    /// It was found by its tags, so it may have come further than `phase` says.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub adopted: bool,
 }
 
 /// When a run first saw an instance stopped. EC2 tells no time for one that has shut itself down.
@@ -262,7 +265,13 @@ impl Node {
             login: None,
             moved_from: None,
             seen_stopped: None,
+            adopted: false,
         }
+    }
+
+    /// Whether it may have a Node or a member of etcd: a run can be killed in the middle of a join.
+    pub fn may_have_joined(&self) -> bool {
+        self.adopted || self.phase >= NodePhase::Prepared
     }
 
     /// What its Node was last given from its group. A recovered state may lack it; then that is what the last revision says that was applied.

@@ -80,7 +80,12 @@ pub struct Env {
 
 impl Env {
     pub fn store(&self, cluster: &str) -> Result<ClusterStore, OperationError> {
-        Ok(ClusterStore::new(Arc::clone(&self.objects), cluster, Arc::clone(&self.clock), Arc::clone(&self.ids), &self.by)?)
+        let mut store =
+            ClusterStore::new(Arc::clone(&self.objects), cluster, Arc::clone(&self.clock), Arc::clone(&self.ids), &self.by)?;
+        if let Some(hold) = &self.hold {
+            hold.watch(&mut store);
+        }
+        Ok(store)
     }
 
     /// The SSH side of this run: machines are touched only while the lock is held.

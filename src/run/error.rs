@@ -7,6 +7,7 @@ use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
 use crate::plan::NoPlan;
 use crate::rolling::upgrade::NoWay;
+use crate::shell::word;
 use crate::store::StoreError;
 
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +29,9 @@ pub enum OperationError {
     #[error("the credentials are for account {found} ({arn}); cluster {cluster} is in account {expected}")]
     OtherAccount { cluster: String, expected: String, found: String, arn: String },
     #[error("account {account} holds resources of another cluster {name} (uid {uid}), for example {example}")]
-    OtherCluster { name: String, account: String, uid: String, example: String },
+    OtherCluster { name: String, account: String, uid: String, example: String, state: Option<String> },
+    #[error("this state of {cluster} is older than the cluster; nothing was changed")]
+    Outdated { cluster: String, location: String, why: String, current: Option<String> },
     #[error("cluster {cluster} has no keys yet: its creation did not get that far")]
     NoKeys { cluster: String },
     #[error("cluster {name} has a state in {location} that can be read; there is nothing to recover")]
@@ -78,6 +81,8 @@ pub enum OperationError {
     Failed(String),
 }
 
+const ELSEWHERE: &str = "if its state is elsewhere, name that with --state or KUBEWRIGHT_STATE";
+
 /// Differences that are told one by one.
 const ROWS: usize = 6;
 
@@ -86,6 +91,14 @@ fn unknown(name: &String, location: &str, known: &[String]) -> String {
     match known.contains(name) {
         true => format!("the state of cluster {name} is gone from {location}; its spec is still there"),
         false => format!("there is no cluster {name} in {location}{}", list(known)),
+    }
+}
+
+/// `location`: where the cluster says that its state is.
+fn find_state(name: &str, location: Option<&str>) -> String {
+    match location {
+        Some(location) => format!("use the current state:  kubewright status {name} --state {}", word(location)),
+        None => "name the current state with --state, or restore its newest version".into(),
     }
 }
 
@@ -99,7 +112,7 @@ impl OperationError {
         match self {
             Self::Store(error) => error.exit_code(),
             Self::UnknownGroup { .. } | Self::UnknownMachine { .. } | Self::OtherRole { .. } => 64,
-            Self::Refused(_) | Self::Unfinished(_) | Self::OtherName { .. } => 5,
+            Self::Refused(_) | Self::Unfinished(_) | Self::Outdated { .. } | Self::OtherName { .. } => 5,
             Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => 5,
             Self::NoWay { .. } | Self::NotApplied { .. } => 5,
             Self::Node(_) => 7,
@@ -112,6 +125,9 @@ impl OperationError {
     pub fn rows(&self) -> Vec<(&'static str, String)> {
         match self {
             Self::Store(error) => error.rows(),
+            Self::Outdated { location, why, .. } => vec![("where", location.clone()), ("why", why.clone())],
+            Self::UnknownCluster { name, known, .. } if known.contains(name) => vec![],
+            Self::NoClusters { .. } | Self::UnknownCluster { .. } => vec![("hint", ELSEWHERE.into())],
             Self::NoPlan { why, .. } => vec![("why", why.to_string())],
             Self::SnapshotRefused { why, .. } => vec![("why", why.clone())],
             Self::PlanMoved { moved, .. } => {
@@ -136,16 +152,22 @@ impl OperationError {
             Self::Exists { name, .. } => format!("kubewright update {name} -f FILE"),
             Self::OtherName { expected, .. } => format!("name = \"{expected}\" in the spec, or another --name"),
             Self::OtherAccount { expected, .. } => format!("use credentials of account {expected} (AWS_PROFILE)"),
-            Self::OtherCluster { name, .. } => {
+            Self::OtherCluster { name, state, .. } => {
+                let find = find_state(name, state.as_deref());
+                format!("{find}; if it is lost:  kubewright recover {name} -f FILE; for a second cluster, choose another name")
+            }
+            Self::Outdated { cluster, current, .. } => {
                 format!(
-                    "choose another name; if its state is lost:  kubewright recover {name} -f FILE; if it is no longer needed:  \
-                     kubewright delete cluster {name}"
+                    "{}; if it is lost, rebuild it here:  kubewright recover {cluster}",
+                    find_state(cluster, current.as_deref())
                 )
             }
             Self::NoKeys { cluster } => format!("kubewright update {cluster} --yes"),
             Self::NothingToRecover { name, .. } => format!("kubewright update {name}"),
-            Self::LostKeys { location, .. } => {
-                format!("restore {location}/secrets from a backup or from an older version of the bucket's objects")
+            Self::LostKeys { name, location } => {
+                format!(
+                    "restore {location}/secrets from a backup; or read them from a control-plane node:  kubewright recover {name}"
+                )
             }
             Self::Protected(_) => "set prevent_destroy = false in the spec, then kubewright update -f FILE --yes".into(),
             Self::NoPlan { .. } => "save a new plan with --plan-out".into(),

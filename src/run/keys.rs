@@ -44,7 +44,29 @@ pub async fn set_pki(store: &ClusterStore, lock: &Lock, pki: &Pki, next: Pki) ->
     lock.check().await?;
     let is_known = |stored: &Secret| read_pki(store, stored).is_ok_and(|stored| stored.to_files() == pki.to_files());
     match store.replace_secret(KEYS, is_known, &text_of(&next)).await? {
-        true => Ok(next),
+        true => outdate_copies(store, lock).await.map(|()| next),
+        false => Err(damaged(store, "another run has changed them meanwhile; run the same command again".into())),
+    }
+}
+
+/// Writes the state as it is, so that copies from before a change beside it count as older.
+pub async fn outdate_copies(store: &ClusterStore, lock: &Lock) -> Result<(), OperationError> {
+    let Some(mut held) = store.load().await? else { return Ok(()) };
+    lock.check().await?;
+    Ok(store.save(&mut held).await?)
+}
+
+/// Stores keys that were read from a control-plane node. What they replace is kept beside them.
+pub async fn restore_pki(env: &Env, store: &ClusterStore, lock: &Lock, pki: &Pki) -> Result<(), OperationError> {
+    lock.check().await?;
+    let text = text_of(pki);
+    let stored = store.put_secret(KEYS, &text).await?;
+    if stored == text {
+        return Ok(());
+    }
+    store.put_secret(&format!("replaced-{}.json", env.ids.fresh()), &stored).await?;
+    match store.replace_secret(KEYS, |there| *there == stored, &text).await? {
+        true => Ok(()),
         false => Err(damaged(store, "another run has changed them meanwhile; run the same command again".into())),
     }
 }
@@ -55,7 +77,7 @@ fn text_of(pki: &Pki) -> Secret {
     Secret::new(serde_json::json!(texts).to_string())
 }
 
-const KEYS: &str = "pki.json";
+pub const KEYS: &str = "pki.json";
 
 /// The cluster's keys, where they were made already: for those who only look.
 pub async fn stored_pki(store: &ClusterStore) -> Result<Option<Pki>, OperationError> {

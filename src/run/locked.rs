@@ -10,6 +10,7 @@ use crate::apply::{Record, Sink, World};
 use crate::cloud::Cloud;
 use crate::run::lock::watch_lock;
 use crate::run::opened::{Lockable, Opened};
+use crate::run::stamp::Stamper;
 use crate::run::{Env, Guarded, MakeNodes, OperationError};
 use crate::store::{Lock, Recorder};
 
@@ -37,13 +38,22 @@ impl Env {
         let before = look(self).await?;
         let work = async |env: &Self, lock: &Lock| {
             let begun = env.clock.now();
+            let stamper = Stamper::new(env, lock.hold());
+            let env = &Self { make_nodes: stamper.wrap_nodes(), ..env.clone() };
             let mut seen = look(env).await?;
+            if S::TRUSTS_STATE {
+                Box::pin(stamper.refuse_outdated()).await?;
+            }
             // After the look: whoever takes the lock over from here on writes the state, and what was seen cannot be saved any more.
             lock.check().await?;
             if let Some(cloud) = seen.cloud() {
-                *cloud = Guarded::by(Arc::clone(cloud), lock.hold());
+                *cloud = stamper.wrap_cloud(Guarded::by(Arc::clone(cloud), lock.hold()));
             }
-            work(LockedRun { env: env.clone(), lock, events, stop, begun }, seen).await
+            let result = work(LockedRun { env: env.clone(), lock, events, stop, begun }, seen).await;
+            if S::TRUSTS_STATE {
+                Box::pin(stamper.finish()).await;
+            }
+            result
         };
         self.under_lock(before.store(), stop, work).await
     }

@@ -10,7 +10,9 @@ pub(crate) mod lock;
 pub(crate) mod locked;
 pub(crate) mod opened;
 mod order;
+pub(crate) mod outdated;
 mod resolver;
+mod stamp;
 pub(crate) mod unfinished;
 
 pub(crate) use env::same_account;

@@ -16,6 +16,9 @@ use std::mem::discriminant;
 
 /// What a command reads of a cluster before it does something.
 pub(crate) trait Lockable {
+    /// Whether the command acts on what the state says, so that an old copy must be refused.
+    const TRUSTS_STATE: bool = true;
+
     fn store(&self) -> &ClusterStore;
 
     /// The account, where the command changes something in it.

@@ -7,7 +7,7 @@ use crate::pki::CaPhase;
 use crate::plan::limited::Limit;
 use crate::recorded::{NodePhase, State};
 use crate::run::keys::stored_pki;
-use crate::run::order::{Operation, Verdict};
+use crate::run::order::{CommandKind, Operation, Verdict};
 use crate::run::{Env, OperationError};
 use crate::shell::word;
 use crate::store::ClusterStore;
@@ -37,6 +37,10 @@ impl Unfinished {
 impl Env {
     /// Refuses this command if an unfinished operation rules it out. Returns what limits it, if something does.
     pub(crate) async fn check_order(&self, store: &ClusterStore, state: &State) -> Result<Option<Limit>, OperationError> {
+        // An update compares what it lists anyway, and a run is checked again when it has the lock.
+        if self.hold.is_none() && ![CommandKind::Read, CommandKind::Inspect, CommandKind::Update].contains(&self.kind) {
+            Box::pin(self.refuse_outdated(&state.cluster)).await?;
+        }
         for operation in Operation::ALL {
             let verdict = operation.judge(self.kind);
             // Most pairs run, and cost no read of the store.

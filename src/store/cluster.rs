@@ -1,8 +1,9 @@
 //! One cluster in a store: its state, written only by compare-and-swap.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
+use super::descent::Descent;
 use super::envelope::{Document, Unreadable};
 use super::error::StoreError;
 use super::key::is_part;
@@ -37,6 +38,25 @@ pub struct ClusterStore {
     pub(super) cluster: String,
     pub(super) ids: Arc<dyn Ids>,
     writer: String,
+    /// Shared by all stores of a run that has the lock.
+    pub(super) latest: Option<Latest>,
+}
+
+/// The newest state that a run has read or written.
+#[derive(Clone, Default)]
+pub(super) struct Latest(Arc<Mutex<Option<Arc<Held>>>>);
+
+impl Latest {
+    pub fn get(&self) -> Option<Arc<Held>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn note(&self, held: &Held) {
+        let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if latest.as_ref().is_none_or(|known| known.serial < held.serial) {
+            *latest = Some(Arc::new(held.clone()));
+        }
+    }
 }
 
 /// A state as it was read or written last, with what the next write of it must replace.
@@ -46,6 +66,7 @@ pub struct Held {
     pub(super) version: Option<Version>,
     pub(super) lineage: String,
     pub(super) serial: u64,
+    pub(super) descent: Descent,
     /// Write ids of ours that may or may not have arrived.
     pub(super) unanswered: Vec<String>,
     /// Bytes of the last write; 0 before the first.
@@ -80,7 +101,7 @@ impl ClusterStore {
         if !is_part(cluster) {
             return Err(StoreError::Name { name: cluster.into(), what: "cluster" });
         }
-        Ok(Self { settler: Settler { objects, clock }, cluster: cluster.into(), ids, writer: writer.into() })
+        Ok(Self { settler: Settler { objects, clock }, cluster: cluster.into(), ids, writer: writer.into(), latest: None })
     }
 
     pub fn cluster(&self) -> &str {
@@ -99,18 +120,27 @@ impl ClusterStore {
     /// The recorded state; None where nothing is recorded.
     pub async fn load(&self) -> Result<Option<Held>, StoreError> {
         let Some((document, version)) = self.document().await? else { return Ok(None) };
-        let Document { lineage, serial, state, .. } = document;
-        Ok(state.map(|state| Held { state, version: Some(version), lineage, serial, unanswered: Vec::new(), size: 0 }))
+        let Document { lineage, serial, state, write_id, .. } = document;
+        let descent = Descent::parse(&write_id);
+        let held =
+            state.map(|state| Held { state, version: Some(version), lineage, serial, descent, unanswered: Vec::new(), size: 0 });
+        Ok(held.inspect(|held| self.note_latest(held)))
+    }
+
+    fn note_latest(&self, held: &Held) {
+        if let Some(latest) = &self.latest {
+            latest.note(held);
+        }
     }
 
     /// Prepares the first state of a cluster; nothing is written before [`ClusterStore::save`]. Refused where one is
     /// recorded. Call it with the lock held: a lock that is broken later keeps this state from being saved.
     pub async fn first(&self, state: State) -> Result<Held, StoreError> {
-        let unanswered = Vec::new();
+        let (descent, unanswered) = (Descent::default(), Vec::new());
         match self.document().await? {
-            None => Ok(Held { state, version: None, lineage: self.ids.fresh(), serial: 0, unanswered, size: 0 }),
+            None => Ok(Held { state, version: None, lineage: self.ids.fresh(), serial: 0, descent, unanswered, size: 0 }),
             Some((Document { state: None, lineage, serial, .. }, version)) => {
-                Ok(Held { state, version: Some(version), lineage, serial, unanswered, size: 0 })
+                Ok(Held { state, version: Some(version), lineage, serial, descent, unanswered, size: 0 })
             }
             Some((document, _)) => Err(self.lost(document)),
         }
@@ -123,13 +153,15 @@ impl ClusterStore {
             return Err(self.unreadable(Unreadable::OtherCluster(held.state.cluster.clone())));
         }
         loop {
-            let bytes = self.render(&held.lineage, held.serial + 1, Some(&held.state), &mut held.unanswered)?;
+            let bytes =
+                self.render(&held.lineage, held.serial + 1, Some(&held.state), &mut held.descent, &mut held.unanswered)?;
             held.size = bytes.len();
             match self.settler.write(&self.key(STATE), &bytes, held.version.as_ref()).await? {
                 Settled::Done(version) => {
                     held.version = Some(version);
                     held.serial += 1;
                     held.unanswered.clear();
+                    self.note_latest(held);
                     return Ok(());
                 }
                 Settled::Other(found) => self.adopt(held, found)?,
@@ -137,11 +169,11 @@ impl ClusterStore {
         }
     }
 
-    /// What a fence replaces: the state that is there, or that none is. `Err(Unreadable)`: damaged, which nobody can save upon.
+    /// What a fence replaces: the state that is there, or that none is. `Err(Unreadable)`: damaged or moved, which nobody can save upon.
     pub(super) async fn fence_base(&self) -> Result<Result<Option<(Document, Version)>, Unreadable>, StoreError> {
         match self.document().await {
             Ok(found) => Ok(Ok(found)),
-            Err(StoreError::State { why, .. }) if why.is_damage() => Ok(Err(why)),
+            Err(StoreError::State { why, .. }) if why.is_damage() || matches!(why, Unreadable::Moved(_)) => Ok(Err(why)),
             Err(error) => Err(error),
         }
     }
@@ -150,9 +182,11 @@ impl ClusterStore {
     /// where somebody was faster. Where nothing is recorded, that nothing is written.
     pub(super) async fn bump(&self, base: Option<(Document, Version)>) -> Result<bool, StoreError> {
         let (base, bytes) = match base {
-            None => (None, self.render(&self.ids.fresh(), 1, None, &mut Vec::new())?),
+            None => (None, self.render(&self.ids.fresh(), 1, None, &mut Descent::default(), &mut Vec::new())?),
             Some((document, version)) => {
-                let bytes = self.render(&document.lineage, document.serial + 1, document.state.as_ref(), &mut Vec::new())?;
+                let descent = &mut Descent::parse(&document.write_id);
+                let bytes =
+                    self.render(&document.lineage, document.serial + 1, document.state.as_ref(), descent, &mut Vec::new())?;
                 (Some(version), bytes)
             }
         };
@@ -176,9 +210,10 @@ impl ClusterStore {
         lineage: &str,
         serial: u64,
         state: Option<&State>,
+        descent: &mut Descent,
         unanswered: &mut Vec<String>,
     ) -> Result<Vec<u8>, StoreError> {
-        let write_id = self.ids.fresh();
+        let write_id = descent.name_write(serial, self.ids.fresh());
         // Before the write, so that a future dropped in the middle of it leaves the id here.
         unanswered.push(write_id.clone());
         Document::new(&self.cluster, lineage, serial, write_id, self.settler.clock.now(), &self.writer, state)

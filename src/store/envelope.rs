@@ -28,7 +28,7 @@ pub struct Document<S = State> {
     pub lineage: String,
     /// One more than that of the state it replaced, from 1.
     pub serial: u64,
-    /// Never the same twice: tells whose write this is after an answer was lost.
+    /// Never the same twice: tells whose write this is after an answer was lost. It also names the last runs that wrote the state.
     pub write_id: String,
     /// By the writer's clock.
     pub written: Timestamp,
@@ -51,18 +51,26 @@ pub enum Unreadable {
     Shape(String),
     #[error("it is the state of another cluster, {0}")]
     OtherCluster(String),
+    #[error("it was moved to {0}")]
+    Moved(String),
 }
 
 impl Unreadable {
     /// Nobody's state any more, as opposed to that of a newer kubewright or of another cluster.
     pub fn is_damage(&self) -> bool {
-        !matches!(self, Self::Newer(_) | Self::OtherCluster(_))
+        !matches!(self, Self::Newer(_) | Self::OtherCluster(_) | Self::Moved(_))
     }
 }
 
 #[derive(Deserialize)]
 struct Format {
     format: u64,
+    moved_to: Option<String>,
+}
+
+/// What stands in the place of a state that was moved. Released versions take it for a newer format, and leave it alone.
+pub(super) fn render_pointer(to: &str) -> Vec<u8> {
+    format!("{:#}\n", serde_json::json!({"format": FORMAT + 1, "moved_to": to})).into_bytes()
 }
 
 impl<S: Serialize> Document<S> {
@@ -135,11 +143,14 @@ impl Document {
 
     /// Explains bytes that do not begin as this format does: a newer one may have another head, another checksum and other fields.
     fn why_not_ours(bytes: &[u8]) -> Unreadable {
-        let Format { format } = match serde_json::from_slice(bytes) {
+        let Format { format, moved_to } = match serde_json::from_slice(bytes) {
             Ok(format) => format,
             Err(error) if error.is_data() => return Unreadable::Shape(error.to_string()),
             Err(error) => return Unreadable::NotJson(error.to_string()),
         };
+        if let Some(to) = moved_to {
+            return Unreadable::Moved(crate::clean::marked(&to));
+        }
         if format > FORMAT { Unreadable::Newer(format) } else { Unreadable::Checksum }
     }
 }

@@ -63,6 +63,11 @@ pub enum StoreError {
         cluster: String,
         location: String,
     },
+    /// Anyone can read the store, so it gets no secret.
+    Public {
+        cluster: String,
+        location: String,
+    },
     /// A name that cannot be a folder of the store.
     Name {
         name: String,
@@ -89,7 +94,15 @@ impl StoreError {
         matches!(self, Self::Lost { .. } | Self::Gone { .. } | Self::State { .. })
     }
 
-    pub(super) fn of_object(location: &str, error: ObjectError) -> Self {
+    /// Where the state is now, if this store has only a pointer to it.
+    pub fn moved_to(&self) -> Option<&str> {
+        match self {
+            Self::State { why: Unreadable::Moved(to), .. } => Some(to),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn of_object(location: &str, error: ObjectError) -> Self {
         let place = |key: &str| if key.is_empty() { location.to_owned() } else { format!("{location}/{key}") };
         match error {
             ObjectError::Conflict { key } => {
@@ -110,6 +123,10 @@ impl StoreError {
             Self::NoAnswer { .. } => "the state store does not answer".into(),
             Self::Denied { .. } => "the state store refuses access".into(),
             Self::Failed { .. } => "the state store cannot be used".into(),
+            Self::Public { cluster, .. } => {
+                format!("anyone can read the state store of {cluster}, so no secret was written to it")
+            }
+            Self::State { cluster, why: Unreadable::Moved(_), .. } => format!("the state of {cluster} is no longer here"),
             Self::State { cluster, .. } => format!("the state of {cluster} cannot be used"),
             Self::Foreign { cluster, .. } => format!("the files at the location of {cluster} do not belong to kubewright"),
             Self::Name { name, what } => format!("`{name}` cannot be the name of a {what}"),
@@ -127,6 +144,7 @@ impl StoreError {
             | Self::Denied { location, .. }
             | Self::Failed { location, .. }
             | Self::State { location, .. }
+            | Self::Public { location, .. }
             | Self::Foreign { location, .. } => Some(location),
             Self::Name { .. } | Self::NoRevision { .. } => None,
         }
@@ -156,6 +174,7 @@ impl StoreError {
                 });
                 [("why", why.to_string())].into_iter().chain(whole).collect()
             }
+            Self::Public { .. } => vec![("why", "the bucket answers requests without credentials".into())],
             Self::Foreign { .. } => vec![("why", "other software keeps files there; nothing was touched".into())],
             Self::Name { .. } => {
                 vec![("why", "it needs letters, digits, `.`, `_` and `-`, the first not a dot, at most 200".into())]
@@ -180,6 +199,12 @@ impl StoreError {
             }
             Self::Gone { .. } => "kubewright get clusters".into(),
             Self::NoAnswer { .. } => "run the same command again; it continues from what was recorded".into(),
+            Self::Public { .. } => {
+                "remove the public access to these objects from the bucket's policy, then run the same command again".into()
+            }
+            Self::State { why: Unreadable::Moved(to), .. } => {
+                format!("run the same command with --state {}, or set KUBEWRIGHT_STATE to that", crate::shell::word(to))
+            }
             Self::Denied { .. } | Self::Failed { .. } => "fix that, then run the same command again".into(),
             Self::State { why: Unreadable::Newer(_), .. } => "use that newer kubewright; nothing was changed".into(),
             Self::State { why: Unreadable::OtherCluster(name), .. } => {
@@ -190,10 +215,8 @@ impl StoreError {
                     is found by tags)"
             ),
             Self::Foreign { .. } => "another --state, with a dedicated directory or prefix".into(),
-            Self::State { .. } => {
-                "restore an earlier copy of that file (bucket versions, backup); nothing was changed, and nothing is \
-                    lost in the account"
-                    .into()
+            Self::State { cluster, .. } => {
+                format!("restore a current copy of that file; or rebuild it:  kubewright recover {cluster}")
             }
             Self::Name { .. } => return None,
             Self::NoRevision { .. } => "name one that is registered".into(),

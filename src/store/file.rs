@@ -17,6 +17,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use tokio::sync::Mutex;
 
+use super::gitignore;
 use super::key::{check_key, folder_of, is_part};
 use super::objects::{Condition, Object, ObjectError, Objects, Version};
 use crate::clock::Clock;
@@ -221,6 +222,9 @@ fn replace(root: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let folder = path.parent().unwrap_or(root);
     make_folders(root, folder)?;
     drop_leftovers(folder);
+    if let Some(of_cluster) = folder.ancestors().find(|directory| directory.parent() == Some(root)) {
+        gitignore::write(of_cluster, TEMPORARY)?;
+    }
     let mut file = tempfile::Builder::new().prefix(TEMPORARY).tempfile_in(folder)?;
     file.as_file().set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(bytes)?;
@@ -287,7 +291,7 @@ fn remove(root: &Path, path: &Path) -> io::Result<()> {
     let mut folder = path.parent().unwrap_or(root);
     sync_folder(folder)?;
     // Folders that are empty now; one that is not refuses.
-    while folder != root && folder.starts_with(root) && fs::remove_dir(folder).is_ok() {
+    while folder != root && folder.starts_with(root) && gitignore::remove_empty(folder).is_ok() {
         folder = folder.parent().unwrap_or(root);
     }
     Ok(())

@@ -1,7 +1,9 @@
 //! What lies in a store and is not kubewright's.
 
+use super::aside::DAMAGED;
 use super::cluster::{ClusterStore, JOURNAL, REVISIONS, SECRETS, SPEC, STATE};
 use super::error::StoreError;
+use super::gitignore::GITIGNORE;
 use super::lock::LOCK;
 use super::objects::{ObjectError, Objects};
 use super::snapshots::ETCD;
@@ -13,10 +15,10 @@ pub async fn foreign(objects: &dyn Objects) -> Result<Option<String>, StoreError
 }
 
 /// A name in a cluster's folder that kubewright gives.
-fn is_ours(name: &str) -> bool {
+pub(super) fn is_ours(name: &str) -> bool {
     match name.split_once('/') {
-        Some((folder, _)) => [REVISIONS, SECRETS, JOURNAL, ETCD].contains(&folder),
-        None => [STATE, SPEC, LOCK].contains(&name),
+        Some((folder, _)) => [REVISIONS, SECRETS, JOURNAL, ETCD, DAMAGED].contains(&folder),
+        None => [STATE, SPEC, LOCK, GITIGNORE].contains(&name),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::aside::DAMAGED;
 use super::cluster::{ClusterStore, Held, JOURNAL, REVISIONS, SECRETS, SPEC, STATE};
+use super::descent::Descent;
 use super::envelope::Document;
 use super::error::StoreError;
 use super::lock::LOCK;
@@ -69,7 +70,7 @@ impl ClusterStore {
                 Some((Document { state: None, lineage, serial, .. }, version)) => (lineage, serial, Some(version)),
                 Some((document, _)) => return Err(self.lost(document)),
             };
-            let bytes = self.render(&lineage, serial + 1, None, &mut Vec::new())?;
+            let bytes = self.render(&lineage, serial + 1, None, &mut Descent::default(), &mut Vec::new())?;
             return match self.settler.write(&self.key(STATE), &bytes, base.as_ref()).await? {
                 Settled::Done(version) => Ok(version),
                 Settled::Other(found) => Err(self.lost_to(found)),
@@ -77,7 +78,7 @@ impl ClusterStore {
         };
         let mut held = held.clone();
         loop {
-            let bytes = self.render(&held.lineage, held.serial + 1, None, &mut held.unanswered)?;
+            let bytes = self.render(&held.lineage, held.serial + 1, None, &mut held.descent, &mut held.unanswered)?;
             match self.settler.write(&self.key(STATE), &bytes, held.version.as_ref()).await? {
                 Settled::Done(version) => return Ok(version),
                 Settled::Other(found) => self.adopt(&mut held, found)?,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 
-use super::cluster::ClusterStore;
+use super::cluster::{ClusterStore, Held, Latest};
 use super::error::{StoreError, span};
 use super::objects::{Object, Version};
 use super::settle::Settled;
@@ -157,6 +157,7 @@ pub struct Hold {
     /// When the last heartbeat that arrived was sent, by this machine's clock.
     confirmed: Arc<Short<Timestamp>>,
     broken: Arc<watch::Sender<Option<StoreError>>>,
+    latest: Latest,
 }
 
 impl ClusterStore {
@@ -221,6 +222,7 @@ impl Lock {
             held: Arc::new(Mutex::new((note, version))),
             confirmed: Arc::new(Short::new(sent)),
             broken: Arc::new(watch::channel(None).0),
+            latest: Latest::default(),
         };
         let heart = tokio::spawn(hold.clone().beat_on());
         Self { hold, heart }
@@ -291,6 +293,16 @@ impl Drop for Lock {
 }
 
 impl Hold {
+    /// Lets a store of the locked cluster report the states that it reads and writes.
+    pub fn watch(&self, store: &mut ClusterStore) {
+        store.latest = (store.location() == self.store.location()).then(|| self.latest.clone());
+    }
+
+    /// The newest of those.
+    pub fn latest_state(&self) -> Option<Arc<Held>> {
+        self.latest.get()
+    }
+
     /// Asked before anything that the state's compare-and-swap does not guard. Costs nothing while heartbeats arrive; where the last
     /// one is older than [`LEASE`], as in a process that was stopped for a while, the store is asked first.
     pub async fn confirm(&self) -> Result<(), StoreError> {

@@ -40,12 +40,14 @@ pub enum Fault {
 /// Objects in memory. Writes and deletes are numbered from 1, together; faults are laid on numbers.
 pub struct MemoryObjects {
     clock: Arc<dyn Clock>,
+    bucket: Option<String>,
     inner: Mutex<Inner>,
 }
 
 #[derive(Default)]
 struct Inner {
     objects: BTreeMap<String, Object>,
+    is_public: bool,
     versions: u64,
     writes: u64,
     faults: HashMap<u64, Fault>,
@@ -57,7 +59,12 @@ struct Inner {
 
 impl MemoryObjects {
     pub fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, inner: Mutex::default() }
+        Self { clock, bucket: None, inner: Mutex::default() }
+    }
+
+    /// One of several, which `--state s3://BUCKET` names.
+    pub fn in_bucket(clock: Arc<dyn Clock>, bucket: &str) -> Self {
+        Self { bucket: Some(bucket.into()), ..Self::new(clock) }
     }
 
     /// Lays a fault on a write or delete, by its number from 1.
@@ -68,6 +75,11 @@ impl MemoryObjects {
     /// Lays a fault on every write and delete from now on; `None` ends it.
     pub fn always(&self, fault: Option<Fault>) {
         self.inner().always = fault;
+    }
+
+    /// Opens the store to everybody, or closes it.
+    pub fn set_public(&self, is_public: bool) {
+        self.inner().is_public = is_public;
     }
 
     /// How many writes and deletes were asked for.
@@ -202,6 +214,11 @@ impl Objects for MemoryObjects {
         Ok(inner.replaced.get(key).into_iter().flatten().rev().take(limit).cloned().collect())
     }
 
+    async fn is_public(&self, key: &str) -> Result<bool, ObjectError> {
+        let inner = self.inner();
+        Ok(inner.is_public && inner.objects.contains_key(key))
+    }
+
     async fn keeps_history(&self) -> Option<bool> {
         Some(true)
     }
@@ -211,10 +228,14 @@ impl Objects for MemoryObjects {
     }
 
     fn bucket(&self) -> Option<crate::cluster::Bucket> {
-        Some(crate::cluster::Bucket { name: "memory".into(), prefix: String::new(), kms_key: None })
+        Some(crate::cluster::Bucket {
+            name: self.bucket.as_deref().unwrap_or("memory").into(),
+            prefix: String::new(),
+            kms_key: None,
+        })
     }
 
     fn location(&self) -> String {
-        "memory://".into()
+        self.bucket.as_ref().map_or_else(|| "memory://".into(), |bucket| format!("s3://{bucket}"))
     }
 }

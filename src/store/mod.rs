@@ -12,16 +12,19 @@
 
 mod aside;
 mod cluster;
+mod descent;
 pub mod envelope;
 pub mod error;
 pub mod file;
 mod foreign;
 mod forget;
+mod gitignore;
 mod key;
 pub mod location;
 pub mod lock;
 #[cfg(any(test, feature = "stand-ins"))]
 pub mod memory;
+mod moving;
 pub mod objects;
 mod previous;
 pub mod recorder;
@@ -33,6 +36,7 @@ mod status;
 mod takeover;
 
 pub use cluster::{ClusterStore, Held, clusters};
+pub use descent::Stamp;
 pub use error::StoreError;
 pub use file::FileObjects;
 pub use foreign::foreign;

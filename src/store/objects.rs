@@ -62,6 +62,18 @@ pub trait Objects: Send + Sync {
     async fn keeps_history(&self) -> Option<bool> {
         None
     }
+    /// Whether an object is there and was read without credentials.
+    async fn is_public(&self, _key: &str) -> Result<bool, ObjectError> {
+        Ok(false)
+    }
+    /// Whether the bucket exists. A directory is created by the first write.
+    async fn exists(&self) -> Result<bool, ObjectError> {
+        Ok(true)
+    }
+    /// Creates the bucket: private, versioned and encrypted. One that holds anything is left as it is.
+    async fn create(&self) -> Result<(), ObjectError> {
+        Ok(())
+    }
     /// The store as machines reach it; `None`: they do not.
     fn bucket(&self) -> Option<Bucket> {
         None

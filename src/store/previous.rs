@@ -1,6 +1,7 @@
 //! States that were replaced: what is offered when the present one is damaged.
 
 use super::cluster::{ClusterStore, STATE};
+use super::descent::Descent;
 use super::envelope::{Document, Unreadable};
 use super::error::StoreError;
 use super::settle::Settled;
@@ -27,7 +28,12 @@ impl ClusterStore {
                     let message = format!("it is intact (serial {serial}): there is nothing to restore");
                     return Err(StoreError::Failed { location: self.place(STATE), message });
                 }
-                Err(error @ StoreError::State { why: Unreadable::Newer(_) | Unreadable::OtherCluster(_), .. }) => {
+                Err(
+                    error @ StoreError::State {
+                        why: Unreadable::Newer(_) | Unreadable::OtherCluster(_) | Unreadable::Moved(_),
+                        ..
+                    },
+                ) => {
                     return Err(error);
                 }
                 Ok(_) | Err(_) => {}
@@ -40,7 +46,7 @@ impl ClusterStore {
         let earlier = Earlier::of(&document);
         // Past the serials of those that it goes back behind.
         let serial = document.serial.saturating_add(2 + newer);
-        let bytes = self.render(&document.lineage, serial, document.state.as_ref(), &mut Vec::new())?;
+        let bytes = self.render(&document.lineage, serial, document.state.as_ref(), &mut Descent::default(), &mut Vec::new())?;
         let base = there.map(|object| object.version);
         match self.settler.write(&self.key(STATE), &bytes, base.as_ref()).await? {
             Settled::Done(_) => Ok(earlier),

@@ -3,6 +3,7 @@
 use super::cluster::{ClusterStore, SECRETS};
 use super::error::StoreError;
 use super::key::is_part;
+use super::lock::LOCK;
 use super::settle::Settled;
 use crate::secret::Secret;
 
@@ -10,6 +11,7 @@ impl ClusterStore {
     /// Stores a secret unless there is one of that name, and returns the one that is stored: of several runs that make the
     /// same secret at once, all go on with one.
     pub async fn put_secret(&self, name: &str, secret: &Secret) -> Result<Secret, StoreError> {
+        self.refuse_public().await?;
         match self.settler.write(&self.secret_key(name)?, secret.expose().as_bytes(), None).await? {
             Settled::Done(_) | Settled::Other(None) => Ok(secret.clone()),
             Settled::Other(Some(object)) => self.text(name, object.bytes),
@@ -23,6 +25,8 @@ impl ClusterStore {
         if !is_known(&self.text(name, object.bytes)?) {
             return Ok(false);
         }
+        self.refuse_public().await?;
+        self.refuse_readable(&key).await?;
         Ok(matches!(self.settler.write(&key, new.expose().as_bytes(), Some(&object.version)).await?, Settled::Done(_)))
     }
 
@@ -31,6 +35,27 @@ impl ClusterStore {
             Some(object) => self.text(name, object.bytes).map(Some),
             None => Ok(None),
         }
+    }
+
+    /// Refuses a store that anyone can read. Call it with the lock held: only an object that exists can show that.
+    pub async fn refuse_public(&self) -> Result<(), StoreError> {
+        self.refuse_readable(&self.key(LOCK)).await
+    }
+
+    async fn refuse_readable(&self, key: &str) -> Result<(), StoreError> {
+        match self.is_public(key).await? {
+            true => Err(StoreError::Public { cluster: self.cluster.clone(), location: self.location() }),
+            false => Ok(()),
+        }
+    }
+
+    /// Whether anyone can read this secret.
+    pub async fn is_exposed(&self, name: &str) -> Result<bool, StoreError> {
+        self.is_public(&self.secret_key(name)?).await
+    }
+
+    async fn is_public(&self, key: &str) -> Result<bool, StoreError> {
+        self.settler.objects.is_public(key).await.map_err(|error| self.settler.error(error))
     }
 
     /// Names of the stored secrets, sorted.

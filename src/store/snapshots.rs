@@ -167,7 +167,15 @@ impl ClusterStore {
     /// Stores a part, from 1. Only the same bytes may be there already.
     pub async fn put_part(&self, id: &str, part: u32, bytes: &[u8]) -> Result<(), StoreError> {
         let name = part_name(id, part);
-        match self.settler.write(&self.snapshot_key(&name)?, bytes, None).await? {
+        if part == 1 {
+            self.refuse_public().await?;
+        }
+        let written = self.settler.write(&self.snapshot_key(&name)?, bytes, None).await;
+        if matches!(written, Err(StoreError::Failed { .. })) {
+            // On a full disk the earlier parts would leave no room for the next run's lock.
+            let _ = self.sweep_parts().await;
+        }
+        match written? {
             Settled::Done(_) => Ok(()),
             Settled::Other(_) => Err(self.in_the_way(&name)),
         }

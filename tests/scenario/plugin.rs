@@ -31,7 +31,9 @@ async fn a_kubeconfig_renews_its_certificate_shortly_before_that_expires() {
         }
         assert!(answers[0] == answers[1] && answers[1] != answers[2] && answers[2]["kind"] == "ExecCredential");
         assert_eq!(desk.world.dump().await, stored);
-        let _ = desk.run("export kubeconfig").await.expect(0);
+        let _ = desk.run("export kubeconfig").await.expect(0).says(&["keeps its credential plugin"]);
+        assert_eq!(user(&desk), user_with_plugin);
+        let _ = desk.run("export kubeconfig --no-auth-plugin").await.expect(0);
         assert!(user(&desk).get("exec").is_none());
     }
 }

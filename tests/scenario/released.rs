@@ -97,6 +97,8 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["etcd", "restore", "latest"], 0),
     (&["etcd", "restore", "latest", "--yes"], 0),
     (&["lock", "break", "--yes"], 0),
+    // This world has only one store.
+    (&["state", "move", "--to", "s3://other"], 5),
     // Its state can be read, and it exists.
     (&["recover"], 1),
     (&["create", "cluster", "-f", "SPEC"], 1),

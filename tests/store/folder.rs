@@ -292,6 +292,9 @@ async fn full(folder: &Path) {
     write_everything(folder).await;
     let mut held = store.load().await.expect("load").expect("a state");
     let before = held.clone();
+    let kubeconfig = folder.join(".kubeconfig");
+    fs::write(&kubeconfig, "kind: Config\n").expect("a kubeconfig");
+    store.put_part("unfinished", 1, b"part").await.expect("a part");
     let ballast = folder.join(".ballast");
     let mut size = 1 << 20;
     let mut all = Vec::new();
@@ -320,6 +323,10 @@ async fn full(folder: &Path) {
     assert_eq!(hidden(&folder.join("demo")), 0, "half-written files stay");
     assert_eq!(store.revisions().await, Ok(vec![1]));
     assert_eq!(store.secret("new").await, Ok(None));
+    kubewright::cli::kubeconfig::merge_into(&kubeconfig, "current-context: demo", &[]).expect_err("kubeconfig");
+    assert_eq!(fs::read_to_string(&kubeconfig).expect("read"), "kind: Config\n");
+    store.put_part("unfinished", 2, b"part").await.expect_err("part");
+    assert_eq!(store.part("unfinished", 1).await, Ok(None), "a failed snapshot keeps the disk full");
     fs::remove_file(&ballast).expect("room");
     store.save(&mut held).await.expect("save");
     assert_eq!(store.load().await.expect("load").expect("a state").state, held.state);

@@ -90,6 +90,8 @@ pub fn add(trials: &mut Vec<Trial>) {
     trials.push(trial("s3_answers::its_own_retry_does_not_lock_it_out", || real(own_retry())));
     trials.push(trial("s3_answers::every_object_is_sent_with_encryption", || real(encrypted())));
     trials.push(trial("s3_answers::a_store_without_encryption_works_unless_a_kms_key_is_named", || real(plain())));
+    trials.push(trial("s3_answers::a_public_bucket_gets_no_secret", || real(public())));
+    trials.push(trial("s3_answers::a_new_bucket_is_private_versioned_and_encrypted", || real(created())));
     trials.push(trial("s3_answers::the_clock_is_in_every_answer", || real(clock())));
     trials.push(trial("s3_answers::a_bucket_in_another_region_is_followed", || real(other_region())));
     trials.push(trial("s3_answers::lists_follow_every_page", || real(pages())));
@@ -376,6 +378,29 @@ async fn encrypted() {
             assert!(right.iter().all(|header| put.head.contains(header)), "{}", put.head);
         }
     }
+}
+
+async fn public() {
+    let server = Server::always(found("\"one\"", b"")).await;
+    let objects: Arc<dyn Objects> = Arc::new(server.objects(None).await);
+    let error = real_store(&objects, "ops@build-7").put_secret("ca.key", &Secret::new("x")).await.expect_err("public");
+    assert!(error.to_string().contains("anyone can read"), "{error}");
+    assert!(server.seen().iter().all(|request| request.is("head") && !request.head.contains("authorization")));
+}
+
+async fn created() {
+    let server =
+        Server::start(|_, request| if request.is("put") { found("\"one\"", b"") } else { error(404, "NoSuchBucket", "none") })
+            .await;
+    server.objects(None).await.create().await.expect("create");
+    let puts: Vec<_> = server.seen().into_iter().filter(|request| request.is("put")).collect();
+    let settings = ["", "<BlockPublicPolicy>true", "<Status>Enabled", "<SSEAlgorithm>AES256"];
+    assert_eq!(puts.len(), settings.len());
+    assert!(puts.iter().zip(settings).all(|(put, setting)| String::from_utf8_lossy(&put.body).contains(setting)));
+
+    let in_use = Server::always(list_of(&["theirs".into()], None)).await;
+    in_use.objects(None).await.create().await.expect("create");
+    assert!(!in_use.seen().iter().any(|request| request.is("put")));
 }
 
 async fn clock() {

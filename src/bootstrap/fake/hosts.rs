@@ -12,6 +12,14 @@ use crate::task::NodeTask;
 pub(super) struct Disk(String);
 
 impl Disk {
+    pub(super) fn exchange_stamp(&mut self, uid: &str, new: Option<&String>) -> String {
+        if !self.0.contains(&format!("fact uid {uid}\n")) {
+            return String::new();
+        }
+        self.0.extend(new.map(|stamp| format!("fact stamp {stamp}\n")));
+        self.0.lines().rev().find_map(|line| line.strip_prefix("fact stamp ")).unwrap_or_default().to_owned()
+    }
+
     pub(super) fn write(&mut self, task: NodeTask, fleet: &Fleet, machine: &Machine) {
         let Some(group) = fleet.group_of(machine) else { return };
         if matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) {

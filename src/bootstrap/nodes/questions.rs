@@ -95,6 +95,8 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::NodeLabels => return render("queries/node-labels.sh.j2", serde_json::json!({})),
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
+        Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),
+        Query::Keys => return render("queries/read-keys.sh.j2", serde_json::json!({})),
         Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),

@@ -54,6 +54,9 @@ pub struct KubeconfigArgs {
     /// Let kubectl run kubewright for a fresh certificate when it needs one; that reads the CA's key from the state store
     #[arg(long)]
     pub auth_plugin: bool,
+    /// Replace that plugin by a certificate; otherwise a kubeconfig that has the plugin keeps it
+    #[arg(long, conflicts_with = "auth_plugin")]
+    pub no_auth_plugin: bool,
 }
 
 #[derive(Debug, Args)]
@@ -83,6 +86,9 @@ pub struct CredentialArgs {
     /// Cache the certificate in ~/.kube/cache for the cluster with this uid
     #[arg(long, value_name = "UID")]
     pub uid: Option<String>,
+    /// Use only a certificate that was cached for the CAs with this digest
+    #[arg(long, value_name = "DIGEST")]
+    pub ca: Option<String>,
 }
 
 /// Write the network of a spec and a state bucket as a Terraform module, and print the spec lines that use it

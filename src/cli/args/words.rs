@@ -1,6 +1,6 @@
 //! What may stand before a name: `update cluster NAME` is `update NAME`, as with kops.
 
-use super::{CertsCommand, Command, EtcdCommand, ExportCommand, LockCommand};
+use super::{CertsCommand, Command, EtcdCommand, ExportCommand, LockCommand, StateCommand};
 
 impl Command {
     /// The cluster that is named by a word of its own, not by `--name`.
@@ -41,6 +41,7 @@ impl Command {
             Self::Etcd(EtcdCommand::Import(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::List(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Restore(args)) => return args.cluster.as_deref(),
+            Self::State(StateCommand::Move { cluster, .. }) => return cluster.as_deref(),
             Self::Lock(LockCommand::Status { cluster } | LockCommand::Break { cluster, .. }) => return cluster.as_deref(),
             // kops's `-v 10` leaves its number among the words.
             Self::Create(args) => return args.words.get(1).map(String::as_str).filter(|name| name.parse::<u8>().is_err()),

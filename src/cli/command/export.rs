@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::cli::args::{ExportCommand, HolderArgs, KubeconfigArgs};
-use crate::cli::kubeconfig::{merge_into, target, with_plugin};
+use crate::cli::kubeconfig::{merge_into, read_plugin, target, with_plugin};
 use crate::cli::output_file::Destination;
 use crate::cli::session::{Refusal, Session};
 use crate::desired::Slot;
@@ -44,16 +44,21 @@ pub(super) fn holder(args: &HolderArgs, default: Duration) -> Result<Holder, Ref
     Ok(Holder { user, group: args.group.clone(), validity })
 }
 
-async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refusal> {
+async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, Refusal> {
     let failed = |error: crate::cli::kubeconfig::KubeconfigError| Refusal::Diagnostic(Diagnostic::new(error.to_string()));
     let variable = session.outside.variable("KUBECONFIG");
     let path = target(args.kubeconfig.as_deref(), variable.as_deref(), session.outside.home().as_deref()).map_err(failed)?;
     let env = session.env().await?;
     let holder = holder(&args.holder, if args.auth_plugin { super::credential::VALIDITY } else { ADMIN_VALIDITY })?;
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
-    let Access { cluster, uid, mut kubeconfig, until, instead, has_zone } = access;
+    let Access { cluster, uid, cas, mut kubeconfig, until, instead, has_zone } = access;
+    let earlier = match Destination::of(&path) {
+        Destination::File(file) if !args.auth_plugin && !args.no_auth_plugin => read_plugin(&file, &kubeconfig),
+        Destination::File(_) | Destination::Stdout | Destination::Stream => None,
+    };
+    args.auth_plugin |= earlier.is_some();
     if args.auth_plugin {
-        let exec = super::credential::entry(session, &cluster, &uid, &args.holder)?;
+        let exec = super::credential::entry(session, &cluster, &uid, &cas, &args.holder, earlier.as_ref())?;
         kubeconfig = with_plugin(&kubeconfig, exec).map_err(Diagnostic::new)?;
     }
     match Destination::of(&path) {
@@ -75,7 +80,7 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
         }
     }
     // The file of mode 0600 keeps the client's key from other users.
-    let written = merge_into(&path, kubeconfig.expose()).map_err(failed)?;
+    let (written, renamed) = merge_into(&path, kubeconfig.expose(), &cas).map_err(failed)?;
     if !session.is_for_people() {
         let machine = instead.as_ref().map(|(slot, address)| json!({ "name": slot, "address": address }));
         let value = json!({ "cluster": cluster, "kubeconfig": written, "until": (!args.auth_plugin).then(|| until.to_string()), "instead_of_api": machine });
@@ -83,6 +88,12 @@ async fn export(session: &Session<'_>, args: KubeconfigArgs) -> Result<u8, Refus
     }
     let context = args.holder.user.as_ref().map_or_else(|| cluster.clone(), |user| format!("{user}@{cluster}"));
     session.say(&format!("{}: context {context} is written and current; mode 0600.", written.display()));
+    if let Some(renamed) = renamed {
+        session.say(&renamed);
+    }
+    if earlier.is_some() {
+        session.say("It keeps its credential plugin; --no-auth-plugin writes a certificate instead.");
+    }
     let until = until.strftime("%F %H:%M UTC");
     session.say(&match args.auth_plugin {
         true => "kubectl renews its certificate by itself, as long as you may read the state store.".to_owned(),

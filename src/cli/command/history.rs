@@ -77,6 +77,9 @@ pub async fn rollback(session: &Session<'_>, args: RollbackArgs) -> Result<u8, R
     let cluster = earlier.cluster;
     let spec = session.stored_spec(&cluster, earlier.spec).await?;
     session.say(&format!("The plan leads back to revision {}.", earlier.revision));
+    if earlier.is_of_deleted_cluster {
+        session.say("That is the spec of a deleted cluster of the same name.");
+    }
     if let Some(version) = earlier.kept_version {
         session.say(&format!("Kubernetes stays at {version}: an upgrade cannot be rolled back."));
     }

@@ -28,6 +28,7 @@ pub mod rotate_ca;
 pub mod saved;
 pub mod set;
 pub mod ssh;
+pub mod state;
 pub mod status;
 mod terraform;
 pub mod upgrade;

@@ -113,6 +113,7 @@ fn value(recovery: &Recovery, done: bool) -> serde_json::Value {
         "damaged": recovery.damaged,
         "set_aside": recovery.set_aside,
         "unknown_machines": recovery.unknown,
+        "keys_from": recovery.keys_from(),
         "recorded": done,
     })
 }
@@ -136,6 +137,24 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     }
     if let Some(place) = &recovery.set_aside {
         page.labelled(2, 10, "kept", vec![place.clone().into()]);
+    }
+    if let Some(slot) = recovery.keys_from() {
+        page.labelled(2, 10, "keys", vec![format!("read from {slot}").into()]);
+    }
+    if let Some(stamp) = &recovery.stamp
+        && !stamp.location.is_empty()
+        && format!("{}/{}", stamp.location, recovery.cluster) != recovery.location
+    {
+        let text =
+            format!("{} used the state in {}; if that still exists, name it with --state instead", stamp.by, stamp.location);
+        page.labelled(2, 10, "warning", vec![text.into()]);
+    }
+    for (group, machines) in recovery.larger_groups() {
+        let text = format!(
+            "instance group {group} has {}, more than this spec; correct the spec, or they are drained and removed",
+            count(machines as usize, "machine")
+        );
+        page.labelled(2, 10, "warning", vec![text.into()]);
     }
     if !recovery.unknown.is_empty() {
         let text =

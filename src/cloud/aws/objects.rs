@@ -5,28 +5,29 @@
 //! store's own code reads back and compares. Encryption headers go with every object, the lock too: bucket policies refuse
 //! what comes without them. A compatible store without a key service refuses them, and gets none unless a KMS key is named.
 
+mod bucket;
+mod date;
+
 use aws_sdk_s3::operation::put_object::builders::PutObjectFluentBuilder;
 use aws_sdk_s3::operation::put_object::{PutObjectError, PutObjectOutput};
-use std::fmt;
 use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use aws_config::{Region, SdkConfig};
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_s3::Client;
-use aws_sdk_s3::config::interceptors::BeforeDeserializationInterceptorContextRef;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::config::timeout::TimeoutConfig;
-use aws_sdk_s3::config::{ConfigBag, Intercept, RuntimeComponents};
-use aws_sdk_s3::error::{BoxError, ProvideErrorMetadata, SdkError};
+use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::primitives::ByteStream;
 use aws_sdk_s3::types::{BucketVersioningStatus, ServerSideEncryption};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use jiff::Timestamp;
 
+use self::date::DateSeen;
 use super::publishers::partition;
 use crate::clean::marked;
 use crate::store::{Condition, Object, ObjectError, Objects, Version, check_key, folder_of};
@@ -53,6 +54,8 @@ impl Default for Patience {
 /// Objects below a prefix of one bucket.
 pub struct S3Objects {
     client: RwLock<Client>,
+    /// The same settings without credentials.
+    anonymous: Option<aws_sdk_s3::config::Builder>,
     bucket: String,
     /// Empty, or with a slash at its end.
     prefix: String,
@@ -80,18 +83,27 @@ impl S3Objects {
     pub fn new(client: Client, bucket: &str, prefix: &str, kms_key: Option<String>) -> Self {
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
         let body = Patience::default().operation;
-        Self { client: RwLock::new(client), bucket: bucket.into(), prefix, kms_key, body, is_plain: AtomicBool::new(false) }
+        Self {
+            client: RwLock::new(client),
+            anonymous: None,
+            bucket: bucket.into(),
+            prefix,
+            kms_key,
+            body,
+            is_plain: AtomicBool::new(false),
+        }
     }
 
     /// Makes the client from the settings of the whole process.
     pub fn connect(config: &SdkConfig, bucket: &str, prefix: &str, kms_key: Option<String>, patience: Patience) -> Self {
         let timeouts =
             TimeoutConfig::builder().operation_attempt_timeout(patience.attempt).operation_timeout(patience.operation).build();
-        let settings = settings(config)
-            .retry_config(RetryConfig::standard().with_max_attempts(patience.attempts))
-            .timeout_config(timeouts)
-            .build();
-        Self { body: patience.operation, ..Self::new(Client::from_conf(settings), bucket, prefix, kms_key) }
+        let retries = RetryConfig::standard().with_max_attempts(patience.attempts);
+        let patient = |config: &SdkConfig| settings(config).retry_config(retries.clone()).timeout_config(timeouts.clone());
+        let mut anonymous = config.to_builder();
+        anonymous.set_credentials_provider(None);
+        let store = Self::new(Client::from_conf(patient(config).build()), bucket, prefix, kms_key);
+        Self { body: patience.operation, anonymous: Some(patient(&anonymous.build())), ..store }
     }
 
     fn client(&self) -> Client {
@@ -257,6 +269,18 @@ impl Objects for S3Objects {
         asked.await.ok()
     }
 
+    async fn is_public(&self, key: &str) -> Result<bool, ObjectError> {
+        self.read_anonymously(key).await
+    }
+
+    async fn exists(&self) -> Result<bool, ObjectError> {
+        Ok(self.find_bucket().await? != bucket::Found::Missing)
+    }
+
+    async fn create(&self) -> Result<(), ObjectError> {
+        self.create_bucket().await
+    }
+
     async fn some(&self) -> Result<Vec<String>, ObjectError> {
         self.call("", |client| async move {
             let call = client.list_objects_v2().bucket(&self.bucket).prefix(&self.prefix);
@@ -370,31 +394,4 @@ fn causes(error: &(dyn std::error::Error + 'static)) -> String {
 
 fn lacks_credentials(error: &(dyn std::error::Error + 'static)) -> bool {
     sources(error).any(|error| error.is::<CredentialsError>())
-}
-
-/// Notes the `Date` header of the last answer.
-#[derive(Clone, Default)]
-struct DateSeen(Arc<Mutex<Option<String>>>);
-
-impl fmt::Debug for DateSeen {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("DateSeen")
-    }
-}
-
-impl Intercept for DateSeen {
-    fn name(&self) -> &'static str {
-        "DateSeen"
-    }
-
-    fn read_before_deserialization(
-        &self,
-        answer: &BeforeDeserializationInterceptorContextRef<'_>,
-        _: &RuntimeComponents,
-        _: &mut ConfigBag,
-    ) -> Result<(), BoxError> {
-        let date = answer.response().headers().get("date").map(str::to_owned);
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = date;
-        Ok(())
-    }
 }

@@ -24,6 +24,7 @@ use crate::pki::Pki;
 use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::Fact;
 use crate::run::keys::stored_pki;
+use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError};
 
 /// Logins at once: a bastion's sshd drops some from the tenth on (`MaxStartups`).
@@ -38,6 +39,14 @@ pub(crate) struct HostReport {
     pub identity: String,
     pub errors: Vec<Diagnostic>,
     pub warnings: Vec<String>,
+}
+
+impl HostReport {
+    /// What the cluster's hosts say about the state that changed it last.
+    pub fn evidence(&self) -> Evidence {
+        let own = self.facts.values().filter(|said| said.facts.cluster == self.identity);
+        Evidence::of_hosts(own.map(|said| said.said("stamp")))
+    }
 }
 
 /// The cluster's keys. Before it has some, no host is its own: made-up ones say the same.

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::{Event, Sink};
 use crate::bootstrap::{EtcdWork, Events, NodeEvent, Stage};
 use crate::cluster::policy;
-use crate::run::keys::set_keyring;
+use crate::run::keys::{outdate_copies, set_keyring};
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
 use crate::store::{Restore, RestorePhase, Snapshot};
@@ -218,6 +218,7 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     run.addons().await;
     locked.lock.check().await?;
     site.store.set_restore(None).await?;
+    outdate_copies(&site.store, locked.lock).await?;
     Ok(RestoreReport {
         cluster: site.state.cluster.clone(),
         planes: site.fleet.members().to_vec(),

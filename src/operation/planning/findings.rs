@@ -71,6 +71,7 @@ pub(super) async fn gather(
         },
         unbundled_network: find_unbundled_release(cluster),
         login_error: None,
+        state_bucket: env.objects.bucket().map(|bucket| bucket.name),
         warnings,
     })
 }

@@ -17,7 +17,7 @@ use crate::observed::{Account, Catalogue, Observed};
 use crate::operation::request::UpdateRequest;
 use crate::operation::saved::settled;
 use crate::operation::volumes;
-use crate::operation::{changed, login};
+use crate::operation::{changed, history, login};
 use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
@@ -27,6 +27,7 @@ use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
 use crate::run::opened::Opened;
+use crate::run::outdated::{Evidence, read_tag};
 use crate::run::{Env, OperationError, SpecFile};
 use crate::shell::word;
 use crate::spec::line_of;
@@ -168,7 +169,16 @@ async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State
         observed.borrowed.dns = Some(cloud.vpc_dns(&vpc.id).await?);
     }
     if is_new {
-        refuse_other_cluster(&observed, cluster, &opened.account)?;
+        refuse_other_cluster(env, &observed, cluster, &opened.account)?;
+    }
+    if let Some(held) = opened.held.as_ref().filter(|_| env.hold.is_none()) {
+        // A listing by uid does not show a later cluster of the same name.
+        let evidence = if observed.security_groups.is_empty() {
+            env.read_evidence(state).await?
+        } else {
+            Evidence::of_account(&observed, state)
+        };
+        env.refuse_contradicted(held, &evidence).await?;
     }
     Ok(Read { observed, catalogue, errors: vec![], warnings: Vec::from_iter(unasked), newer })
 }
@@ -199,8 +209,12 @@ pub(super) async fn make_plan(
     let Read { mut observed, catalogue, errors, warnings, newer } = match cluster.platform {
         Platform::Ec2(_) => read(env, opened, request, &state).await?,
         Platform::Hosts => {
-            let HostReport { observed, errors, warnings, .. } =
-                Box::pin(gather_facts(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
+            let survey = Box::pin(gather_facts(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
+            // Also under the lock: a new spec may reach hosts that the state alone does not.
+            if let Some(held) = &opened.held {
+                env.refuse_contradicted(held, &survey.evidence()).await?;
+            }
+            let HostReport { observed, errors, warnings, .. } = survey;
             Read { observed, errors, warnings, catalogue: None, newer: vec![] }
         }
     };
@@ -216,6 +230,9 @@ pub(super) async fn make_plan(
     }
 
     let spec = request.spec.as_ref();
+    if let Some(spec) = spec.filter(|_| opened.new_revision && !request.create && request.edited.is_none()) {
+        findings.warnings.extend(history::describe_undone(&opened.store, &opened.state, spec).await);
+    }
     let file = spec.map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
     let abandon_command = format!("kubewright update {}{file} --abandon", cluster.name);
     let locate_key = |key: &str| spec.and_then(|spec| Some(format!("{}:{}", spec.file, line_of(&spec.bytes, key)?)));
@@ -306,10 +323,12 @@ pub(super) fn user_data_of(cluster: &Cluster) -> Result<BTreeMap<String, String>
 
 /// The name alone is no identity: whatever carries it with another uid belongs to somebody.
 /// Roles and balancers are read by their own names, and may be no cluster's.
-fn refuse_other_cluster(observed: &Observed, cluster: &Cluster, account: &Account) -> Result<(), OperationError> {
+fn refuse_other_cluster(env: &Env, observed: &Observed, cluster: &Cluster, account: &Account) -> Result<(), OperationError> {
     let found = objects(observed).into_iter().find(|object| object.live() && object.tags().contains_key(tags::CLUSTER));
     let Some(object) = found else { return Ok(()) };
+    let state = observed.security_groups.iter().find_map(read_tag).map(|stamp| stamp.location);
     Err(OperationError::OtherCluster {
+        state: state.filter(|location| !location.is_empty() && *location != env.objects.location()),
         name: cluster.name.clone(),
         account: account.id.clone(),
         uid: object.tags().get(tags::CLUSTER_UID).cloned().unwrap_or_else(|| "unknown".into()),

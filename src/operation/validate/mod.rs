@@ -8,6 +8,7 @@ mod network;
 mod reach;
 mod results;
 mod scaling;
+mod state;
 #[cfg(test)]
 mod tests;
 
@@ -115,9 +116,12 @@ pub async fn validate(
     network: bool,
     looked: &(dyn Fn(&Validation) + Sync),
 ) -> Result<Validation, OperationError> {
-    let deadline = wait.map(|wait| env.clock.now() + wait);
+    let exposed = state::check(env, &env.name(name).await?).await?;
+    // No wait closes a bucket.
+    let deadline = wait.filter(|_| exposed.is_none()).map(|wait| env.clock.now() + wait);
     loop {
-        let validation = look(env, name, network).await?;
+        let mut validation = look(env, name, network).await?;
+        validation.problems.splice(0..0, exposed.clone());
         looked(&validation);
         if validation.is_valid() || deadline.is_none_or(|deadline| env.clock.now() >= deadline) {
             return Ok(validation);

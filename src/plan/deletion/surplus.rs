@@ -14,6 +14,8 @@ use crate::recorded::NodePhase;
 /// zones that left the spec.
 pub fn surplus(builder: &mut Builder<'_>) {
     let wanted = wanted(builder);
+    let known = builder.input.recorded.with_leaving(builder.input.cluster);
+    let has_api = builder.input.recorded.nodes.values().any(|node| node.adopted || node.phase >= NodePhase::Serving);
     let (mut doomed, mut workers, mut planes, mut bastions) = (vec![], vec![], vec![], vec![]);
     for (resource, id, object_tags, twin) in builder.found.all() {
         let stays = match resource {
@@ -36,9 +38,21 @@ pub fn surplus(builder: &mut Builder<'_>) {
                 // Its member goes first.
                 Some("etcd") if builder.has(&release_id(slot)) => continue,
                 Some("control-plane") if builder.ends(resource, id) => continue,
-                // One that was prepared may have a member of etcd.
-                Some("control-plane") => planes.extend(departure.filter(|plane| plane.phase >= NodePhase::Prepared)),
-                Some("node") => workers.extend(departure.filter(|worker| worker.phase >= NodePhase::Joined)),
+                Some("etcd") if departure.is_some() && builder.input.cluster.has_etcd_apart() => {
+                    builder.plan.warnings.push(format!(
+                        "{slot} ({id}) may be a member of etcd; it stays until it is recorded in a group of the spec"
+                    ));
+                    continue;
+                }
+                Some("control-plane" | "node")
+                    if departure.as_ref().is_some_and(|one| known.group(&one.slot.group).is_none()) =>
+                {
+                    let what = format!("{slot} ({id}) cannot be drained: neither the spec nor the state has its instance group");
+                    builder.error(what, "add that group to the spec; a later update can remove it again");
+                    continue;
+                }
+                Some("control-plane") => planes.extend(departure),
+                Some("node") => workers.extend(departure.filter(|worker| has_api || worker.phase >= NodePhase::Joined)),
                 Some("bastion") if builder.input.cluster.has_bastion() => bastions.push(resource.clone()),
                 _ => {}
             }
@@ -92,9 +106,23 @@ pub fn surplus(builder: &mut Builder<'_>) {
     }
 }
 
-/// How far the instance in a slot has come, and why it leaves.
+/// How far the instance in a slot has come, and why it leaves; `None`: it is known not to have joined.
 fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
-    let phase = builder.input.recorded.nodes.get(name).filter(|node| node.instance == id)?.phase;
+    let phase = match builder.input.recorded.nodes.get(name).filter(|node| node.instance == id) {
+        Some(node) if !node.may_have_joined() => return None,
+        Some(node) => node.phase.max(NodePhase::Prepared),
+        // Its launch had no answer, so nothing was done on it.
+        None if builder
+            .input
+            .recorded
+            .intents
+            .values()
+            .any(|intent| intent.resource == ResourceId::Instance(name.to_owned())) =>
+        {
+            return None;
+        }
+        None => NodePhase::Prepared,
+    };
     let slot = Slot::read(name, builder.input.cluster.region())?;
     let before = builder.input.previous.and_then(|cluster| cluster.group(&slot.group)).map(|group| group.slot_count());
     let reason = match (before, builder.input.cluster.group(&slot.group)) {

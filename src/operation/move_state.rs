@@ -1,0 +1,139 @@
+//! `state move`: a cluster's state, keys, revisions and snapshots go to another store, and a pointer stays.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use tokio_util::sync::CancellationToken;
+
+use crate::apply::Sink;
+use crate::diagnostic::Diagnostic;
+use crate::run::keys::outdate_copies;
+use crate::run::opened::Lockable;
+use crate::run::{Env, OperationError};
+use crate::store::{ClusterStore, Held, ObjectError, StoreError};
+
+pub struct MoveRequest {
+    pub name: String,
+    pub from: Env,
+    pub to: Env,
+    pub create_bucket: bool,
+}
+
+/// What a move does, or did.
+#[derive(Debug, Serialize)]
+pub struct Move {
+    pub cluster: String,
+    pub from: String,
+    pub to: String,
+    pub objects: usize,
+    pub creates_bucket: bool,
+    /// Control-plane nodes write scheduled snapshots to the old bucket until the next update.
+    pub needs_update: bool,
+    pub warnings: Vec<String>,
+}
+
+struct Stored {
+    store: ClusterStore,
+    held: Held,
+}
+
+impl Lockable for Stored {
+    fn store(&self) -> &ClusterStore {
+        &self.store
+    }
+}
+
+fn refuse<T>(what: impl Into<String>, next: impl Into<String>) -> Result<T, OperationError> {
+    Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]))
+}
+
+impl MoveRequest {
+    /// The dry run.
+    pub async fn prepare(&self) -> Result<Move, OperationError> {
+        let Self { name, from, to, create_bucket } = self;
+        let [old, new] = [from, to].map(|env| env.objects.location());
+        if old == new || format!("{new}/").starts_with(&format!("{old}/{name}/")) {
+            return refuse(format!("the state of {name} is in {old} already"), "name another directory or bucket with --to");
+        }
+        let is_copied = self.is_copied().await?;
+        let current = if is_copied { to } else { from };
+        let (store, held) = current.held(name).await?;
+        current.refuse_outdated(name).await?;
+        let (model, bucket) = (&held.state.model, to.objects.bucket());
+        if model.iam.issuer.as_ref().zip(bucket.as_ref()).is_some_and(|(issuer, bucket)| issuer.bucket() == bucket.name) {
+            return refuse(format!("{new} is in the public bucket of iam.issuer"), "name another bucket with --to");
+        }
+        let needs_update = model.schedule.as_ref().is_some_and(|schedule| schedule.to.is_none());
+        if needs_update && bucket.is_none() {
+            let next = format!("name a bucket with --to; or first:  kubewright update {name} --unset etcd.snapshot_every --yes");
+            return refuse("etcd.snapshot_every needs the state in a bucket", next);
+        }
+        let exists = to.objects.exists().await.map_err(|error| self.explain(error))?;
+        if !exists && !create_bucket {
+            return refuse(format!("the bucket of {new} does not exist"), "run the same command with --create-bucket");
+        }
+        if exists && !is_copied {
+            self.refuse_obstacle(&store, &held).await?;
+        }
+        let mut warnings = vec![];
+        if exists && to.objects.keeps_history().await == Some(false) && !create_bucket {
+            warnings.push(format!("{new} keeps no versions: a damaged state could not be restored from it"));
+        }
+        if from.objects.bucket().is_some() && from.objects.keeps_history().await != Some(false) {
+            warnings.push(format!("earlier versions of the keys stay in {old} until you delete them"));
+        }
+        let objects = store.list_contents().await?.len() + 1;
+        Ok(Move { cluster: name.clone(), from: old, to: new, objects, creates_bucket: !exists, needs_update, warnings })
+    }
+
+    /// The same command continues a move that was killed.
+    pub async fn apply(&self) -> Result<Move, OperationError> {
+        let moved = self.prepare().await?;
+        let (events, stop): (Sink, _) = (Arc::new(|_| {}), CancellationToken::new());
+        let open = async |env: &Env| env.held(&self.name).await.map(|(store, held)| Stored { store, held });
+        let (source, target) = (self.from.store(&self.name)?, self.to.store(&self.name)?);
+        if !self.is_copied().await? {
+            if self.create_bucket {
+                self.to.objects.create().await.map_err(|error| self.explain(error))?;
+            }
+            // Two names for one store end here: its lock cannot be taken twice.
+            let copied = self.from.locked(&events, &stop, &open, async |run, stored: Stored| {
+                let copied = self.to.under_lock(&target, &stop, async |_, lock| {
+                    self.refuse_obstacle(&source, &stored.held).await?;
+                    source.copy_to(&target, [run.lock, lock]).await?;
+                    Ok(source.point_to(&stored.held, &target).await?)
+                });
+                copied.await
+            });
+            Box::pin(copied).await?;
+        }
+        let finished = self.to.locked(&events, &stop, &open, async |run, stored: Stored| {
+            source.remove_moved(&target).await?;
+            // The end of the run stamps the cluster with the new location.
+            outdate_copies(&stored.store, run.lock).await
+        });
+        Box::pin(finished).await.map(|()| moved)
+    }
+
+    /// Whether the old store points to the new one already.
+    async fn is_copied(&self) -> Result<bool, OperationError> {
+        match self.from.store(&self.name)?.load().await {
+            Err(error) if error.moved_to() == Some(self.to.objects.location().as_str()) => Ok(true),
+            loaded => Ok(loaded.map(|_| false)?),
+        }
+    }
+
+    async fn refuse_obstacle(&self, source: &ClusterStore, held: &Held) -> Result<(), OperationError> {
+        match source.find_obstacle(held, &self.to.store(&self.name)?).await? {
+            Some(place) => refuse(
+                format!("{place} exists, and is not an earlier copy from this store"),
+                "name another directory or prefix with --to",
+            ),
+            None => Ok(()),
+        }
+    }
+
+    fn explain(&self, error: ObjectError) -> StoreError {
+        StoreError::of_object(&self.to.objects.location(), error)
+    }
+}

@@ -1,0 +1,67 @@
+//! The keys of a cluster that is recovered. The store's may be lost, damaged or older than a rotation, so the control-plane nodes decide.
+
+use std::sync::Arc;
+
+use super::Opened;
+use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::diagnostic::Diagnostic;
+use crate::inspect::Query;
+use crate::pki::{NodeKeys, Pki};
+use crate::recorded::State;
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
+use crate::secret::Secret;
+use crate::store::ClusterStore;
+
+pub(super) struct Keys {
+    pub pki: Pki,
+    /// The node that they were read from; `None`: the store has them.
+    pub read_from: Option<String>,
+}
+
+/// `None`: they are lost or damaged.
+pub(super) async fn read_stored(store: &ClusterStore) -> Result<Option<Pki>, OperationError> {
+    match stored_pki(store).await {
+        Err(OperationError::Failed(_)) => Ok(None),
+        read => read,
+    }
+}
+
+/// `None`: the cluster has no control-plane node, and the store no keys.
+pub(super) async fn find(env: &Env, opened: &Opened, state: &State) -> Result<Option<Keys>, OperationError> {
+    let stored = read_stored(&opened.store).await?;
+    // A question sends no key, so any will do for it.
+    let pki = stored.clone().map_or_else(|| Pki::generate(env.clock.now()), Ok).map_err(OperationError::Failed)?;
+    let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
+    let fleet = Arc::new(fleet_of(state, &inputs, &Addresses::new()));
+    let planes = fleet.machines.values().filter(|machine| fleet.group_of(machine).is_some_and(|group| group.role.serves_api()));
+    let slots: Vec<&String> = planes.map(|machine| &machine.slot).collect();
+    let nodes = env.nodes(Arc::clone(&opened.cloud));
+    let answers = futures::future::join_all(slots.iter().map(|slot| nodes.ask(Query::Keys, slot, Arc::clone(&fleet)))).await;
+    let (mut found, mut source, mut failure) = (vec![], None, None);
+    for (slot, answer) in slots.into_iter().zip(answers) {
+        match answer.map(|text| NodeKeys::parse(&Secret::new(text), &state.cluster)) {
+            Ok(Some(keys)) => {
+                found.push(keys);
+                source.get_or_insert_with(|| slot.clone());
+            }
+            Ok(None) => failure = Some(format!("{slot} does not have them")),
+            Err(error) => failure = Some(format!("{slot}: {}", error.cause)),
+        }
+    }
+    let refuse = |why: String, or: &str| {
+        let what =
+            format!("the cluster's current keys are not in the store, and cannot be read from a control-plane node: {why}");
+        let next = format!("restore {}/secrets from a backup{or}", opened.store.location());
+        OperationError::Refused(vec![Diagnostic::new(what).next(next)])
+    };
+    if found.is_empty() {
+        return match (stored, failure) {
+            (None, Some(why)) => Err(refuse(why, "; or make one of them reachable by SSH, then run the same command again")),
+            (stored, _) => Ok(stored.map(|pki| Keys { pki, read_from: None })),
+        };
+    }
+    let pki = Pki::read_back(&found, stored.as_ref()).map_err(|why| refuse(why, ""))?;
+    let is_stored = stored.is_some_and(|stored| stored.to_files() == pki.to_files());
+    Ok(Some(Keys { pki, read_from: source.filter(|_| !is_stored) }))
+}

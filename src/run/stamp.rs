@@ -1,0 +1,183 @@
+//! Stamping a cluster with the state that changes it, for [`super::outdated`].
+//!
+//! A run stamps before its first change, so that earlier copies are refused even if it is killed, and at its end, so that the versions in between
+//! are refused too. Only a stored state is ever stamped, so the state of a killed run is never older than the stamp.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use tokio::sync::Mutex;
+
+use crate::bootstrap::{Barred, EtcdWork, Events, NodeError, Nodes};
+use crate::change::{Change, Ref};
+use crate::cloud::{Cloud, ErrorClass};
+use crate::cluster::{Platform, Role, Ssh};
+use crate::desired::{ResourceId, tags};
+use crate::inspect::Query;
+use crate::recipe::{Fleet, Machine};
+use crate::recorded::State;
+use crate::run::guard::GuardedNodes;
+use crate::run::outdated::Evidence;
+use crate::run::{Ask, Env, Guarded, MakeNodes, OperationError};
+use crate::store::{Held, Hold, Stamp};
+use crate::task::NodeTask;
+
+/// Seconds between attempts to set the tag.
+const PAUSES: [u64; 3] = [1, 2, 4];
+
+#[derive(Clone)]
+pub(super) struct Stamper {
+    env: Env,
+    hold: Hold,
+    progress: Arc<Mutex<Progress>>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// The state that the run began with; `None`: the cluster is new.
+    start: Option<Arc<Held>>,
+    evidence: Evidence,
+    has_changed: bool,
+    has_stamped: bool,
+}
+
+impl Stamper {
+    pub fn new(env: &Env, hold: Hold) -> Self {
+        Self { env: env.clone(), hold, progress: Arc::default() }
+    }
+
+    /// Checks the state that the run has read under the lock.
+    pub async fn refuse_outdated(&self) -> Result<(), OperationError> {
+        let Some(held) = self.hold.latest_state() else { return Ok(()) };
+        let evidence = self.env.read_evidence(&held.state).await?;
+        self.env.refuse_contradicted(&held, &evidence).await?;
+        *self.progress.lock().await = Progress { start: Some(held), evidence, ..Progress::default() };
+        Ok(())
+    }
+
+    pub fn wrap_cloud(&self, cloud: Arc<dyn Cloud>) -> Arc<dyn Cloud> {
+        let stamper = self.clone();
+        let ask: Ask = Arc::new(move |_| {
+            let stamper = stamper.clone();
+            Box::pin(async move {
+                stamper.stamp_before_change().await;
+                Ok(())
+            })
+        });
+        Arc::new(Guarded::new(cloud, ask))
+    }
+
+    pub fn wrap_nodes(&self) -> MakeNodes {
+        let stamper = self.clone();
+        Arc::new(move |cloud, permission| {
+            // The lock may be lost while the stamp is written.
+            let nodes = GuardedNodes::by((stamper.env.make_nodes)(cloud, permission), stamper.hold.clone());
+            Arc::new(StampedNodes { nodes, stamper: stamper.clone() })
+        })
+    }
+
+    async fn stamp_before_change(&self) {
+        let mut progress = self.progress.lock().await;
+        progress.has_changed = true;
+        let (Some(start), Some(held)) = (&progress.start, self.hold.latest_state()) else { return };
+        // Until the run has written the state, a copy is as good as this one.
+        if !progress.has_stamped && held.serial() > start.serial() {
+            progress.has_stamped = true;
+            // The end of the run tries again, and warns.
+            let _ = Box::pin(self.write_stamp(&held, &progress.evidence.silent)).await;
+        }
+    }
+
+    /// A run that has changed neither the cluster nor its spec leaves backups of the state valid.
+    pub async fn finish(&self) {
+        let progress = self.progress.lock().await;
+        let Some(held) = self.hold.latest_state() else { return };
+        let is_due = match (&progress.start, &progress.evidence.stamp) {
+            (Some(start), _) if start.serial() == held.serial() => false,
+            (Some(start), Some(stamp)) => {
+                let has_moved = stamp.location != self.make_stamp(&held).location;
+                progress.has_changed || start.state.revision != held.state.revision || has_moved || held.outgrows(stamp)
+            }
+            (None, _) | (_, None) => true,
+        };
+        if is_due && let Err(error) = self.write_stamp(&held, &progress.evidence.silent).await {
+            let what = "warning: the cluster was not stamped, so an older copy of the state may not be refused";
+            (self.env.lock.report)(&format!("{what}: {}", crate::clean::line(&error.to_string())));
+        }
+    }
+
+    fn make_stamp(&self, held: &Held) -> Stamp {
+        held.stamp(&self.env.by, &self.env.objects.location())
+    }
+
+    async fn write_stamp(&self, held: &Held, silent: &BTreeSet<String>) -> Result<(), OperationError> {
+        if self.hold.confirm().await.is_err() {
+            // The run reports that itself, and its successor stamps.
+            return Ok(());
+        }
+        let stamp = self.make_stamp(held);
+        match held.state.model.platform {
+            Platform::Ec2(_) => self.write_tag(&held.state, &stamp).await,
+            Platform::Hosts => {
+                let answers = self.env.exchange_stamps(&held.state, Some(&stamp), silent).await?;
+                match answers.into_iter().map(|(_, answer)| answer).reduce(Result::or) {
+                    Some(Err(error)) => Err(OperationError::Node(Box::new(error))),
+                    Some(Ok(_)) | None => Ok(()),
+                }
+            }
+        }
+    }
+
+    async fn write_tag(&self, state: &State, stamp: &Stamp) -> Result<(), OperationError> {
+        let Some(group) = state.resources.get(&ResourceId::SecurityGroup(Role::ControlPlane)) else { return Ok(()) };
+        let cloud = Guarded::by(self.env.cloud_of(state).await?, self.hold.clone());
+        let change = Change::CreateTags {
+            resource: Ref::Known(group.id.clone()),
+            tags: [(tags::STATE.to_owned(), stamp.to_string())].into(),
+        };
+        let mut pauses = PAUSES.into_iter();
+        loop {
+            let Err(error) = cloud.change(&change).await else { return Ok(()) };
+            match (error.class, pauses.next()) {
+                (ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous, Some(seconds)) => {
+                    self.env.clock.wait(Duration::from_secs(seconds)).await;
+                }
+                (ErrorClass::NotFound, _) => return Ok(()),
+                _ => return Err(error.into()),
+            }
+        }
+    }
+}
+
+/// Nodes that are changed only after the cluster was stamped.
+struct StampedNodes {
+    nodes: Arc<dyn Nodes>,
+    stamper: Stamper,
+}
+
+#[async_trait]
+impl Nodes for StampedNodes {
+    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
+        self.stamper.stamp_before_change().await;
+        self.nodes.run(task, slot, fleet, events).await
+    }
+
+    async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
+        self.nodes.barred(ssh).await
+    }
+
+    fn reached_at(&self, bastion: &Machine) -> String {
+        self.nodes.reached_at(bastion)
+    }
+
+    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.nodes.ask(query, slot, fleet).await
+    }
+
+    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
+        self.stamper.stamp_before_change().await;
+        self.nodes.etcd(work, slot, fleet, events).await
+    }
+}
