@@ -44,7 +44,7 @@ pub use etcd::{
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use launch::node_class;
 pub use move_state::{Move, MoveRequest};
-pub use planning::{Prepared, available_updates};
+pub use planning::Prepared;
 pub use power::{Switched, apply_power, prepare_power};
 pub use read::{
     ADMIN_VALIDITY, Access, ClusterSummary, Credential, InstanceRow, Registered, capacities, clusters, credential, instances,
@@ -59,5 +59,5 @@ pub use rotate::{Rotation, apply_rotation, prepare_rotation};
 pub use rotate_ca::{CaRequest, CaRotation, apply_ca_rotation, prepare_ca_rotation};
 pub use saved::SavedPlan;
 pub use status::{GroupPhases, LockSummary, OpenIntent, Pending, Status, status};
-pub use update::{Report, apply_update, prepare_update};
+pub use update::{Report, apply_update, prepare_update, prepare_update_with_news};
 pub use validate::{NodeRow, Validation, validate};

@@ -9,6 +9,7 @@ use crate::apply::{self, Event, NodeInputs, Outcome, Record, Sink};
 use crate::cloud::Calls;
 use crate::cluster::{Cni, Platform, Role};
 use crate::desired::ResourceId;
+use crate::observe::updates;
 use crate::operation::etcd::{Next, saving_nodes};
 use crate::operation::login;
 use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
@@ -46,17 +47,29 @@ pub struct Report {
 
 /// The dry run: reads, and writes nothing, not even to the store.
 pub async fn prepare_update(env: &Env, request: &UpdateRequest) -> Result<Prepared, OperationError> {
+    plan_dry_run(env, request, &open(env, request.target()).await?).await
+}
+
+/// The same, with sentences about certificates and newer releases. The machines are asked while the account is read.
+pub async fn prepare_update_with_news(env: &Env, request: &UpdateRequest) -> Result<(Prepared, Vec<String>), OperationError> {
     let opened = open(env, request.target()).await?;
+    let asking = async { Ok(updates::ask_early(env, &opened.state).await) };
+    let (prepared, early) = futures::try_join!(Box::pin(plan_dry_run(env, request, &opened)), asking)?;
+    let news = updates::describe(env, &prepared.cluster, &prepared.state, &prepared.observed, early).await;
+    Ok((prepared, news))
+}
+
+async fn plan_dry_run(env: &Env, request: &UpdateRequest, opened: &Opened) -> Result<Prepared, OperationError> {
     let mut state = opened.state.clone();
     if opened.held.is_none() {
         // The uid is made when the cluster is registered; until then every look at the plan is the same.
         state.uid = NO_UID.to_owned();
     }
-    refuse_early(&opened, request)?;
+    refuse_early(opened, request)?;
     if let Some(own) = &request.own_cas {
         refuse_other_cas(&opened.store, &opened.cluster.name, own).await?;
     }
-    make_plan(env, &opened, request, state, Purpose::DryRun).await
+    make_plan(env, opened, request, state, Purpose::DryRun).await
 }
 
 /// Locks, settles what an earlier run left, plans, shows the plan through `on_plan`, and applies it.

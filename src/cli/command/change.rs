@@ -17,7 +17,9 @@ use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Page, count};
-use crate::operation::{End, Prepared, Report, UpdateRequest, apply_update, available_updates, prepare_update, registered};
+use crate::operation::{
+    End, Prepared, Report, UpdateRequest, apply_update, prepare_update, prepare_update_with_news, registered,
+};
 use crate::plan::document::Command;
 use crate::plan::failed_launches::is_client_reason;
 use crate::plan::images::newer::Images;
@@ -121,7 +123,11 @@ async fn dry_run(
     command: &str,
 ) -> Result<u8, Refusal> {
     let begun = env.clock.now();
-    let mut prepared = match (prepare_update(env, request).await, &request.saved) {
+    let planned = match session.is_for_people() && request.saved.is_none() {
+        true => Box::pin(prepare_update_with_news(env, request)).await,
+        false => prepare_update(env, request).await.map(|prepared| (prepared, vec![])),
+    };
+    let (mut prepared, updates) = match (planned, &request.saved) {
         (Ok(prepared), _) => prepared,
         // What was asked for is to see it; that it cannot be applied any more is said below it.
         (Err(error @ OperationError::PlanMoved { .. }), Some(saved)) => {
@@ -137,8 +143,7 @@ async fn dry_run(
         None if session.is_for_people() => {
             let mut below = Page::new(session.ui.width());
             let changes = !plan.is_empty() || prepared.new_revision;
-            let cost = estimate(session, &prepared.cluster, prepared.applied(), changes && plan.errors.is_empty());
-            let (cost, updates) = futures::join!(cost, available_updates(env, &prepared));
+            let cost = estimate(session, &prepared.cluster, prepared.applied(), changes && plan.errors.is_empty()).await;
             cost.iter()
                 .filter(|_| plan.errors.is_empty())
                 .chain(&updates)

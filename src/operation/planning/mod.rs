@@ -96,11 +96,6 @@ impl Prepared {
     }
 }
 
-/// When certificates expire and what has a newer release, for display below a plan.
-pub async fn available_updates(env: &Env, prepared: &Prepared) -> Vec<String> {
-    crate::observe::updates::describe(env, &prepared.cluster, &prepared.state, &prepared.observed).await
-}
-
 /// What a plan of this request stands on, but for the account's objects.
 pub(super) fn basis(opened: &Opened, request: &UpdateRequest) -> Basis {
     let spec = |spec: &SpecFile| SpecBasis { file: spec.file.clone(), sha256: sha256(&spec.bytes) };
