@@ -21,6 +21,7 @@ mod sample;
 mod seeds;
 mod spoilt;
 mod tally;
+mod team;
 mod trouble;
 mod weak;
 
@@ -47,6 +48,7 @@ const P11: &str = "P11 random sequences agree with a model";
 const P19: &str = "P19 credentials that end between two calls";
 
 const P21: &str = "P21 every edit of a spec is refused or safe";
+const P22: &str = "P22 commands in any order, and their advice";
 
 /// In virtual time, on one thread.
 fn virtually<T>(work: impl Future<Output = T>) -> T {
@@ -115,6 +117,7 @@ pub fn run() -> ExitCode {
     for (name, before, change, then) in model::TURNS {
         trials.push(Trial::test(format!("p11 {name}"), move || model::turned(name, before, change, then).end(P11)));
     }
+    trials.push(Trial::test("p22", || team::p22().end(P22)));
     for (off, lives) in weak::EACH {
         let name = format!("without {off:?}");
         trials.push(Trial::test(name, move || virtually(weak::is_missed(off, lives))));

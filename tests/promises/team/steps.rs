@@ -1,0 +1,182 @@
+//! What the words of a story do.
+
+use std::time::Duration;
+
+use kubewright::change::{Change, Ref};
+use kubewright::cloud::fake::Fault;
+use kubewright::observed::Instance;
+
+use super::{Checked, Stored, Team};
+use crate::promises::gate::{At, Script};
+use crate::promises::rig::Ended;
+use crate::support::beside::{scaled, with_pod_roles, zoneless};
+use crate::support::world::{LARGE, NAME, Ran, SMALL};
+
+const ETCD: &str =
+    "[[instance_group]]\nname = 'etcd'\nrole = 'etcd'\ncount = 3\nmachine_type = 't3.medium'\nimage = 'debian-12'\n";
+
+fn spec_of(cluster: &str) -> String {
+    match cluster {
+        "small" => SMALL.into(),
+        "large" => LARGE.into(),
+        "scaled" => with_pod_roles(&scaled(1, 3), &["one"]),
+        "zoneless" => zoneless(SMALL),
+        "external-etcd" => format!("{SMALL}\n{ETCD}"),
+        other => panic!("no cluster is called {other}"),
+    }
+}
+
+fn is_scarce(machine_type: &str) -> bool {
+    machine_type.starts_with("t3.")
+}
+
+impl Team {
+    pub async fn take_step(&mut self, step: &str) -> Checked {
+        tokio::time::sleep(Duration::from_secs(600)).await;
+        let (verb, rest) = step.split_once(' ').unwrap_or((step, ""));
+        let (argument, command) = rest.split_once(' ').unwrap_or_default();
+        match (verb, rest) {
+            ("create", cluster) => {
+                let file = self.rig.world.spec(&spec_of(cluster));
+                let ran = self.run(&format!("create cluster -f {file} --yes"), Script::default()).await?;
+                ran.filter(|ran| ran.code != 0).map_or(Ok(()), |ran| Err(format!("no cluster\n{ran}")))?;
+            }
+            ("copy", _) => self.copy = Some((self.rig.world.dump().await, false)),
+            ("colleague", command) => self.run_with_copy(command).await?,
+            ("no", "capacity") => self.lacks_capacity = true,
+            ("terminate", role) => self.terminate_one(role),
+            ("follow", "advice") => self.follow_advice().await?,
+            ("lose", "state") => {
+                self.rig.lose(&["state.json"]).await;
+                self.run_checked(&format!("recover {NAME} --yes"), Script::default()).await?;
+            }
+            ("kill", _) => {
+                let script = self.plan_kill(command, argument.parse().unwrap()).await;
+                self.run_checked(command, script).await?;
+            }
+            ("deny", _) => {
+                self.denied = Some(argument.to_owned());
+                self.run_checked(command, Script::default()).await?;
+                self.denied = None;
+            }
+            _ => self.run_checked(step, Script::default()).await?,
+        }
+        Ok(())
+    }
+
+    pub fn list_instances(&self) -> Vec<Instance> {
+        self.rig
+            .world
+            .cloud
+            .edit(|account| account.instances.values().map(|one| one.seen.clone()).filter(Instance::is_live).collect())
+    }
+
+    fn find_instance(&self, role: &str) -> Option<String> {
+        let has_role = |one: &Instance| one.tags.get("kubewright.io/role").is_some_and(|has| has == role);
+        self.list_instances().into_iter().find(has_role).map(|one| one.id)
+    }
+
+    /// Nobody loses a quorum while another member lives: the machines in memory would answer all the same.
+    fn terminate_one(&mut self, role: &str) {
+        let (members, alive) = self.count_members();
+        let is_modelled = role == "node" || members == 1 || alive.saturating_sub(1) * 2 > members;
+        if let Some(id) = self.find_instance(role).filter(|_| is_modelled) {
+            self.terminate(&id);
+        }
+    }
+
+    pub fn terminate(&self, id: &str) {
+        self.rig.world.cloud.plant(&Change::TerminateInstance { instance: Ref::Known(id.into()) }).unwrap();
+        self.rig.world.nodes.inner.silence(id);
+    }
+
+    fn fill_in(&self, command: &str) -> String {
+        let id = |role| self.find_instance(role).unwrap_or_else(|| "i-0".into());
+        command.replace("WORKER", &id("node")).replace("PLANE", &id("control-plane"))
+    }
+
+    /// A rehearsal on a copy of the world tells which calls change something. The process dies after so many percent of them.
+    async fn plan_kill(&self, command: &str, percent: usize) -> Script {
+        let rehearsal = Team { lacks_capacity: self.lacks_capacity, ..Team::at(&self.rig.here().await).await };
+        rehearsal.arm_account();
+        let command = self.fill_in(command);
+        let (_, gate) = rehearsal.rig.run(&Vec::from_iter(command.split(' ')), Script::default()).await;
+        let changes: Vec<usize> = (1..).zip(gate.log()).filter(|(_, site)| site.changes()).map(|(call, _)| call).collect();
+        Script { kill: changes.get(changes.len() * percent / 100).map(|call| (*call, At::Committed)), ..Script::default() }
+    }
+
+    /// Sets the refusals of AWS, and lets machines answer only while they run.
+    fn arm_account(&self) {
+        let (nodes, denied, lacks_capacity) = (self.rig.world.nodes.inner.clone(), self.denied.clone(), self.lacks_capacity);
+        let instances = self.list_instances();
+        self.rig.world.cloud.fail_with(move |call| {
+            if denied.as_ref() == Some(&call.action) {
+                return Some(Fault::refused("AccessDenied", "denied by the story"));
+            }
+            let needed = match call.change.as_ref()? {
+                Change::RunInstance { request, .. } => Some(&request.machine_type),
+                Change::SetPower { instance, running: true } => {
+                    instances.iter().find(|one| instance.known() == Some(&one.id)).map(|one| &one.machine_type)
+                }
+                _ => None,
+            };
+            if lacks_capacity && needed.is_some_and(|needed| is_scarce(needed)) {
+                return Some(Fault::refused("InsufficientInstanceCapacity", "There is no capacity."));
+            }
+            match call.change.as_ref()? {
+                Change::SetPower { instance, running: true } => nodes.hear(instance.known()?),
+                Change::SetPower { instance, .. } | Change::TerminateInstance { instance } => nodes.silence(instance.known()?),
+                _ => {}
+            }
+            None
+        });
+    }
+
+    /// `None`: it was killed.
+    pub async fn run(&self, command: &str, script: Script) -> Checked<Option<Ran>> {
+        self.arm_account();
+        let command = self.fill_in(command);
+        match self.rig.run(&Vec::from_iter(command.split(' ').map(|word| word.trim_matches('\''))), script).await.0 {
+            Ended::Code(ran) => Ok(Some(ran)),
+            Ended::Killed => Ok(None),
+            Ended::Hung => Err(format!("a command does not end\n{command}")),
+            Ended::Panicked(why) => Err(format!("a command panics\n{command}: {why}")),
+        }
+    }
+
+    async fn swap_store(&self, other: &Stored) -> Stored {
+        let own = self.rig.world.dump().await;
+        self.rig.lose(&[""]).await;
+        self.rig.world.restore(other).await;
+        own
+    }
+
+    /// An old copy changes nothing. One that is still current may be used, and the team then goes on with that one.
+    async fn run_with_copy(&mut self, command: &str) -> Checked {
+        let Some((copy, is_old)) = self.copy.take() else { return Ok(()) };
+        let (own, last) = (self.swap_store(&copy).await, self.last.take());
+        let changes = self.count_changes();
+        self.run_checked(command, Script::default()).await?;
+        let has_changed = self.count_changes() != changes;
+        if is_old && has_changed {
+            return Err(format!("an old copy of the state changes the cluster\n{}", self.show_last()));
+        }
+        if self.rig.world.dump().await == copy || is_old {
+            self.swap_store(&own).await;
+            (self.copy, self.last) = (Some((copy, is_old)), last);
+        } else {
+            self.copy = Some((own, has_changed));
+        }
+        Ok(())
+    }
+
+    pub async fn delete_without_state(&self, empty: &[String]) -> Checked {
+        tokio::time::sleep(Duration::from_secs(600)).await;
+        self.rig.lose(&[""]).await;
+        self.run(&format!("delete cluster {NAME} --yes"), Script::default()).await?;
+        // Baked images are the user's.
+        let is_left = |line: &String| !empty.contains(line) && !line.starts_with("image") && !line.contains(" shutting-down ");
+        let left = Vec::from_iter(self.rig.world.account().into_iter().filter(is_left));
+        if left.is_empty() { Ok(()) } else { Err(format!("a delete without the state leaves something\n{left:#?}")) }
+    }
+}

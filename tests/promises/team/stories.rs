@@ -1,0 +1,70 @@
+//! Random stories, and those that once broke a rule.
+
+use kubewright::cloud::fake::draw;
+
+pub const KEPT: &[&str] = &[
+    "create small; stop --yes; no capacity; start --yes",
+    "create small; etcd snapshot; stop --yes; terminate control-plane; start --yes",
+    "create small; etcd snapshot; kill 30 etcd restore latest --yes; etcd snapshot --keep 1",
+    "create small; copy; update --set instance_group.control-plane.count=3 --yes; colleague update --yes",
+];
+
+const CLUSTERS: &[&str] = &["small", "small", "large", "scaled", "zoneless", "external-etcd"];
+
+/// Words in capitals are filled in when the command runs.
+const COMMANDS: &[&str] = &[
+    "update --yes",
+    "update --set instance_group.nodes.machine_type=m5.large --yes",
+    "update --set instance_group.control-plane.count=3 --yes",
+    "update --set ssh.access=198.51.100.0/24 --yes",
+    "update --set kubelet.maxPods=60 --yes",
+    "scale nodes --count 1 --yes",
+    "scale nodes --count 2 --yes",
+    "rollback --yes",
+    "rolling-update --yes",
+    "rolling-update --all --yes",
+    "rolling-update --abort --yes",
+    "delete instance WORKER --yes",
+    "delete instance PLANE --yes",
+    "upgrade --to 1.34.9 --yes",
+    "upgrade --to 1.35.4 --yes",
+    "stop --yes",
+    "stop --yes",
+    "start --yes",
+    "bake nodes --yes",
+    "etcd snapshot --keep 1",
+    "etcd restore latest --yes",
+    "etcd restore latest --yes",
+    "etcd defrag --yes",
+    "certs renew --yes",
+    "certs rotate ca --yes",
+    "certs rotate ca --finish --yes",
+    "certs rotate encryption-key --yes",
+];
+
+const EVENTS: &[&str] = &["copy", "no capacity", "terminate node", "terminate control-plane", "lose state", "follow advice"];
+
+const DENIED: &[&str] = &[
+    "ec2:RunInstances",
+    "ec2:TerminateInstances",
+    "ec2:StopInstances",
+    "ec2:StartInstances",
+    "route53:ChangeResourceRecordSets",
+];
+
+pub fn draw_story(seed: u64) -> String {
+    let below = |step: usize, what: &str, limit: usize| (draw(seed, &[&step.to_string(), what]) * limit as f64) as usize;
+    let pick = |step, what, all: &[&'static str]| all[below(step, what, all.len())];
+    let mut steps = vec![format!("create {}", pick(0, "cluster", CLUSTERS)), "etcd snapshot".into(), "copy".into()];
+    for step in 0..6 {
+        let command = pick(step, "command", COMMANDS);
+        steps.push(match below(step, "kind", 12) {
+            0..3 => command.to_owned(),
+            3..7 => format!("kill {} {command}", below(step, "percent", 100)),
+            7 => format!("deny {} {command}", pick(step, "action", DENIED)),
+            8 => format!("colleague {command}"),
+            _ => pick(step, "event", EVENTS).to_owned(),
+        });
+    }
+    steps.join("; ")
+}
