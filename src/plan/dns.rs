@@ -134,7 +134,9 @@ pub fn publish(builder: &mut Builder<'_>, ready: &[&Machine], after: Vec<ActionI
     let mut action = update(ActionKind::Publish, ResourceId::Records, vec![Call::Change(change)], reason);
     action.id.clone_from(&id);
     action.after = after;
-    action.after.extend([create_id(&ResourceId::Records), refresh_id()]);
+    action.after.push(create_id(&ResourceId::Records));
+    // Only a cluster that gains a zone refreshes first. A later refresh leaves the API's names alone.
+    action.after.extend(Some(refresh_id()).filter(|refresh| builder.has(refresh)));
     // Whoever waits for the names is to find them.
     action.after.extend(zone::association_ids());
     builder.add(action);

@@ -44,7 +44,7 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     let mut before: Vec<ActionId> = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
     before.extend(bootstrap_data(builder, before.clone()));
     for (group, launch, scaling) in cluster.scaled() {
-        one(builder, group, launch, scaling, &before);
+        plan_group(builder, group, launch, scaling, &before);
     }
 }
 
@@ -72,10 +72,10 @@ fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<ActionId>) -> Option<Act
     Some(id)
 }
 
-fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scaling: &Scaling, before: &[ActionId]) {
+fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scaling: &Scaling, before: &[ActionId]) {
     let Some(template) = template::ensure(builder, group, launch) else { return };
     let (resource, name) = (ResourceId::ScalingGroup(group.name.clone()), name(&builder.input.cluster.name, &group.name));
-    let (mut after, mut subnets) = ([before, &[create_id(&template.id())]].concat(), vec![]);
+    let (mut after, mut subnets) = (before.to_vec(), vec![]);
     for zone in &launch.zones {
         let subnet = ResourceId::Subnet(Audience::Machines, zone.clone());
         let theirs = builder.group_subnets.get(&(group.name.clone(), zone.clone()));
@@ -86,6 +86,7 @@ fn one(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scalin
     let mut data = GroupRequest { template: builder.id_of(&template.id()), subnets, scaling: scaling.clone() };
     let interim_deletion = renewal::renew(builder, &template, &data, &after);
     if builder.has(&create_id(&template.id())) {
+        after.push(create_id(&template.id()));
         data.template = Ref::Id(template.id());
     }
     let have = builder.found.scaling_group(&group.name);
