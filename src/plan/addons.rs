@@ -91,8 +91,12 @@ fn describe_uninstall(name: &str, installed: Option<&Wanted>, kept: Option<&str>
         return None;
     }
     let Some(installed) = installed else {
-        let outside = kept.map(|namespace| format!(" outside of the namespace {namespace}")).unwrap_or_default();
-        return Some(format!("  uninstalls a Helm release {name}, if kubewright installed one{outside}"));
+        return Some(match kept {
+            Some(namespace) => {
+                format!("  uninstalls its Helm release if that is half installed, or not in the namespace {namespace}")
+            }
+            None => "  uninstalls its Helm release, if kubewright has installed one".into(),
+        });
     };
     let namespace = release_namespace(installed).filter(|namespace| Some(*namespace) != kept)?;
     Some(format!("  uninstalls the Helm release {name} in the namespace {namespace}"))

@@ -8,7 +8,6 @@ use crate::plan::action::Work;
 use crate::plan::addons::{fetch_all, fetches, serving};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::{task, task_id};
-use crate::shell::word;
 use crate::task::NodeTask;
 
 /// How a cluster's pod network gets to a newer release: only what has run in tests is done by kubewright.
@@ -59,7 +58,7 @@ fn refuse_stale_checksum(builder: &mut Builder<'_>) {
     let mut known = pins.filter_map(|pin| NetworkRelease::pinned(cluster.network.cni, pin)).chain(applied.cloned());
     if let Some(other) = known.find(|known| known.sha256 == named.sha256).filter(|known| known.version != named.version) {
         let what = format!("releases.pod_network names version {}, but has the checksum of {}", named.version, other.version);
-        let advice = format!("set sha256 to what this prints: `curl -fsSL {} | sha256sum`", word(&named.url));
+        let advice = format!("set sha256 to what this prints: `curl -fsSL {} | sha256sum`", named.url);
         builder.error_at("releases.pod_network.sha256", what, advice);
     }
 }
