@@ -46,7 +46,7 @@ pub use hooks::{Content, Extras, Hook, HookAction, MachineFile, Script, When};
 pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
-pub use marks::{Marks, Taint, TaintEffect};
+pub use marks::{Marks, NodeLabels, Taint, TaintEffect};
 pub use peers::{Peers, Registry, VirtualIp};
 pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};

@@ -1,6 +1,6 @@
 //! The labels of all Nodes, one Node a line.
 
-use crate::observed::NodeLabels;
+use crate::cluster::NodeLabels;
 
 /// `None` unless the whole list is understood: a Node that is not in it counts as deleted.
 pub fn node_labels(text: &str) -> Option<NodeLabels> {

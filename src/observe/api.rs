@@ -6,8 +6,9 @@ use std::time::Duration;
 use futures::future::select_ok;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::cluster::NodeLabels;
 use crate::inspect::{self, LocalVolume, Query};
-use crate::observed::{NodeLabels, Observed};
+use crate::observed::Observed;
 use crate::recorded::State;
 use crate::run::Env;
 use crate::run::keys::stored_pki;

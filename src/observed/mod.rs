@@ -11,14 +11,12 @@ mod around;
 mod balancer;
 mod key;
 mod leftovers;
-mod node_labels;
 mod roles;
 mod scaling;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};
 pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
 pub use key::{KeyAccess, KmsKey, SERVICE_ROLE};
 pub use leftovers::{Balancer, Claimed, is_made_in};
-pub use node_labels::NodeLabels;
 pub use roles::{IamRole, InstanceProfile, OidcProvider};
 pub use scaling::{Activity, LaunchTemplate, Member, ScalingGroup, failed_launch};
 

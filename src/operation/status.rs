@@ -285,7 +285,7 @@ fn machines(state: &State) -> Vec<GroupPhases> {
 
 impl GroupPhases {
     /// A machine counts as joined only while the cluster has its Node.
-    fn count_deleted_nodes(&mut self, state: &State, seen: &crate::observed::NodeLabels) {
+    fn count_deleted_nodes(&mut self, state: &State, seen: &crate::cluster::NodeLabels) {
         let has_nodes = state.model.group(&self.group).is_some_and(|group| group.role.joins());
         let is_own = |slot: &str| has_nodes && Slot::read(slot, &state.region).is_some_and(|slot| slot.group == self.group);
         let joined = state.nodes.iter().filter(|(slot, node)| is_own(slot) && node.phase == NodePhase::Joined);

@@ -53,7 +53,7 @@ pub struct Findings {
     /// The revision of the bootstrap data that this version writes. Without it, only the spec's part is compared.
     pub bootstrap_data: Option<String>,
     /// The Nodes of the cluster, if a control-plane node has listed them.
-    pub node_labels: Option<crate::observed::NodeLabels>,
+    pub node_labels: Option<crate::cluster::NodeLabels>,
     /// The refusal to terminate machines that have the data of local PVs.
     pub lost_volumes: Option<Diagnostic>,
     /// The bucket that holds the state.

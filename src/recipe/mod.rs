@@ -13,6 +13,8 @@ pub mod downloads;
 #[cfg(test)]
 mod drain_tests;
 mod ecr;
+#[cfg(test)]
+mod etcd_tests;
 mod helm;
 pub(crate) mod hosts;
 pub mod kubeadm;

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::steps::body;
 
 /// Runs a script with these programs first on its PATH; gives whether it ended well, and all that it printed.
-fn run(programs: &[(&str, &str)], factor: u32, script: &str) -> (bool, String) {
+pub(super) fn run(programs: &[(&str, &str)], factor: u32, script: &str) -> (bool, String) {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in programs {
         let path = directory.path().join(name);

@@ -1,5 +1,7 @@
 //! The script that gives components other settings, on a machine whose tools work on a folder.
 
+mod refusals;
+
 use std::process::Command;
 
 use super::Machine;

@@ -63,7 +63,7 @@ pub struct Prepared {
     pub(super) without_uid: Option<Plan>,
     pub(super) state: State,
     pub(super) observed: Observed,
-    pub(super) node_labels: Option<crate::observed::NodeLabels>,
+    pub(super) node_labels: Option<crate::cluster::NodeLabels>,
 }
 
 impl Prepared {

@@ -3,9 +3,9 @@
 use futures::future::join_all;
 
 use super::{Examination, NodeRow, Validation};
+use crate::cluster::NodeLabels;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{self, Manifests, Query, full_etcd, quota_of};
-use crate::observed::NodeLabels;
 use crate::recorded::NodePhase;
 use crate::shell::word;
 
@@ -83,7 +83,7 @@ impl Examination<'_> {
             let what = format!("{component} of {slot} does not run with the {flag} of its manifest");
             validation.problems.push(match manifests.copies.iter().find(|(of, _)| of == component) {
                 Some((_, path)) => Diagnostic::new(format!("{what}: {path} defines the same pod"))
-                    .next(format!("{ssh} sudo mv {} /root/ && {ssh} sudo systemctl restart kubelet", word(&word(path)))),
+                    .next(format!("{ssh} sudo mv {} /etc/kubernetes/ && {ssh} sudo systemctl restart kubelet", word(word(path)))),
                 None => Diagnostic::new(what).next(format!("{ssh} sudo systemctl restart kubelet")),
             });
         }

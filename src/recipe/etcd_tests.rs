@@ -1,0 +1,71 @@
+//! What scripts make of a full etcd, of old snapshots, and of static pods that are not those of their manifests.
+
+use serde_json::json;
+
+use super::scripts_tests::run;
+use super::steps::{body, etcd};
+use super::template::render;
+
+const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/recorded");
+
+fn in_this_directory(script: &str) -> String {
+    script.replace("/etc/kubernetes/", "./").replace("/var/lib/etcd/member/snap/", "./")
+}
+
+#[test]
+fn members_with_the_alarm_nospace_vote() {
+    for (state, votes) in [("full", true), ("full-one-down", false), ("no-quorum", false)] {
+        let health = format!("cat '{RECORDED}/health-{state}.txt'; exit 1");
+        assert_eq!(run(&[("health", &health)], 1, &(body("etcdctl", json!({})).unwrap() + "votes health")).0, votes, "{state}");
+    }
+}
+
+#[test]
+fn a_restore_disarms_the_alarm_and_makes_room_for_a_snapshot_that_needs_it() {
+    let step = in_this_directory(&etcd("etcd-start", json!({"rotated": false, "member": true, "serves": false})).unwrap());
+    for (size, flag, expected) in
+        [("32M", "quota-backend-bytes=33554432", 56_u64), ("9M", "quota-backend-bytes=33554432", 32), ("2G", "name=a", 2576)]
+    {
+        let script = format!(
+            "{step}mkdir -p run manifests kubewright/stopped; truncate -s {size} db; touch alarm\n\
+             printf '    - --%s\\n' data-dir=/a {flag} >kubewright/stopped/etcd.yaml\n\
+             sleep() {{ :; }}; here() {{ if [ $1 = alarm ]; then rm alarm; else [ ! -e alarm ]; fi; }}\n\
+             main; quota_of manifests/etcd.yaml"
+        );
+        assert_eq!(run(&[], 1, &script), (true, format!("{}\n", expected << 20)));
+    }
+}
+
+#[test]
+fn the_schedule_keeps_the_last_snapshot_of_each_day() {
+    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-"})).unwrap();
+    let ids = program.lines().find(|line| line.starts_with("ids()")).unwrap();
+    let (_, pruning) = program.split_once("say \"stored snapshot $id\"").unwrap();
+    for (days, kept) in [("", "0410"), ("2", "0220 0320 0410")] {
+        let script = format!(
+            "mkdir s; directory=s mark=-m kept=1 days={days}\n{ids}\nlist() {{ ls s; }}; setting() {{ eval echo \\$$1; }}\n\
+             date() {{ command date -u -d \"2026-01-04 11:00 UTC $3\" $4; }}\n\
+             for at in 01T20 02T10 02T20 03T10 03T20 04T05 04T10; do touch s/202601${{at}}0000Z-m.json s/202601${{at}}0000Z-m.db.0001; done\n\
+             {pruning}\nls s | cut -c 7,8,10,11 | xargs"
+        );
+        let twice = Vec::from_iter(kept.split(' ').flat_map(|id| [id, id])).join(" ");
+        assert_eq!(run(&[], 1, &script), (true, twice + "\n"));
+    }
+}
+
+#[test]
+fn a_copy_of_a_manifest_and_a_flag_that_the_process_lacks_are_named() {
+    let query = in_this_directory(&body("manifests", json!({})).unwrap()).replace("/proc/", "./");
+    let prepare = r"mkdir manifests 7; printf 'etcd\0--a=1\0--b=1\0' >7/cmdline
+        printf 'metadata:\n  name: etcd\nspec:\n  containers:\n  - command:\n    - etcd\n    - --a=1\n    - --b=1\n    image: a\n' >manifests/etcd.yaml";
+    for (edit, expected) in [
+        ("cp etcd.yaml .hidden; sed s/etcd/etcd-backup/ etcd.yaml >own.yaml", ""),
+        ("sed -i.bak s/b=1/b=2/ etcd.yaml", "copy etcd ./manifests/etcd.yaml.bak\nlacks etcd --b\n"),
+        ("sed -i 's/b=1/b=$(B)/' etcd.yaml", ""),
+    ] {
+        assert_eq!(
+            run(&[("crictl", "echo 7")], 1, &format!("{prepare}\n(cd manifests; {edit})\n{query}")),
+            (true, expected.into())
+        );
+    }
+}

@@ -1,0 +1,113 @@
+//! What only the cluster knows: its Nodes, its local PVs, and whether it creates pods. The answers are those of real programs.
+
+use kubewright::inspect::{self, Query};
+use kubewright::task::NodeTask;
+
+use crate::support::world::*;
+
+const PLANE: &str = "control-plane-us-east-1a-1";
+const WORKER: &str = "nodes-us-east-1a-1";
+const LABELS: &str = include_str!("../recorded/node-labels.txt");
+const VOLUMES: &str = include_str!("../recorded/volumes.txt");
+
+fn answer(world: &World, query: Query, recorded: &str) {
+    let text = recorded.replace("i-plane", &world.instance(PLANE)).replace("i-worker", &world.instance(WORKER));
+    world.nodes.inner.answer(query, PLANE, Ok(&text));
+}
+
+async fn run(world: &World, line: &str) -> Ran {
+    world.run(&Vec::from_iter(line.split(' '))).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn validate_fails_if_pods_cannot_be_created_but_not_for_a_policy_that_works() {
+    let world = World::of(SMALL).await;
+    for (recorded, code, text) in [
+        (include_str!("../recorded/refusals-dead-webhook.txt"), 1, "kubectl delete ValidatingWebhookConfiguration/policy"),
+        (
+            include_str!("../recorded/refusals-dead-webhook-for-users.txt"),
+            1,
+            "kubectl delete MutatingWebhookConfiguration/policy",
+        ),
+        (include_str!("../recorded/refusals-policy.txt"), 1, "no pod of DaemonSet kube-system/kube-proxy"),
+        (include_str!("../recorded/refusals-policy-for-users.txt"), 0, "works"),
+    ] {
+        answer(&world, Query::Refusals, recorded);
+        let _ = run(&world, "validate").await.expect(code).says(&[text]).silent_about("--wait");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_node_is_not_joined_and_is_registered_again() {
+    let world = World::of(SMALL).await;
+    answer(&world, Query::NodeLabels, LABELS);
+    let _ = world.settled().await;
+    let without_worker: String = LABELS.split_inclusive('\n').filter(|line| !line.starts_with("i-worker")).collect();
+    answer(&world, Query::NodeLabels, &without_worker);
+    answer(&world, Query::Nodes, r#"{"items": []}"#);
+    let _ = run(&world, "status").await.says(&["nodes: 0 of 1 joined, 1 without a Node"]);
+    let _ = run(&world, "validate").await.expect(1).says(&["no longer has its Node", "kubewright update"]);
+    let _ = run(&world, "update").await.says(&["was deleted"]);
+    let before = world.nodes.inner.tasks().len();
+    let _ = run(&world, "update --set instance_group.nodes.labels.team=blue --yes").await.expect(0);
+    assert_eq!(world.nodes.inner.tasks()[before..], [(NodeTask::Register, WORKER.into()), (NodeTask::Label, WORKER.into())]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_lost_label_is_noticed() {
+    let world = World::of(&format!("{SMALL}labels = {{ disk = \"worker\" }}\n")).await;
+    for key in ["disk", "topology.kubernetes.io/zone", "kubewright.io/instance-group", "node-role.kubernetes.io/node"] {
+        answer(&world, Query::NodeLabels, &LABELS.replace(key, "other"));
+        let _ = run(&world, "validate").await.expect(1).says(&["has lost labels", key]);
+        let _ = run(&world, "update --detailed-exitcode").await.expect(2).says(&[&format!("+ label {key}")]);
+    }
+}
+
+#[test]
+fn a_list_that_is_cut_off_proves_no_deletion() {
+    assert!((0..LABELS.len()).all(|length| inspect::node_labels(&LABELS[..length]).is_none()));
+}
+
+#[test]
+fn only_volumes_with_lasting_data_on_a_node_are_local() {
+    let volumes = inspect::local_volumes(VOLUMES).unwrap();
+    assert!(volumes.iter().all(|volume| volume.nodes == ["i-worker".to_owned()].into()));
+    let found = Vec::from_iter(volumes.iter().map(|volume| (volume.name.as_str(), volume.is_disposable)));
+    assert_eq!(found, [("by-label", false), ("data", false), ("scratch", true), ("topolvm", false)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_command_terminates_a_local_volume_until_it_is_disposable() {
+    let consent = r#""kind":"PersistentVolume","metadata":{"annotations":{"kubewright.io/disposable":"true"},"#;
+    let delete = format!("delete instance {WORKER}");
+    for command in ["rolling-update --all", &delete, "update --set instance_group.nodes.count=0", "upgrade --to 1.34.3", "update"]
+    {
+        let world = World::of(&format!("{SMALL}rolling_update = {{ upgrade = \"replace\" }}\n")).await;
+        answer(&world, Query::Volumes, VOLUMES);
+        if command == "update" {
+            world.lose(WORKER, Loss::Stopped);
+        }
+        let before = (world.account(), world.nodes.inner.tasks());
+        for line in [command.to_owned(), format!("{command} --yes")] {
+            let _ = run(&world, &line)
+                .await
+                .expect(5)
+                .says(&["PVC default/data", "pv by-label data topolvm kubewright.io/disposable=true"]);
+        }
+        assert_eq!((world.account(), world.nodes.inner.tasks()), before, "{command}");
+        answer(&world, Query::Volumes, &VOLUMES.replace(r#""kind":"PersistentVolume","metadata":{"#, consent));
+        let _ = run(&world, command).await.expect(0).says(&["disposable PV data"]);
+        let _ = run(&world, &format!("{command} --yes")).await.expect(0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn machines_that_stay_keep_their_volumes_and_unknown_volumes_are_said_to_be_so() {
+    let world = World::of(SMALL).await;
+    answer(&world, Query::Volumes, VOLUMES);
+    for command in ["rolling-update --all --instance-group control-plane", "upgrade --to 1.34.3"] {
+        let _ = run(&world, command).await.expect(0).silent_about("PV");
+    }
+    world.nodes.inner.answer(Query::Volumes, PLANE, Err("connection refused"));
+    let _ = run(&world, "rolling-update --all").await.says(&["not known whether", "local PVs"]);
+}
