@@ -1,0 +1,46 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# The life cycle in the lab, which has no registry, and whose machines share one kernel and one disk.
+
+name=life.k8s.example.com directory=$root/target/lifecycle
+old_version=1.33.4 new_version=1.34.3
+bundle=$KUBEWRIGHT_LAB_DIR/bundle
+
+kubewright() { lab exec -- kubewright "$@"; }
+kubectl() { lab exec -- "$bundle/operator/kubectl" --kubeconfig "$KUBECONFIG" "$@"; }
+read_repository() { lab status --output json | python3 -c 'import json, sys; print(json.load(sys.stdin)["packages"][sys.argv[1]])' "$1"; }
+
+rm -rf "$directory"
+lab up --kubernetes $old_version >/dev/null
+create_flags=(
+  --zones us-east-1a --image debian-12 --networking cni --set network.pods=10.244.0.0/16
+  --set "packages.mirror=$(read_repository mirror)" --set "packages.signing_key=$(read_repository signing_key)"
+  --set kube_proxy.conntrack.maxPerCore=0
+  --set kubelet.imageGCHighThresholdPercent=100 --set 'kubelet.evictionHard={"nodefs.available"="0%"}'
+)
+
+prepare_platform() {
+  # The patch of etcd that the upgrade installs first. Building it later would starve the cluster.
+  patched_etcd=$(lab etcd 3.5.32-0)
+  lab reset >/dev/null
+  lab account --without s3 >account.txt
+}
+
+install_pod_network() { kubectl apply --filename "$bundle/manifests/flannel.yml"; }
+
+print_workload() { cat "$root/lab/workloads/steady.yaml"; }
+
+# The repository gets the new packages, and the machines get the images that they would pull.
+publish_new_version() {
+  lab up --kubernetes $new_version
+  import_images nodes coredns.tar kube-proxy.tar pause.tar
+  import_images control-plane coredns.tar kube-{apiserver,controller-manager,proxy,scheduler}.tar pause.tar etcd.tar "$patched_etcd"
+}
+
+# import_images GROUP ARCHIVE...
+import_images() {
+  local node
+  node=$(kubectl get nodes --selector "kubewright.io/instance-group=$1" --output 'jsonpath={.items[0].metadata.name}')
+  tar -C "$bundle/images" -ch "${@:2}" | kubewright ssh "$node" -- "sudo tar -x --to-command 'ctr --namespace k8s.io images import -'"
+}
+
+expect_account_as_before() { lab account --without s3 | diff account.txt -; }

@@ -1,0 +1,109 @@
+# shellcheck shell=bash disable=SC2154
+# The steps of the life cycle. Each runs commands as a user types them, and checks the result in Kubernetes.
+
+# expect WHAT ACTUAL EXPECTED
+expect() { [ "$2" = "$3" ] || fail "$1: expected \"$3\", got \"$2\""; }
+
+expect_no_changes() { kubewright update --detailed-exitcode; }
+
+export_kubeconfig() { kubewright export kubeconfig --kubeconfig "$KUBECONFIG"; }
+
+list_workers() { kubectl get nodes --selector kubewright.io/instance-group=nodes --output name; }
+
+# expect_new_worker OLD: the only worker is another one than before.
+expect_new_worker() {
+  local workers
+  workers=$(list_workers)
+  [[ $workers == node/* && $workers != *$'\n'* && $workers != "$1" ]] || fail "$1 was to be replaced, and the workers are: $workers"
+}
+
+expect_secret() { expect "the Secret" "$(kubectl get secret kept --output 'jsonpath={.data.word}' | base64 -d)" before; }
+
+create_cluster() {
+  kubewright "${create_command[@]}" --yes
+  export_kubeconfig
+  install_pod_network
+  # Two pods keep the drains short. On a slow machine, kube-proxy needs more than a few seconds to learn that one is leaving.
+  print_workload | sed 's/replicas: .*/replicas: 2/; s/seconds: [0-9]*/seconds: 15/; s/GracePeriodSeconds: .*/GracePeriodSeconds: 20/' |
+    kubectl apply --filename -
+  kubectl create secret generic kept --from-literal word=before
+  kubectl rollout status deployment/steady --timeout 300s
+  start_probe
+}
+
+# Not the worker's kubelet: its restart marks all pods of the workload as not ready for a moment.
+change_setting() {
+  kubewright update --set instance_group.control-plane.kubelet.maxPods=77 --yes
+  kubectl wait nodes --selector node-role.kubernetes.io/control-plane --for 'jsonpath={.status.capacity.pods}=77' --timeout 60s
+  expect_no_changes
+}
+
+add_auto_scaling() {
+  local old group=instance_group.nodes
+  old=$(list_workers)
+  kubewright update --unset $group.count --set $group.scale.min=1 --set $group.scale.max=2 --yes
+  expect_new_worker "$old"
+  expect_no_changes
+}
+
+take_snapshot() {
+  kubewright etcd snapshot
+  kubectl delete secret kept
+  kubectl create secret generic later
+}
+
+roll_workers() {
+  local old
+  old=$(list_workers)
+  kubewright rolling-update --all --instance-group nodes --yes
+  expect_new_worker "$old"
+}
+
+# The only worker is newer than the snapshot.
+restore_snapshot() {
+  kubewright etcd restore latest --yes
+  expect "the Secrets" "$(kubectl get secrets --output name)" secret/kept
+  expect_secret
+}
+
+upgrade_cluster() {
+  publish_new_version
+  kubewright upgrade --to "$new_version" --yes
+  local kubelets
+  kubelets=$(kubectl get nodes --output 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
+  expect "the kubelets" "$kubelets" "v$new_version v$new_version"
+  [[ $(kubectl get --raw /version) == *"\"v$new_version\""* ]] || fail "the API server is not $new_version"
+  expect_secret
+  expect_no_changes
+}
+
+rotate_cas() {
+  cp "$KUBECONFIG" old-kubeconfig
+  kubewright certs rotate ca --yes
+  export_kubeconfig
+  # The roll also restarts the workload, with both CAs.
+  kubewright update --yes
+  kubewright rolling-update --yes
+  kubewright certs rotate ca --finish --yes
+  kubewright update --yes
+  local answer
+  answer=$(kubectl --kubeconfig old-kubeconfig --insecure-skip-tls-verify get --raw /api 2>&1) || true
+  [[ $answer == *"must be logged in"* ]] || fail "a certificate of the old CA was to be refused: $answer"
+}
+
+stop_and_start() {
+  stop_probe
+  kubewright stop --yes
+  ! kubectl get --raw /readyz --request-timeout 2s || fail "the API of a stopped cluster answers"
+  kubewright start --yes
+  kubewright validate --wait 5m
+  expect_secret
+  expect_no_changes
+  start_probe
+}
+
+delete_cluster() {
+  stop_probe
+  kubewright delete cluster "$name" --purge --yes
+  expect_account_as_before
+}
