@@ -97,6 +97,8 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     // The registered version is ahead of the applied one while an upgrade is under way.
     let under_way = builder.input.previous.map(|_| recorded.model.kubernetes).filter(|registered| registered != kubernetes);
     match under_way {
+        // The new control plane gets the new version.
+        Some(to) if to == cluster.kubernetes && super::limited::has_lost_control_plane(recorded, builder.input.observed) => {}
         Some(to) if has_nodes => builder.error(
             format!("an upgrade of Kubernetes {kubernetes} -> {to} is in progress and must be finished first"),
             format!("kubewright upgrade {} --to {to} --yes", cluster.name),

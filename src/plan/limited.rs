@@ -1,15 +1,17 @@
 //! An update while the cluster is stopped, restored or upgraded. It changes who has access and machine types, since either can keep that
 //! operation from finishing. It touches no machine over SSH, and replaces none.
 
+use jiff::Timestamp;
+
 use crate::change::{Change, Ref};
 use crate::cluster::{Cluster, Machines, Platform, Role};
-use crate::desired::{Machine, Slot};
+use crate::desired::{Machine, ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::observed::{InstanceState, Observed};
 use crate::plan::action::{Action, Call, Until};
 use crate::plan::builder::{Builder, update};
 use crate::plan::{ActionKind, dead, firewall, images, machines};
-use crate::recorded::State;
+use crate::recorded::{Node, NodePhase, State};
 
 /// An unfinished operation that limits an update.
 #[derive(Clone, Debug)]
@@ -21,16 +23,36 @@ pub struct Limit {
 }
 
 impl Limit {
-    /// A restore that has lost its machines needs a whole update, which gives it others.
+    /// A restore or an upgrade that has lost its machines needs a whole update, which gives it others.
     pub fn holds(&self, state: &State, observed: &Observed) -> bool {
-        let Some(members) = &self.restored_members else { return true };
-        let is_live = |id: &String| observed.instances.iter().any(|one| one.id == *id && one.is_live());
-        let planes = state.nodes.iter().filter(|(slot, _)| Slot::role(slot, &state.model) == Some(Role::ControlPlane));
-        let planes: Vec<_> = planes.map(|(_, node)| node).filter(|node| is_live(&node.instance)).collect();
-        let has_planes = !planes.is_empty() && planes.iter().all(|node| node.phase.serves());
+        let Some(members) = &self.restored_members else {
+            return state.stopped.is_some() || !has_lost_control_plane(state, observed);
+        };
+        let planes = list_live_planes(state, observed);
+        let has_planes = !planes.is_empty() && planes.iter().all(|(_, node)| node.phase.serves());
         let has_dead_host = observed.hosts.values().any(|host| host.dead.is_some());
-        members.iter().any(is_live) && has_planes && !has_dead_host
+        members.iter().any(|member| is_live(observed, member)) && has_planes && !has_dead_host
     }
+}
+
+/// Whether no control-plane node lives, but for those that were launched for the registered revision and have not joined yet.
+pub(super) fn has_lost_control_plane(state: &State, observed: &Observed) -> bool {
+    let registered = state.history.last().map(|origin| origin.at);
+    let is_new = |slot: &String| {
+        let record = state.resources.get(&ResourceId::Instance(slot.clone()));
+        let created = record.and_then(|record| record.created.parse::<Timestamp>().ok());
+        created.zip(registered).is_some_and(|(created, registered)| created >= registered)
+    };
+    list_live_planes(state, observed).into_iter().all(|(slot, node)| node.phase < NodePhase::Joined && is_new(slot))
+}
+
+fn list_live_planes<'s>(state: &'s State, observed: &Observed) -> Vec<(&'s String, &'s Node)> {
+    let planes = state.nodes.iter().filter(|(slot, _)| Slot::role(slot, &state.model) == Some(Role::ControlPlane));
+    planes.filter(|(_, node)| is_live(observed, &node.instance)).collect()
+}
+
+fn is_live(observed: &Observed, instance: &str) -> bool {
+    observed.instances.iter().any(|one| one.id == instance && one.is_live())
 }
 
 /// `base` with the values of `edited` that a limited update may change.

@@ -209,9 +209,16 @@ fn refuse_left_out(builder: &mut Builder<'_>) {
     let dead = builder.plan.dead.first().map(|dead| (dead.slot.clone(), "update"));
     let behind = builder.control_planes().into_iter().find(|machine| follows(builder, machine) == Follows::Anew);
     if let Some((slot, command)) = dead.or(behind.map(|machine| (machine.name.clone(), "rolling-update"))) {
+        let state = builder.input.recorded;
+        let is_stored = state.model == *cluster && state.applied > 0;
+        let rollback = if is_stored {
+            format!(":  kubewright rollback {} --to {} --yes", cluster.name, state.applied)
+        } else {
+            String::new()
+        };
         builder.error(
             format!("settings of the whole cluster cannot be changed while control-plane node {slot} has to be replaced"),
-            format!("revert them, let {command} replace it, and then change them"),
+            format!("revert them, let {command} replace it, and then change them{rollback}"),
         );
     }
 }

@@ -175,7 +175,7 @@ pub fn tie(recorded: &State, observed: &Observed, region: &str, vpc: Option<&str
     let Some(zone) = by_id(ours.or(of_records)).or_else(|| meant(zones)).filter(|zone| zone.private) else { return Tie::None };
     let (id, name) = (&zone.id, &zone.name);
     let is_last = zone.vpcs.as_ref().is_some_and(|vpcs| vpcs.len() == 1);
-    match (zone.serves(vpc), ours.is_some() || recorded.resources.is_empty()) {
+    match (zone.serves(vpc), ours.is_some() || recorded.resources.is_empty() || recorded.model.is_unknown()) {
         (Some(false), _) | (None, false) => Tie::None,
         (Some(true), _) if is_last => Tie::Stays(format!(
             "private hosted zone {name} ({id}) stays associated with {vpc}, which is deleted: a private zone keeps its \

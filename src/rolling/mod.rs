@@ -41,6 +41,9 @@ pub const LOOK: Time = 5;
 /// What to do next. Steps are to be begun at once and asked for again, with the step marked in the view, until the answer is to wait,
 /// or is the end.
 pub fn next_step(view: &View) -> Decision {
+    if let Some(decision) = upgrade::remove_lost(view) {
+        return decision;
+    }
     if !view.has_etcd_apart() {
         return of_nodes(view);
     }

@@ -27,6 +27,8 @@ pub struct View {
     pub force: bool,
     /// Bring every machine to this version, by its group's [`Group::replace`]; `None`: replace those that are behind.
     pub to: Option<KubernetesVersion>,
+    /// The spec has that version already, so the upgrade has to be finished before anything else.
+    pub is_registered: bool,
     /// The version after that one: machines that are replaced wait for the last as long as the version skew policy lets them.
     pub then: Option<KubernetesVersion>,
     /// Patch of etcd that its members need before the first of them gets the next minor, which this version brings.

@@ -71,7 +71,7 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
                 let before = (world.everything().await, world.nodes.calls());
                 let ran = run(&world, &command).await;
                 let is_refused = ran.code == 5 && crate::support::world::flat(&ran.err).contains(words);
-                assert_ne!(ran.code, 64, "{ran}");
+                assert!(!ran.err.contains("Usage:"), "{ran}");
                 assert!(row[column] == "depends" || is_refused == (row[column] != "yes"), "during {operation}:\n{ran}");
                 assert!(row[column] != "no" || (world.everything().await, world.nodes.calls()) == before, "{operation}:\n{ran}");
             }

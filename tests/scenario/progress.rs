@@ -131,3 +131,12 @@ async fn each_cordoned_worker_is_drained_after_a_new_one_has_joined() {
         assert_eq!(Vec::from_iter(tasks.filter(|task| pair.contains(task))), pair.repeat(count));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_in_place_drains_cordoned_workers_one_at_a_time() {
+    let world = World::of(&edit(SMALL, "count = 1\nmachine_type = \"t3.large\"", "count = 2\nmachine_type = \"t3.large\"")).await;
+    let _ = run_meddled(&world, Some(true), "upgrade --to 1.34.9 --force --yes").await.expect(0);
+    let pair = [NodeTask::Evict, NodeTask::Uncordon];
+    let tasks = world.nodes.inner.tasks().into_iter().filter(|(task, slot)| slot.starts_with("nodes") && pair.contains(task));
+    assert_eq!(Vec::from_iter(tasks.map(|(task, _)| task)), pair.repeat(2));
+}

@@ -97,7 +97,11 @@ async fn list(session: &Session<'_>, args: EtcdListArgs) -> Result<u8, Refusal> 
     })?;
     let last = list.snapshots.iter().rev().find(|listed| listed.snapshot.is_ok());
     if let Some(last) = last {
-        session.next("Next:", &format!("kubewright etcd restore {} {name}", last.id), Some("shows what that would do"));
+        session.next(
+            "If you need to restore:",
+            &format!("kubewright etcd restore {} {name}", last.id),
+            Some("shows what that would do"),
+        );
     }
     Ok(exit::DONE)
 }

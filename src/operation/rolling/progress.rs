@@ -7,21 +7,28 @@ use crate::rolling::Time;
 
 /// A machine is cordoned again whenever another one has failed meanwhile, so a few repeats are normal.
 const REPEATS: u32 = 5;
+/// Seconds for which more repeats are taken: a Node shows an upgrade only with its next status.
+const GRACE: Time = 120;
+/// Repeats that are too many even within that time.
+const MOST_REPEATS: u32 = 200;
 /// Seconds without any work. It is far above each single wait, whose time begins anew whenever a Node flaps.
 const IDLE: Time = 3600;
 
 #[derive(Default)]
 pub(super) struct Watchdog {
-    begun: BTreeMap<String, u32>,
+    /// By step, how often it was begun, and when for the last of the normal times.
+    begun: BTreeMap<String, (u32, Time)>,
     last_work: Option<Time>,
 }
 
 impl Watchdog {
     /// Counts a step that is about to begin. `step` names the work and what it is done to.
-    pub fn count(&mut self, step: String) -> Result<(), Diagnostic> {
-        let times = self.begun.entry(step.clone()).or_default();
-        if *times >= REPEATS {
-            return Err(stalled(&format!("`{step}` was done {REPEATS} times without a lasting effect")));
+    pub fn count(&mut self, step: String, now: Time) -> Result<(), Diagnostic> {
+        let (times, since) = self.begun.entry(step.clone()).or_default();
+        if *times < REPEATS {
+            *since = now;
+        } else if now > *since + GRACE || *times >= MOST_REPEATS {
+            return Err(stalled(&format!("`{step}` was done {times} times without a lasting effect")));
         }
         *times += 1;
         Ok(())

@@ -126,7 +126,7 @@ fn begin(
             let what = "a free slot: the limit of concurrent machines is reached".to_owned();
             return (begun, Decision::Wait { what, until: view.now + LOOK });
         }
-        if let Err(stop) = watchdog.count(format!("{} {}", step.work.as_str(), step.slot)) {
+        if let Err(stop) = watchdog.count(format!("{} {}", step.work.as_str(), step.slot), view.now) {
             return (begun, Decision::Blocked(stop));
         }
         if step.work == Work::Create {

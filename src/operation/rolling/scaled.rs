@@ -150,7 +150,8 @@ pub(super) async fn roll(
             return Ok((all, End::Done));
         }
         let due: usize = rollout.scaled(&seen).map(|(group, seen)| rollout.due(group, seen).len()).sum();
-        if let Err(stop) = watchdog.count(format!("replace a batch of the {due} outdated machines of Auto Scaling groups")) {
+        let step = format!("replace a batch of the {due} outdated machines of Auto Scaling groups");
+        if let Err(stop) = watchdog.count(step, super::observer::now(observer.env)) {
             return Ok((all, End::Blocked(stop)));
         }
         let mut end = carry_out(&world, &inputs, rollout, actions, &mut all).await;

@@ -45,6 +45,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         abort: rollout.request.abort,
         force: rollout.request.force,
         to: rollout.to,
+        is_registered: state.is_upgrading(),
         then: rollout.then,
         etcd: rollout.etcd,
         refreshes: rollout.refreshes(),

@@ -22,7 +22,9 @@ pub fn add(plan: &mut Plan, instances: &[Instance], templates: &[LaunchTemplate]
             ResourceId::Records | ResourceId::Instance(_) | ResourceId::ScalingGroup(_) | ResourceId::LoadBalancer
         )
     };
-    let after: Vec<ActionId> = plan.actions.iter().filter(|action| is_first(action)).map(|action| action.id.clone()).collect();
+    // A delete terminates all machines in a round of its own, which does not have the load balancer.
+    let is_awaited = |action: &&Action| is_first(action) && action.resource != ResourceId::LoadBalancer;
+    let after: Vec<ActionId> = plan.actions.iter().filter(is_awaited).map(|action| action.id.clone()).collect();
     let machines = instances.iter().map(|Instance { id, .. }| {
         let resource = ResourceId::Instance(id.clone());
         // With these tags it is waited for, and found again, as any other instance.

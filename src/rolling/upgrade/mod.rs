@@ -14,9 +14,11 @@
 
 mod course;
 mod etcd;
+mod lost;
 mod skew;
 
 pub use course::{NoWay, blocks, changes, course, images};
+pub(super) use lost::remove_lost;
 pub use skew::skew;
 
 use crate::cluster::KubernetesVersion;
@@ -245,6 +247,9 @@ impl<'a> Hop<'a> {
         }
         let counts = |machine: &&&Machine| !(machine.is_available() || machine.unhealthy_before && self.view.force);
         let out = machines.iter().filter(counts).count();
+        // A machine that somebody else has cordoned runs its pods until it is drained.
+        let cordoned = idle().filter(|machine| machine.cordon == Cordon::Foreign && machine.is_ready()).count();
+        let may_drain = out.saturating_sub(cordoned) < room(group);
         let room = out < room(group);
         let mut left = idle().filter(|machine| !self.is_there(machine) && machine.cordon != Cordon::Ours).collect::<Vec<_>>();
         // What is out already costs nothing.
@@ -257,7 +262,7 @@ impl<'a> Hop<'a> {
             match machine.cordon {
                 Cordon::No if machine.is_ready() && room => return self.step(machine, Work::Cordon),
                 Cordon::No if machine.unhealthy_before && self.view.force => return self.step(machine, Work::Cordon),
-                Cordon::Foreign => return nodes::drain(self.view, machine),
+                Cordon::Foreign if !machine.is_ready() || may_drain => return nodes::drain(self.view, machine),
                 _ if !available => late = gate::node_is_ready(self.view, machine, PATIENCE),
                 _ => {}
             }

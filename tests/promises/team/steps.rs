@@ -155,6 +155,9 @@ impl Team {
     async fn run_with_copy(&mut self, command: &str) -> Checked {
         let Some((copy, is_old)) = self.copy.take() else { return Ok(()) };
         let (own, last) = (self.swap_store(&copy).await, self.last.take());
+        // Some commands, such as `certs renew`, record nothing.
+        let state = format!("{NAME}/state.json");
+        let is_old = is_old && own.get(&state) != copy.get(&state);
         let changes = self.count_changes();
         self.run_checked(command, Script::default()).await?;
         let has_changed = self.count_changes() != changes;

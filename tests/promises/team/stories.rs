@@ -7,6 +7,13 @@ pub const KEPT: &[&str] = &[
     "create small; etcd snapshot; stop --yes; terminate control-plane; start --yes",
     "create small; etcd snapshot; kill 30 etcd restore latest --yes; etcd snapshot --keep 1",
     "create small; copy; update --set instance_group.control-plane.count=3 --yes; colleague update --yes",
+    "create small; certs rotate encryption-key --yes",
+    "create scaled",
+    "create large; kill 47 update --set kubelet.maxPods=60 --yes; terminate control-plane",
+    "create small; kill 70 upgrade --to 1.34.9 --yes; terminate node",
+    "create small; kill 70 upgrade --to 1.34.9 --yes; terminate control-plane",
+    "create large; kill 40 upgrade --to 1.34.9 --yes; terminate control-plane",
+    "create external-etcd; kill 50 upgrade --to 1.34.9 --yes; terminate etcd",
 ];
 
 const CLUSTERS: &[&str] = &["small", "small", "large", "scaled", "zoneless", "external-etcd"];
