@@ -132,9 +132,9 @@ fn merge_beside_others(existing: &str, new: &str, cas: &[String]) -> Result<(Str
 }
 
 /// The `exec` entry that an earlier export has written into this file for the user of `new`.
-pub fn read_plugin(path: &Path, new: &Secret) -> Option<Value> {
+pub fn read_plugin(path: &Path, new: &Secret, cas: &[String]) -> Option<Value> {
     let config = Value::Object(object(&std::fs::read_to_string(path).ok()?).ok()?);
-    others::find_plugin(&config, &Value::Object(object(new.expose()).ok()?)).cloned()
+    others::find_plugin(&config, &Value::Object(object(new.expose()).ok()?), cas).cloned()
 }
 
 #[cfg(test)]

@@ -80,6 +80,7 @@ struct Opened {
     damaged: Option<String>,
     /// A state that stays, because only its keys are lost.
     intact: Option<State>,
+    is_outdated: bool,
     cloud: Arc<dyn Cloud>,
     account: Account,
 }
@@ -95,12 +96,13 @@ impl Lockable for Opened {
 /// The current state is never replaced.
 async fn open(env: &Env, cluster: &Cluster) -> Result<Opened, OperationError> {
     let store = env.store(&cluster.name)?;
-    let mut intact = None;
+    let (mut intact, mut is_outdated) = (None, false);
     let damaged = match store.load().await {
         Ok(None) => None,
         Ok(Some(mut held)) => {
             let outdated = env.read_evidence(&held.state).await?.contradict(&held);
-            if outdated.is_none() {
+            is_outdated = outdated.is_some();
+            if !is_outdated {
                 if held.state.nodes.is_empty() || keys::read_stored(&store).await?.is_some() {
                     return Err(OperationError::NothingToRecover { name: cluster.name.clone(), location: store.location() });
                 }
@@ -114,7 +116,7 @@ async fn open(env: &Env, cluster: &Cluster) -> Result<Opened, OperationError> {
         Err(error) => return Err(error.into()),
     };
     let (cloud, account) = env.account_of(&cluster.platform, cluster.region()).await?;
-    Ok(Opened { store, damaged, intact, cloud, account })
+    Ok(Opened { store, damaged, intact, is_outdated, cloud, account })
 }
 
 /// The specs that the store has registered, the newest first, for those who have no file.
@@ -154,6 +156,10 @@ async fn locked(run: LockedRun<'_>, opened: &Opened, sources: &Sources) -> Resul
     }
     if opened.intact.is_some() {
         return Ok(recovery);
+    }
+    if opened.is_outdated {
+        // A restore that the copy knows as unfinished would be continued, and discard all that was written since.
+        opened.store.set_restore(None).await?;
     }
     if opened.damaged.is_some() {
         recovery.set_aside = opened.store.set_aside().await?;

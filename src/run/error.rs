@@ -38,6 +38,8 @@ pub enum OperationError {
     NothingToRecover { name: String, location: String },
     #[error("cluster {name} has control-plane nodes, but its keys ({location}/secrets) are gone: nothing could join it any more")]
     LostKeys { name: String, location: String },
+    #[error("the cluster's current keys are not in the store, and cannot be read from a control-plane node")]
+    UnreadKeys { why: String, next: String },
     #[error("cluster {0} is protected: prevent_destroy = true")]
     Protected(String),
     /// Another operation has to be finished first.
@@ -129,7 +131,7 @@ impl OperationError {
             Self::UnknownCluster { name, known, .. } if known.contains(name) => vec![],
             Self::NoClusters { .. } | Self::UnknownCluster { .. } => vec![("hint", ELSEWHERE.into())],
             Self::NoPlan { why, .. } => vec![("why", why.to_string())],
-            Self::SnapshotRefused { why, .. } => vec![("why", why.clone())],
+            Self::SnapshotRefused { why, .. } | Self::UnreadKeys { why, .. } => vec![("why", why.clone())],
             Self::PlanMoved { moved, .. } => {
                 let rest = moved.len().checked_sub(ROWS + 1).map(|rest| format!("and {} more", rest + 1));
                 moved.iter().take(ROWS).cloned().chain(rest).map(|moved| ("moved", moved)).collect()
@@ -195,7 +197,7 @@ impl OperationError {
             Self::Blind { .. } => "fix that on this machine, then run the same command again".into(),
             Self::NoEtcd { cluster } => format!("kubewright etcd status {cluster}"),
             Self::UnknownSnapshot { cluster, .. } => format!("kubewright etcd list {cluster}"),
-            Self::SnapshotRefused { next, .. } => next.clone(),
+            Self::SnapshotRefused { next, .. } | Self::UnreadKeys { next, .. } => next.clone(),
             Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => "run the same command again".into(),
             Self::Unfinished(refusal) => return refusal.next.clone(),
             Self::Store(error) => return error.next(),

@@ -216,7 +216,7 @@ impl StoreError {
             ),
             Self::Foreign { .. } => "another --state, with a dedicated directory or prefix".into(),
             Self::State { cluster, .. } => {
-                format!("restore a current copy of that file; or rebuild it:  kubewright recover {cluster}")
+                format!("restore a current copy of that file; or rebuild it:  kubewright recover {cluster}; nothing was changed")
             }
             Self::Name { .. } => return None,
             Self::NoRevision { .. } => "name one that is registered".into(),

@@ -95,7 +95,7 @@ const ADDON: &str = "[[addons]]\nname = \"own\"\nurl = \"https://example.com/own
 pub fn cases() -> Vec<Case> {
     vec![
         ("kubernetes", "1.34.2", "1.34.3", Refused, &["kubernetes 1.34.2 -> 1.34.3 is an upgrade"]),
-        ("kubernetes", "1.34.2", "1.33.1", Refused, &["1.34.2 -> 1.33.1"]),
+        ("kubernetes", "1.34.2", "1.33.1", Refused, &["older than the cluster's 1.34.2"]),
         ("aws.region", "region = \"us-east-1\"", "region = \"us-west-2\"", Refused, &["aws.region", "us-east-1 -> us-west-2"]),
         (
             "aws.zones",

@@ -94,7 +94,9 @@ async fn without_its_keys_or_its_spec_a_cluster_is_not_made_up() {
     for (key, bytes) in &stored {
         if key.contains("secrets/") {
             world.memory().delete(key, Condition::Always).await.unwrap();
-            let _ = world.run(&["recover", NAME, "--yes"]).await.expect(1).says(&["its keys", "are gone", "from a backup"]);
+            world.nodes.inner.bar(Some("the key is refused"));
+            let _ = world.run(&["recover", NAME, "--yes"]).await.expect(1).says(&["keys are not in the store", "from a backup"]);
+            world.nodes.inner.bar(None);
             world.restore(&[(key.clone(), bytes.clone())].into()).await;
         }
     }

@@ -305,14 +305,15 @@ async fn access_that_was_given_by_hand_is_taken_away_before_anything_else() {
     let _ = ran.says(&["the spec changed", "changed by hand: tcp 22 from 0.0.0.0/0 by hand is there, was not there"]);
     let calls = changes(&world.cloud.log());
     assert!(calls.len() > 10, "{calls:?}");
-    assert_eq!(calls[..2], ["ec2:RevokeSecurityGroupIngress", "ec2:RevokeSecurityGroupIngress"], "{calls:?}");
+    // Only the stamp comes before it.
+    assert_eq!(calls[..3], ["ec2:CreateTags", "ec2:RevokeSecurityGroupIngress", "ec2:RevokeSecurityGroupIngress"], "{calls:?}");
     let _ = world.settled().await;
     // If it cannot be taken away, nothing else is done.
     authorize(&world, "security-group/node", rule(false, everywhere(), "by hand"));
     world.cloud.fail(When::Every("RevokeSecurityGroupIngress".into()), Fault::refused("UnauthorizedOperation", "no"));
     world.cloud.reset_log();
     let _ = world.run(&["update", "-f", &world.spec(PRIVATE), "--yes"]).await.expect(1);
-    assert_eq!(changes(&world.cloud.log()), ["ec2:RevokeSecurityGroupIngress"]);
+    assert_eq!(changes(&world.cloud.log()), ["ec2:CreateTags", "ec2:RevokeSecurityGroupIngress", "ec2:CreateTags"]);
     world.cloud.clear_faults();
     let _ = world.run(&["update", "-f", &world.spec(PRIVATE), "--yes"]).await.expect(0);
     let _ = world.settled().await;
@@ -337,7 +338,8 @@ async fn what_the_spec_changed_is_not_blamed_on_a_hand() {
     let world = World::of(PRIVATE).await;
     // A refusal that may come from a tag that is not known everywhere yet is not believed at once.
     tokio::time::sleep(Duration::from_secs(3600)).await;
-    world.cloud.fail(When::Action("CreateTags".into(), 6), Fault::refused("UnauthorizedOperation", "no"));
+    world.cloud.reset_log();
+    world.cloud.fail(When::Action("CreateTags".into(), 7), Fault::refused("UnauthorizedOperation", "no"));
     let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(1);
     let _ = world.run(&["update"]).await.expect(0).silent_about("by hand");
     let back = world.spec(PRIVATE);

@@ -209,7 +209,8 @@ async fn tags_of_an_unfinished_revision_are_taken_away_again() {
     tokio::time::sleep(Duration::from_secs(3600)).await;
     let clean = world.cloud.snapshot();
     let tagged = world.spec(&edit(SMALL, "schema = 1\n", "schema = 1\ntags = { team = \"blue\" }\n"));
-    world.cloud.fail(When::Action("CreateTags".into(), 3), Fault::refused("UnauthorizedOperation", "no"));
+    world.cloud.reset_log();
+    world.cloud.fail(When::Action("CreateTags".into(), 4), Fault::refused("UnauthorizedOperation", "no"));
     let _ = world.run(&["update", "-f", &tagged, "--yes"]).await.expect(1);
     assert!(world.cloud.snapshot().contains("team=blue"));
     let _ = world.run(&["update", "-f", &world.spec(SMALL), "--yes"]).await.expect(0);
@@ -274,6 +275,7 @@ async fn ports_between_machines_are_those_of_the_spec() {
         match change {
             Change::RevokeRules { group: Ref::Known(group), .. } => order.entry(group).or_default().push("revoke"),
             Change::AuthorizeRules { group: Ref::Known(group), .. } => order.entry(group).or_default().push("authorize"),
+            Change::CreateTags { tags, .. } if tags.contains_key(kubewright::desired::tags::STATE) => {}
             other => panic!("{other:?}"),
         }
     }

@@ -252,7 +252,7 @@ async fn whatever_the_store_does_to_a_write_no_half_snapshot_is_listed_and_no_go
 #[tokio::test(start_paused = true)]
 async fn a_restore_that_is_killed_at_any_work_or_any_write_is_finished_by_the_same_command() {
     let (calm, id) = saved(&HA).await;
-    let (stored, nodes) = (calm.dump().await, calm.nodes.fork());
+    let (stored, cloud, nodes) = (calm.dump().await, calm.cloud.fork(), calm.nodes.fork());
     let (works, writes) = {
         let begun = (calm.nodes.inner.etcd_works().len(), calm.memory().writes());
         let _ = calm.run(&["etcd", "restore", &id, "--yes"]).await.expect(0);
@@ -263,7 +263,7 @@ async fn a_restore_that_is_killed_at_any_work_or_any_write_is_finished_by_the_sa
     for (n, of_nodes) in places {
         for done in [false, true] {
             let what = format!("killed at {} {n}, done: {done}", if of_nodes { "work" } else { "write" });
-            let world = World { cloud: calm.cloud.fork(), ids: calm.ids.clone(), nodes: nodes.fork(), ..World::new() };
+            let world = World { cloud: cloud.fork(), ids: calm.ids.clone(), nodes: nodes.fork(), ..World::new() };
             world.restore(&stored).await;
             if of_nodes {
                 *world.nodes.hang.lock().unwrap() = Some((usize::try_from(n).unwrap(), done));

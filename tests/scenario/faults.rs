@@ -63,6 +63,9 @@ impl Life {
             let hit = self.world.cloud.log().iter().any(|call| call.action.split(':').nth(1) == Some(action));
             if !hit {
                 assert_eq!(ran.code, 0, "{stage}: {ran}");
+            } else if action == "CreateTags" && ran.code == 0 {
+                // Only the stamp needed it. A delete has removed what would carry that.
+                assert!(stage == "delete" || flat(&ran.err).contains("was not stamped"), "{ran}");
             } else if (action, stage) == ("DescribeImages", "update") {
                 // Nothing new is made: whether there are newer images is all that it would tell.
                 assert!(
@@ -243,7 +246,9 @@ async fn a_run_killed_at_any_change_of_any_stage_is_finished_by_the_next() {
                     () = life.world.cloud.hung() => {}
                 }
                 tokio::time::sleep(kubewright::store::lock::STALE).await;
-                let ran = life.world.run(&args).await;
+                // The last change is the stamp: by then the cluster exists.
+                let again = if stage == "create" && n == count { &["update", "--yes"][..] } else { &args };
+                let ran = life.world.run(again).await;
                 assert_eq!(ran.code, 0, "{stage} {n} {fault:?}\n{ran}");
                 assert!(ran.err.contains("took over the lock of ops@build-7 (pid 42)"), "{stage} {n} {fault:?}\n{ran}");
                 assert_eq!(life.world.account(), shape, "{stage} {n} {fault:?}");

@@ -345,7 +345,7 @@ async fn damaged_state(objects: Arc<dyn Objects>) {
     store.lock_break().await.expect("break").expect("a lock");
     drop(lock);
     if objects.keeps_history().await != Some(true) {
-        assert!(text.contains("restore an earlier copy"), "{text}");
+        assert!(text.contains("restore a current copy"), "{text}");
         assert!(store.restore_previous().await.expect_err("none is kept").to_string().contains("no earlier state is kept"));
         return;
     }

@@ -89,13 +89,13 @@ async fn explained() {
         Document::new("demo2", "c0de", 1, "beef".into(), written, "ops@build-7", Some(state)).render().expect("a document")
     };
     let cases: [(&str, Vec<u8>, &str, &str); 9] = [
-        ("empty", Vec::new(), "truncated or not JSON", "restore an earlier copy"),
-        ("truncated", text.as_bytes()[..text.len() / 2].to_vec(), "truncated or not JSON", "restore an earlier copy"),
-        ("not JSON", b"\x00\xff\x1b[2J".to_vec(), "truncated or not JSON", "restore an earlier copy"),
-        ("another shape", b"[]".to_vec(), "is not a state", "restore an earlier copy"),
-        ("edited", replaced("vpc-0a1", "vpc-0a2"), "edited by hand or damaged", "restore an earlier copy"),
-        ("reformatted", replaced("  \"", " \""), "edited by hand or damaged", "restore an earlier copy"),
-        ("renamed by hand", other.into_bytes(), "edited by hand or damaged", "restore an earlier copy"),
+        ("empty", Vec::new(), "truncated or not JSON", "restore a current copy"),
+        ("truncated", text.as_bytes()[..text.len() / 2].to_vec(), "truncated or not JSON", "restore a current copy"),
+        ("not JSON", b"\x00\xff\x1b[2J".to_vec(), "truncated or not JSON", "restore a current copy"),
+        ("another shape", b"[]".to_vec(), "is not a state", "restore a current copy"),
+        ("edited", replaced("vpc-0a1", "vpc-0a2"), "edited by hand or damaged", "restore a current copy"),
+        ("reformatted", replaced("  \"", " \""), "edited by hand or damaged", "restore a current copy"),
+        ("renamed by hand", other.into_bytes(), "edited by hand or damaged", "restore a current copy"),
         (
             "newer",
             b"{\"format\": 2, \"what\": \"follows is unknown here\"}".to_vec(),

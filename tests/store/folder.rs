@@ -129,7 +129,7 @@ fn killed_writer() {
 fn hidden(folder: &Path) -> usize {
     fs::read_dir(folder)
         .expect("a directory")
-        .filter(|entry| entry.as_ref().expect("an entry").file_name().to_string_lossy().starts_with('.'))
+        .filter(|entry| entry.as_ref().expect("an entry").file_name().to_string_lossy().starts_with(".tmp"))
         .count()
 }
 
@@ -164,7 +164,10 @@ fn modes() {
             assert_eq!(mode & 0o7777, right, "umask {umask}: {} has {mode:o}", path.display());
         }
         let files = seen.iter().filter(|(_, is_folder, _)| !is_folder).count();
-        assert_eq!(files, 7, "spec, revision, state, the one before, lock, secret and the file that writers lock: {seen:?}");
+        assert_eq!(
+            files, 8,
+            ".gitignore, spec, revision, state, the one before, lock, secret and the file that writers lock: {seen:?}"
+        );
     }
 }
 

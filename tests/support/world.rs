@@ -466,11 +466,7 @@ impl World {
             None => without_ids(word),
         };
         let snapshot = self.cloud.snapshot();
-        let mut lines = Vec::from_iter(
-            snapshot
-                .lines()
-                .map(|line| line.split(' ').filter(|word| !word.contains("io/state=")).map(plain).collect::<Vec<_>>().join(" ")),
-        );
+        let mut lines = Vec::from_iter(snapshot.lines().map(|line| line.split(' ').map(plain).collect::<Vec<_>>().join(" ")));
         lines.sort();
         lines
     }

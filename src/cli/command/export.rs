@@ -53,7 +53,7 @@ async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, R
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
     let Access { cluster, uid, cas, mut kubeconfig, until, instead, has_zone } = access;
     let earlier = match Destination::of(&path) {
-        Destination::File(file) if !args.auth_plugin && !args.no_auth_plugin => read_plugin(&file, &kubeconfig),
+        Destination::File(file) if !args.auth_plugin && !args.no_auth_plugin => read_plugin(&file, &kubeconfig, &cas),
         Destination::File(_) | Destination::Stdout | Destination::Stream => None,
     };
     args.auth_plugin |= earlier.is_some();

@@ -27,8 +27,10 @@ fn is_our_plugin(exec: &Value) -> bool {
 }
 
 /// The `exec` entry that an earlier export has given this user.
-pub(super) fn find_plugin<'a>(config: &'a Value, new: &Value) -> Option<&'a Value> {
-    find_namesake(config, new, "user")?.get("exec").filter(|exec| is_our_plugin(exec))
+pub(super) fn find_plugin<'a>(config: &'a Value, new: &Value, cas: &[String]) -> Option<&'a Value> {
+    find_namesake(config, new, "user")?
+        .get("exec")
+        .filter(|exec| is_our_plugin(exec) && find_other_server(config, new, cas).is_none())
 }
 
 /// Renames what `new` would overwrite, and returns a sentence that says so.

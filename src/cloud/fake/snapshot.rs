@@ -111,7 +111,8 @@ fn line<const N: usize>(kind: &str, id: &str, parts: [&dyn Display; N], tags: &T
     for part in parts {
         let _ = write!(text, " {part}");
     }
-    for (key, value) in tags {
+    // The stamp follows the state's serial, which differs between runs that leave the same cluster.
+    for (key, value) in tags.iter().filter(|(key, _)| *key != crate::desired::tags::STATE) {
         let _ = write!(text, " {key}={value}");
     }
     text

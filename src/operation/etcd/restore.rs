@@ -243,7 +243,8 @@ impl Restoring<'_> {
     async fn reach(&self, record: &Restore) -> Result<(), OperationError> {
         self.go_on()?;
         self.locked.lock.check().await?;
-        Ok(self.site.store.set_restore(Some(record)).await?)
+        self.site.store.set_restore(Some(record)).await?;
+        outdate_copies(&self.site.store, self.locked.lock).await
     }
 
     fn go_on(&self) -> Result<(), OperationError> {

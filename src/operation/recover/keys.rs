@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::Opened;
 use crate::apply::{Addresses, NodeInputs, fleet_of};
-use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 use crate::pki::{NodeKeys, Pki};
 use crate::recorded::State;
@@ -50,10 +49,8 @@ pub(super) async fn find(env: &Env, opened: &Opened, state: &State) -> Result<Op
         }
     }
     let refuse = |why: String, or: &str| {
-        let what =
-            format!("the cluster's current keys are not in the store, and cannot be read from a control-plane node: {why}");
         let next = format!("restore {}/secrets from a backup{or}", opened.store.location());
-        OperationError::Refused(vec![Diagnostic::new(what).next(next)])
+        OperationError::UnreadKeys { why, next }
     };
     if found.is_empty() {
         return match (stored, failure) {

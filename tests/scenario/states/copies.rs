@@ -167,6 +167,20 @@ async fn machines_of_which_a_recovery_knows_nothing_are_drained_and_leave_etcd()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restore_that_has_finished_is_not_continued_from_a_copy() {
+    let team = Team::of(SMALL).await;
+    let _ = team.run("one", "etcd snapshot").await.expect(0);
+    team.copy("one", "before").await;
+    team.world.nodes.inner.fail_etcd("etcd-start", "control-plane-us-east-1a-1", "the disk is full");
+    let _ = team.run("one", "etcd restore latest --yes").await.expect(7);
+    team.refuses("before", "update --yes").await;
+    team.copy("one", "during").await;
+    team.apply("one", "etcd restore latest").await;
+    team.apply("during", "recover").await;
+    let _ = team.run("during", "status").await.silent_about("etcd restore");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stopped_cluster_is_recovered_as_stopped() {
     let team = Team::of(SMALL).await;
     team.copy("one", "two").await;
