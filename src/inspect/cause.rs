@@ -70,7 +70,6 @@ const SYMPTOMS: &[(&[&str], &str)] = &[
     (&["token id", "is invalid for this cluster or it has expired"], "the bootstrap token has expired or was revoked"),
     (&["could not find a jws signature"], "the bootstrap token has expired or was revoked"),
     (&["can only promote a learner member"], "the new etcd member did not catch up with its leader in time"),
-    (&["database space exceeded"], "etcd has reached its quota and takes no writes: run `kubewright etcd defrag`"),
     (&["etcdserver", "unhealthy cluster"], "etcd has no healthy quorum"),
     (&["a password is required"], "the login user may not use sudo without a password"),
     (&["is not in the sudoers file"], "the login user may not use sudo"),
@@ -110,6 +109,10 @@ pub fn obstacle(lines: &[String]) -> Option<Obstacle> {
 
 /// Why a command failed: what its output proves, or else its own error, with what the machine's logs prove.
 pub fn of(output: &[String], log: &[String]) -> Option<String> {
+    // In a log these words prove nothing: they stay there after the alarm.
+    if output.iter().any(|line| line.contains("database space exceeded")) {
+        return Some("etcd has reached its quota and takes no writes: run `kubewright etcd defrag`".into());
+    }
     guess(output).or_else(|| match (own_error(output), guess(log)) {
         (Some(error), Some(logged)) => Some(format!("{error}; the log shows: {logged}")),
         (error, logged) => error.or(logged),

@@ -8,6 +8,8 @@ use crate::diagnostic::Diagnostic;
 const DEFAULT_QUOTA: u64 = 2 << 30;
 /// The share of the quota, in percent, from which there is a warning.
 const WARNING_PERCENT: u64 = 80;
+/// A defragmentation alone is advised if it leads below this share.
+const RELIEF_PERCENT: u64 = 70;
 
 /// The largest database among the members, in bytes. One member at its quota stops the writes of all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -50,7 +52,7 @@ impl Space {
     pub fn warn(self, cluster: &str, quota: Option<u64>) -> Option<String> {
         let quota = quota.filter(|quota| !self.is_full && percent(self.size, *quota) >= WARNING_PERCENT)?;
         let remedy = match percent(self.in_use, quota) {
-            share if share < WARNING_PERCENT => format!("`kubewright etcd defrag {cluster}` brings it to about {share} %"),
+            share if share < RELIEF_PERCENT => format!("`kubewright etcd defrag {cluster}` brings it to about {share} %"),
             _ => format!("delete objects and run `kubewright etcd defrag {cluster}`, or run `{}`", self.raise_quota(cluster)),
         };
         Some(format!("etcd's database is at {} % of the spec's quota, at which writes stop; {remedy}", percent(self.size, quota)))

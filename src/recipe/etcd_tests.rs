@@ -69,3 +69,13 @@ fn a_copy_of_a_manifest_and_a_flag_that_the_process_lacks_are_named() {
         );
     }
 }
+
+#[test]
+fn a_container_counts_only_if_it_is_newer_than_its_manifest() {
+    let library = body("restart", json!({"has_balancer": false})).unwrap();
+    let crictl = format!("cat '{RECORDED}/crictl-ps.txt'");
+    for (written, id) in [(1_798_460_736, "cf67324e\n"), (1_798_460_737, "")] {
+        let script = format!("{library}touch -d @{written} manifest; since manifest running kube-apiserver | cut -c 1-8");
+        assert_eq!(run(&[("crictl", &crictl)], 1, &script), (true, id.into()));
+    }
+}

@@ -38,7 +38,7 @@ record_state() {
 }
 
 record_etcd() {
-  record_state healthy
+  ask etcd-status >etcd-healthy.txt
   while head -c 500000 /dev/zero | here put key >/dev/null 2>&1; do sleep 0.2; done
   record_state full
   kill "${pids[2]}"

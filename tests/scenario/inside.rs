@@ -111,3 +111,23 @@ async fn machines_that_stay_keep_their_volumes_and_unknown_volumes_are_said_to_b
     world.nodes.inner.answer(Query::Volumes, PLANE, Err("connection refused"));
     let _ = run(&world, "rolling-update --all").await.says(&["not known whether", "local PVs"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn validate_passes_with_pods_that_have_finished() {
+    let world = World::of(SMALL).await;
+    let of_job = include_str!("../recorded/pods-of-a-job.txt");
+    let replaced = of_job.replace("\"Job\"", "\"ReplicaSet\"");
+    for (pods, code) in [(of_job, 0), (&replaced, 0), (&replaced.replace("\"Failed\"", "\"Running\""), 1)] {
+        answer(&world, Query::Pods, pods);
+        let _ = run(&world, "validate").await.expect(code);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn validate_warns_of_a_copy_of_a_manifest_and_fails_once_the_kubelet_runs_it() {
+    let world = World::of(SMALL).await;
+    for (more, code) in [("", 0), ("lacks etcd --quota-backend-bytes\n", 1)] {
+        answer(&world, Query::Manifests, &format!("copy etcd /etc/kubernetes/manifests/etcd.old\n{more}"));
+        let _ = run(&world, "validate").await.expect(code).says(&["etcd.old"]);
+    }
+}

@@ -39,7 +39,7 @@ pub async fn run(session: &Session<'_>, args: DefragArgs) -> Result<u8, Refusal>
     if let Some(warning) = defrag.space.warn(&name, defrag.quota) {
         session.say(&format!("warning: {warning}"));
     }
-    session.next("Next:", &format!("kubewright validate {name}"), None);
+    session.next("Next:", &format!("kubewright validate {name} --wait 10m"), None);
     Ok(exit::DONE)
 }
 

@@ -116,7 +116,10 @@ pub(super) fn planned(
 ) -> u8 {
     if let Some(stop) = blocked {
         session.say("Nothing was changed.");
-        session.say(&format!("Next:  {}", stop.advice()));
+        match stop.advice().split_once(":  kubectl ") {
+            Some((why, words)) => session.next(&format!("Next:  {why}:"), &format!("kubectl {words}"), None),
+            None => session.say(&format!("Next:  {}", stop.advice())),
+        }
         exit::REFUSED
     } else if nothing {
         session.next("Next:", &format!("kubewright validate {cluster}"), None);

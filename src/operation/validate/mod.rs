@@ -202,11 +202,11 @@ impl Examination<'_> {
                 futures::join!(self.ask(Query::Nodes, slot), self.ask(Query::Pods, slot), self.ask(Query::Vitals, slot));
             match nodes.and_then(|json| inspect::nodes(&json)) {
                 Ok(seen) => {
-                    let are_reserved = !seen.is_empty() && seen.iter().all(|node| node.is_reserved);
+                    rows = self.rows(Some(&seen));
+                    let are_reserved = seen.len() >= rows.len().max(1) && seen.iter().all(|node| node.is_reserved);
                     warnings.extend((are_reserved && !self.state.model.scales()).then(|| NO_WORKLOADS.to_owned()));
                     let cordoned = seen.iter().filter(|node| node.unschedulable);
                     warnings.extend(cordoned.map(|node| format!("the Node {} is cordoned, and takes no new pods", node.name)));
-                    rows = self.rows(Some(&seen));
                 }
                 Err(error) => problems.push(Diagnostic::new(error)),
             }
