@@ -282,7 +282,8 @@ async fn settled(env: &Env, cloud: &dyn Cloud, cluster: &Cluster) -> Result<Obse
         observed.scaling_groups.iter_mut().for_each(|group| (group.desired, group.members) = Default::default());
         observed
     };
-    loop {
+    // An account that keeps changing is taken as it was last. The next update adopts what is missing.
+    for _ in 0..20 {
         env.clock.wait(env.settle).await;
         let again = observe(cloud, &scope, zone, &cluster.name, None).await?;
         if recordable(&again) == recordable(&last) {
@@ -290,6 +291,7 @@ async fn settled(env: &Env, cloud: &dyn Cloud, cluster: &Cluster) -> Result<Obse
         }
         last = again;
     }
+    Ok(last)
 }
 
 /// Whether `stop` has parked the cluster. Otherwise its machines would count as dead.

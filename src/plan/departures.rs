@@ -73,9 +73,12 @@ pub(super) fn workers(builder: &mut Builder<'_>, leaving: &[Departure]) -> Depar
     let mut others = joins.into_values().flat_map(|ids| ids.into_iter().rev());
     let whole = builder.input.recorded.with_leaving(builder.input.cluster);
     let mut drains = BTreeMap::<&str, Vec<ActionId>>::new();
+    // After the loss of the control plane, only the new one can drain.
+    let init = builder.plan.actions.iter().filter(|action| matches!(action.work, Work::Node { task: NodeTask::Init, .. }));
+    let init: Vec<_> = init.map(|action| action.id.clone()).collect();
     let mut departed = Departed::new();
     for (worker, join) in leaving.iter().zip(within) {
-        let mut drain = worker.drain(builder, [builder.members.as_slice(), &builder.capacity].concat());
+        let mut drain = worker.drain(builder, [builder.members.as_slice(), &builder.capacity, &init].concat());
         if worker.phase < NodePhase::Joined {
             // After a recovery, no API server may be known yet.
             let inits =

@@ -36,7 +36,7 @@ impl Limit {
 }
 
 /// Whether no control-plane node lives, but for those that were launched for the registered revision and have not joined yet.
-pub(super) fn has_lost_control_plane(state: &State, observed: &Observed) -> bool {
+pub fn has_lost_control_plane(state: &State, observed: &Observed) -> bool {
     let registered = state.history.last().map(|origin| origin.at);
     let is_new = |slot: &String| {
         let record = state.resources.get(&ResourceId::Instance(slot.clone()));

@@ -73,7 +73,9 @@ pub fn of_kill(at: At) -> String {
 }
 
 /// Places that no command of these lives reaches, and why.
-const UNREACHED: [(&str, &str); 7] = [
+const UNREACHED: [(&str, &str); 9] = [
+    ("iam:ListRoles", "only without a state: P5, P6 and tests/scenario/kinds.rs"),
+    ("iam:ListOpenIDConnectProviders", "the same"),
     ("store:delete-snapshot", "only where there are too many of them: tests/scenario/saved.rs"),
     ("node:delete-pods", "only where a spec says so and a budget keeps pods: tests/scenario/drains.rs"),
     ("store:put-damaged", "only where a damaged state is put aside: tests/scenario/damage.rs"),

@@ -58,6 +58,12 @@ pub(super) fn refuse_unborn(state: &State) -> Result<(), OperationError> {
     }
 }
 
+/// A roll asks etcd before each step, so only an update can begin a new one.
+pub(super) fn refuse_lost_control_plane(state: &State, observed: &crate::observed::Observed) -> Result<(), OperationError> {
+    let lost = Diagnostic::new("no working control-plane node is left").next(format!("kubewright update {}", state.cluster));
+    refuse(Vec::from_iter(crate::plan::limited::has_lost_control_plane(state, observed).then_some(lost)))
+}
+
 /// Names and roles that the cluster has, and numbers of machines that can be rolled.
 pub(super) fn check(cluster: &Cluster, request: &RollRequest) -> Result<(), OperationError> {
     let groups: Vec<String> =

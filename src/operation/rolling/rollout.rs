@@ -42,6 +42,7 @@ pub(super) struct Rollout {
 impl Rollout {
     pub fn new(cluster: &Cluster, request: &RollRequest, state: &State, observed: Observed) -> Result<Self, OperationError> {
         check(cluster, request)?;
+        super::refusals::refuse_lost_control_plane(state, &observed)?;
         let user_data = user_data_of(cluster)?;
         let mut rollout = Self {
             cluster: cluster.clone(),

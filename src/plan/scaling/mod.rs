@@ -199,7 +199,7 @@ fn report_suspended(builder: &mut Builder<'_>, resource: &ResourceId, have: &Sca
         let next = format!(
             "aws autoscaling resume-processes --auto-scaling-group-name {} --scaling-processes {} --region {}",
             have.name,
-            crate::shell::word(process),
+            process.replace(|letter: char| !letter.is_ascii_alphabetic(), ""),
             builder.input.cluster.region()
         );
         builder.left_alone(Drift::new(resource, &have.name, format!("process {process}"), "suspended", "running"), next);

@@ -109,6 +109,8 @@ impl Team {
     fn arm_account(&self) {
         let (nodes, denied, lacks_capacity) = (self.rig.world.nodes.inner.clone(), self.denied.clone(), self.lacks_capacity);
         let instances = self.list_instances();
+        // The call at which a process is killed is never refused.
+        instances.iter().filter(|one| !one.is_stopped()).for_each(|one| nodes.hear(&one.id));
         self.rig.world.cloud.fail_with(move |call| {
             if denied.as_ref() == Some(&call.action) {
                 return Some(Fault::refused("AccessDenied", "denied by the story"));

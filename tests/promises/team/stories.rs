@@ -14,6 +14,8 @@ pub const KEPT: &[&str] = &[
     "create small; kill 70 upgrade --to 1.34.9 --yes; terminate control-plane",
     "create large; kill 40 upgrade --to 1.34.9 --yes; terminate control-plane",
     "create external-etcd; kill 50 upgrade --to 1.34.9 --yes; terminate etcd",
+    "create small; terminate control-plane; rolling-update --all --yes",
+    "create scaled; kill 77 rolling-update --all --yes; rollback --yes; terminate control-plane",
 ];
 
 const CLUSTERS: &[&str] = &["small", "small", "large", "scaled", "zoneless", "external-etcd"];
