@@ -73,7 +73,8 @@ pub fn of_kill(at: At) -> String {
 }
 
 /// Places that no command of these lives reaches, and why.
-const UNREACHED: [(&str, &str); 9] = [
+const UNREACHED: [(&str, &str); 10] = [
+    ("node:register", "only where a Node was deleted by hand: tests/scenario/inside.rs"),
     ("iam:ListRoles", "only without a state: P5, P6 and tests/scenario/kinds.rs"),
     ("iam:ListOpenIDConnectProviders", "the same"),
     ("store:delete-snapshot", "only where there are too many of them: tests/scenario/saved.rs"),

@@ -48,6 +48,8 @@ async fn a_deleted_node_is_not_joined_and_is_registered_again() {
     let _ = run(&world, "status").await.says(&["nodes: 0 of 1 joined, 1 without a Node"]);
     let _ = run(&world, "validate").await.expect(1).says(&["no longer has its Node", "kubewright update"]);
     let _ = run(&world, "update").await.says(&["was deleted"]);
+    world.nodes.inner.fail_at(NodeTask::Register, WORKER, "registered", "the Node does not register");
+    let _ = run(&world, "update --yes").await.expect(7).says(&["fix the cause first"]);
     let before = world.nodes.inner.tasks().len();
     let _ = run(&world, "update --set instance_group.nodes.labels.team=blue --yes").await.expect(0);
     assert_eq!(world.nodes.inner.tasks()[before..], [(NodeTask::Register, WORKER.into()), (NodeTask::Label, WORKER.into())]);

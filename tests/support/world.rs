@@ -533,7 +533,7 @@ impl Ran {
             for line in text.lines().filter(|_| !machine && !text.contains("Usage: ")) {
                 let dated = line.starts_with("202") && line.get(19..20) == Some("Z");
                 let copied =
-                    line.contains("kubewright ") || line.contains("aws ") || line.contains("://") || line.contains(".toml");
+                    ["kubewright ", "aws ", "  kubectl ", "  ssh ", "://", ".toml"].iter().any(|sign| line.contains(sign));
                 // A word has no place to be broken.
                 let words = line.split_whitespace().map(|word| word.chars().count()).max().unwrap_or(0);
                 assert!(dated || copied || words > 60 || line.chars().count() <= 80, "wider than 80: {line:?}\n{self}");
