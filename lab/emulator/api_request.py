@@ -30,8 +30,8 @@ def access_key(environ: Fields) -> str | None:
 def parse(environ: Fields) -> ApiRequest:
     key, region, service = SCOPE.findall(environ["HTTP_AUTHORIZATION"])[0]
     body = b""
-    # The content of an object matters neither to IAM nor to the model.
-    if service != "s3":
+    # The content of an object matters neither to IAM nor to the model. The settings of a bucket do.
+    if service != "s3" or environ.get("QUERY_STRING", "").rstrip("=") in {"publicAccessBlock", "versioning", "encryption"}:
         body = environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
         environ["wsgi.input"] = io.BytesIO(body)
     request = moto("core.request").Request(environ | {"wsgi.input": io.BytesIO(body), "CONTENT_LENGTH": str(len(body))})

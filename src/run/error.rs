@@ -29,7 +29,7 @@ pub enum OperationError {
     #[error("the credentials are for account {found} ({arn}); cluster {cluster} is in account {expected}")]
     OtherAccount { cluster: String, expected: String, found: String, arn: String },
     #[error("account {account} holds resources of another cluster {name} (uid {uid}), for example {example}")]
-    OtherCluster { name: String, account: String, uid: String, example: String, state: Option<String> },
+    OtherCluster { name: String, account: String, uid: String, example: String, state: Option<Box<str>>, has_machines: bool },
     #[error("this state of {cluster} is older than the cluster; nothing was changed")]
     Outdated { cluster: String, location: String, why: String, current: Option<String> },
     #[error("cluster {cluster} has no keys yet: its creation did not get that far")]
@@ -154,6 +154,12 @@ impl OperationError {
             Self::Exists { name, .. } => format!("kubewright update {name} -f FILE"),
             Self::OtherName { expected, .. } => format!("name = \"{expected}\" in the spec, or another --name"),
             Self::OtherAccount { expected, .. } => format!("use credentials of account {expected} (AWS_PROFILE)"),
+            Self::OtherCluster { name, state, has_machines: false, .. } => {
+                format!(
+                    "{}; it has no machines, so if it is no longer needed:  kubewright delete cluster {name}",
+                    find_state(name, state.as_deref())
+                )
+            }
             Self::OtherCluster { name, state, .. } => {
                 let find = find_state(name, state.as_deref());
                 format!("{find}; if it is lost:  kubewright recover {name} -f FILE; for a second cluster, choose another name")

@@ -122,9 +122,10 @@ impl Stamper {
             Platform::Ec2(_) => self.write_tag(&held.state, &stamp).await,
             Platform::Hosts => {
                 let answers = self.env.exchange_stamps(&held.state, Some(&stamp), silent).await?;
-                match answers.into_iter().map(|(_, answer)| answer).reduce(Result::or) {
-                    Some(Err(error)) => Err(OperationError::Node(Box::new(error))),
-                    Some(Ok(_)) | None => Ok(()),
+                let is_stamped = answers.iter().any(|(_, answer)| answer.is_ok());
+                match answers.into_iter().find_map(|(_, answer)| answer.err()) {
+                    Some(error) if !is_stamped => Err(OperationError::Node(Box::new(error))),
+                    Some(_) | None => Ok(()),
                 }
             }
         }

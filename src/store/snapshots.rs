@@ -170,14 +170,18 @@ impl ClusterStore {
         if part == 1 {
             self.refuse_public().await?;
         }
-        let written = self.settler.write(&self.snapshot_key(&name)?, bytes, None).await;
+        self.write_or_sweep(&name, bytes).await
+    }
+
+    async fn write_or_sweep(&self, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
+        let written = self.settler.write(&self.snapshot_key(name)?, bytes, None).await;
         if matches!(written, Err(StoreError::Failed { .. })) {
             // On a full disk the earlier parts would leave no room for the next run's lock.
             let _ = self.sweep_parts().await;
         }
         match written? {
             Settled::Done(_) => Ok(()),
-            Settled::Other(_) => Err(self.in_the_way(&name)),
+            Settled::Other(_) => Err(self.in_the_way(name)),
         }
     }
 
@@ -191,10 +195,7 @@ impl ClusterStore {
         let name = format!("{}.json", snapshot.id);
         let bytes = Described::sealed(snapshot)
             .map_err(|message| StoreError::Failed { location: self.place(&format!("{ETCD}/{name}")), message })?;
-        match self.settler.write(&self.snapshot_key(&name)?, &bytes, None).await? {
-            Settled::Done(_) => Ok(()),
-            Settled::Other(_) => Err(self.in_the_way(&name)),
-        }
+        self.write_or_sweep(&name, &bytes).await
     }
 
     /// Takes a snapshot away, its description first: what an interruption leaves is no snapshot.

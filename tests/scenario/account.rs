@@ -241,7 +241,8 @@ async fn the_remains_of_another_cluster_of_that_name_are_never_mixed_with_a_new_
         let file = world.spec(PRIVATE);
         for args in [&["create", "-f", &file][..], &["create", "-f", &file, "--yes"]] {
             let ran = world.run(args).await.expect(1);
-            let _ = ran.says(&["holds resources of another cluster", &uid, "kubewright delete cluster demo.k8s.example.com"]);
+            let next = if kept == "instances" { "recover" } else { "delete cluster" };
+            let _ = ran.says(&["holds resources of another cluster", &uid, &format!("kubewright {next} {NAME}")]);
         }
         assert_eq!(world.cloud.snapshot(), before, "{kept}");
         assert!(world.dump().await.is_empty(), "{kept}");

@@ -141,7 +141,14 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
         Some(name) => format!("this machine belongs to another cluster ({name})"),
     };
     // Nobody here knows whether that cluster still needs it.
-    add(foreign, owner, "remove it from that cluster first, or use another machine");
+    let name = &cluster.name;
+    let fix = match facts.cluster.split(' ').next() == Some(name.as_str()) {
+        true => format!(
+            "name that cluster's state with --state; if it is lost:  kubewright recover {name} -f FILE; or use another machine"
+        ),
+        false => "remove it from that cluster first, or use another machine".into(),
+    };
+    add(foreign, owner, &fix);
     problems.extend(suits(facts, cluster, group));
     problems.extend(super::runtime::unavailable(facts, cluster, group));
     let mut add = |is: bool, what: String, fix: &str| {

@@ -323,7 +323,8 @@ fn refuse_other_cluster(env: &Env, observed: &Observed, cluster: &Cluster, accou
     let Some(object) = found else { return Ok(()) };
     let state = observed.security_groups.iter().find_map(read_tag).map(|stamp| stamp.location);
     Err(OperationError::OtherCluster {
-        state: state.filter(|location| !location.is_empty() && *location != env.objects.location()),
+        state: state.filter(|location| !location.is_empty() && *location != env.objects.location()).map(Into::into),
+        has_machines: observed.instances.iter().any(|instance| instance.is_live()),
         name: cluster.name.clone(),
         account: account.id.clone(),
         uid: object.tags().get(tags::CLUSTER_UID).cloned().unwrap_or_else(|| "unknown".into()),

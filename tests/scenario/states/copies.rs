@@ -198,4 +198,9 @@ async fn without_the_state_the_advice_names_its_place_and_no_delete() {
     }
     let create = format!("create cluster -f {}", team.world.spec(SMALL));
     let _ = team.run("empty", &create).await.expect(1).says(&["--state s3://one"]).silent_about("delete");
+
+    let spec = rack("", &[], &[1], &[]);
+    let team = Team::of(&spec).await;
+    let create = format!("create cluster -f {}", team.world.spec(&spec));
+    let _ = team.run("empty", &create).await.expect(5).says(&["state with --state", "kubewright recover"]);
 }
