@@ -93,7 +93,7 @@ fn describe_uninstall(name: &str, installed: Option<&Wanted>, kept: Option<&str>
     let Some(installed) = installed else {
         return Some(match kept {
             Some(namespace) => {
-                format!("  uninstalls its Helm release if that is half installed, or not in the namespace {namespace}")
+                format!("  uninstalls only an interrupted first install, or a release outside of {namespace}")
             }
             None => "  uninstalls its Helm release, if kubewright has installed one".into(),
         });

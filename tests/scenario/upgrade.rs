@@ -188,7 +188,7 @@ async fn what_cannot_be_is_refused_before_anything_is_touched() {
         (long("1.33.9"), 5, &["is older than 1.34.2"]),
         (long("1.39.0"), 5, &["1.39.0 is not known", "1.29 to 1.38 are"]),
         (long("2.34.2"), 5, &["2.34.2 is not known"]),
-        (long("1.35"), 64, &["invalid value '1.35'", "write it as 1.34.2"]),
+        (long("1.x"), 64, &["invalid value '1.x'", "write it as 1.34.2"]),
         (long("v1.35.12"), 64, &["write it as 1.34.2"]),
         (long("newest"), 64, &["write it as 1.34.2"]),
         (vec!["upgrade"], 64, &["--to"]),
