@@ -28,7 +28,7 @@ pub struct ClusterSummary {
     pub control_planes: u32,
     pub nodes: u32,
     pub revision: u32,
-    /// `applied`, `not applied`, `interrupted`, `stopped`, `unreadable`.
+    /// `applied`, `not applied`, `interrupted`, `stopped`, `moved`, `unreadable`.
     pub state: String,
     /// `user@host` of the run that holds the lock.
     pub locked_by: Option<String>,
@@ -42,6 +42,7 @@ pub async fn clusters(env: &Env) -> Result<Vec<ClusterSummary>, OperationError> 
         let row = match store.load().await {
             Ok(Some(held)) => summary(&held.state, locked_by),
             Ok(None) => unreadable(name, "not applied", locked_by),
+            Err(error) if error.moved_to().is_some() => unreadable(name, "moved", locked_by),
             Err(_) => unreadable(name, "unreadable", locked_by),
         };
         out.push(row);

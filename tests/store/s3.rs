@@ -385,7 +385,7 @@ async fn public() {
     let objects: Arc<dyn Objects> = Arc::new(server.objects(None).await);
     let error = real_store(&objects, "ops@build-7").put_secret("ca.key", &Secret::new("x")).await.expect_err("public");
     assert!(error.to_string().contains("anyone can read"), "{error}");
-    assert!(server.seen().iter().all(|request| request.is("head") && !request.head.contains("authorization")));
+    assert!(server.seen().iter().all(|request| request.is("get") && !request.head.contains("authorization")));
 }
 
 async fn created() {

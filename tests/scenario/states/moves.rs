@@ -20,6 +20,7 @@ async fn everything_moves_and_a_pointer_stays() {
         assert!(team.bucket("one").dump() == before && team.bucket("two").dump().is_empty());
         team.apply("one", MOVE).await;
         assert!(team.bucket("two").dump().keys().eq(before.keys()));
+        let _ = team.run("one", "get clusters").await.expect(0).says(&["moved"]);
         let file = team.world.spec(&spec);
         for line in [
             "update".into(),

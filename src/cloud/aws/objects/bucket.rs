@@ -18,12 +18,12 @@ pub(super) enum Found {
 }
 
 impl S3Objects {
-    /// Asks for the headers alone, so that no secret travels for it.
+    /// Reads one byte, so that no secret travels for it. Not every store authorises a HEAD as it does a GET.
     pub(super) async fn read_anonymously(&self, key: &str) -> Result<bool, ObjectError> {
         let Some(settings) = &self.anonymous else { return Ok(false) };
         self.call(key, |client| async move {
             let anonymous = Client::from_conf(settings.clone().region(client.config().region().cloned()).build());
-            match anonymous.head_object().bucket(&self.bucket).key(self.name(key)).send().await {
+            match anonymous.get_object().range("bytes=0-0").bucket(&self.bucket).key(self.name(key)).send().await {
                 Ok(_) => Ok(true),
                 Err(SdkError::ServiceError(answer)) if answer.raw().status().is_client_error() => Ok(false),
                 Err(error) => Err(self.sort(&client, key, "s3:GetObject", error)),
