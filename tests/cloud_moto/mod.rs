@@ -18,6 +18,7 @@ mod balancer;
 mod life;
 mod limits;
 mod random;
+mod scaling;
 mod script;
 
 /// Steps whose answers differ from AWS on moto, and why.
