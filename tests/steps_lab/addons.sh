@@ -79,12 +79,14 @@ a_manifest_takes_only_what_is_its_own() {
   expect_maps shop=ours
 
   print_webhook policy pods >>shop.yaml
+  printf -- '---\n{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: two words}}\n' >>shop.yaml
   TAKE_OVER=yes passes shop
   print_map new theirs | kube replace --force --filename=-
   widen_webhook policy
   passes
   warned 'default/new is not deleted'
   expect_maps new=theirs
+  expect "$(kube get roles --output=name)" '^$'
 
   kube create service clusterip web --tcp=80
   (refuse_if_used features.cloud_controller)
