@@ -74,8 +74,8 @@ pub struct UpgradeArgs {
 }
 
 fn version(text: &str) -> Result<KubernetesVersion, String> {
-    match text.trim_start_matches('v').strip_prefix("1.").and_then(|minor| minor.parse().ok()) {
-        Some(minor) => newest(minor).ok_or_else(|| format!("kubewright knows no release of Kubernetes 1.{minor}")),
-        None => text.parse().map_err(|_| "write it as 1.34.2, or as 1.34".to_owned()),
+    match text.strip_prefix("1.").and_then(|minor| minor.parse().ok()) {
+        Some(minor) => newest(minor).ok_or_else(|| format!("1.{minor} is not supported")),
+        None => text.parse().map_err(|_| "write it as 1.34.2".to_owned()),
     }
 }
