@@ -1,5 +1,7 @@
 //! Whole commands, in this process: a fake account, a store in memory, nodes that remember.
 
+mod program;
+
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -58,6 +60,7 @@ impl Outside for Inside {
             command: command.into(),
             settle: std::time::Duration::from_secs(10),
             node_limit: 8,
+            refuses_lost_dependencies: true,
             lock: kubewright::run::LockOptions::default(),
             kind: Default::default(),
             hold: None,
@@ -585,16 +588,4 @@ async fn what_needs_no_world_works_without_one() {
         assert!(inside.run(&["completion", shell]).await.out.contains("kubewright"), "{shell}");
     }
     assert!(inside.command.lock().unwrap().is_empty(), "no store was opened");
-}
-
-#[test]
-fn stand_in_machines_are_refused_without_an_emulator() {
-    let folder = tempfile::tempdir().unwrap();
-    for (endpoint, refused) in [("", true), ("http://localhost:9", true), ("http://127.0.0.1:9", false)] {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_kubewright"));
-        command.args(["get", "clusters"]).current_dir(&folder).env_clear();
-        let done = command.env("KUBEWRIGHT_STAND_IN_MACHINES", "1").env("AWS_ENDPOINT_URL", endpoint).output().unwrap();
-        let said = String::from_utf8_lossy(&done.stderr);
-        assert_eq!((said.contains("needs an emulator"), done.status.success()), (refused, !refused), "{endpoint}: {said}");
-    }
 }

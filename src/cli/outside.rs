@@ -109,6 +109,7 @@ impl Outside for Process {
             command: command.to_owned(),
             settle: crate::cloud::SETTLE,
             node_limit: NODE_LIMIT,
+            refuses_lost_dependencies: false,
             lock: LockOptions::default(),
             kind: Default::default(),
             hold: None,

@@ -54,6 +54,9 @@ pub struct Plan {
     /// By instance group, what an Auto Scaling group launches and into which subnets.
     #[serde(skip)]
     pub launches: BTreeMap<String, (crate::change::TemplateRequest, Vec<Ref>)>,
+    /// Actions that were added after a dependency on them had been dropped.
+    #[serde(skip)]
+    pub added_too_late: Vec<ActionId>,
     /// Calls of an earlier run that had no answer.
     pub unanswered: u32,
 }

@@ -1,6 +1,7 @@
 //! What the steps of a plan are built with.
 
 use std::borrow::Cow;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Ref, Tags};
@@ -66,6 +67,8 @@ pub struct Builder<'a> {
     /// By instance group and zone, the subnets that groups name for themselves.
     pub group_subnets: BTreeMap<(String, String), String>,
     ids: BTreeSet<ActionId>,
+    /// Dependencies that were left out, because the plan had no such action. None of them may be added later.
+    dropped: RefCell<BTreeSet<ActionId>>,
     /// Access that was given by hand: taken away before anything else is done.
     pub revoked: Vec<Action>,
     /// Changes of etcd's members and of the control planes: settings and joins wait for them.
@@ -101,6 +104,7 @@ impl<'a> Builder<'a> {
             told: telling(cluster, input.previous.unwrap_or(&recorded.model)),
             live_tags: BTreeMap::new(),
             ids: BTreeSet::new(),
+            dropped: RefCell::default(),
             revoked: vec![],
             members: vec![],
             way_in: vec![],
@@ -141,13 +145,14 @@ impl<'a> Builder<'a> {
         if let Work::Node { slot, .. } = &action.work {
             action.after.push(super::nodes::task_id(NodeTask::Customize, slot));
         }
+        action.after.retain(|id| *id != action.id);
         action.after = self.planned(action.after);
         self.push(action);
     }
 
     /// Those that are in the plan, in order.
     pub fn planned(&self, mut ids: Vec<ActionId>) -> Vec<ActionId> {
-        ids.retain(|id| self.ids.contains(id));
+        self.dropped.borrow_mut().extend(ids.extract_if(.., |id| !self.ids.contains(id)));
         ids.sort();
         ids.dedup();
         ids
@@ -158,6 +163,9 @@ impl<'a> Builder<'a> {
         match self.input.cluster.platform {
             Platform::Ec2(_) if action.verb == Verb::Create => self.deleted_by_hand(&mut action),
             Platform::Ec2(_) | Platform::Hosts => {}
+        }
+        if self.dropped.borrow().contains(&action.id) {
+            self.plan.added_too_late.push(action.id.clone());
         }
         self.ids.insert(action.id.clone());
         self.plan.actions.push(action);

@@ -61,11 +61,13 @@ pub fn registries(builder: &mut Builder<'_>) {
     let names: Vec<&str> = cluster.registries.iter().map(|registry| registry.name.as_str()).collect();
     let detail = if names.is_empty() { "none any more".to_owned() } else { names.join(", ") };
     for machine in builder.desired.machines.iter().filter(is_due).collect::<Vec<_>>() {
-        let before = [NodeTask::Point, NodeTask::Configure].map(|before| task_id(before, &machine.name));
+        let mut before = vec![task_id(NodeTask::Configure, &machine.name)];
+        // Only a change of etcd's members points a machine this early.
+        before.extend(Some(task_id(NodeTask::Point, &machine.name)).filter(|point| builder.has(point)));
         builder.add(Action {
             details: vec![detail.clone()],
             reasons: vec!["the spec changed".into()],
-            ..task(NodeTask::Registries, &machine.name, before.into())
+            ..task(NodeTask::Registries, &machine.name, before)
         });
     }
 }

@@ -71,6 +71,8 @@ pub struct Env {
     pub settle: Duration,
     /// Machines worked on at the same time.
     pub node_limit: usize,
+    /// Tests refuse a plan that has lost a dependency. For a user that may be harmless, so it is only logged.
+    pub refuses_lost_dependencies: bool,
     pub lock: LockOptions,
     /// The lock under which this run changes anything.
     pub hold: Option<Hold>,

@@ -115,7 +115,8 @@ fn children(path: &Path) -> Vec<PathBuf> {
     let code = blank(&text);
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
     let parent = path.parent().unwrap_or(path);
-    let is_root = ["mod", "main", "lib"].contains(&stem) || parent == Path::new("tests");
+    let is_root =
+        ["mod", "main", "lib"].contains(&stem) || (parent == Path::new("tests") && binaries().iter().any(|name| name == stem));
     let home = if is_root { parent.to_owned() } else { parent.join(stem) };
     let mut found = Vec::new();
     for at in positions(&code, "mod ") {

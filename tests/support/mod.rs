@@ -11,6 +11,7 @@ pub mod lab;
 pub mod machine;
 pub mod racks;
 pub mod size;
+mod specs;
 pub mod suites;
 pub mod sweep;
 pub mod world;

@@ -272,7 +272,12 @@ pub(super) async fn make_plan(
         Some(obstacle) => plan(Input { findings: &findings::with(findings.clone(), obstacle), ..input }),
         None => first,
     };
-    let defects = plan.check();
+    let mut defects = plan.check();
+    for id in &plan.added_too_late {
+        let defect = format!("`{id}` was added after an action that waits for it");
+        tracing::debug!("{defect}");
+        defects.extend(env.refuses_lost_dependencies.then_some(defect));
+    }
     if let Some(defect) = defects.first() {
         return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
     }
