@@ -115,8 +115,8 @@ async fn newer_steps_are_stored_by_the_next_update_and_replace_no_machine() {
 
 #[tokio::test(start_paused = true)]
 async fn a_template_of_an_earlier_version_is_renewed_under_its_name_and_the_group_is_never_without_one() {
-    // The update makes six changes.
-    for refused in 1..=7 {
+    // The update makes six changes, between two stamps that it can do without.
+    for refused in 2..=8 {
         let world = World::of(&scaled(1, 5)).await;
         let group = || world.cloud.edit(|account| account.scaling.groups.values().next().unwrap().clone());
         let launched = || {
@@ -135,7 +135,7 @@ async fn a_template_of_an_earlier_version_is_renewed_under_its_name_and_the_grou
             (!call.is_read() && seen == refused).then(|| Fault::refused("InvalidParameter", "no"))
         });
         let ran = world.run(&["update", "--yes"]).await.silent_about("rolling-update").silent_about("by hand");
-        assert_eq!(ran.code == 0, refused == 7, "{ran}");
+        assert_eq!(ran.code == 0, refused == 8, "{ran}");
         assert!(!launched().is_empty());
         world.cloud.clear_faults();
         let _ = world.run(&["update", "--yes"]).await.expect(0).silent_about("by hand");
