@@ -30,6 +30,8 @@ fn filled(literal: &str) -> String {
         text += [
             (is_number, "2"),
             (text.ends_with("etcd import "), "file://backup"),
+            (text.ends_with("--state ") || text.contains("state move") && text.ends_with("--to "), "s3://bucket"),
+            (text.ends_with("instance_group."), "nodes"),
             (text.ends_with("--set "), "a=1"),
             (text.ends_with(' '), "1.34.2"),
         ]
