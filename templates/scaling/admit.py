@@ -132,6 +132,7 @@ class Admission:
         # By Node: its address while it waits for its certificate, and since when it waits or is not Ready.
         self.waiting: dict[str, tuple[str, float]] = {}
         self.down: dict[str, float] = {}
+        self.known: set[str] = set()
 
     def admit(self, api: Api, of: Any) -> None:
         for name, instance in instances(of["region"], list(listed(api, "!" + ADDRESS))).items():
@@ -153,8 +154,15 @@ class Admission:
 
     def heal(self, api: Api, of: Any) -> None:
         now = time.monotonic()
-        self.down = {name: self.down.get(name, now) for name, status in listed(api, SCALED).items() if not status.startswith("Ready")}
-        found, lost = instances(of["region"], list(self.down)), []
+        statuses = listed(api, SCALED)
+        self.down = {name: self.down.get(name, now) for name, status in statuses.items() if not status.startswith("Ready")}
+        # After a restore or a start, the Node of a terminated instance is still Ready for a minute.
+        appeared = [name for name in statuses if name not in self.known and name not in self.down]
+        found, lost = instances(of["region"], [*self.down, *appeared]), []
+        self.known = set(statuses)
+        for name in appeared:
+            if name in found and found[name].state == "terminated":
+                forget(api, name)
         for name, since in self.down.items():
             # EC2 lists a terminated instance for an hour, and a new one late.
             is_gone = found[name].state == "terminated" if name in found else now > since + 60
@@ -172,6 +180,12 @@ def forget(api: Api, node: str) -> None:
     with contextlib.suppress(Refused):
         api.ask("/api/v1/nodes/" + node, "DELETE")
         print(f"deleted {node}, whose instance is terminated")
+        # Kubernetes deletes its pods only a minute later, and Services send requests to them until then.
+        for pod in api.ask("/api/v1/pods?fieldSelector=spec.nodeName=" + node)["items"]:
+            namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+            options = {"gracePeriodSeconds": 0, "preconditions": {"uid": pod["metadata"]["uid"]}}
+            with contextlib.suppress(Refused):
+                api.ask(f"/api/v1/namespaces/{namespace}/pods/{name}", "DELETE", options)
 
 
 def connect() -> Api:

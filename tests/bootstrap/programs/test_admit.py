@@ -17,10 +17,15 @@ class Cluster(World):
         super().setUp()
         self.nodes: dict[str, Any] = {}
         self.requests: list[Any] = []
+        self.pods: dict[str, list[Any]] = {}
         self.api: Any = self
         self.admission = admit.Admission()
 
     def ask(self, path: str, method: str = "GET", body: Any = None, accept: str = "") -> Any:
+        if "/pods?" in path:
+            return {"items": self.pods.get(path.rsplit("=", 1)[1], [])}
+        if "/pods/" in path:
+            return self.writes.append((method, path, body))
         name = path.rpartition("/")[2]
         if method != "GET":
             self.writes.append((method, path, body))
@@ -151,6 +156,15 @@ class LostNodes(Cluster):
         self.assertEqual(list(self.nodes), ["i-1", "i-2", "i-3", "i-a", "i-b", "i-c"])
         self.heal_at(61)
         self.assertEqual(list(self.nodes), ["i-1", "i-2", "i-3", "i-b", "i-c"])
+
+    def test_a_ready_node_that_a_restore_brings_back_goes_at_once_with_its_pods(self) -> None:
+        for name, state in (("i-1", "running"), ("i-2", "terminated")):
+            self.add_node(name, "True", "a")
+            self.add_instance(name, state)
+            self.pods[name] = [{"metadata": {"namespace": "shop", "name": "on-" + name, "uid": "1"}}]
+            self.heal_at(0, 15)
+        self.assertEqual([path for _, path, _ in self.writes], ["/api/v1/nodes/i-2", "/api/v1/namespaces/shop/pods/on-i-2"])
+        self.assertEqual(len(self.calls), 2)
 
     def test_nothing_is_deleted_while_ec2_fails(self) -> None:
         self.add_node(NODE, "Unknown", "a")
