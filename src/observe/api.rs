@@ -1,5 +1,6 @@
 //! Questions to the Kubernetes API before a plan. A plan does not need the answers: it may be what lets the operator in again.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,34 +8,45 @@ use futures::future::select_ok;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::cluster::NodeLabels;
+use crate::desired::ResourceId;
 use crate::inspect::{self, LocalVolume, Query};
 use crate::observed::Observed;
 use crate::recorded::State;
 use crate::run::Env;
 use crate::run::keys::stored_pki;
 
-/// Every plan asks this, so it does not wait long.
-pub(crate) async fn list_node_labels(env: &Env, state: &State, observed: &Observed) -> Option<NodeLabels> {
+/// Every plan asks this, so it does not wait long. Without `observed` it asks at the recorded addresses.
+pub(crate) async fn list_node_labels(env: &Env, state: &State, observed: Option<&Observed>) -> Option<NodeLabels> {
     if state.applied == 0 || state.stopped.is_some() {
         return None;
     }
     inspect::node_labels(&ask(env, state, observed, Query::NodeLabels, 5).await.ok()?)
 }
 
+/// Whether every recorded machine runs at its recorded addresses. Then answers from before the account was read still hold.
+pub(crate) fn runs_as_recorded(state: &State, observed: &Observed) -> bool {
+    let running = observed.instances.iter().filter(|one| one.runs());
+    let running: BTreeSet<_> = running.map(|one| (&one.id, &one.private_address, &one.public_address)).collect();
+    let mut recorded = state.resources.iter().filter(|(resource, _)| matches!(resource, ResourceId::Instance(_)));
+    recorded.all(|(_, record)| running.contains(&(&record.id, &record.private_address, &record.public_address)))
+}
+
 /// The error says why they are not known.
 pub(crate) async fn list_local_volumes(env: &Env, state: &State, observed: &Observed) -> Result<Vec<LocalVolume>, String> {
-    inspect::local_volumes(&ask(env, state, observed, Query::Volumes, 60).await?)
+    inspect::local_volumes(&ask(env, state, Some(observed), Query::Volumes, 60).await?)
 }
 
 /// The first answer of a control-plane node that runs.
-async fn ask(env: &Env, state: &State, observed: &Observed, query: Query, seconds: u64) -> Result<String, String> {
+async fn ask(env: &Env, state: &State, observed: Option<&Observed>, query: Query, seconds: u64) -> Result<String, String> {
     let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
     let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
     let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(&observed.instances)));
+    let fleet = Arc::new(fleet_of(state, &inputs, &observed.map(|observed| addresses(&observed.instances)).unwrap_or_default()));
     let nodes = env.nodes(env.cloud_of(state).await.map_err(|error| error.to_string())?);
     let planes = fleet.ready_control_planes.iter().filter_map(|slot| fleet.machines.get(slot));
-    let running = planes.filter(|machine| observed.instances.iter().any(|one| one.id == machine.instance && one.runs()));
+    let running = planes.filter(|machine| {
+        observed.is_none_or(|observed| observed.instances.iter().any(|one| one.id == machine.instance && one.runs()))
+    });
     let questions: Vec<_> = running.map(|machine| nodes.ask(query.clone(), &machine.slot, Arc::clone(&fleet))).collect();
     if questions.is_empty() {
         return Err("no control-plane node runs".into());

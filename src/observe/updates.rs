@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::cluster::{Cluster, Cni, Platform};
-use crate::desired::ResourceId;
 use crate::desired::machines::node_name;
 use crate::inspect::{self, News, Query, certificates};
 use crate::observed::Observed;
@@ -22,34 +21,13 @@ const FIRST_CILIUM_FOR_LINUX_7_2: &str = "1.19.8";
 /// Machines that a sentence names.
 const NAMED: usize = 3;
 
-/// What the control-plane nodes answered at their recorded addresses, while the account was read.
-pub(crate) struct EarlyAnswers {
-    asked: Vec<Endpoint>,
-    answers: Vec<String>,
-}
-
-/// An instance with its private and its public address.
-type Endpoint = (String, String, Option<String>);
-
-pub(crate) async fn ask_early(env: &Env, state: &State) -> Option<EarlyAnswers> {
+/// What the control-plane nodes answer at their recorded addresses, while the account is read.
+pub(crate) async fn ask_early(env: &Env, state: &State) -> Option<Vec<String>> {
     // A stopped instance has given its public address back.
     if state.applied == 0 || state.stopped.is_some() {
         return None;
     }
-    let unobserved = Observed::default();
-    let answers = ask(env, state, &unobserved, PATIENCE).await.ok()?;
-    Some(EarlyAnswers { asked: list_endpoints(state, &unobserved), answers })
-}
-
-fn list_endpoints(state: &State, observed: &Observed) -> Vec<Endpoint> {
-    let current = addresses(&observed.instances);
-    let instances = state.resources.iter().filter(|(resource, _)| matches!(resource, ResourceId::Instance(_)));
-    let endpoints = instances.map(|(resource, record)| {
-        let (private, public) = current.get(resource).cloned().unwrap_or_default();
-        let private = private.or(record.private_address.clone()).unwrap_or_default();
-        (record.id.clone(), private, public.or(record.public_address.clone()))
-    });
-    endpoints.collect()
+    ask(env, state, &Observed::default(), PATIENCE).await.ok()
 }
 
 /// Sentences to show below a plan.
@@ -58,13 +36,13 @@ pub(crate) async fn describe(
     cluster: &Cluster,
     state: &State,
     observed: &Observed,
-    early: Option<EarlyAnswers>,
+    early: Option<Vec<String>>,
 ) -> Vec<String> {
     if state.applied == 0 {
         return vec![];
     }
     let answers = match early {
-        Some(early) if early.asked == list_endpoints(state, observed) => early.answers,
+        Some(answers) if super::api::runs_as_recorded(state, observed) => answers,
         Some(_) | None => ask(env, state, observed, PATIENCE).await.unwrap_or_default(),
     };
     if answers.is_empty() {

@@ -12,6 +12,7 @@ use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::observe::account::{catalogue, mark_unreachable, observe, observe_settled};
+use crate::observe::api;
 use crate::observe::hosts::{HostReport, gather_facts};
 use crate::observed::{Account, Catalogue, Observed};
 use crate::operation::request::UpdateRequest;
@@ -201,7 +202,15 @@ pub(super) async fn make_plan(
     let is_new = opened.held.is_none();
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
+    let mut early_labels = None;
     let Read { mut observed, catalogue, errors, warnings, newer } = match cluster.platform {
+        // Somebody waits for a dry run, so SSH and AWS are asked at the same time.
+        Platform::Ec2(_) if purpose == Purpose::DryRun => {
+            let asking = async { Ok(Box::pin(api::list_node_labels(env, &state, None)).await) };
+            let (account, labels) = futures::try_join!(read(env, opened, request, &state), asking)?;
+            early_labels = api::runs_as_recorded(&state, &account.observed).then_some(labels);
+            account
+        }
         Platform::Ec2(_) => read(env, opened, request, &state).await?,
         Platform::Hosts => {
             let survey = Box::pin(gather_facts(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
@@ -221,7 +230,10 @@ pub(super) async fn make_plan(
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
     if purpose != Purpose::Roll {
-        findings.node_labels = Box::pin(crate::observe::api::list_node_labels(env, &state, &observed)).await;
+        findings.node_labels = match early_labels {
+            Some(labels) => labels,
+            None => Box::pin(api::list_node_labels(env, &state, Some(&observed))).await,
+        };
     }
 
     let spec = request.spec.as_ref();
