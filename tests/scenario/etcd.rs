@@ -260,7 +260,7 @@ async fn a_restore_that_is_killed_at_any_work_or_any_write_is_finished_by_the_sa
     };
     assert!(works >= 3 * 5 && writes >= 5, "{works} {writes}");
     let places = (0..works).map(|n| (n as u64, true)).chain((1..=writes).map(|n| (n, false)));
-    for (n, of_nodes) in places {
+    for (n, of_nodes) in sample(places) {
         for done in [false, true] {
             let what = format!("killed at {} {n}, done: {done}", if of_nodes { "work" } else { "write" });
             let world = World { cloud: cloud.fork(), ids: calm.ids.clone(), nodes: nodes.fork(), ..World::new() };

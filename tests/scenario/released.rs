@@ -202,6 +202,13 @@ async fn all_commands(version: &str, refuses: impl Fn(&str) -> bool + Clone + Se
         }
         refused.extend(world.cloud.log().into_iter().map(|call| call.action).filter(|action| hits(action)));
     }
+    // Some reads are made only by a delete that has no state.
+    let world = World { cloud: World::of(crate::support::world::SMALL).await.cloud, ..World::new() };
+    let refuses_here = refuses.clone();
+    world.cloud.reset_log();
+    world.cloud.fail_with(move |call| refuses_here(&call.action).then(|| Fault::refused("AccessDenied", "no")));
+    said += &flat(&world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).to_string());
+    refused.extend(world.cloud.log().into_iter().map(|call| call.action).filter(|action| refuses(action)));
     // Some reads are made only before a cluster moves into a VPC of others.
     let world = World::new();
     crate::support::beside::their_network(&world.cloud);

@@ -148,7 +148,7 @@ async fn a_cluster_without_such_groups_asks_nothing_about_them() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_and_state_do_not_grow_with_the_machines() {
-    // Ten of the calls read the two IAM roles, and two the groups and their templates.
+    // Ten of the calls read the two IAM roles, two the groups and their templates, and one the state's stamp.
     // With the two machines of `SMALL` these are 5,000.
     let size = |n: u32, count: u32| if n < 2 { count.min(99) } else { count };
     let group = |n| {
@@ -176,7 +176,7 @@ async fn calls_and_state_do_not_grow_with_the_machines() {
     }
     let calls = Vec::from_iter(world.cloud.log().into_iter().map(|call| call.action));
     // Lengths of times in the state differ.
-    assert!(seen[0].0 == seen[1].0 && seen[0].0 <= 25 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
+    assert!(seen[0].0 == seen[1].0 && seen[0].0 <= 26 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
 }
 
 #[tokio::test(start_paused = true)]
