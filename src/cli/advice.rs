@@ -172,7 +172,10 @@ fn is_plain_name(command: &Command, word: &str, rest: &str, cluster: Option<&str
     let positionals = command.get_positionals().count();
     let mut next = rest.strip_prefix(' ').unwrap_or_default().split(' ').take(positionals);
     positionals > 0
-        && (cluster == Some(word) || rest.is_empty() || next.any(|next| next.starts_with('-') || cluster == Some(next)))
+        && (cluster == Some(word)
+            || rest.is_empty()
+            || rest.starts_with('`')
+            || next.any(|next| next.starts_with('-') || cluster == Some(next)))
 }
 
 /// Words that one space divides, with the end of each, and whether a sentence goes on behind it. Quotes hold a word together.

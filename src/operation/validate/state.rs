@@ -14,7 +14,7 @@ pub(super) async fn check(env: &Env, name: &str) -> Result<Option<Diagnostic>, O
     let what = format!("anyone can read the keys of the cluster's CAs: {}/secrets/{KEYS} is public", store.location());
     let next = format!(
         "limit the bucket's policy as in docs/pod-roles.md, or:  kubewright state move {name} --to s3://private-bucket --create-bucket; \
-         then replace the keys:  kubewright certs rotate ca {name}; and:  kubewright certs rotate encryption-key {name}"
+         then replace the keys with `kubewright certs rotate ca {name}` and `kubewright certs rotate encryption-key {name}`"
     );
     Ok(Some(Diagnostic::new(what).next(next)))
 }
