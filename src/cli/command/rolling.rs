@@ -100,6 +100,10 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
     }
     if report.end == End::Done && report.outcome.done.is_empty() {
         suggest_all(session, request, command);
+    } else if report.end == End::Done && report.has_surplus_role {
+        let update = format!("kubewright update {}", report.cluster);
+        session.next("Next:", &update, Some("deletes IAM roles that no machine has any more"));
+        return Ok(exit::DONE);
     }
     let rest = if request.instance.is_some() { "" } else { "; --abort finishes or reverts what was begun" };
     Ok(ended(session, &report.cluster, &report.end, &report.outcome, &again, rest))

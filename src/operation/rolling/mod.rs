@@ -34,7 +34,7 @@ use crate::apply::resume::{Settled, adopt};
 use crate::apply::{Event, NodeInputs, Outcome, Sink};
 use crate::cloud::Calls;
 use crate::cluster::{Cluster, Role};
-use crate::desired::{Slot, desired};
+use crate::desired::{ResourceId, Slot, desired, roles};
 use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
 use crate::operation::etcd::{Next, saving_nodes};
@@ -118,6 +118,8 @@ pub struct RollReport {
     pub end: End,
     /// Kubeconfigs name a control-plane node, and one of those was replaced.
     pub moved_api: bool,
+    /// An IAM role that the spec no longer needs has stayed for its machines, and an update may now delete it.
+    pub has_surplus_role: bool,
     pub outcome: Outcome,
     pub settled: Vec<Settled>,
     pub calls: Calls,
@@ -192,7 +194,12 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &RollRequest) -
     record_end(&recorder, &outcome, &end, finished_groups).await?;
     let joined_plane =
         outcome.done.iter().any(|done| matches!(done.action.work, Does::Node { task: NodeTask::JoinControlPlane, .. }));
+    let has_surplus_role = recorder.state().resources.keys().any(|resource| match resource {
+        ResourceId::IamRole(role) => !roles::is_wanted(&opened.cluster, *role),
+        _ => false,
+    });
     Ok(RollReport {
+        has_surplus_role,
         moved_api: joined_plane && !opened.cluster.has_zone() && opened.cluster.api.load_balancer.is_none(),
         cluster: opened.cluster.name.clone(),
         end,
