@@ -77,6 +77,12 @@ upgrade_cluster() {
   expect_no_changes
 }
 
+defragment_etcd() {
+  kubewright etcd defrag --yes
+  kubewright etcd status
+  expect_secret
+}
+
 rotate_cas() {
   cp "$KUBECONFIG" old-kubeconfig
   kubewright certs rotate ca --yes
