@@ -159,31 +159,37 @@ async fn with_fault(
             answer
         }
         (Mode::Signal, When::Before) => {
-            send_signal(fault, peer);
+            send_signal(fault, find_victim(fault, peer));
             if fault.signal.as_deref().unwrap_or("KILL").ends_with("KILL") {
                 return Err(Cut);
             }
             carry_out(hub, name, call, parts, body).await
         }
         (Mode::Signal, When::After) => {
+            // A client may close its connection while a slow call is carried out.
+            let pid = find_victim(fault, peer);
             let answer = carry_out(hub, name, call, parts, body).await;
-            send_signal(fault, peer);
+            send_signal(fault, pid);
             answer
         }
     }
 }
 
-fn send_signal(fault: &Fault, peer: SocketAddr) {
+/// The kernel's table of sockets may skip a line while other connections close, so it is read several times.
+fn find_victim(fault: &Fault, peer: SocketAddr) -> Option<u32> {
+    fault.pid.or_else(|| (0..5).find_map(|_| peer::process(peer, PROXY.parse().ok()?)))
+}
+
+fn send_signal(fault: &Fault, pid: Option<u32>) {
     let signal = peer::signal_of(fault.signal.as_deref().unwrap_or("KILL"));
-    let of_peer = || peer::process(peer, PROXY.parse().ok()?);
-    let pid = fault.pid.or_else(of_peer).and_then(|pid| rustix::process::Pid::from_raw(pid as i32));
+    let pid = pid.and_then(|pid| rustix::process::Pid::from_raw(pid as i32));
     match (signal, pid) {
         (Some(signal), Some(pid)) => {
             if let Err(error) = rustix::process::kill_process(pid, signal) {
                 tracing::error!("signal {signal:?} to {pid:?}: {error}");
             }
         }
-        _ => tracing::error!("fault {}: no such signal, or no process at {peer}", fault.id),
+        _ => tracing::error!("fault {}: no such signal, or no such process", fault.id),
     }
 }
 
