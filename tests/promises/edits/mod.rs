@@ -198,7 +198,8 @@ async fn edit(watched: &Watched, point: &Point, failing: Option<Failing>) -> Res
     }
     truth.lock().unwrap().failing = None;
     let mut said = String::new();
-    for _ in 0..5 {
+    // At most a repeat, a roll and an update with their dry runs, and `validate`.
+    for _ in 0..7 {
         said += &flat(&ran.out);
         locked_out(watched)?;
         if let Some(violation) = truth.lock().unwrap().violations.first() {
