@@ -42,7 +42,17 @@ async fn edit_iam(script: &mut Script<'_>, name: &str, edits: Vec<Iam>) {
 async fn edit_group(script: &mut Script<'_>, name: &str, edits: Vec<Asg>) {
     for edit in edits {
         for step in [describe(&edit), describe(&edit) + " again"] {
-            script.change(&step, Change::Asg { name: name.into(), edit: edit.clone() }).await;
+            let change = Change::Asg { name: name.into(), edit: edit.clone() };
+            let mut answer = script.cloud.change(&change).await;
+            // EC2 learns of a new instance profile late.
+            for _ in 0..60 {
+                if !answer.as_ref().is_err_and(|error| error.message.contains("Invalid IAM Instance Profile")) {
+                    break;
+                }
+                tokio::time::sleep(Duration::from_millis(500)).await;
+                answer = script.cloud.change(&change).await;
+            }
+            script.note(&step, answer.map(|changed| format!("id: {}", changed.id.is_some())));
         }
         let groups = script.cloud.scaling_groups(&script.scope()).await;
         script.show(&format!("after {}", describe(&edit)), groups, |one| {
