@@ -34,7 +34,7 @@ pub fn restore_afterwards(cluster: &str, what: &str) -> String {
     format!("{what}; restore the data right afterwards with `kubewright etcd restore latest {cluster} --yes`")
 }
 
-/// What to do with an etcd that was just begun anew. `snapshot` is the last one of the old etcd.
+/// What to do with an etcd that was just initialised empty. `snapshot` is the last one of the old etcd.
 pub fn refill_etcd(cluster: &str, snapshot: Option<&str>) -> String {
     match snapshot {
         Some(id) => format!("kubewright etcd restore {id} {cluster} --yes"),

@@ -11,7 +11,7 @@ const REPEATS: u32 = 5;
 const GRACE: Time = 120;
 /// Repeats that are too many even within that time.
 const MOST_REPEATS: u32 = 200;
-/// Seconds without any work. It is far above each single wait, whose time begins anew whenever a Node flaps.
+/// Seconds without any work. It is far above each single wait, whose timer restarts whenever a Node flaps.
 const IDLE: Time = 3600;
 
 #[derive(Default)]
