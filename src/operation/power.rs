@@ -14,6 +14,7 @@ use crate::observe::{images, scaling};
 use crate::observed::Observed;
 use crate::operation::planning::{Prepared, Purpose, make_plan};
 use crate::operation::request::UpdateRequest;
+use crate::operation::volumes::{find_losses, leaving_by};
 use crate::plan::scaling::strays::is_of_karpenter;
 use crate::plan::{Plan, power};
 use crate::recorded::State;
@@ -31,7 +32,7 @@ pub struct Switched {
     /// Auto Scaling groups, whose machines are terminated and launched again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
-    /// About groups that could not launch them again, and about Karpenter's machines.
+    /// About groups that could not launch them again, Karpenter's machines and local PVs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -41,7 +42,9 @@ pub async fn prepare_power(env: &Env, name: &str, running: bool) -> Result<(Swit
     let opened = look(env, name).await?;
     let observed = observe(&opened).await?;
     let plan = power::plan(&opened.state, &observed, running);
-    let switched = switched(&plan, running, gather_warnings(&opened, &observed, running).await);
+    let mut warnings = gather_warnings(&opened, &observed, running).await;
+    warnings.extend(check_local_volumes(env, &opened.state, &observed, &plan).await?);
+    let switched = switched(&plan, running, warnings);
     if !running {
         return Ok((switched, None));
     }
@@ -58,6 +61,15 @@ async fn gather_warnings(Opened { cloud, state, .. }: &Opened, observed: &Observ
         warnings.push(format!("Karpenter's machines ({launched}) are terminated too, with their disks"));
     }
     warnings
+}
+
+/// Refuses to terminate the only copy of a local PV, and returns the warnings about other local PVs.
+async fn check_local_volumes(env: &Env, state: &State, observed: &Observed, plan: &Plan) -> Result<Vec<String>, OperationError> {
+    let losses = find_losses(env, state, observed, &leaving_by(plan, state, observed)).await;
+    match losses.refusal {
+        Some(refusal) => Err(OperationError::Refused(vec![refusal])),
+        None => Ok(losses.warnings),
+    }
 }
 
 async fn observe(Opened { cloud, state, .. }: &Opened) -> Result<Observed, OperationError> {
@@ -96,7 +108,8 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, running: bool) -> Result
     let (world, _) = run.settled(&mut opened, &recorder).await?;
     let observed = observe(&opened).await?;
     let plan = power::plan(&recorder.state(), &observed, running);
-    let warnings = gather_warnings(&opened, &observed, running).await;
+    let mut warnings = gather_warnings(&opened, &observed, running).await;
+    warnings.extend(check_local_volumes(&run.env, &recorder.state(), &observed, &plan).await?);
     warnings.iter().for_each(|warning| (run.events)(Event::Note(warning.clone())));
     if !running {
         let now = run.env.clock.now();

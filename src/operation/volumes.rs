@@ -1,4 +1,4 @@
-//! What local PVs lose when machines leave. Updates, rolling updates and upgrades all ask here before they begin.
+//! What local PVs lose when machines leave. Updates, rolling updates, upgrades and `stop` all ask here before they begin.
 
 use std::collections::BTreeSet;
 

@@ -104,6 +104,22 @@ async fn no_command_terminates_a_local_volume_until_it_is_disposable() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stop_terminates_no_scaled_machine_that_has_a_local_volume() {
+    let world = World::of(&crate::support::beside::scaled(1, 2)).await;
+    let worker = world.cloud.edit(|account| account.scaling.groups.values().next().unwrap().members[0].id.clone());
+    world.nodes.inner.answer(Query::Volumes, PLANE, Ok(&VOLUMES.replace("i-worker", &worker)));
+    let before = world.account();
+    for command in ["stop", "stop --yes"] {
+        let _ = run(&world, command).await.expect(5).says(&["PVC default/data", "kubewright.io/disposable=true"]);
+    }
+    assert_eq!((world.account(), world.state().stopped), (before, None));
+
+    // A stopped instance keeps its disk.
+    world.nodes.inner.answer(Query::Volumes, PLANE, Ok(&VOLUMES.replace("i-worker", &world.instance(PLANE))));
+    let _ = run(&world, "stop --yes").await.expect(0).silent_about("PV");
+}
+
+#[tokio::test(start_paused = true)]
 async fn machines_that_stay_keep_their_volumes_and_unknown_volumes_are_said_to_be_so() {
     let world = World::of(SMALL).await;
     answer(&world, Query::Volumes, VOLUMES);
