@@ -63,6 +63,12 @@ impl<'a> Builder<'a> {
         self.input.cluster.has_zone() && self.input.previous.is_some_and(|previous| !previous.has_zone())
     }
 
+    /// If this plan initialises the control plane, the task after which its API serves. Older workers wait for that.
+    pub(super) fn find_new_api(&self) -> Option<ActionId> {
+        let first = self.control_planes().into_iter().find(|machine| self.has(&task_id(NodeTask::Init, &machine.name)))?;
+        Some(task_id(NodeTask::Ready, &first.name))
+    }
+
     pub fn control_planes(&self) -> Vec<&'a Machine> {
         let is_plane = |machine: &&Machine| machine.role.serves_api() && !self.is_dead(&machine.name);
         let all = self.desired.machines.iter().filter(is_plane);
@@ -72,6 +78,7 @@ impl<'a> Builder<'a> {
 
 /// Labels and taints of nodes that have joined, where the spec has others now.
 pub fn labels(builder: &mut Builder<'_>) {
+    let new_api = builder.find_new_api();
     for machine in &builder.desired.machines {
         let slot = &machine.name;
         let after = match builder.phase(machine) {
@@ -90,6 +97,7 @@ pub fn labels(builder: &mut Builder<'_>) {
         details.extend(super::limited::describe_new_type(builder, machine));
         if !details.is_empty() {
             let mut label = task(NodeTask::Label, slot, after);
+            label.after.extend(new_api.clone());
             label.reasons = vec![format!("labels or taints of instance group {} changed", group.name)];
             label.disruptive = evicts(have, &want).then(|| "pods that do not tolerate the taint are evicted".to_owned());
             label.details = details;

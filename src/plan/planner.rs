@@ -66,8 +66,9 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     customization::follow(builder);
     super::registration::register_again(builder);
     members::follow(builder);
-    settings::tell(builder);
+    let configured = settings::configure_control_plane(builder);
     let publishing = nodes::bootstrap(builder);
+    settings::configure_workers(builder, configured);
     logins::authorize(builder);
     nodes::labels(builder);
     super::registration::order_after(builder);

@@ -57,17 +57,21 @@ pub fn other_runtime(builder: &Builder<'_>, machine: &Machine, seen: Option<&str
     }
 }
 
-/// Control planes and machines of etcd one after the other. Then one machine of each other group, and the rest of it within its `max_unavailable`: a wrong value stops
-/// one machine, and nobody is told after it.
-pub fn tell(builder: &mut Builder<'_>) {
-    refuse_left_out(builder);
+/// The machines that take new settings while they run, and the changes of each of their groups.
+fn find_due<'a>(builder: &Builder<'a>, is_for: fn(Role) -> bool) -> (Vec<&'a Machine>, BTreeMap<&'a str, Vec<Difference>>) {
     let is_due = |machine: &&Machine| !builder.is_dead(&machine.name) && follows(builder, machine) == Follows::Live;
-    let due: Vec<&Machine> = builder.desired.machines.iter().filter(is_due).collect();
-    let (planes, others): (Vec<&Machine>, Vec<&Machine>) = due.into_iter().partition(|machine| machine.role != Role::Node);
-    let mut changes: BTreeMap<&str, Vec<Difference>> = BTreeMap::new();
-    for machine in planes.iter().chain(&others) {
-        changes.entry(&machine.group).or_insert_with(|| changed(builder, machine));
+    let due: Vec<&Machine> = builder.desired.machines.iter().filter(|machine| is_for(machine.role)).filter(is_due).collect();
+    let mut changes = BTreeMap::new();
+    for machine in &due {
+        changes.entry(machine.group.as_str()).or_insert_with(|| changed(builder, machine));
     }
+    (due, changes)
+}
+
+/// Configures control-plane nodes and etcd's machines one after the other. Returns what workers wait for.
+pub fn configure_control_plane(builder: &mut Builder<'_>) -> Vec<ActionId> {
+    refuse_left_out(builder);
+    let (planes, changes) = find_due(builder, |role| role != Role::Node);
     let of = |machine: &Machine| changes.get(machine.group.as_str()).map(Vec::as_slice).unwrap_or_default();
     let mut before = builder.members.clone();
     if let Some(first) = planes.iter().find(|machine| of(machine).iter().any(|change| change.component() == "etcd")) {
@@ -89,8 +93,16 @@ pub fn tell(builder: &mut Builder<'_>) {
         let id = add(builder, machine, of(machine), before);
         before = vec![id];
     }
+    before
+}
+
+/// Configures one worker of each group, and then the rest within `max_unavailable`. So a wrong value stops only one machine.
+pub fn configure_workers(builder: &mut Builder<'_>, mut before: Vec<ActionId>) {
+    let (workers, changes) = find_due(builder, |role| role == Role::Node);
+    let of = |machine: &Machine| changes.get(machine.group.as_str()).map(Vec::as_slice).unwrap_or_default();
+    before.extend(builder.find_new_api());
     let mut groups: BTreeMap<&str, Vec<ActionId>> = BTreeMap::new();
-    for machine in others {
+    for machine in workers {
         let told = groups.entry(&machine.group).or_default();
         let after = match told.len().checked_sub(room(builder, machine)) {
             // The first is alone; those that there is room for wait for it.

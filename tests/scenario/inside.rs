@@ -149,3 +149,15 @@ async fn validate_warns_of_a_copy_of_a_manifest_and_fails_once_the_kubelet_runs_
         let _ = run(&world, "validate").await.expect(code).says(&["etcd.old"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn workers_wait_for_the_api_that_replaces_a_lost_control_plane() {
+    for (key, task) in [("kubelet.maxPods=50", NodeTask::Configure), ("labels.team=blue", NodeTask::Label)] {
+        let world = World::of(SMALL).await;
+        world.lose(PLANE, Loss::Terminated);
+        let _ = run(&world, &format!("update --set instance_group.nodes.{key} --yes")).await;
+        let tasks = world.nodes.inner.tasks();
+        let find_last = |wanted| tasks.iter().rposition(|(task, _)| *task == wanted).unwrap();
+        assert!(find_last(NodeTask::Init) < find_last(task), "{tasks:?}");
+    }
+}
