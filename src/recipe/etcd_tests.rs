@@ -79,3 +79,16 @@ fn a_container_counts_only_if_it_is_newer_than_its_manifest() {
         assert_eq!(run(&[("crictl", &crictl)], 1, &script), (true, id.into()));
     }
 }
+
+#[test]
+fn the_schedule_writes_to_no_bucket_that_anyone_can_read() {
+    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-"})).unwrap();
+    let check = &program[program.find("refuse_public()").unwrap()..program.find("DIR=$DIR/schedule").unwrap()];
+    for (public, passes) in [("nothing", true), ("p/demo/state.json", false), ("p/demo/etcd/1.json", false)] {
+        let script = format!(
+            "directory= folder=p/demo/etcd newest=1\nfail() {{ exit 1; }}\nendpoint() {{ echo s3; }}\nsetting() {{ echo b; }}\n\
+             encoded() {{ echo $1; }}\noutside() {{ case $* in *s3/b/{public}) echo 200 ;; *) echo 403 ;; esac; }}\n{check}"
+        );
+        assert_eq!(run(&[], 1, &script).0, passes, "{public}");
+    }
+}
