@@ -30,6 +30,8 @@ count_requests() {
   read -r requests failed_requests < <(tail -n "+$((counted + 1))" requests.log | awk '$2 != 200 { n++ } END { print NR, n + 0 }')
 }
 
+list_failed_requests() { tail -n "+$((counted + 1))" requests.log | awk '$2 != 200' | paste -sd,; }
+
 # Requires new answers, so a probe that has died cannot pass for one without failures.
 wait_for_workload() {
   local first deadline=$((SECONDS + 300))

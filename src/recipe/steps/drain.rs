@@ -30,9 +30,9 @@ fn detached(place: Place<'_>) -> u32 {
     if place.cluster.features.volumes { DETACHED } else { 0 }
 }
 
-/// Time for a drain to end by itself, after the time that its pods have.
+/// Time for a drain to end by itself, after the time that its pods have. It includes the wait for a restarted API server's clients.
 fn limit(place: Place<'_>, seconds: u32) -> Duration {
-    Duration::from_secs(u64::from(seconds) + u64::from(detached(place))) + 2 * MINUTE
+    Duration::from_secs(u64::from(seconds) + u64::from(detached(place))) + 5 * MINUTE
 }
 
 pub(in crate::recipe) fn forget(list: &mut List, place: Place<'_>) -> Result<(), String> {
