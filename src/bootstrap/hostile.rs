@@ -212,7 +212,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::RotateCa,
                 NodeTask::PublishCa,
             ])
-            .chain([NodeTask::ChangeRuntime, NodeTask::Registries])
+            .chain([NodeTask::ChangeRuntime, NodeTask::Registries, NodeTask::Login])
             .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {

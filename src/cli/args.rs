@@ -12,7 +12,9 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Rotated};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
-pub use export::{CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, KubeconfigArgs, TerraformArgs};
+pub use export::{
+    CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, KubeconfigArgs, LoginMethod, TerraformArgs,
+};
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;

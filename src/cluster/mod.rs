@@ -9,6 +9,7 @@ use ipnet::Ipv4Net;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub mod authentication;
 mod charts;
 pub mod components;
 mod existing;
@@ -97,6 +98,8 @@ pub struct Cluster {
     pub addons: Vec<Addon>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub iam: Iam,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login: Option<Box<authentication::Authentication>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub registries: Vec<Registry>,
     /// Multiplies every time limit of work on machines.
@@ -345,6 +348,7 @@ impl Cluster {
             features: Default::default(),
             addons: vec![],
             iam: Default::default(),
+            login: None,
         }
     }
 

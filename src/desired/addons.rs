@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Addon, Cluster, Manifest, TakeOver};
 use crate::desired::machines::digest;
 
+mod bindings;
 mod built_in;
 mod cloud_controller;
 mod cluster_autoscaler;
@@ -21,6 +22,7 @@ pub use built_in::{BuiltIn, Image, Policy, Precondition, Users};
 
 /// In the order in which they are applied. Pod roles come before all that has pods.
 pub const BUILT_IN: &[BuiltIn] = &[
+    bindings::ADDON,
     schedule::ADDON,
     pod_roles::ADDON,
     cloud_controller::ADDON,

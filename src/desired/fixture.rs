@@ -51,6 +51,7 @@ pub fn cluster() -> Cluster {
         prevent_destroy: false,
         snapshots_kept: 10,
         snapshots_kept_for: None,
+        login: None,
         schedule: None,
         features: Default::default(),
         addons: vec![],

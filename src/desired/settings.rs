@@ -94,6 +94,8 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         said.extend(cluster.iam.issuer.iter().map(|issuer| ("api_server.issuer".to_owned(), issuer.url())));
         if cluster.scales() {
             said.insert("api_server.authentication".into(), "tokens of STS, for Auto Scaling groups".into());
+        } else if cluster.login.is_some() {
+            said.insert("api_server.authentication".into(), "a file, for [login]".into());
         }
     }
     said

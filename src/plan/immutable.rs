@@ -36,6 +36,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         addons: _,
         iam: _,
         registries: _,
+        login: _,
         timeout_factor: _,
         runtime_sources: _,
         releases: _,

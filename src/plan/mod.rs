@@ -3,6 +3,7 @@
 pub mod action;
 mod action_id;
 pub mod addons;
+mod authentication;
 pub mod balancer;
 mod balancer_subnets;
 mod blockers;

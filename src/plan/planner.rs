@@ -67,6 +67,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     super::registration::register_again(builder);
     members::follow(builder);
     let configured = settings::configure_control_plane(builder);
+    super::authentication::follow(builder);
     let publishing = nodes::bootstrap(builder);
     settings::configure_workers(builder, configured);
     logins::authorize(builder);

@@ -74,6 +74,7 @@ pub fn configure_control_plane(builder: &mut Builder<'_>) -> Vec<ActionId> {
     let (planes, changes) = find_due(builder, |role| role != Role::Node);
     let of = |machine: &Machine| changes.get(machine.group.as_str()).map(Vec::as_slice).unwrap_or_default();
     let mut before = builder.members.clone();
+    before.extend(super::authentication::revoke_all(builder));
     if let Some(first) = planes.iter().find(|machine| of(machine).iter().any(|change| change.component() == "etcd")) {
         let mut save = task(NodeTask::Snapshot, &first.name, before.clone());
         save.reasons = vec!["etcd's settings change".into()];

@@ -43,7 +43,8 @@ fn described(fleet: &Fleet, addon: &Wanted, secrets: Secrets) -> Result<Value, S
         }
         _ => {
             let manifests = manifests(&fleet.cluster, &fleet.iam_arns, addon, secrets)?;
-            json!({"name": name, "digest": digest, "take_over": take_over, "manifests": manifests})
+            let namespaces = addon.template.as_ref().and_then(|(_, values)| values.get("needed_namespaces"));
+            json!({"name": name, "digest": digest, "take_over": take_over, "manifests": manifests, "namespaces": namespaces})
         }
     })
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod addons;
 mod archive;
+mod authentication;
 pub mod bundle;
 pub(crate) mod cas;
 pub(crate) mod certificates;

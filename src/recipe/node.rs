@@ -10,7 +10,7 @@ use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
-use super::{cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use super::{authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::Pki;
 use crate::task::NodeTask;
@@ -24,6 +24,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Prepare if !place.group.role.has_kubelet() => {}
         NodeTask::Prepare => prepare::steps(&mut list, place, pki, bundle)?,
         NodeTask::Init => {
+            authentication::write_file(&mut list, place)?;
             list.named("init", 10 * MINUTE, "kubeadm init --config /etc/kubernetes/kubewright/init.yaml", {
                 Work::Init(body("init", json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart()}))?)
             });
@@ -41,6 +42,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             }
         }
         NodeTask::JoinControlPlane | NodeTask::JoinWorker => {
+            authentication::write_file(&mut list, place)?;
             let control_plane = place.group.role.serves_api();
             let server = format!("https://{}", kubeadm::control_plane_endpoint(cluster));
             let own = kubeadm::own_server(place.machine);
@@ -75,6 +77,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Point => peers::point(&mut list, place)?,
         NodeTask::Divert => peers::planes(&mut list, place, false)?,
         NodeTask::Registries => registries::write(&mut list, "registries", cluster, None)?,
+        NodeTask::Login => authentication::reload_file(&mut list, place)?,
         NodeTask::ChangeRuntime => hosts::change_runtime(&mut list, place, bundle)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
         NodeTask::Reset => hosts::reset(&mut list, place, pki)?,

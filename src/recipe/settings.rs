@@ -27,6 +27,7 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
         return members::configure(list, place, false);
     }
     super::ecr::provider(list, place.cluster)?;
+    super::authentication::write_file(list, place)?;
     super::scaling::programs::admission(list, place)?;
     // The unit's flag for name servers would win over a new `resolvConf`.
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, false)?));

@@ -212,6 +212,9 @@ pub struct Node {
     /// The same of its proxy, files, scripts, packages and sysctls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub customized: Option<String>,
+    /// The same of the logins that its API server has loaded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authentication: Option<String>,
     /// What its keepalived was last told. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_ip: Option<VirtualIp>,
@@ -261,6 +264,7 @@ impl Node {
             unpointed: false,
             registries: None,
             customized: None,
+            authentication: None,
             virtual_ip: None,
             login: None,
             moved_from: None,
@@ -331,6 +335,7 @@ impl NodePhase {
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
             NodeTask::ChangeRuntime | NodeTask::Register => None,
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
+            NodeTask::Login => None,
             NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp | NodeTask::BootstrapData => None,
             NodeTask::Drain => Some(Self::Leaving),
             NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,

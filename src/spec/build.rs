@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+mod authentication;
 mod charts;
 mod components;
 mod features;
@@ -43,6 +44,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let mut components = components::of(spec, around, findings);
     lost_nodes::spell_out(spec, components.as_mut().unwrap_or(&mut Components::default()), findings);
     let addons = features::addons(spec, around, findings);
+    let login = authentication::build_login(spec, around, findings);
     let (all_hooks, proxy) = (hooks::all(spec, around, findings), hooks::proxy(spec, around, findings));
     let cilium = charts::cilium(spec, around, findings);
     let releases = releases::build_releases(spec, findings);
@@ -109,6 +111,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         node_ports: cidrs(&spec.node_ports.as_ref()?.value.access)?,
         tags: tags(&spec.tags)?,
         packages: packages?,
+        login: login?,
         runtime_sources: Box::new(components::runtime_sources(&spec.packages.as_ref()?.value)),
         components: Box::new(components),
         prevent_destroy: value(&spec.prevent_destroy)?,

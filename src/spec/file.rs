@@ -4,11 +4,13 @@
 //! `kubewright schema > clusters/kubewright.schema.json`.
 
 mod additions;
+mod authentication;
 mod releases;
 mod roles;
 mod scaling;
 
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
+pub(crate) use authentication::{BindingKeys, IamLoginKeys, LoginKeys, OidcKeys};
 pub(crate) use releases::ReleaseKeys;
 pub(crate) use roles::{IamKeys, PodRoleKeys};
 use scaling::ScaleKeys;
@@ -58,6 +60,8 @@ table! {
         network: NetworkKeys = default({});
         /// How the Kubernetes API is reached. Required on EC2.
         api: ApiKeys = optional;
+        /// How people log in to the API, and what they may do. Needs Kubernetes 1.30.
+        login: LoginKeys = optional;
         /// How kubewright logs in to the machines.
         ssh: SshKeys = required;
         /// Services of type NodePort (tcp and udp 30000 to 32767).

@@ -449,6 +449,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         addons: _,
         iam: _,
         registries: _,
+        // `login.rs` changes it.
+        login: _,
         // `tests/promises/edits` changes it, and every key that has no case here.
         timeout_factor: _,
         runtime_sources: _,

@@ -32,6 +32,7 @@ mod joins;
 mod kinds;
 mod launches;
 mod life;
+mod login;
 mod lost;
 mod members;
 mod names;

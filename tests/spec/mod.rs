@@ -6,6 +6,7 @@ mod disk;
 mod examples;
 mod hosts;
 mod kops;
+mod login;
 mod mistakes;
 mod proposals;
 mod public_keys;

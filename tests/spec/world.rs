@@ -45,7 +45,7 @@ impl Default for Files {
         empty
             .with("/home/demo/.ssh/id_ed25519.pub", ED25519)
             .with("/specs/clusters/../.lab/bundle/VERSION", "1")
-            .with("/specs/clusters/company-ca.crt", "-----BEGIN CERTIFICATE-----\n")
+            .with("/specs/clusters/company-ca.crt", include_str!("ca.crt"))
             .with("/home/demo/.ssh/patch.yaml", "maxPods: 60\n")
     }
 }

@@ -86,6 +86,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         prevent_destroy: false,
         snapshots_kept: 10,
         snapshots_kept_for: None,
+        login: None,
     }
 }
 

@@ -19,6 +19,7 @@ mod iam_policy;
 pub mod import;
 mod interrupt;
 pub mod lock;
+mod login;
 pub mod power;
 pub mod recording;
 pub mod recover;

@@ -114,6 +114,7 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::Registries, .. }, _) => {
             of("configuring registries on", "configured registries on", "given its registries")
         }
+        (Work::Node { task: NodeTask::Login, .. }, _) => of("loading logins on", "loaded logins on", "given its logins"),
         (Work::Node { task: NodeTask::Customize, .. }, _) => of("customizing", "customized", "customized"),
         (Work::Node { task: NodeTask::BeforeLeave, .. }, _) => {
             of("running scripts on", "ran scripts on", "given its last scripts")

@@ -16,6 +16,7 @@ mod ending;
 mod guests;
 mod keys;
 mod leftovers;
+pub mod login;
 mod machines;
 mod network;
 pub mod objects;

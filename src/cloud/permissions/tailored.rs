@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{balancer_policy, ec2_statements, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
 use crate::cloud::calls::{self, Grant};
+use crate::cluster::authentication::login_audience;
 use crate::cluster::{Bucket, Cluster, Platform};
 use crate::desired::dns::is_zone_id;
 use crate::desired::roles::{self, PATH, ROLES, actions, allow, document};
@@ -67,6 +68,7 @@ impl Needs<'_> {
         all.extend(
             cluster.iam.issuer.as_ref().map(|issuer| ("issuer", issuer_policy(&issuer.0, issuer.bucket(), &issuer.key("*")))),
         );
+        all.extend(cluster.has_iam_login().then(|| ("login", login_policy(&cluster.name))));
         all.extend(self.machines_policy().map(|policy| ("machines", policy)));
         all
     }
@@ -123,6 +125,15 @@ impl Needs<'_> {
         }
         (!statements.is_empty()).then(|| document(statements))
     }
+}
+
+/// The operator reads the account's issuer, and people ask for tokens.
+fn login_policy(cluster: &str) -> Value {
+    let audience = json!({"ForAllValues:StringEquals": {"sts:IdentityTokenAudience": login_audience(cluster)}});
+    document(vec![
+        allow("ReadIssuer", vec![calls::GET_FEDERATION_INFO.name()], json!("*"), None),
+        allow("LogIn", vec![calls::GET_WEB_IDENTITY_TOKEN.name()], json!("*"), Some(audience)),
+    ])
 }
 
 /// The bucket's other clusters have their CAs' keys in it.

@@ -41,7 +41,7 @@ pub(super) async fn gather(
     // The issuer of an account stays, so a plan without a change does not ask for it.
     let is_known = state.federation.is_some() && state.applied_model.as_ref() == Some(cluster);
     let token_issuer =
-        if cluster.scales() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
+        if cluster.trusts_sts() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
     let (default_key, unasked) =
         if is_known { (None, None) } else { scaling::default_key(opened.cloud.as_ref(), cluster).await? };
     warnings.extend(unasked);

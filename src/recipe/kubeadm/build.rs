@@ -192,7 +192,7 @@ fn cert_sans(place: Place<'_>, own: bool) -> Vec<String> {
 fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<String>) -> ClusterConfiguration {
     let off = || ("profiling", "false".to_string());
     let mut components = place.cluster.components.spelt_out();
-    components.api_server.extra_args.extend(super::authentication::flag(place.cluster));
+    super::authentication::set_flag(place.cluster, &mut components.api_server.extra_args);
     ClusterConfiguration {
         api_version: api.as_str(),
         kind: "ClusterConfiguration",

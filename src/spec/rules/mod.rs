@@ -5,6 +5,7 @@ use super::problem::Findings;
 use super::table::Ground;
 
 mod access;
+mod authentication;
 mod charts;
 mod components;
 mod existing;
@@ -30,6 +31,7 @@ pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
     registries::check(spec, findings);
     login::check(spec, findings);
+    authentication::check(spec, findings);
     groups::check(spec, findings);
     scaling::check(spec, findings);
     components::check(spec, findings);

@@ -1,6 +1,7 @@
 //! What single values must look like: one type per kind of value, each with its grammar and its words.
 
 pub(crate) mod account;
+pub(crate) mod authentication;
 pub(crate) mod charts;
 pub(crate) mod components;
 pub(crate) mod hooks;

@@ -180,6 +180,10 @@ pub const OTHERS: &[&str] = &[
     "api.endpoint = 'k8s.home.arpa'",
     "api.endpoint = '10.1.0.100'; api.loopback = true",
     "api.access = ['198.51.100.0/24']",
+    "login.iam = [{ arn = 'arn:aws:iam::123456789012:role/a', groups = ['a'] }]",
+    "login.oidc = [{ issuer = 'https://id.example.com', client_id = 'a', username_claim = 'sub', username_prefix = 'a:', \
+     groups_claim = 'roles', groups_prefix = 'a:', required_claims.hd = 'a', denied_users = ['b'], scopes = [], ca = 'ca.crt' }]",
+    "login.bindings = [{ group = 'a', cluster_role = 'edit', namespaces = ['a'] }, { user = 'b', cluster_role = 'view' }]",
     "ssh.user = 'nobody'",
     "ssh.port = 2222",
     "ssh.private_key = 'id_ed25519'",
