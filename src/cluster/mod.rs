@@ -121,6 +121,10 @@ pub struct Cluster {
     pub releases: Box<releases::Releases>,
 }
 
+fn yes() -> bool {
+    true
+}
+
 fn one() -> u32 {
     1
 }
@@ -147,6 +151,9 @@ pub struct Network {
     pub pods: Ipv4Net,
     pub services: Ipv4Net,
     pub cni: Cni,
+    /// False: the pod network implements Services.
+    #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
+    pub kube_proxy: bool,
     /// Between control planes and nodes, beyond what kubewright opens itself; without repeats.
     #[serde(default)]
     pub ports: Vec<Ports>,
@@ -317,6 +324,7 @@ impl Cluster {
             platform: Platform::Ec2(Aws::default()),
             network: Network {
                 underlay: Default::default(),
+                kube_proxy: true,
                 cidr: nothing,
                 pods: nothing,
                 services: nothing,

@@ -26,7 +26,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Init => {
             authentication::write_file(&mut list, place)?;
             list.named("init", 10 * MINUTE, "kubeadm init --config /etc/kubernetes/kubewright/init.yaml", {
-                Work::Init(body("init", json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart()}))?)
+                let values = json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart(), "kube_proxy": cluster.network.kube_proxy});
+Work::Init(body("init", values)?)
             });
             list.mix(init_files(place, &redacted())?.expose());
             list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
@@ -57,7 +58,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             list.mix(kubeadm::join_file(place, &discovery)?.expose());
             if control_plane {
                 list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
-                list.add("endpoint", MINUTE, Work::Now(body("endpoint", json!({"lines": endpoint(cluster, place.machine)}))?));
+                let values = json!({"name": cluster.api_internal_name(), "lines": endpoint(cluster, place.machine)});
+                list.add("endpoint", MINUTE, Work::Now(body("endpoint", values)?));
             }
             // A control plane's come with `Ready`: the next one waits for this task.
             if !control_plane {

@@ -81,6 +81,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
             pods: value(&network.pods)?.0,
             services: value(&network.services)?.0,
             cni: value(&network.cni)?,
+            kube_proxy: value(&network.kube_proxy)?,
             ports: network.ports.as_ref()?.value.values().copied().collect(),
             existing: value(&network.vpc).map(|vpc| {
                 let [subnets, utility_subnets] =

@@ -137,6 +137,8 @@ table! {
         services: Cidr = default("10.96.0.0/12");
         /// The CNI. With `none` you install one yourself, and nodes stay NotReady until then.
         cni: Cni = default("calico");
+        /// With false, kube-proxy is not installed, and Cilium or your own CNI implements Services. Only for a new cluster.
+        kube_proxy: bool = default(true);
         /// Extra traffic that cluster machines may send to control-plane nodes, such as "22/tcp", "2379-2380/tcp", `icmp`,
         /// `ipip` or `all`. TCP, UDP and ICMP are open already, except SSH, and etcd from workers. Workers accept everything
         /// from the cluster.

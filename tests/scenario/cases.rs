@@ -473,7 +473,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         // No key of a spec.
         signed_kubelets: _,
     } = *components;
-    let Network { cidr: _, pods: _, services: _, cni: _, ports: _, topology: _, existing: _, underlay: _ } = network;
+    let Network { cidr: _, pods: _, services: _, cni: _, kube_proxy: _, ports: _, topology: _, existing: _, underlay: _ } =
+        network;
     // `balancer.rs` changes the last.
     let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _ } = api;
     let Ssh { user: _, port: _, public_key: _, auth: _, authorized_keys: _, access: _, address: _, host_keys: _ } = ssh;

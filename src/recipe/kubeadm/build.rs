@@ -220,6 +220,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
             &components.controller_manager,
         ),
         scheduler: Component::new(api, vec![off()], vec![], &components.scheduler),
+        proxy: (api == KubeadmApi::V1Beta4 && !place.cluster.network.kube_proxy).then_some(Disabled { disabled: true }),
         etcd: match place.group.role.serves_api() && place.cluster.has_etcd_apart() {
             true => Some(Etcd::External {
                 endpoints: etcd_urls(&place.machine.peers.etcd),

@@ -112,7 +112,8 @@ fn baked(steps: &[Step]) -> Vec<String> {
 
 /// Pulls the images without which no worker is Ready.
 fn pulls(cluster: &Cluster) -> Result<Vec<Step>, String> {
-    let own = [policy(cluster.kubernetes).sandbox_image(), format!("registry.k8s.io/kube-proxy:v{}", cluster.kubernetes)];
+    let mut own = vec![policy(cluster.kubernetes).sandbox_image()];
+    own.extend(cluster.network.kube_proxy.then(|| format!("registry.k8s.io/kube-proxy:v{}", cluster.kubernetes)));
     let network = cluster.network_pin().map_or(&[][..], |pin| pin.images);
     let images: Vec<&str> = own.iter().map(String::as_str).chain(network.iter().copied()).collect();
     let mut list = List(vec![]);

@@ -13,6 +13,7 @@ mod features;
 mod groups;
 mod hooks;
 mod hosts;
+mod kube_proxy;
 mod login;
 mod network;
 mod registries;
@@ -25,6 +26,7 @@ mod zones;
 pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     zones::check(spec, findings);
     network::check(spec, findings);
+    kube_proxy::check(spec, findings);
     match findings.ground {
         Ground::Ec2 => access::check(spec, findings),
         Ground::Hosts => hosts::check(spec, findings),

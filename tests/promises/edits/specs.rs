@@ -167,6 +167,7 @@ pub const OTHERS: &[&str] = &[
     "network.pods = '10.244.0.0/16'",
     "network.services = '10.112.0.0/12'",
     "network.cni = 'flannel'",
+    "network.cni = 'cilium'; network.kube_proxy = false",
     "network.ports = ['ipip']",
     "network.topology = 'private'",
     "network.vpc = 'tag:Name=shared'; network.subnets = ['tag:tier=public']",
