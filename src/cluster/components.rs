@@ -23,6 +23,8 @@ pub struct Components {
     pub kubelet: Fields,
     /// Fields of `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1).
     pub kube_proxy: Fields,
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub dns: super::dns::Dns,
     /// Fields of containerd's `config.toml`, for every machine.
     #[serde(skip_serializing_if = "Fields::is_empty")]
     pub containerd: Fields,

@@ -145,26 +145,28 @@ fn changed(builder: &Builder<'_>, machine: &Machine) -> Vec<Difference> {
 }
 
 fn restarts(changes: &[Difference], alone: bool) -> Option<String> {
-    let programs: BTreeSet<&str> = changes.iter().filter_map(|change| program(change.component())).collect();
+    let programs: BTreeSet<&str> = changes.iter().filter_map(program).collect();
     let serves = ["kube-apiserver", "etcd"].iter().any(|program| programs.contains(program));
     let names = programs.iter().copied().collect::<Vec<_>>().join(", ");
     let then = match (alone && serves, programs.contains("the kubelet") || programs.contains("containerd")) {
         (true, _) => "the API does not answer meanwhile, as there is one control-plane node",
         (false, true) => "one machine first, then the others; pods keep running",
+        (false, false) if names == "CoreDNS" => "its Deployment rolls",
         (false, false) => "one machine at a time",
     };
     (!programs.is_empty()).then(|| format!("restarts {names}: {then}"))
 }
 
-/// The program that reads a table of the spec when it starts.
-fn program(table: &str) -> Option<&'static str> {
-    Some(match table {
+/// The program that reads a key of the spec when it starts.
+fn program(change: &Difference) -> Option<&'static str> {
+    Some(match change.component() {
         "api_server" => "kube-apiserver",
         "controller_manager" => "kube-controller-manager",
         "scheduler" => "kube-scheduler",
         "etcd" => "etcd",
         "kubelet" | "kubelet_args" => "the kubelet",
         "kube_proxy" => "kube-proxy",
+        "dns" if change.key.starts_with("dns.resources.") || change.key.starts_with("dns.forward.") => "CoreDNS",
         "containerd" => "containerd",
         _ => return None,
     })

@@ -7,6 +7,7 @@ pub mod bundle;
 pub(crate) mod cas;
 pub(crate) mod certificates;
 pub mod cni;
+mod coredns;
 mod customization;
 #[cfg(test)]
 mod dns_tests;

@@ -41,6 +41,7 @@ Work::Init(body("init", values)?)
             if bundle.is_some_and(|bundle| bundle.sum("bin/crictl").is_none()) {
                 serving(&mut list, place)?;
             }
+            super::coredns::follow_kubeadm(&mut list, place)?;
         }
         NodeTask::JoinControlPlane | NodeTask::JoinWorker => {
             authentication::write_file(&mut list, place)?;

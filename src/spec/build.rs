@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 mod authentication;
 mod charts;
 mod components;
+mod dns;
 mod features;
 mod hooks;
 mod hosts;
 mod lost_nodes;
 mod releases;
+mod resources;
 
 use super::SpecFiles;
 use super::file::{ApiKeys, GroupKeys, PackageKeys, SpecFile, SshKeys};

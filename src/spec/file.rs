@@ -5,13 +5,17 @@
 
 mod additions;
 mod authentication;
+mod dns;
 mod releases;
+mod resources;
 mod roles;
 mod scaling;
 
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
 pub(crate) use authentication::{BindingKeys, IamLoginKeys, LoginKeys, OidcKeys};
+pub(crate) use dns::DnsKeys;
 pub(crate) use releases::ReleaseKeys;
+pub(crate) use resources::{QuantityKeys, ResourceKeys};
 pub(crate) use roles::{IamKeys, PodRoleKeys};
 use scaling::ScaleKeys;
 use toml::de::DeTable;
@@ -80,6 +84,8 @@ table! {
         kubelet: FreeFields = default({});
         /// Fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1); they override kubewright's.
         kube_proxy: FreeFields = default({});
+        /// Replicas, resources and forwarded zones of CoreDNS.
+        dns: DnsKeys = default({});
         /// Fields of containerd's config.toml for every machine; they override kubewright's.
         containerd: FreeFields = default({});
         /// How soon an unresponsive node becomes NotReady, and its pods are evicted.

@@ -472,6 +472,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         ignore_preflight_errors: _,
         // No key of a spec.
         signed_kubelets: _,
+        dns: _,
     } = *components;
     let Network { cidr: _, pods: _, services: _, cni: _, kube_proxy: _, ports: _, topology: _, existing: _, underlay: _ } =
         network;

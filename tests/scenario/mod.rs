@@ -57,6 +57,7 @@ mod rotation;
 mod runtimes;
 mod saved;
 mod scaling;
+mod services;
 mod settings;
 mod shared;
 mod slots;

@@ -8,6 +8,7 @@ mod access;
 mod authentication;
 mod charts;
 mod components;
+mod dns;
 mod existing;
 mod features;
 mod groups;
@@ -37,6 +38,7 @@ pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     groups::check(spec, findings);
     scaling::check(spec, findings);
     components::check(spec, findings);
+    dns::check(spec, findings);
     runtime::check(spec, findings);
     existing::check(spec, findings);
     features::check(spec, findings);

@@ -4,6 +4,7 @@ pub(crate) mod account;
 pub(crate) mod authentication;
 pub(crate) mod charts;
 pub(crate) mod components;
+pub(crate) mod dns;
 pub(crate) mod hooks;
 pub(crate) mod hosts;
 pub(crate) mod images;
@@ -12,6 +13,7 @@ pub(crate) mod machine;
 pub(crate) mod names;
 pub(crate) mod net;
 pub(crate) mod ports;
+pub(crate) mod quantity;
 pub(crate) mod words;
 
 use super::problem::{Code, Fault, quoted};

@@ -213,6 +213,8 @@ pub const OTHERS: &[&str] = &[
     "features.metrics_server = true; features.images.metrics-server = 'registry.example.com/metrics-server:v1'",
     "kubelet.cpuManagerPolicy = 'static'",
     "kube_proxy.mode = 'ipvs'",
+    "dns = { replicas = 3, nodes_per_replica = 8, max_replicas = 9, forward = { corp = ['10.0.0.2'] } }",
+    "dns.resources = { requests = { cpu = '1', memory = '1Gi' }, limits = { cpu = '2', memory = '2Gi' } }",
     "lost_nodes = { noticed_after = '30s', evicted_after = '1m' }",
     "patches = [{ target = 'kubeletconfiguration', kind = 'merge', file = 'patch.yaml' }]",
     "ignore_preflight_errors = ['NumCPU']",
