@@ -16,11 +16,13 @@ use crate::desired::{Leftover, Rule};
 mod elb;
 mod iam;
 mod reference;
+mod routing;
 mod scaling;
 
 pub use elb::Elb;
 pub use iam::Iam;
 pub use reference::Ref;
+pub use routing::Routing;
 pub use scaling::{Asg, GroupRequest, TemplateRequest};
 
 pub type Tags = BTreeMap<String, String>;
@@ -71,12 +73,22 @@ pub struct RecordChange {
     /// Makes it an alias, without a TTL: its one value is a name in this hosted zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias_zone: Option<Ref>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<Box<Routing>>,
 }
 
 impl RecordChange {
     /// Sets a name to these addresses.
     pub fn addresses(name: &str, values: Vec<Ref>) -> Self {
-        Self { verb: RecordVerb::Upsert, name: name.to_owned(), kind: "A".into(), ttl: TTL, values, alias_zone: None }
+        Self {
+            verb: RecordVerb::Upsert,
+            name: name.to_owned(),
+            kind: "A".into(),
+            ttl: TTL,
+            values,
+            alias_zone: None,
+            routing: None,
+        }
     }
 }
 

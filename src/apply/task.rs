@@ -93,6 +93,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             let differs = |name: &&String| wanted.get(*name) != state.addons.get(*name);
             let begun: Vec<String> = wanted.keys().chain(state.addons.keys()).filter(differs).cloned().collect();
             state.addons.extend(begun.into_iter().map(|name| (name, String::new())));
+            state.domains.extend(state.model.features.external_dns.clone());
         };
         world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
     }

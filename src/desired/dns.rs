@@ -55,3 +55,13 @@ pub fn owner_value(cluster: &str, uid: &str) -> String {
 /// Seconds that a load balancer may send new connections to a target that was taken out: two minutes, and room
 /// (kubernetes-sigs/aws-load-balancer-controller#2366).
 pub const DEREGISTERING: u32 = 150;
+
+/// Names that kubewright may have made, below the cluster's name.
+pub fn owned_names(cluster: &str) -> [String; 4] {
+    ["api", "api.internal", "bastion", "kubewright-owner"].map(|label| format!("{label}.{cluster}"))
+}
+
+/// Whether a name is this domain, or below it.
+pub fn is_within(name: &str, domain: &str) -> bool {
+    name.strip_suffix(domain).is_some_and(|labels| labels.is_empty() || labels.ends_with('.'))
+}

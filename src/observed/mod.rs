@@ -309,9 +309,17 @@ pub struct RecordSet {
     /// It is an alias: its one value is a name in this hosted zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias_zone: Option<String>,
+    /// What makes it special, if a request can repeat that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<Box<crate::change::Routing>>,
 }
 
 impl RecordSet {
+    /// It tells records of one name and type apart.
+    pub fn set_identifier(&self) -> Option<&str> {
+        self.routing.as_ref()?.set_identifier.as_deref()
+    }
+
     /// Whether it is an alias of a cluster's API balancer, be that gone. AWS begins a balancer's DNS name with its name.
     pub fn leads_to_balancer_of(&self, cluster: &str) -> bool {
         let own = format!("{}-", crate::desired::balancer::name(cluster));

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
+use crate::desired::dns::owned_names;
 use crate::desired::tags;
 use crate::digest::sha256;
 use crate::observed::{Observed, RecordSet, SecurityGroup};
-use crate::plan::deletion::owned_names;
 use crate::plan::found::Tagged;
 use crate::plan::{Plan, Totals};
 

@@ -37,7 +37,10 @@ fn permissions(builder: &Builder<'_>, cluster: &Cluster, resource: &ResourceId) 
             policy: roles::policy(cluster, *role, builder.input.uid, partition),
             managed: roles::managed(cluster, *role, partition),
         },
-        ResourceId::PodRole(of) => pod_roles::permissions(cluster, of, &pod_roles::arns(partition, account)).unwrap_or_default(),
+        ResourceId::PodRole(of) => {
+            pod_roles::permissions(cluster, of, builder.input.uid, partition, &pod_roles::arns(partition, account))
+                .unwrap_or_default()
+        }
         _ => Permissions::default(),
     }
 }

@@ -72,6 +72,9 @@ pub struct State {
     /// Issuers whose documents may be published without an OIDC provider, by which they are found otherwise.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub issuers: BTreeSet<String>,
+    /// Every domain that external-dns has had. Its records stay when a domain leaves the spec.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub domains: BTreeSet<String>,
     /// What a delete has found to be made by the cluster. It is written before the machines end: as targets they are the proof.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub leftovers: BTreeSet<String>,
@@ -125,6 +128,7 @@ impl State {
             bootstrap_data: None,
             trust: None,
             issuers: BTreeSet::new(),
+            domains: BTreeSet::new(),
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],

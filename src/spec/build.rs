@@ -65,7 +65,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let (ssh, public_key, auth) = ssh?;
     let groups = spec.instance_group.as_ref()?.value.values().zip(settings);
     let mut groups = groups.map(|(keys, settings)| group(keys, settings?, &zones, ssh)).collect::<Option<Vec<_>>>()?;
-    let features = features::of(&spec.features.as_ref()?.value)?;
+    let features = features::of(&spec.features.as_ref()?.value, findings)?;
     for group in groups.iter_mut().filter(|group| features.ecr && group.role.joins()) {
         group.settings.kubelet_args.extend(crate::cluster::ECR_FLAGS.map(|(flag, value)| (flag.to_owned(), value.to_owned())));
     }

@@ -29,6 +29,7 @@ use super::values::account::{KmsKey, SecurityGroupName, Sha256, SubnetName, VpcN
 use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
+use super::values::features::{Domain, FeatureContainer, FlagValues};
 use super::values::hooks::{FilePath, PackageName, SnapshotPlace, SysctlName, SysctlValue};
 use super::values::hosts::{HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts};
 use super::values::images::{FeatureImage, ImageName};
@@ -451,10 +452,21 @@ table! {
         ecr: bool = default(false) on Ec2;
         /// cluster-autoscaler: groups with `scale` grow for pending pods, and shrink when nodes are not needed.
         cluster_autoscaler: bool = default(false) on Ec2;
+        /// The AWS Load Balancer Controller: an Ingress of the class `alb` gets an Application Load Balancer.
+        load_balancer_controller: bool = default(false) on Ec2;
+        /// Domains in which external-dns creates Route 53 records for Ingresses and Services.
+        external_dns: List<Domain> = default([]) on Ec2;
+        /// With `iam.issuer`: the cloud controller, the EBS CSI driver and cluster-autoscaler get IAM roles of their own.
+        /// The other controllers always do.
+        pod_roles: bool = default(false) on Ec2;
         /// Let the features overwrite objects that somebody else has created, except CRDs. They are then deleted with the feature.
         take_over: bool = default(false);
         /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
+        /// Flags without their dashes, keyed like `images`. They replace kubewright's flags of the same name. A list repeats a flag.
+        args: Map<FeatureContainer, Map<FlagName, FlagValues>> = default({});
+        /// `requests` and `limits`, each with `cpu` and `memory`, keyed like `images`.
+        resources: Map<FeatureContainer, ResourceKeys> = default({});
     }
 }
 

@@ -43,7 +43,8 @@ pub fn attributes() -> Vec<(&'static str, &'static str, Kept)> {
             unreachable: Watched, tags: Watched, reason: Fixed, profile: Watched, attached: Fixed,
         }
         HostedZone { id: Fixed, name: Fixed, private: Fixed, name_servers: Fixed, vpcs: Watched }
-        RecordSet { name: Watched, kind: Fixed, ttl: Watched, values: Watched, special: Watched, alias_zone: Watched }
+        // `routing` only spells out `special`.
+        RecordSet { name: Watched, kind: Fixed, ttl: Watched, values: Watched, special: Watched, alias_zone: Watched, routing: Fixed }
     }
 }
 

@@ -27,6 +27,7 @@ mod flags;
 mod full_etcd;
 mod hooks;
 mod hosts;
+mod ingress;
 mod inside;
 mod joins;
 mod kinds;

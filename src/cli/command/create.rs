@@ -129,7 +129,8 @@ async fn add_boundary(session: &Session<'_>, env: &Env, spec: Vec<u8>, is_only_p
         return Ok(spec);
     };
     let cluster = loaded.cluster;
-    let has_roles = roles::ROLES.iter().any(|role| roles::is_wanted(&cluster, *role)) || !cluster.iam.pod_roles.is_empty();
+    let has_roles = roles::ROLES.iter().any(|role| roles::is_wanted(&cluster, *role))
+        || !crate::desired::pod_roles::list_accounts(&cluster).is_empty();
     if !has_roles || cluster.iam.permissions_boundary.is_some() {
         return Ok(spec);
     }

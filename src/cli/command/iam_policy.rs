@@ -28,7 +28,15 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     let (cluster, state) = load_cluster(session, args).await?;
     let bucket = state_bucket(session);
     let existing = state.iter().flat_map(|state| &state.resources).map(|(id, record)| (id.clone(), record.id.clone())).collect();
-    let needs = Needs { cluster: &cluster, state: bucket.as_ref(), existing, passed_roles: &args.pass_role };
+    let mut domains = state.as_ref().map(|state| state.domains.clone()).unwrap_or_default();
+    domains.extend(cluster.features.external_dns.clone());
+    let needs = Needs {
+        cluster: &cluster,
+        state: bucket.as_ref(),
+        existing,
+        domains: Vec::from_iter(domains),
+        passed_roles: &args.pass_role,
+    };
     let mut policies = needs.policies();
     if policies.is_empty() {
         session.say(&format!("{} runs on hosts and has its state in a directory, so it needs no IAM policy.", cluster.name));

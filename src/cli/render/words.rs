@@ -21,6 +21,7 @@ pub fn resource(id: &ResourceId) -> String {
         ResourceId::Instance(slot) if Slot::is_host(slot) => format!("host {slot}"),
         ResourceId::Instance(slot) => format!("instance {slot}"),
         ResourceId::Records => "DNS records".into(),
+        ResourceId::ExternalRecords(zone) => format!("DNS records in {zone}"),
         ResourceId::ZoneAssociation => "zone association".into(),
         ResourceId::LoadBalancer => "API load balancer".into(),
         ResourceId::TargetGroup => "API target group".into(),

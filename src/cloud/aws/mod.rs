@@ -173,6 +173,10 @@ impl Cloud for AwsCloud {
         self.list_unreachable().await
     }
 
+    async fn hosted_zone_names(&self) -> Result<BTreeMap<String, String>> {
+        self.list_zone_names().await
+    }
+
     async fn hosted_zones(&self, name: &str) -> Result<Vec<HostedZone>> {
         self.list_hosted_zones(name).await
     }

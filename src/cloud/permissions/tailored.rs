@@ -8,12 +8,11 @@ use super::{balancer_policy, ec2_statements, issuer_policy, leftovers_policy, na
 use crate::cloud::calls::{self, Grant};
 use crate::cluster::authentication::login_audience;
 use crate::cluster::{Bucket, Cluster, Platform};
+use crate::desired::addons::external_dns;
+pub use crate::desired::boundary::MAX_SIZE;
 use crate::desired::dns::is_zone_id;
 use crate::desired::roles::{self, PATH, ROLES, actions, allow, document};
-use crate::desired::{ResourceId, boundary, tags};
-
-/// IAM's quota for a managed policy, in characters without white space.
-pub const MAX_SIZE: usize = 6144;
+use crate::desired::{ResourceId, boundary, pod_roles, tags};
 
 /// What the policies depend on.
 pub struct Needs<'a> {
@@ -22,6 +21,8 @@ pub struct Needs<'a> {
     pub state: Option<&'a Bucket>,
     /// The ids of what a registered cluster has. What its spec has dropped must still be deleted.
     pub existing: BTreeMap<ResourceId, String>,
+    /// The domains in which external-dns may have left records.
+    pub domains: Vec<String>,
     /// ARNs of the roles in the user's own instance profiles.
     pub passed_roles: &'a [String],
 }
@@ -52,7 +53,7 @@ impl Needs<'_> {
     }
 
     fn has_pod_roles(&self) -> bool {
-        !self.cluster.iam.pod_roles.is_empty() || self.existing.keys().any(|id| matches!(id, ResourceId::PodRole(_)))
+        !pod_roles::list_accounts(self.cluster).is_empty() || self.existing.keys().any(|id| matches!(id, ResourceId::PodRole(_)))
     }
 
     fn account_policies(&self) -> Vec<(&'static str, Value)> {
@@ -61,7 +62,7 @@ impl Needs<'_> {
         let had_balancer = self.existing.contains_key(&ResourceId::TargetGroup);
         let mut all = vec![("cluster", document([ec2_statements(), self.zone_statements()].concat()))];
         // Users run controllers of their own too, so any cluster may leave load balancers.
-        all.push(("leftovers", leftovers_policy(&cluster.name)));
+        all.push(("leftovers", self.leftovers_policy()));
         all.extend(self.has_roles().then(|| ("roles", self.roles_policy())));
         all.extend((cluster.scales() || had_groups).then(|| ("scaling", scaling_policy(&cluster.name))));
         all.extend((cluster.api.load_balancer.is_some() || had_balancer).then(|| ("api", balancer_policy())));
@@ -71,6 +72,19 @@ impl Needs<'_> {
         all.extend(cluster.has_iam_login().then(|| ("login", login_policy(&cluster.name))));
         all.extend(self.machines_policy().map(|policy| ("machines", policy)));
         all
+    }
+
+    fn leftovers_policy(&self) -> Value {
+        let mut policy = leftovers_policy(&self.cluster.name);
+        if let Some(statements) = policy.get_mut("Statement").and_then(Value::as_array_mut).filter(|_| !self.domains.is_empty()) {
+            let deletes_only = json!({
+                "ForAllValues:StringLike": external_dns::match_names(&self.domains),
+                "ForAllValues:StringEquals": {"route53:ChangeResourceRecordSetsActions": "DELETE"},
+            });
+            let actions = vec![calls::LIST_RESOURCE_RECORD_SETS.name(), calls::CHANGE_RESOURCE_RECORD_SETS.name()];
+            statements.push(allow("OfExternalDns", actions, json!("arn:*:route53:::hostedzone/*"), Some(deletes_only)));
+        }
+        policy
     }
 
     /// The id of the hosted zone, if the spec or the state has it.

@@ -5,6 +5,7 @@ pub(crate) mod authentication;
 pub(crate) mod charts;
 pub(crate) mod components;
 pub(crate) mod dns;
+pub(crate) mod features;
 pub(crate) mod hooks;
 pub(crate) mod hosts;
 pub(crate) mod images;
