@@ -276,6 +276,7 @@ async fn records(script: &mut Script<'_>, (zone, name): (&str, &str)) {
         ttl: 60,
         values: values.iter().map(|value| known(value)).collect(),
         alias_zone: None,
+        routing: None,
     };
     let batch = |changes: Vec<RecordChange>| Change::ChangeRecords { zone: zone.to_owned(), changes };
     let all = |verb| {

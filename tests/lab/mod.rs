@@ -22,6 +22,7 @@ mod etcd;
 mod hardening;
 mod hooks;
 mod hosts;
+mod ingress;
 mod joins;
 mod kubernetes;
 mod lifecycle;
@@ -88,6 +89,8 @@ const TESTS: &[(&str, Test)] = &[
 /// Many minutes on real Kubernetes: `./test real`.
 const REAL: &[(&str, Test)] = &[
     ("the_first_cluster_of_the_readme_works_as_typed", defaults::first_cluster),
+    ("the_first_cluster_gains_spot_a_login_and_an_ingress_by_edits", defaults::grown_cluster),
+    ("an_ingress_gets_an_alb_and_a_name_and_the_delete_leaves_neither", ingress::with_pod_roles),
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("control_plane_joins_overlap_and_are_resumed_after_a_kill", joins::overlap),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
