@@ -20,6 +20,7 @@ mod hosts;
 pub mod image;
 mod login;
 mod marks;
+mod network;
 mod peers;
 pub mod pins;
 mod platform;
@@ -50,6 +51,7 @@ pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
 pub use marks::{Marks, NodeLabels, Taint, TaintEffect};
+pub use network::{Cni, Nat, Network, Topology};
 pub use peers::{Peers, Registry, VirtualIp};
 pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};
@@ -124,10 +126,6 @@ pub struct Cluster {
     pub releases: Box<releases::Releases>,
 }
 
-fn yes() -> bool {
-    true
-}
-
 fn one() -> u32 {
     1
 }
@@ -146,53 +144,6 @@ pub const SNAPSHOT_PART: usize = 4 << 20;
 
 fn snapshots_kept() -> u32 {
     10
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Network {
-    pub cidr: Ipv4Net,
-    pub pods: Ipv4Net,
-    pub services: Ipv4Net,
-    pub cni: Cni,
-    /// False: the pod network implements Services.
-    #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
-    pub kube_proxy: bool,
-    /// Between control planes and nodes, beyond what kubewright opens itself; without repeats.
-    #[serde(default)]
-    pub ports: Vec<Ports>,
-    pub topology: Topology,
-    /// `None`: the VPC is the cluster's own. If it names subnets, `cidr` and the number of NAT gateways mean nothing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub existing: Option<Box<Existing>>,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub underlay: Box<Underlay>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Cni {
-    Calico,
-    Cilium,
-    Flannel,
-    /// The user installs one; nodes stay NotReady until then.
-    None,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Topology {
-    /// Machines have public addresses and a route to the internet gateway.
-    Public,
-    /// Machines have private addresses only and reach out through NAT gateways in public ("utility") subnets.
-    Private { nat: Nat },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Nat {
-    /// One gateway, in the first zone: cheaper, lost with that zone.
-    One,
-    PerZone,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -399,16 +350,5 @@ impl Cluster {
     pub fn login_user<'a>(&'a self, group: &'a InstanceGroup) -> &'a str {
         let of_alias = group.image_alias().map(ImageAlias::user);
         group.ssh_user.as_deref().or(of_alias).or(self.ssh.user.as_deref()).unwrap_or("admin")
-    }
-}
-
-impl Cni {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Calico => "calico",
-            Self::Cilium => "cilium",
-            Self::Flannel => "flannel",
-            Self::None => "none",
-        }
     }
 }
