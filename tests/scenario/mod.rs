@@ -49,6 +49,7 @@ mod plugin;
 mod pod_roles;
 mod power;
 mod poweroff;
+mod production;
 mod progress;
 mod rejoin;
 mod released;
