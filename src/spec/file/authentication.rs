@@ -43,7 +43,7 @@ table! {
         groups_claim: ClaimText = default("groups");
         /// Put before each group.
         groups_prefix: NamePrefix = default("oidc:");
-        /// Claims that a token must have, with their values.
+        /// Each claim that a token must have, with its value.
         required_claims: Map<ClaimText, ClaimText> = default({});
         /// Names of users who are refused although their token is still valid.
         denied_users: List<ClaimText> = default([]);
