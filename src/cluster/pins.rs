@@ -183,6 +183,14 @@ projects! {
         ..until(29, "3.22.1", date(2027, 2, 1))
     }];
 
+    CERT_MANAGER = "cert-manager", GoModule("github.com/cert-manager/cert-manager"),
+    "the chart that `import kops` writes; its checksum and its range as several public repositories record them",
+    [Pin {
+        sha256: ["9ec67938b2981d8b333af61b3fcf53e26b4f6f5deb7ccda3de4ea116bb373a17"; 2],
+        tested: Some((33, 36)),
+        ..pin(29, "v1.21.3")
+    }];
+
     CRI_DOCKERD = "cri-dockerd", GitTags("https://github.com/Mirantis/cri-dockerd", "v"),
     "kubespray's checksums, because the project publishes none; no newer release has run",
     [Pin {
