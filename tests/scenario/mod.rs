@@ -15,7 +15,7 @@ mod cost;
 mod counts;
 mod damage;
 mod dead;
-mod desk;
+pub mod desk;
 mod drains;
 mod drift;
 mod dump;

@@ -6,6 +6,8 @@ mod disk;
 mod examples;
 mod hosts;
 mod kops;
+mod kops_fields;
+mod kops_safety;
 mod login;
 mod mistakes;
 mod proposals;
