@@ -74,7 +74,7 @@ fn tune_container(import: &mut Import, section: &Node, container: &str, flags: &
 
 fn take_autoscaler(import: &mut Import, cluster: Object<'_>) {
     let Some(section) = take_enabled(import, cluster, "clusterAutoscaler") else { return };
-    if !import.list("instance_group").iter().any(|group| group["scale"].is_object()) {
+    if !import.is_from_flags && !import.list("instance_group").iter().any(|group| group["scale"].is_object()) {
         section.mark();
         let text = "it is left out with its settings, since no group has `scale`";
         return import.note(Kind::Differs, cluster, "clusterAutoscaler.enabled", text);

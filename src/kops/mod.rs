@@ -5,6 +5,7 @@
 mod addons;
 mod cluster;
 mod components;
+mod edits;
 mod etcd;
 mod groups;
 mod images;
@@ -30,6 +31,7 @@ use crate::spec::{self, Draft, Severity, SpecFiles};
 use yaml::Node;
 
 pub use cluster::{always_on, version};
+pub use edits::apply_edits;
 pub use images::image;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -82,6 +84,8 @@ struct Import {
     draft: Draft,
     /// The spec has another Kubernetes than the kops cluster.
     has_other_version: bool,
+    /// The draft is that of `create cluster`, whose other edits are still to come.
+    is_from_flags: bool,
     notes: Vec<Note>,
 }
 
