@@ -1,5 +1,7 @@
 //! Worker groups whose machines EC2 Auto Scaling launches, and which join without kubewright.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +33,9 @@ pub struct Federation {
     pub role: String,
     /// `None`: the cluster's own VPC.
     pub vpc: Option<String>,
+    /// The name of the role in each instance profile that such a group names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub own_roles: BTreeMap<String, String>,
 }
 
 impl Cluster {
@@ -48,6 +53,19 @@ impl Cluster {
         let server = &self.components.api_server;
         let name = server.extra_args.get(AUTHENTICATION)?.strip_prefix("/etc/kubernetes/files/")?;
         server.files.get(name).map(String::as_str)
+    }
+
+    /// The instance profiles that such groups name.
+    pub fn scaled_profiles(&self) -> BTreeSet<&str> {
+        self.scaled().filter_map(|(_, launch, _)| launch.instance_profile.as_deref()).collect()
+    }
+
+    /// The endpoints of AWS that their machines call before they have run any step.
+    pub fn hosts_for_joining(&self) -> Vec<String> {
+        let region = self.region();
+        let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+        let services = ["sts", "autoscaling"].into_iter().chain((!self.has_zone()).then_some("ec2"));
+        services.map(|service| format!("{service}.{region}.{domain}")).collect()
     }
 
     /// Every launch, once for each of its machine types.

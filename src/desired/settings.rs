@@ -97,6 +97,10 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         said.extend(cluster.iam.issuer.iter().map(|issuer| ("api_server.issuer".to_owned(), issuer.url())));
         if cluster.scales() {
             said.insert("api_server.authentication".into(), "tokens of STS, for Auto Scaling groups".into());
+            let profiles = Vec::from_iter(cluster.scaled_profiles()).join(", ");
+            said.extend((!profiles.is_empty()).then(|| ("scale.instance_profiles".to_owned(), profiles)));
+            // The program that an earlier version has put on the node knows no proxy.
+            said.extend(cluster.proxy.iter().map(|_| ("scale.admission".to_owned(), "through the proxy".to_owned())));
         } else if cluster.login.is_some() {
             said.insert("api_server.authentication".into(), "a file, for [login]".into());
         }

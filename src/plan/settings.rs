@@ -10,6 +10,7 @@ use crate::desired::{Machine, tags};
 use crate::plan::ActionId;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
+use crate::plan::scaling::profiles::has_other_role;
 use crate::task::NodeTask;
 
 /// How a machine comes to what the spec says to its components.
@@ -41,6 +42,7 @@ pub fn follows(builder: &Builder<'_>, machine: &Machine) -> Follows {
         // Its group is newer than the applied spec.
         None if before.is_none() => Follows::Already,
         None if was_made_for(builder.group(machine)) => Follows::Live,
+        Some(have) if have == want && machine.role.serves_api() && has_other_role(builder) => Follows::Live,
         Some(have) if have == want => Follows::Already,
         Some(have) if have.lasting == want.lasting => Follows::Live,
         _ => Follows::Anew,
@@ -127,7 +129,9 @@ fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], aft
     let mut action = task(NodeTask::Configure, &machine.name, after);
     action.reasons = vec!["the spec changed".into()];
     action.details = changes.iter().map(line).collect();
-    if changes.is_empty() {
+    if changes.is_empty() && machine.role.serves_api() && has_other_role(builder) {
+        action.reasons = vec!["the instance profile of a group with `scale` has another role".into()];
+    } else if changes.is_empty() {
         action.details.push("as the spec says; an earlier run did not finish it".into());
     }
     action.disruptive = restarts(changes, builder.control_planes().len() == 1);

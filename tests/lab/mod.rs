@@ -42,6 +42,7 @@ mod rules;
 mod runtimes;
 mod scaling;
 mod services;
+mod scaling_beside;
 mod settings;
 mod snapshots;
 mod steps;
@@ -99,6 +100,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_virtual_ip_follows_a_roll_a_host_that_leaves_and_a_loss_of_power", virtual_ip::follows),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
     ("auto_scaling_groups_heal_scale_and_roll_without_a_failed_request", scaling::live),
+    ("a_group_without_a_zone_behind_a_proxy_with_its_own_profile_follows_the_control_plane", scaling_beside::live),
     ("a_baked_image_joins_without_packages_and_karpenter_launches_a_machine", scaling::baked),
     ("a_live_cluster_gets_pod_roles_and_auto_scaling_groups_without_a_failed_request", pod_roles::added),
     ("the_same_fails_no_request_behind_a_load_balancer", pod_roles::added_behind_a_load_balancer),

@@ -60,6 +60,7 @@ mod runtimes;
 mod saved;
 mod scaling;
 mod services;
+mod scaling_beside;
 mod settings;
 mod shared;
 mod slots;

@@ -169,6 +169,13 @@ pub fn own_subnets(spec: &str) -> String {
     }
 }
 
+/// An instance profile that the user has made.
+pub fn plant_profile(world: &World, name: &str, role: Option<&str>) {
+    let (id, role) = (format!("AIPA{name}"), role.map(str::to_owned));
+    let profile = kubewright::observed::InstanceProfile { id, name: name.into(), role, ..Default::default() };
+    world.cloud.edit(|account| account.profiles.insert(name.into(), profile));
+}
+
 /// [`SMALL`] with its workers in an Auto Scaling group.
 pub fn scaled(min: u32, max: u32) -> String {
     edit(

@@ -134,6 +134,9 @@ impl Needs<'_> {
         let use_key =
             |(n, key): (usize, &String)| allow_key(&format!("VolumeKey{n}"), boundary::volume_key_actions(), key, "ec2");
         let mut statements: Vec<Value> = keys.into_iter().enumerate().map(use_key).collect();
+        if !self.cluster.scaled_profiles().is_empty() {
+            statements.push(allow("ReadProfiles", vec![calls::GET_INSTANCE_PROFILE.name()], json!("*"), None));
+        }
         if !self.passed_roles.is_empty() {
             statements.push(super::allow_passing(json!(self.passed_roles)));
         }

@@ -53,6 +53,7 @@ pub(super) async fn gather(
     };
     Ok(Findings {
         token_issuer,
+        profile_roles: scaling::profile_roles(opened.cloud.as_ref(), cluster).await?,
         keys,
         default_key,
         bootstrap_data: bootstrap_revision(cluster),

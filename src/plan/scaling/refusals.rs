@@ -14,6 +14,7 @@ const OR_COUNT: &str = "give the group a `count` instead of `scale`";
 pub(super) fn check(builder: &mut Builder<'_>) {
     of_cluster(builder);
     pod_range(builder);
+    warn_of_proxy_credentials(builder);
     let cluster = builder.input.cluster;
     for (group, launch, _) in cluster.scaled() {
         let images = cluster.launches_by_type().filter(|(of, _)| of.name == group.name);
@@ -25,11 +26,6 @@ pub(super) fn check(builder: &mut Builder<'_>) {
                 launch.metadata_hop_limit > 1,
                 "a metadata_hop_limit above 1 lets every pod act as its Node",
                 "remove `metadata_hop_limit`",
-            ),
-            (
-                launch.instance_profile.is_some(),
-                "only the cluster's own IAM role lets machines join",
-                "remove `instance_profile`, and add its policies in [iam]",
             ),
             (
                 architectures.len() > 1,
@@ -62,12 +58,6 @@ fn of_cluster(builder: &mut Builder<'_>) {
             format!("use source = \"apt\" in [packages], or {OR_COUNT}"),
         ),
         (
-            !cluster.has_zone(),
-            "a hosted zone, in which their machines find the API".into(),
-            format!("set api.dns_zone, or {OR_COUNT}"),
-        ),
-        (cluster.proxy.is_some(), "a way to STS without [proxy]".into(), format!("remove [proxy], or {OR_COUNT}")),
-        (
             builder.input.findings.token_issuer.as_deref() == Some(""),
             "tokens of STS, and outbound identity federation is off in this account".into(),
             "enable it for the whole account:  aws iam enable-outbound-web-identity-federation".into(),
@@ -75,6 +65,20 @@ fn of_cluster(builder: &mut Builder<'_>) {
     ];
     for (_, what, next) in rules.into_iter().filter(|(is, ..)| *is) {
         builder.error(format!("groups with `scale` need {what}"), next);
+    }
+}
+
+/// A machine gets the credentials with its bootstrap data, and has to call AWS to get that.
+fn warn_of_proxy_credentials(builder: &mut Builder<'_>) {
+    let cluster = builder.input.cluster;
+    let Some(proxy) = cluster.proxy.as_deref().filter(|proxy| proxy.credentials_env.is_some()) else { return };
+    let hosts: Vec<String> = cluster.hosts_for_joining().into_iter().filter(|host| !proxy.bypasses(host)).collect();
+    if !hosts.is_empty() {
+        builder.plan.warnings.push(format!(
+            "user data cannot hold the proxy's credentials, so new machines of groups with `scale` first call {} directly; make \
+             sure that a route or VPC endpoints lead there, and add these names to proxy.no_proxy",
+            hosts.join(", ")
+        ));
     }
 }
 

@@ -46,15 +46,21 @@ pub fn file(cluster: &Cluster, federation: &Federation) -> Result<File, String> 
 }
 
 /// AWS fills these claims in; no caller chooses them. JSON strings are strings of CEL, too.
-fn authenticator(cluster: &Cluster, Federation { issuer, role, vpc }: &Federation) -> Value {
+fn authenticator(cluster: &Cluster, Federation { issuer, role, vpc, own_roles }: &Federation) -> Value {
     const AWS: &str = r#"claims["https://sts.amazonaws.com/"]"#;
     // AWS does not document whether `sub` has the role's path. A role's name is unique in its account, whatever its path.
     let subjects = [role.clone(), role.replacen(PATH, "/", 1)];
+    let mut is_worker = format!("claims.sub in {}", json!(subjects));
+    let of_account = json!(role.split_inclusive('/').next());
+    for name in own_roles.values() {
+        is_worker =
+            format!("({is_worker} || claims.sub.startsWith({of_account}) && claims.sub.endsWith({}))", json!(format!("/{name}")));
+    }
     let rule = |expression: String, message: &str| json!({"expression": expression, "message": message});
     json!({
         "issuer": {"url": issuer, "audiences": [audience(&cluster.name)]},
         "claimValidationRules": [
-            rule(format!("claims.sub in {}", json!(subjects)), "the token is not of the workers' role"),
+            rule(is_worker, "the token is not of the workers' role"),
             rule(format!("{AWS}.ec2_instance_source_vpc == {}", json!(vpc.as_deref().unwrap_or_default())), "the instance is in another VPC"),
             rule("claims.exp - claims.iat <= 300.0".into(), "the token lives longer than five minutes"),
         ],
@@ -71,7 +77,7 @@ mod tests {
 
     #[test]
     fn the_role_is_accepted_with_and_without_its_path() {
-        let federation = Federation { issuer: String::new(), role: "arn:aws:iam::1:role/kubewright/node".into(), vpc: None };
+        let federation = Federation { role: "arn:aws:iam::1:role/kubewright/node".into(), ..Federation::default() };
         let rules = &authenticator(&crate::desired::fixture::cluster(), &federation)["claimValidationRules"];
         assert_eq!(rules[0]["expression"], r#"claims.sub in ["arn:aws:iam::1:role/kubewright/node","arn:aws:iam::1:role/node"]"#);
     }

@@ -52,16 +52,22 @@ fn objects(fleet: &Fleet, wanted: &str, sign: impl Fn(&[u8]) -> Result<Vec<u8>, 
     let names: Vec<String> = groups().map(secret_name).collect();
     let mut all = vec![
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": about(NAME), "data": {"settings": settings.to_string()}}),
-        json!({
-            "apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": about(NAME),
-            "rules": [{"apiGroups": [""], "resources": ["secrets"], "resourceNames": names, "verbs": ["get"]}],
-        }),
-        json!({
-            "apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": about(NAME),
+    ];
+    // Machines that joined before the cluster got its hosted zone still read the endpoints.
+    let readable =
+        [("kube-system", "", "secrets", names), ("default", "discovery.k8s.io", "endpointslices", vec!["kubernetes".into()])];
+    for (namespace, api_group, resource, names) in readable {
+        let metadata = json!({"name": NAME, "namespace": namespace, "labels": {LABEL: wanted}});
+        all.push(json!({
+            "apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": metadata,
+            "rules": [{"apiGroups": [api_group], "resources": [resource], "resourceNames": names, "verbs": ["get"]}],
+        }));
+        all.push(json!({
+            "apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": metadata,
             "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": NAME},
             "subjects": [{"apiGroup": RBAC, "kind": "Group", "name": "system:nodes"}],
-        }),
-    ];
+        }));
+    }
     for group in groups() {
         let text = data(fleet, group)?.to_string();
         let data = json!({"signature": STANDARD.encode(sign(text.as_bytes())?), "data": STANDARD.encode(text)});
