@@ -95,6 +95,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         fields(&mut said, "kube_proxy", kube_proxy);
         add_dns(&mut said, dns);
         said.extend(cluster.iam.issuer.iter().map(|issuer| ("api_server.issuer".to_owned(), issuer.url())));
+        said.extend(cluster.api_server_proxy().into_iter().map(|(name, value)| (format!("api_server.{name}"), value)));
         if cluster.scales() {
             said.insert("api_server.authentication".into(), "tokens of STS, for Auto Scaling groups".into());
             let profiles = Vec::from_iter(cluster.scaled_profiles()).join(", ");

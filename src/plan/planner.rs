@@ -77,6 +77,8 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     peers::registries(builder);
     pod_network::follow_spec(builder);
     scaling::follow(builder);
+    super::proxy::warn_of_direct_requests(builder);
+    builder.plan.warnings.extend(super::idle::list_warnings(builder.input.cluster));
     addons::follow(builder);
     publishing
 }

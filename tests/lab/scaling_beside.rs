@@ -49,6 +49,7 @@ pub fn live(lab: &Lab) {
     apply_flannel(&cluster);
     let (old, worker) = (plane(lab), of_node(lab, &ready(&cluster, "nodes")[0]));
     assert_eq!(read_addresses(&worker), old.private);
+    cluster.kubectl(&["get", "--raw", &format!("/api/v1/nodes/{}/proxy/healthz", worker.instance)]);
     let kube_proxy = worker.sh("pidof kube-proxy");
 
     // The worker follows the roll without EC2, and kube-proxy without a restart.
@@ -68,6 +69,6 @@ pub fn live(lab: &Lab) {
     assert_eq!(read_addresses(&of_node(lab, &replaced(&cluster))), new);
     cluster.ok(&["validate", "--wait", "3m"]);
     cluster.ok(&["update", "--detailed-exitcode"]);
-    gate.sh("grep -q 'POST http://203.0.113.20:4566' /srv/proxy.log");
+    gate.sh("grep -q 'POST http://203.0.113.20:4566' /srv/proxy.log && grep -q 'CONNECT .*tokens.lab.internal' /srv/proxy.log");
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
 }

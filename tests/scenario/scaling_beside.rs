@@ -51,7 +51,11 @@ async fn user_data_has_the_proxy_unless_aws_is_reached_directly() {
     assert!(!template(&world).user_data.contains("gate:3128"));
     // PATH has a colon, as USER:PASSWORD has.
     let spec = world.spec(&with("credentials_env = 'PATH'"));
-    let _ = world.run(&["update", "-f", &spec, "--yes"]).await.expect(0).says(&["first call sts.us-east-1.amazonaws.com"]);
+    let _ = world.run(&["update", "-f", &spec, "--yes"]).await.expect(0).says(&[
+        "first call sts.us-east-1.amazonaws.com",
+        "so the API server calls",
+        "- api_server.HTTPS_PROXY",
+    ]);
     assert!(!template(&world).user_data.contains("gate:3128"));
 }
 

@@ -14,6 +14,7 @@ use crate::support::fleet::{fleet, machine};
 
 fn write_step(file: &Path, model: &Value, task: NodeTask, step: &str) -> Result<(), Failed> {
     let federation = Federation {
+        own_roles: Default::default(),
         issuer: "https://127.0.0.1/sts".into(),
         role: "arn:aws:iam::1:role/kubewright/node".into(),
         vpc: Some("vpc-1".into()),

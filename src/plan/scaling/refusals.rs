@@ -14,7 +14,6 @@ const OR_COUNT: &str = "give the group a `count` instead of `scale`";
 pub(super) fn check(builder: &mut Builder<'_>) {
     of_cluster(builder);
     pod_range(builder);
-    warn_of_proxy_credentials(builder);
     let cluster = builder.input.cluster;
     for (group, launch, _) in cluster.scaled() {
         let images = cluster.launches_by_type().filter(|(of, _)| of.name == group.name);
@@ -65,20 +64,6 @@ fn of_cluster(builder: &mut Builder<'_>) {
     ];
     for (_, what, next) in rules.into_iter().filter(|(is, ..)| *is) {
         builder.error(format!("groups with `scale` need {what}"), next);
-    }
-}
-
-/// A machine gets the credentials with its bootstrap data, and has to call AWS to get that.
-fn warn_of_proxy_credentials(builder: &mut Builder<'_>) {
-    let cluster = builder.input.cluster;
-    let Some(proxy) = cluster.proxy.as_deref().filter(|proxy| proxy.credentials_env.is_some()) else { return };
-    let hosts: Vec<String> = cluster.hosts_for_joining().into_iter().filter(|host| !proxy.bypasses(host)).collect();
-    if !hosts.is_empty() {
-        builder.plan.warnings.push(format!(
-            "user data cannot hold the proxy's credentials, so new machines of groups with `scale` first call {} directly; make \
-             sure that a route or VPC endpoints lead there, and add these names to proxy.no_proxy",
-            hosts.join(", ")
-        ));
     }
 }
 

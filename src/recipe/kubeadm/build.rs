@@ -193,6 +193,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
     let off = || ("profiling", "false".to_string());
     let mut components = place.cluster.components.spelt_out();
     super::authentication::set_flag(place.cluster, &mut components.api_server.extra_args);
+    components.api_server.extra_envs.extend(place.cluster.api_server_proxy());
     ClusterConfiguration {
         api_version: api.as_str(),
         kind: "ClusterConfiguration",
