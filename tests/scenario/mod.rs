@@ -40,6 +40,7 @@ mod names;
 mod news;
 mod order;
 mod output;
+mod pairs;
 mod paste;
 mod permissions;
 mod person;
