@@ -1,9 +1,26 @@
 //! Names that the cluster answers to.
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use crate::cluster::{Cluster, Topology};
 
 /// Seconds. Short, because an address is withdrawn before its instance goes.
 pub const TTL: u32 = 30;
+
+/// The routing policy of a record. Route 53 deletes a record only if the request repeats it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Routing {
+    pub evaluates_target_health: bool,
+    pub set_identifier: Option<String>,
+    pub weight: Option<i64>,
+    pub region: Option<String>,
+    pub failover: Option<String>,
+    pub multi_value: Option<bool>,
+    pub health_check: Option<String>,
+    /// Continent, country and subdivision.
+    pub location: Option<[Option<String>; 3]>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Names {

@@ -311,7 +311,7 @@ pub struct RecordSet {
     pub alias_zone: Option<String>,
     /// What makes it special, if a request can repeat that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub routing: Option<Box<crate::change::Routing>>,
+    pub routing: Option<Box<crate::desired::dns::Routing>>,
 }
 
 impl RecordSet {

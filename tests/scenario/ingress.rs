@@ -1,7 +1,7 @@
 //! The load balancer controller, external-dns, and the settings and roles of all built-in controllers.
 
-use kubewright::change::Routing;
 use kubewright::cloud::fake::{Fault, When};
+use kubewright::desired::dns::Routing;
 use kubewright::observed::RecordSet;
 use kubewright::task::NodeTask;
 use serde_json::{Value, json};

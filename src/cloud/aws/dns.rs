@@ -8,11 +8,11 @@ use aws_sdk_route53::types::{self as sdk, ChangeAction, ChangeBatch, ChangeStatu
 use super::send::{Repeat, send};
 use super::{AwsCloud, Result, hole, hollow, made, unsent};
 use crate::change::{Changed, Ref};
-use crate::change::{RecordChange, RecordVerb, Routing};
+use crate::change::{RecordChange, RecordVerb};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::resolve::known;
 use crate::cloud::{ErrorClass, calls};
-use crate::desired::dns::is_zone_id;
+use crate::desired::dns::{Routing, is_zone_id};
 use crate::observed::{HostedZone, RecordSet};
 
 /// Largest pages of Route 53.
