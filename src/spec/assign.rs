@@ -108,6 +108,7 @@ fn apply(
             };
             (key, known.get(name).ok_or_else(unknown)?)
         }
+        (None, Some(tables)) if tables.get("type").is_some_and(|kind| kind == "object") => (key, tables),
         // Released versions wrote `evictionHard.memory.available` as nested tables.
         (None, Some(_)) if value.is_none() && key.first().and_then(|name| table.get(name)).is_some_and(Item::is_table_like) => {
             (key.get(..1).unwrap_or(key), FREE)
@@ -199,6 +200,10 @@ fn parse_map(text: &str, schema: &Json) -> Option<Value> {
 fn typed(text: &str, schema: &Json) -> Value {
     match (schema.get("type").and_then(Json::as_str), text.parse::<Value>().ok()) {
         (Some("string"), Some(value @ Value::String(_))) | (Some("array"), Some(value @ Value::Array(_))) => value,
+        // One value, where a list of them is allowed too.
+        (None, Some(value)) if !value.is_array() && schema.get("items").is_some() => {
+            typed(text, schema.get("items").unwrap_or(&Json::Null))
+        }
         (Some("object"), None) => parse_map(text, schema).unwrap_or_else(|| text.into()),
         (Some("array"), Some(item @ Value::InlineTable(_))) => Array::from_iter([item]).into(),
         (Some("array"), _) => {
@@ -239,6 +244,9 @@ mod tests {
             ("api.access=['10.0.0.0/8']", "/api/access", r#"["10.0.0.0/8"]"#),
             ("kubelet.maxPods=60", "/kubelet/maxPods", "60"),
             ("kubelet.evictionHard.'memory.available'=1Gi", "/kubelet/evictionHard/memory.available", "\"1Gi\""),
+            ("features.args.metrics-server.v=4", "/features/args/metrics-server/v", "\"4\""),
+            ("features.args.external-dns.source=['ingress']", "/features/args/external-dns/source", r#"["ingress"]"#),
+            ("features.resources.external-dns.limits.memory=1Gi", "/features/resources/external-dns/limits/memory", "\"1Gi\""),
             ("features.volumes=true", "/features/volumes", "true"),
             ("api_server.extra_args.v=4", "/api_server/extra_args/v", "\"4\""),
             ("tags.note=a=\"b\"\nc", "/tags/note", r#""a=\"b\"\nc""#),
