@@ -28,6 +28,7 @@ pub mod pod_roles;
 pub mod policy;
 pub mod ports;
 mod proxy;
+mod proxy_command;
 mod quorum;
 pub mod ranges;
 pub mod releases;
@@ -57,6 +58,7 @@ pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};
 pub use ports::Ports;
 pub use proxy::Proxy;
+pub use proxy_command::ProxyCommand;
 pub use quorum::Quorum;
 pub use resources::Resources;
 pub use role::Role;
@@ -193,6 +195,8 @@ pub struct Ssh {
     pub access: Vec<Ipv4Net>,
     pub address: SshAddress,
     pub host_keys: HostKeys,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy_command: Option<ProxyCommand>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -297,6 +301,7 @@ impl Cluster {
                 access: vec![],
                 address: SshAddress::Public,
                 host_keys: HostKeys::Console,
+                proxy_command: None,
             },
             node_ports: vec![],
             groups: vec![],

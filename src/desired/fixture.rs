@@ -40,6 +40,7 @@ pub fn cluster() -> Cluster {
             access: office,
             address: SshAddress::Public,
             host_keys: HostKeys::Console,
+            proxy_command: None,
         },
         node_ports: vec![],
         groups: vec![

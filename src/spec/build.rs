@@ -27,7 +27,7 @@ use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
     Api, Aws, Cluster, Components, Existing, InstanceGroup, Launch, Machines, Nat, Network, NodeSettings, Packages, Platform,
-    Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
+    ProxyCommand, Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
 };
 
 /// What a spec is read in.
@@ -110,6 +110,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
                 Reach::Private => SshAddress::Private,
             },
             host_keys: value(&ssh.host_keys)?,
+            proxy_command: value(&ssh.proxy_command).map(|command| ProxyCommand(command.0)),
         },
         node_ports: cidrs(&spec.node_ports.as_ref()?.value.access)?,
         tags: tags(&spec.tags)?,

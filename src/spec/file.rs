@@ -31,7 +31,9 @@ use super::values::components::{
 };
 use super::values::features::{Domain, FeatureContainer, FlagValues};
 use super::values::hooks::{FilePath, PackageName, SnapshotPlace, SysctlName, SysctlValue};
-use super::values::hosts::{HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts};
+use super::values::hosts::{
+    CommandText, HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts,
+};
 use super::values::images::{FeatureImage, ImageName};
 use super::values::kube::{Days, LabelKey, LabelValue, Period};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
@@ -213,6 +215,8 @@ table! {
         address: SshAddress = optional on Ec2;
         /// How host keys are verified: from the instance's console output, or by trusting the first one seen.
         host_keys: HostKeys = default("console") on Ec2;
+        /// A program that carries SSH, such as Session Manager's client. `{instance_id}`, `{address}`, `{port}` and `{region}` are filled in.
+        proxy_command: CommandText = optional on Ec2;
     }
 }
 

@@ -478,7 +478,17 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         network;
     // `balancer.rs` changes the last.
     let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _ } = api;
-    let Ssh { user: _, port: _, public_key: _, auth: _, authorized_keys: _, access: _, address: _, host_keys: _ } = ssh;
+    let Ssh {
+        proxy_command: _,
+        user: _,
+        port: _,
+        public_key: _,
+        auth: _,
+        authorized_keys: _,
+        access: _,
+        address: _,
+        host_keys: _,
+    } = ssh;
     for group in groups {
         let InstanceGroup {
             run_workloads: _,

@@ -78,6 +78,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
             access: vec![],
             address: SshAddress::Private,
             host_keys: HostKeys::Console,
+            proxy_command: None,
         },
         node_ports: vec![],
         groups: vec![group("control-plane", Role::ControlPlane, 3), group("nodes", Role::Node, 3)],

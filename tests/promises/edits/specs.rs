@@ -148,6 +148,7 @@ pub const OTHERS: &[&str] = &[
     "ssh.port = 2222",
     "ssh.private_key = 'id_ed25519'",
     "ssh.agent = true",
+    "ssh.proxy_command = 'nc {address} {port}'",
     "ssh.access += '198.51.100.0/24'",
     "ssh.address = 'private'",
     "ssh.host_keys = 'trust-on-first-use'",
