@@ -41,6 +41,10 @@ impl Assignment {
         Self { key: ["instance_group".to_owned(), group.to_owned()].into_iter().chain(self.key).collect(), ..self }
     }
 
+    pub fn first_key(&self) -> &str {
+        self.key.first().map_or("", String::as_str)
+    }
+
     pub fn flag(&self) -> &'static str {
         if self.value.is_some() { "--set" } else { "--unset" }
     }
@@ -59,8 +63,7 @@ fn dotted(parts: &[String]) -> String {
 
 /// The edited text, and for each edit what to write into another copy of the spec. The result is not validated.
 pub fn assign(bytes: &[u8], edits: &[Assignment]) -> Result<(Vec<u8>, Vec<String>), String> {
-    let text = source::plain(std::str::from_utf8(bytes).map_err(|_| "the spec is not UTF-8")?);
-    let mut document: DocumentMut = text.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
+    let mut document = parse_document(bytes)?;
     let (schema, mut instructions) = (build_typed_schema(), vec![]);
     for (index, edit) in edits.iter().enumerate() {
         let of_key = edits.iter().take(index + 1).filter(|other| other.key == edit.key);
@@ -69,9 +72,19 @@ pub fn assign(bytes: &[u8], edits: &[Assignment]) -> Result<(Vec<u8>, Vec<String
         let done = apply(document.as_table_mut(), &schema, &edit.key, values, Vec::new());
         instructions.push(done.map_err(|why| format!("{} {edit}: {why}", edit.flag()))?);
     }
-    let edited = document.to_string();
-    let edited = if text.contains("\r\n") { edited.replace("\r\n", "\n").replace('\n', "\r\n") } else { edited };
-    Ok((edited.into_bytes(), instructions))
+    Ok((render_document(&document, bytes), instructions))
+}
+
+pub(super) fn parse_document(bytes: &[u8]) -> Result<DocumentMut, String> {
+    let text = source::plain(std::str::from_utf8(bytes).map_err(|_| "the spec is not UTF-8")?);
+    text.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())
+}
+
+/// With the line endings of the `original`.
+pub(super) fn render_document(document: &DocumentMut, original: &[u8]) -> Vec<u8> {
+    let text = document.to_string();
+    let has_crlf = original.windows(2).any(|pair| pair == b"\r\n");
+    if has_crlf { text.replace("\r\n", "\n").replace('\n', "\r\n").into_bytes() } else { text.into_bytes() }
 }
 
 /// The spec's schema, with the types of the fields that Kubernetes defines.
@@ -125,10 +138,11 @@ fn apply(
         return Ok(write(table, name, value, &above));
     }
     if let (Some(entries), Some((entry, rest))) = (schema.get("items"), rest.split_first()) {
+        let hint = if name == "instance_group" { "; `create ig` and `delete ig` add and remove groups" } else { "" };
         if rest.is_empty() {
-            return Err(format!("it names no key of `{entry}`"));
+            return Err(format!("it names no key of `{entry}`{hint}"));
         }
-        let found = entry_of(table.get_mut(name), entry).ok_or_else(|| format!("`{name}` has no entry named `{entry}`"))?;
+        let found = entry_of(table.get_mut(name), entry).ok_or_else(|| format!("`{name}` has no entry named `{entry}`{hint}"))?;
         return apply(found, entries, rest, value, Vec::new()).map(|what| format!("in {name} \"{entry}\": {what}"));
     }
     if !table.contains_key(name) && value.is_some() {

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::Failure;
-use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
+use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
 use crate::cli::command::rotate_ca::{ca_dir_flag, own_cas};
@@ -30,8 +30,14 @@ use crate::shell::word;
 use crate::task::NodeTask;
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
+    if names_group(&args.words) {
+        return Box::pin(super::group::create(session, args)).await;
+    }
+    if args.role.is_some() {
+        return Err(Refusal::Usage("--role is for `create ig`".into()));
+    }
     if let Some(noun) = args.words.first().filter(|word| *word != "cluster") {
-        return Err(Refusal::Usage(format!("`{noun}` cannot be created; only a `cluster` can: create cluster -f FILE")));
+        return Err(Refusal::Usage(format!("`{noun}` cannot be created; write: create cluster -f FILE, or create ig GROUP")));
     }
     if args.file.is_none() && args.apply.plan.is_none() {
         return Box::pin(super::create::run(session, args)).await;

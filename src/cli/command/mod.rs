@@ -14,6 +14,7 @@ pub mod edit;
 pub mod etcd;
 pub mod export;
 pub mod get;
+mod group;
 pub mod history;
 mod iam_policy;
 pub mod import;
