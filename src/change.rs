@@ -45,6 +45,9 @@ pub struct RunInstance {
     pub instance_profile: Option<String>,
     pub metadata_hop_limit: u8,
     pub source_dest_check: bool,
+    /// A one-time Spot request, at no more than the On-Demand price.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spot: bool,
     /// Also put on the root volume and the network interface.
     pub tags: Tags,
 }

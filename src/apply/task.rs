@@ -302,6 +302,9 @@ async fn fleet(shared: &Shared, task: NodeTask, slot: &str, gone: Option<String>
     let state = shared.world.record.state();
     let addresses = shared.addresses.read().await;
     let mut fleet = fleet_of(&state, inputs, &addresses);
+    for machine in fleet.machines.values_mut() {
+        machine.spot = shared.spot.get(&machine.instance).copied();
+    }
     if let Some(gone) = gone {
         with_gone(&mut fleet, slot, gone);
     }

@@ -67,6 +67,7 @@ pub(super) fn machine(group: &str) -> Machine {
         is_customized: false,
         federation: None,
         trusts_two_cas: true,
+        spot: None,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),

@@ -39,7 +39,7 @@ pub async fn estimate(session: &Session<'_>, cluster: &Cluster, before: Option<&
         monthly_usd: price(&now),
         previous_monthly_usd: before.as_ref().and_then(price),
         max_monthly_usd: price(&most),
-        has_spot: cluster.groups.iter().any(|group| group.scaling().is_some_and(|scaling| scaling.spot)),
+        has_spot: cluster.groups.iter().any(|group| group.uses_spot()),
         unpriced,
     })
 }

@@ -12,6 +12,13 @@ pub const AUTHENTICATION: &str = "authentication-config";
 /// The first minor of Kubernetes in which that file is no alpha feature.
 pub const FIRST_MINOR: u32 = 30;
 
+/// The label of Nodes that has [`name_capacity_type`].
+pub const CAPACITY_TYPE: &str = "kubewright.io/capacity-type";
+
+pub fn name_capacity_type(spot: bool) -> &'static str {
+    if spot { "spot" } else { "on-demand" }
+}
+
 /// What an Auto Scaling group may launch, and how many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Scaling {
@@ -85,6 +92,14 @@ impl InstanceGroup {
         }
     }
 
+    pub fn uses_spot(&self) -> bool {
+        match &self.machines {
+            Machines::Instances { launch, .. } => launch.spot,
+            Machines::AutoScaling { scaling, .. } => scaling.spot,
+            Machines::Hosts(_) => false,
+        }
+    }
+
     /// The fewest machines that it is to have.
     pub fn least(&self) -> u32 {
         self.scaling().map_or(self.slot_count(), |scaling| scaling.min)
@@ -94,6 +109,7 @@ impl InstanceGroup {
     pub fn least_on_demand(&self) -> u32 {
         match self.scaling() {
             Some(scaling) if scaling.spot => scaling.min.min(scaling.on_demand_base),
+            None if self.uses_spot() => 0,
             Some(_) | None => self.least(),
         }
     }

@@ -80,6 +80,7 @@ pub fn group(name: &str, role: Role, count: u32, machine_type: &str, zones: &[St
                 tags: BTreeMap::new(),
                 instance_profile: None,
                 metadata_hop_limit: 1,
+                spot: false,
                 security_groups: vec![],
             }),
         },

@@ -212,6 +212,9 @@ pub struct Instance {
     /// The ids of its root volume and its first network interface, which get its tags at the launch. Not stored either.
     #[serde(skip)]
     pub attached: Vec<String>,
+    /// It is a Spot Instance. Not stored either.
+    #[serde(skip)]
+    pub spot: bool,
 }
 
 /// EC2's states, under EC2's names.

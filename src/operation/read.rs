@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::apply::{Addresses, NodeInputs, addresses, fleet_of};
+use crate::cluster::scaling::name_capacity_type;
 use crate::cluster::{API_PORT, Cluster, Platform, Role};
 use crate::desired::dns::names as names_of;
 use crate::desired::{ResourceId, balancer, tags};
@@ -101,6 +102,8 @@ pub struct InstanceRow {
     pub private_address: String,
     pub public_address: String,
     pub launched: String,
+    /// `spot` or `on-demand`; empty for a host.
+    pub capacity_type: String,
 }
 
 /// Live instances of a cluster, with what is recorded of their nodes; one listing.
@@ -145,6 +148,10 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
                 id: instance.id,
                 state: match state.model.platform {
                     Platform::Ec2(_) => instance.state.to_string(),
+                    Platform::Hosts => String::new(),
+                },
+                capacity_type: match state.model.platform {
+                    Platform::Ec2(_) => name_capacity_type(instance.spot).into(),
                     Platform::Hosts => String::new(),
                 },
                 zone: instance.zone,

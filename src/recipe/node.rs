@@ -11,6 +11,7 @@ use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_f
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
 use super::{authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::Pki;
 use crate::task::NodeTask;
@@ -173,6 +174,7 @@ pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
             ("topology.kubernetes.io/region".into(), cluster.region().to_owned()),
             ("topology.kubernetes.io/zone".into(), machine.zone.clone()),
             ("node.kubernetes.io/instance-type".into(), launch.machine_type.clone()),
+            (CAPACITY_TYPE.into(), name_capacity_type(machine.spot.unwrap_or(launch.spot)).into()),
         ]
     });
     let own = own.into_iter().chain(of_ec2.into_iter().flatten());

@@ -122,6 +122,7 @@ mod tests {
             is_customized: false,
             federation: None,
             trusts_two_cas: false,
+            spot: None,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

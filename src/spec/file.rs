@@ -271,9 +271,9 @@ table! {
         count: Int<0, 5000> = required on Ec2;
         /// Instead of `count`, for workers: an Auto Scaling group launches and replaces the machines, which join by themselves.
         scale: ScaleKeys = optional on Ec2;
-        /// With `scale`: the machines are Spot Instances.
+        /// The machines are Spot Instances. With `count`, only `update` replaces an interrupted one.
         spot: bool = default(false) on Ec2;
-        /// With `spot`: so many machines are On-Demand Instances all the same.
+        /// With `spot` and `scale`: so many machines are On-Demand Instances all the same.
         on_demand_base: Int<0, 5000> = default(0) on Ec2;
         /// Zones of this group, spread evenly. Default: all of the cluster.
         zones: List<Zone> = optional on Ec2;

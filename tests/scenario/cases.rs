@@ -516,6 +516,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             // `scaling.rs` changes these.
             security_groups: _,
             subnets: _,
+            // `spot.rs` changes this.
+            spot: _,
         } = *launch;
         let NodeSettings { runtime: _, kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } =
             settings;

@@ -128,7 +128,7 @@ impl Needs<'_> {
         document(statements)
     }
 
-    /// For the user's own KMS keys and instance profiles.
+    /// For Spot Instances, and the user's own KMS keys and instance profiles.
     fn machines_policy(&self) -> Option<Value> {
         let keys: BTreeSet<_> = self.cluster.launches().filter_map(|(_, launch)| launch.volume.tuning.kms_key.as_ref()).collect();
         let use_key =
@@ -136,6 +136,17 @@ impl Needs<'_> {
         let mut statements: Vec<Value> = keys.into_iter().enumerate().map(use_key).collect();
         if !self.cluster.scaled_profiles().is_empty() {
             statements.push(allow("ReadProfiles", vec![calls::GET_INSTANCE_PROFILE.name()], json!("*"), None));
+        }
+        if self.cluster.launches().any(|(_, launch)| launch.spot) {
+            // EC2 creates its role with an account's first Spot request, in the caller's name.
+            let of_service = json!({"StringEquals": {"iam:AWSServiceName": "spot.amazonaws.com"}});
+            statements.push(allow("SpotRole", actions("iam", "CreateServiceLinkedRole"), json!("*"), Some(of_service)));
+            statements.push(allow(
+                "SpotRequests",
+                vec![calls::RUN_INSTANCES.name()],
+                super::arns(&["spot-instances-request"]),
+                None,
+            ));
         }
         if !self.passed_roles.is_empty() {
             statements.push(super::allow_passing(json!(self.passed_roles)));

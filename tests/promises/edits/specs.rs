@@ -198,6 +198,7 @@ pub const OTHERS: &[&str] = &[
     "-@nodes.hosts; @nodes.hosts_from = 'outputs.json#workers'",
     "@nodes.ssh_user = 'nobody'",
     "@nodes.volume = { size_gib = 80, kind = 'gp3', iops = 4000, throughput = 250, kms_key = 'alias/ebs' }",
+    "@nodes.spot = true",
     "@nodes.labels = { tier = 'web' }",
     "@nodes.taints = ['dedicated=web:NoSchedule']",
     "@nodes.security_groups = ['tag:Name=database-clients']",
