@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use serde_json::{Map, Value, json};
 
+use super::components::format_flag;
 use super::yaml::Node;
 use super::{Import, Kind, Object};
 use crate::cluster::pins::CERT_MANAGER;
@@ -35,7 +36,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
         }
     }
     if let Some(section) = spec.get("cloudControllerManager") {
-        tune_container(import, section, "cloud-controller-manager", "logLevel=v");
+        tune_container(import, section, "cloud-controller-manager", "logLevel=v concurrentNodeSyncs=concurrent-node-syncs");
     }
     if let Some(section) = take_enabled(import, cluster, "awsLoadBalancerController") {
         import.draft.set("features.load_balancer_controller", true);
@@ -120,6 +121,7 @@ fn take_cert_manager(import: &mut Import, cluster: Object<'_>) {
     let servers = section.take("nameservers", Node::texts).filter(|servers| !servers.is_empty());
     let values = json!({
         "crds": {"enabled": true},
+        "featureGates": section.take("featureGates", format_flag),
         "ingressShim": issuer.map(|name| {
             json!({"defaultIssuerName": name, "defaultIssuerKind": "ClusterIssuer", "defaultIssuerGroup": "cert-manager.io"})
         }),

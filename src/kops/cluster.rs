@@ -67,7 +67,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
         import.note(Kind::Differs, cluster, "api.loadBalancer.class", "it becomes a Network Load Balancer");
     }
     import.draft.set("tags", tags(spec));
-    iam(import, cluster);
+    take_policies(import, cluster);
     always_on(&mut import.draft, options.state_is_bucket);
     import.draft.set("dns.nodes_per_replica", NODES_PER_DNS_REPLICA);
     import.draft.set("registries", registries(spec));
@@ -147,7 +147,7 @@ pub(super) fn tags(spec: &Node) -> Map<String, Value> {
     tags
 }
 
-fn iam(import: &mut Import, cluster: Object<'_>) {
+pub(super) fn take_policies(import: &mut Import, cluster: Object<'_>) {
     let spec = cluster.spec;
     import.draft.set("iam.permissions_boundary", spec.take("iam.permissionsBoundary", Node::text));
     for (roles, ours) in [(["master", "control-plane"].as_slice(), "control_plane"), (&["node"], "node")] {

@@ -116,7 +116,7 @@ pub(super) fn is_weak_tls(value: &str) -> bool {
     ["VersionTLS10", "VersionTLS11", "TLS_RSA_", "_CBC_", "_RC4_"].iter().any(|weak| value.contains(weak))
 }
 
-fn format_flag(node: &Node) -> Option<String> {
+pub(super) fn format_flag(node: &Node) -> Option<String> {
     let pair = |(key, value): (String, Value)| format!("{key}={}", value.as_str().unwrap_or_default());
     let value = match node.content {
         Content::Scalar(_) => node.text()?,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+use super::cluster::take_policies;
 use super::{Import, Kind, Note, Object, carry_over_settings, insert_at, is_among, unread, yaml};
 use crate::spec::{Assignment, Draft};
 
@@ -13,13 +14,16 @@ const SECTIONS: &str = "authentication awsLoadBalancerController certManager clo
     nodeTerminationHandler podIdentityWebhook serviceAccountIssuerDiscovery snapshotController";
 
 /// `--set` has the names of kops's internal API, and files have those of v1alpha2.
-const RENAMED: [(&str, &str); 6] = [
+const RENAMED: [(&str, &str); 9] = [
     ("cloudProvider.aws.loadBalancerController", "awsLoadBalancerController"),
     ("cloudProvider.aws.ebsCSIDriver", "cloudConfig.awsEBSCSIDriver"),
     ("cloudProvider.aws.", ""),
     ("externalDNS", "externalDns"),
     ("authentication.oidc.issuerURL", "kubeAPIServer.oidcIssuerURL"),
     ("authentication.oidc.clientID", "kubeAPIServer.oidcClientID"),
+    ("authentication.oidc.username", "kubeAPIServer.oidcUsername"),
+    ("authentication.oidc.groupsClaims", "kubeAPIServer.oidcGroupsClaim"),
+    ("authentication.oidc.groupsPrefix", "kubeAPIServer.oidcGroupsPrefix"),
 ];
 
 /// Their items are separated by commas.
@@ -44,6 +48,7 @@ pub fn apply_edits(draft: Draft, edits: &mut Vec<Assignment>) -> Result<(Draft, 
     let mut import = Import { draft, is_from_flags: true, ..Import::default() };
     for spec in &documents {
         let cluster = Object { file: "--set", root: spec, spec };
+        take_policies(&mut import, cluster);
         carry_over_settings(&mut import, cluster);
         unread::report(&mut import, cluster, &[]);
     }

@@ -39,8 +39,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
     let subnet = |node: &Node| {
         let kind = node.take("type", |node| node.text().filter(|kind| is_among("Public Utility Private DualStack", kind)));
         let is_utility = kind.as_deref() == Some("Utility");
-        // A type that cannot be read must not give machines public addresses.
-        let is_private = node.get("type").is_some() && !is_utility && kind.as_deref() != Some("Public");
+        let is_private = is_private_subnet(node);
         let zone = node.take("zone", Node::text)?;
         let id = spec.get("networkID").and_then(|_| node.take("id", Node::text));
         if id.is_some() {
@@ -53,7 +52,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
     let is_bastion =
         |group: &Node| group.get("role").and_then(Node::text).is_some_and(|role| role.eq_ignore_ascii_case("bastion"));
     let nodes = Vec::from_iter(groups.iter().map(|group| group.spec).filter(|group| !is_bastion(group)));
-    let has_private_subnets = uses_private_subnets(&subnets, &nodes);
+    let has_private_subnets = uses_private_subnets(spec, &subnets, &nodes);
     let topologies = ["topology.masters", "topology.nodes"].map(|field| spec.take(field, Node::text));
     let asks_for_private = topologies.iter().flatten().any(|topology| !topology.eq_ignore_ascii_case("public"));
     let is_private = has_private_subnets || asks_for_private || nodes.iter().any(|group| refuses_public_address(group));
@@ -99,14 +98,21 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
     Layout { subnets, zones, is_private, has_private_subnets, shared }
 }
 
+/// A type that cannot be read must not give machines public addresses.
+fn is_private_subnet(subnet: &Node) -> bool {
+    subnet.get("type").is_some_and(|kind| !is_among("Public Utility", &kind.text().unwrap_or_default()))
+}
+
 /// A group whose subnets are not known may be in any of them.
-fn uses_private_subnets(subnets: &BTreeMap<String, Subnet>, groups: &[&Node]) -> bool {
+fn uses_private_subnets(spec: &Node, subnets: &BTreeMap<String, Subnet>, groups: &[&Node]) -> bool {
     let is_public = |name: &String| subnets.get(name).is_some_and(|subnet| !subnet.is_private);
     let stays_public = |group: &&Node| {
         let names = group.get("subnets").and_then(Node::texts).unwrap_or_default();
         !names.is_empty() && names.iter().all(is_public)
     };
-    subnets.values().any(|subnet| subnet.is_private) && (groups.is_empty() || !groups.iter().all(stays_public))
+    // The list also has subnets without a zone.
+    let mut listed = spec.get("subnets").into_iter().flat_map(Node::items);
+    listed.any(is_private_subnet) && (groups.is_empty() || !groups.iter().all(stays_public))
 }
 
 pub(super) fn refuses_public_address(group: &Node) -> bool {

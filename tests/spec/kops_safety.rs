@@ -92,6 +92,7 @@ fn no_public_address_and_no_bastion_appears_unasked() {
     for text in [
         format!("{CLUSTER}{plane}  associatePublicIp: false\n"),
         format!("{private}{plane}"),
+        format!("{}{plane}", CLUSTER.replace("zone: eu-west-1a, type: Public", "type: Private")),
         format!("{private}{}", plane.replace("[a]", "[unknown]")),
         format!("{}{plane}", CLUSTER.replace("Public", "private")),
         format!("{private}  topology: {{bastion: {{loadBalancer: {{type: Internal}}}}}}\n{plane}{}", group("b", "Bastion", "")),
