@@ -102,3 +102,19 @@ fn no_public_address_and_no_bastion_appears_unasked() {
         assert!(!imported.spec.contains("bastion") && imported.notes.iter().any(|note| note.field == "SSH"), "{text}");
     }
 }
+
+#[test]
+fn session_manager_is_used_if_all_roles_allow_it() {
+    let (private, policy) = (CLUSTER.replace("Public", "Private"), "['arn:aws:iam::aws:policy/AmazonSSMManagedInstanceCore']");
+    for (of_planes, is_used) in [(policy, true), ("[]", false)] {
+        let imported = imported(&format!("{private}  externalPolicies: {{node: {policy}, master: {of_planes}}}\n")).unwrap();
+        let (command, kind) = inspect(&imported, "/ssh/proxy_command");
+        assert_eq!((command.is_string(), kind), (is_used, None));
+    }
+}
+
+#[test]
+fn a_group_that_cannot_scale_keeps_its_spot_instances() {
+    let imported = imported(&format!("{CLUSTER}{}", group("m", "Master", "  maxPrice: '1'\n"))).unwrap();
+    assert_eq!(inspect(&imported, "/instance_group/0/spot"), (json!(true), DIFFERS));
+}
