@@ -13,7 +13,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         findings.error(&key.span, Fault::new(Code::Component, message));
     }
     if let Some((field, _)) = spec.kube_proxy.as_ref().and_then(|table| table.value.0.first()) {
-        let message = "with network.kube_proxy = false nothing reads [kube_proxy]; remove the table";
+        let message = "without kube-proxy nothing reads [kube_proxy]; remove the table";
         findings.error(&field.span, Fault::new(Code::Component, message));
     }
     let values = spec.cilium.iter().flat_map(|table| &table.value.values).flat_map(|values| &values.value.0);
