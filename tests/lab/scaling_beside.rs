@@ -36,7 +36,10 @@ fn start_proxy(lab: &Lab) -> (Machine, String) {
 
 /// The API's addresses as the machine and its kube-proxy see them.
 fn read_addresses(worker: &Machine) -> String {
-    worker.sh("awk '/api.internal/ { print $1 }' /etc/hosts /proc/$(pidof kube-proxy)/root/etc/hosts | sort -u").trim().to_owned()
+    worker
+        .sh("cd /proc/$(pidof kube-proxy)/root && awk '/api.internal/ { print $1 }' /etc/hosts etc/hosts | sort -u")
+        .trim()
+        .to_owned()
 }
 
 pub fn live(lab: &Lab) {
