@@ -8,8 +8,8 @@ use super::yaml::Node;
 use super::{Import, Kind, Object, is_among};
 
 /// `FIELD=VALUE`: options of kops that are values of Cilium's chart.
-const CILIUM_VALUES: &str = "agentPodAnnotations=podAnnotations agentPrometheusPort=prometheus.port clusterID=cluster.id \
-    clusterName=cluster.name cpuRequest=resources.requests.cpu debug=debug.enabled enableL7Proxy=l7Proxy \
+const CILIUM_VALUES: &str = "agentPodAnnotations=podAnnotations agentPrometheusPort=prometheus.port \
+    cpuRequest=resources.requests.cpu debug=debug.enabled enableL7Proxy=l7Proxy \
     enablePolicy=policyEnforcementMode enablePrometheusMetrics=prometheus.enabled hubble.enabled=hubble.enabled \
     hubble.enabled=hubble.relay.enabled hubble.metrics=hubble.metrics.enabled memoryRequest=resources.requests.memory \
     operatorPodAnnotations=operator.podAnnotations";
