@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::lab::cilium::{POLICY, build_bundle, datapath, kernel_settings};
 use crate::lab::hosts::{applied, done};
-use crate::lab::kubernetes::{deploy, pods};
+use crate::lab::kubernetes::{deploy, get, pods};
 use crate::lab::rack::{assert_as_before, inventory, rack};
 use crate::support::cluster::{Cluster, MINIMAL, Spec};
 use crate::support::lab::{Lab, until};
@@ -63,10 +63,11 @@ pub fn live_on_a_host(lab: &Lab) {
     assert_services_work(&cluster);
     deploy(&cluster);
     cluster.kubectl(&["apply", "-f", POLICY]);
-    until("the hostPort", LIMIT, || host.sh("curl -sm 2 http://192.168.1.11:8081/ || true").starts_with("host-port"));
+    // Cilium translates the sockets of the host's cgroup, which `sh` does not enter. So a pod asks.
+    let pod = pods(&cluster, "web").remove(0).name;
+    until("the hostPort", LIMIT, || get(&cluster, &pod, "http://192.168.1.11:8081/").is_some());
     cluster.ok(&["etcd", "snapshot"]);
 
-    let pod = pods(&cluster, "web").remove(0).name;
     let resolves = |name: &str| cluster.try_kubectl(&["exec", &pod, "--", "toolbox", "lookup", name]).out.contains("192.0.2.77");
     let table = "replicas = 3\nresources.limits.memory = '300Mi'\nforward.'corp.test' = ['192.168.1.11:5353']";
     applied(&cluster, "update", &add_dns(&spec, table), &[]);
