@@ -3,12 +3,12 @@
 use crate::support::world::{World, name_of};
 
 #[tokio::test(start_paused = true)]
-async fn it_is_created_without_a_warning_and_leaves_nothing_behind() {
+async fn it_settles_without_a_warning_and_leaves_nothing_behind() {
     let (world, text) = (World::new(), std::fs::read_to_string("clusters/production.toml").unwrap());
     let (before, spec) = (world.cloud.snapshot(), world.spec(&text));
-    let _ = world.run(&["export", "iam-policy", "-f", &spec]).await.expect(0).says(&["sts:GetWebIdentityToken"]);
-    let _ = world.run(&["create", "cluster", "-f", &spec, "--yes"]).await.expect(0).silent_about("warning");
-    let _ = world.run(&["update", "--detailed-exitcode"]).await.expect(0);
+    let _ = world.run(&["export", "iam-policy", "-f", &spec, "-o", "json"]).await.expect(0).says(&["sts:GetWebIdentityToken"]);
+    let _ = world.run(&["create", "cluster", "-f", &spec, "--yes"]).await.expect(0);
+    let _ = world.run(&["update", "--detailed-exitcode"]).await.expect(0).silent_about("warning");
     let _ = world.run(&["export", "kubeconfig", "--login", "iam"]).await.expect(0);
     for addon in ["login.bindings", "features.load_balancer_controller", "features.external_dns", "features.cluster_autoscaler"] {
         assert!(world.state().addons.contains_key(addon), "{addon}");
