@@ -37,7 +37,7 @@ async fn a_mistake_changes_nothing() {
         (&hosts, "create ig more", "hosts"),
     ] {
         let before = world.everything().await;
-        assert_ne!(run(world, &format!("{command} --yes")).await.says(&[text]).code, 0, "{command}");
+        assert_ne!(run(world, &format!("{command} --yes -o json")).await.says(&[text]).code, 0, "{command}");
         assert_eq!(world.everything().await, before, "{command}");
     }
 }

@@ -24,7 +24,7 @@ async fn a_roll_changes_the_capacity_type() {
 #[tokio::test(start_paused = true)]
 async fn a_worker_is_replaced_after_an_interruption_and_after_a_stop() {
     let world = World::of(&format!("{SMALL}spot = true\n")).await;
-    let _ = run(&world, "export iam-policy").await.expect(0).says(&["spot.amazonaws.com"]);
+    let _ = run(&world, "export iam-policy -o json").await.expect(0).says(&["spot.amazonaws.com"]);
     world.lose(WORKER, Loss::Terminated);
     let _ = run(&world, "update --yes").await.expect(0).says(&["Spot"]);
     let _ = run(&world, "stop").await.expect(0).says(&["terminated, with their disks"]);

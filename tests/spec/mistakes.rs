@@ -266,7 +266,7 @@ pub fn errors() -> Vec<Case> {
         case(Tag, "[aws]\n", format!("[tags]\n{many_tags}[aws]\n"), "the limit is 40", "[tags]"),
         nodes(InstanceProfile, "instance_profile = \"arn:aws:iam::1:instance-profile/nodes\"", "only the name, not the ARN: `nodes`"),
         nodes(Scaling, "scale = { min = 1, max = 2 }", "either `count` or `scale`"),
-        nodes(Scaling, "on_demand_base = 1\nspot = true", "needs `scale` instead of `count`"),
+        nodes(Scaling, "on_demand_base = 1", "needs `scale` instead of `count`").and("role = \"node\"", "role = \"node\"\nspot = true"),
         nodes(Scaling, "on_demand_base = 1", "needs `spot = true`"),
         nodes(Scaling, "machine_types = [\"m5.large\"]", "either `machine_type` or `machine_types`"),
         case(PodRole, "[aws]\n", "[iam]\nissuer = 's3://a.b'\n[aws]\n", "without a dot", "issuer"),

@@ -55,7 +55,7 @@ fn check_ssm_agent(spec: &SpecFile, findings: &mut Findings) {
     let mut images = spec.instance_group.iter().flat_map(|groups| groups.value.values()).filter_map(|keys| keys.image.as_ref());
     let has_debian = images.any(|image| matches!(image.value, Image::Alias(alias) if alias.as_str().starts_with("debian")));
     if has_debian && ProxyCommand(command.value.0.clone()).uses_session_manager() {
-        let message = "Session Manager cannot reach Debian's images, which lack the SSM agent; Ubuntu's have it";
+        let message = "Session Manager needs the SSM agent: Ubuntu has it, Debian does not";
         findings.warning(&command.span, Fault::new(Code::NoRoute, message));
     }
 }

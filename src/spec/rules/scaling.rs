@@ -14,8 +14,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     for keys in spec.instance_group.iter().flat_map(|groups| groups.value.values()) {
         let is_critical = keys.role.as_ref().is_some_and(|role| matches!(role.value, Role::ControlPlane | Role::Etcd));
         if let Some(spot) = keys.spot.as_ref().filter(|spot| spot.value && is_critical) {
-            let message =
-                "AWS may terminate all these Spot Instances at once: the API then fails, and etcd's data on them is lost";
+            let message = "AWS may terminate all of these at once, with the API or etcd's data";
             findings.warning(&spot.span, Fault::new(Code::Scaling, message));
         }
         for (span, message) in mistakes(keys) {
