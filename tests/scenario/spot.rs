@@ -31,7 +31,7 @@ async fn a_worker_is_replaced_after_an_interruption_and_after_a_stop() {
     let _ = run(&world, "stop --yes").await.expect(0);
     assert_eq!(count_spot(&world).await, 0);
     let _ = run(&world, "start --yes").await.expect(0);
-    let _ = run(&world, "get instances").await.expect(0).says(&["spot", "on-demand"]);
+    let _ = run(&world, "get instances -o wide").await.expect(0).says(&["spot", "on-demand"]);
     let _ = world.settled().await;
 }
 

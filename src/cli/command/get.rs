@@ -167,14 +167,12 @@ fn group_table(rows: &[GroupRow], wide: bool) -> Table {
     table
 }
 
-/// Without wide and Spot Instances it fits 80 columns: the name tells group, role and zone.
+/// Without wide it fits 80 columns: the name tells group, role and zone.
 fn instance_table(rows: &[InstanceRow], wide: bool) -> Table {
     let mut headings = vec!["NAME", "ID", "STATE", "NODE", "PRIVATE-IP"];
     if wide {
-        headings.extend(["PUBLIC-IP", "GROUP", "ROLE", "ZONE", "MACHINE-TYPE", "IMAGE", "LAUNCHED"]);
+        headings.extend(["PUBLIC-IP", "GROUP", "ROLE", "ZONE", "MACHINE-TYPE", "IMAGE", "LAUNCHED", "CAPACITY"]);
     }
-    let shows_capacity = wide || rows.iter().any(|row| row.capacity_type == "spot");
-    headings.extend(shows_capacity.then_some("CAPACITY"));
     let mut table = Table::new(&headings);
     for row in rows {
         let InstanceRow {
@@ -194,9 +192,8 @@ fn instance_table(rows: &[InstanceRow], wide: bool) -> Table {
         } = row;
         let mut cells: Vec<String> = [slot, id, state, node, private_address].map(Clone::clone).to_vec();
         if wide {
-            cells.extend([public_address, group, role, zone, machine_type, image, launched].map(Clone::clone));
+            cells.extend([public_address, group, role, zone, machine_type, image, launched, capacity_type].map(Clone::clone));
         }
-        cells.extend(shows_capacity.then(|| capacity_type.clone()));
         table.row(cells);
     }
     table
