@@ -1,4 +1,6 @@
 //! The images and manifests of kubewright's features, of programs that are built from their Go modules.
+//!
+//! The SDK for Go ignores `AWS_ENDPOINT_URL` when it exchanges a token, so STS has a variable of its own.
 
 use std::fs;
 use std::path::Path;
@@ -36,6 +38,7 @@ pub fn fill(lab: &Lab, servers: &Servers, dir: &Path, kubernetes: &str) -> Resul
         let path = format!("/bin/{program}");
         let mut image = Image::new(&[format!("registry.k8s.io/{folder}/{program}:v{version}")], &[&path])
             .file(programs.path(program)?, &path)
+            .env(&format!("AWS_ENDPOINT_URL_STS=http://{INSIDE}"))
             .env(&format!("AWS_ENDPOINT_URL=http://{INSIDE}"));
         if program == "aws-ebs-csi-driver" {
             image = image.system(&lab.base_image(), &TOOLS.split(' ').collect::<Vec<_>>())?.link("/etc/mtab", "/proc/mounts");
@@ -62,6 +65,7 @@ pub fn fill_ingress(lab: &Lab, servers: &Servers, dir: &Path) -> Result<()> {
         let path = format!("/bin/{program}");
         Image::new(&[pin.image(pins::DEFAULT_MINOR)], &[&path])
             .file(programs.path(program)?, &path)
+            .env(&format!("AWS_ENDPOINT_URL_STS=http://{INSIDE}"))
             .env(&format!("AWS_ENDPOINT_URL=http://{INSIDE}"))
             .write(&dir.join(format!("images/control-plane-{program}.tar")))?;
     }
