@@ -197,8 +197,7 @@ async fn register(
                 (state.hosts, state.nodes, state.resources) = (surveyed.hosts, surveyed.nodes, surveyed.resources);
             }
             state.register(model);
-            state.images = pinned;
-            state.record_federation(federation);
+            (state.images, state.federation) = (pinned, federation);
 
             state.last_run = Some(begun);
         })

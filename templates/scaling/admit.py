@@ -24,7 +24,6 @@ from kube import Api, Refused
 ADDRESS = "node-restriction.kubernetes.io/kubewright-address"
 SCALED = "node-restriction.kubernetes.io/kubewright-scaled"
 ZONE = "topology.kubernetes.io/zone"
-CAPACITY_TYPE = "kubewright.io/capacity-type"
 REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 # Seconds until a Node that is not Ready counts as lost. Kubernetes evicts its pods then, too.
@@ -42,7 +41,6 @@ class Instance:
     address: str
     zone: str
     machine_type: str
-    capacity_type: str
     tags: dict[str, str]
 
 
@@ -57,7 +55,6 @@ def instances(region: str, ids: list[str]) -> dict[str, Instance]:
                 item.findtext("{*}privateIpAddress", ""),
                 item.findtext("{*}placement/{*}availabilityZone", ""),
                 item.findtext("{*}instanceType", ""),
-                "spot" if item.findtext("{*}instanceLifecycle") == "spot" else "on-demand",
                 {tag.findtext("{*}key", ""): tag.findtext("{*}value", "") for tag in item.iterfind("{*}tagSet/{*}item")},
             )
     return found
@@ -145,7 +142,7 @@ class Admission:
             if instance.state == "terminated":
                 forget(api, name)
             elif instance.address and group in of["groups"]:
-                own = {ADDRESS: instance.address, SCALED: group, ZONE: instance.zone, CAPACITY_TYPE: instance.capacity_type}
+                own = {ADDRESS: instance.address, SCALED: group, ZONE: instance.zone}
                 labels = {"node.kubernetes.io/instance-type": instance.machine_type, **of["groups"][group], **own}
                 with contextlib.suppress(Refused):
                     api.ask("/api/v1/nodes/" + name, "PATCH", {"metadata": {"labels": labels}})

@@ -5,7 +5,6 @@ mod goldens;
 mod nodes;
 mod pair;
 mod programs;
-mod proxy;
 mod render;
 mod ssh;
 mod sshd;

@@ -20,7 +20,6 @@ pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {
         NodeTask::ChangeRuntime,
         NodeTask::Refresh,
         NodeTask::Registries,
-        NodeTask::Login,
         NodeTask::Customize,
         NodeTask::BeforeLeave,
         NodeTask::VirtualIp,

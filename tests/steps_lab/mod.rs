@@ -2,7 +2,6 @@
 
 mod api;
 mod keys;
-mod login;
 mod system;
 
 use std::path::Path;

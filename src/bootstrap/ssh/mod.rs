@@ -16,7 +16,6 @@ mod hostkey;
 mod jump;
 mod known;
 mod pair;
-mod proxy;
 mod wire;
 
 use std::path::PathBuf;

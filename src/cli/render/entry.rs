@@ -78,8 +78,7 @@ impl Entry<'_> {
             Some(name) => format!("{name} ({})", request.image),
             None => request.image.clone(),
         };
-        let spot = if request.spot { " Spot" } else { "" };
-        Some(format!("{}{spot}, {image}, {} GiB {}", request.machine_type, request.volume_gib, request.volume_kind))
+        Some(format!("{}, {image}, {} GiB {}", request.machine_type, request.volume_gib, request.volume_kind))
     }
 
     fn request(&self) -> Option<&crate::change::RunInstance> {

@@ -14,7 +14,6 @@ pub const ADDON: BuiltIn = BuiltIn {
     images: &[],
     downloads: None,
     policy: None,
-    controller: None,
     precondition: None,
     users: None,
 };

@@ -10,10 +10,9 @@ pub const ADDON: BuiltIn = BuiltIn {
     is_wanted: |cluster| cluster.features.volume_snapshots,
     template: "volume-snapshots",
     values: |_, _| json!({}),
-    images: &[Image::always("controller", &pins::SNAPSHOT_CONTROLLER).reserving("leader-election")],
+    images: &[Image::always("controller", &pins::SNAPSHOT_CONTROLLER)],
     downloads: Some(list_crds),
     policy: None,
-    controller: None,
     precondition: None,
     users: None,
 };
