@@ -10,16 +10,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Tuning, is_default};
-use crate::desired::dns::TTL;
 use crate::desired::{Leftover, Rule};
 
 mod elb;
 mod iam;
+mod records;
 mod reference;
 mod scaling;
 
 pub use elb::Elb;
 pub use iam::Iam;
+pub use records::{RecordChange, RecordVerb};
 pub use reference::Ref;
 pub use scaling::{Asg, GroupRequest, TemplateRequest};
 
@@ -44,40 +45,11 @@ pub struct RunInstance {
     pub instance_profile: Option<String>,
     pub metadata_hop_limit: u8,
     pub source_dest_check: bool,
+    /// A one-time Spot request, at no more than the On-Demand price.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spot: bool,
     /// Also put on the root volume and the network interface.
     pub tags: Tags,
-}
-
-/// Action on one Route 53 record set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "UPPERCASE")]
-pub enum RecordVerb {
-    Create,
-    Upsert,
-    Delete,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct RecordChange {
-    pub verb: RecordVerb,
-    /// Without the trailing dot, lower case.
-    pub name: String,
-    /// `A` or `TXT`.
-    pub kind: String,
-    /// Seconds.
-    pub ttl: u32,
-    /// Addresses, or TXT strings without their quotes.
-    pub values: Vec<Ref>,
-    /// Makes it an alias, without a TTL: its one value is a name in this hosted zone.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub alias_zone: Option<Ref>,
-}
-
-impl RecordChange {
-    /// Sets a name to these addresses.
-    pub fn addresses(name: &str, values: Vec<Ref>) -> Self {
-        Self { verb: RecordVerb::Upsert, name: name.to_owned(), kind: "A".into(), ttl: TTL, values, alias_zone: None }
-    }
 }
 
 /// One mutating AWS call.

@@ -15,6 +15,8 @@ pub enum NodeTask {
     Registries,
     /// The proxy, files, scripts, packages and sysctls that have changed, on a machine that has joined.
     Customize,
+    /// Gives a running API server the spec's logins, without a restart.
+    Login,
     /// The files and scripts of `before-leave`, on a machine that is drained.
     BeforeLeave,
     /// Starts keepalived on a control-plane node, gives it other peers, or stops it.
@@ -130,7 +132,8 @@ pub enum Needs {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 45] = [
+    pub const ALL: [Self; 46] = [
+        Self::Login,
         Self::RotateCa,
         Self::PublishCa,
         Self::AcceptIssuer,
@@ -215,6 +218,7 @@ impl NodeTask {
             Self::Upgrade => "upgrade",
             Self::UpgradeFirst => "upgrade-first",
             Self::Registries => "registries",
+            Self::Login => "login",
             Self::Customize => "customize",
             Self::BeforeLeave => "before-leave",
             Self::VirtualIp => "virtual-ip",
@@ -243,7 +247,7 @@ impl NodeTask {
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
             || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer | Self::RotateCa | Self::PublishCa)
-            || matches!(self, Self::ChangeRuntime | Self::Register)
+            || matches!(self, Self::ChangeRuntime | Self::Register | Self::Login)
             || self.applies_addons()
     }
 
@@ -299,7 +303,7 @@ impl NodeTask {
             Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
             Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
-            Self::BootstrapData | Self::PublishCa | Self::ChangeRuntime => true,
+            Self::BootstrapData | Self::PublishCa | Self::ChangeRuntime | Self::Login => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict | Self::Register => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,

@@ -384,7 +384,7 @@ async fn what_is_wrong_has_an_exit_code_and_says_what_to_do() {
         &["update", "--bogus"],
         &["update", "cluster", "a", "b"],
         &["update", "ig", "a"],
-        &["delete", "ig", "a"],
+        &["delete", "ig"],
         &["delete", "cluster"],
         &["create", "bucket", "-f", "x"],
         &["get", "pods"],

@@ -39,6 +39,20 @@ def _iam(account: str) -> Any:
     return moto("iam.models").iam_backends[account]["aws"]
 
 
+def _update_stack(user: str, template: Fields) -> None:
+    """moto cannot update the managed policies of a stack."""
+    iam = _iam(ACCOUNT)
+    for resource in template["Resources"].values():
+        name, document = resource["Properties"]["ManagedPolicyName"], json.dumps(resource["Properties"]["PolicyDocument"])
+        arn = f"arn:aws:iam::{ACCOUNT}:policy/{name}"
+        if arn in iam.managed_policies:
+            iam.create_policy_version(arn, document, "true")
+        else:
+            iam.create_policy("", "/", document, name, []).lab_stack_user = user
+            for attached in resource["Properties"].get("Users", []):
+                iam.attach_user_policy(arn, attached)
+
+
 def create_user(name: str, policy: str) -> Fields:
     """`policy` is a policy document, or a CloudFormation template that attaches policies to the user."""
     iam = _iam(ACCOUNT)
@@ -46,7 +60,9 @@ def create_user(name: str, policy: str) -> Fields:
         iam.create_user("us-east-1", name)
     user = iam.users[name]
     user.lab_has_own_policies = True
-    if "Resources" in json.loads(policy):
+    if hasattr(user, "lab_stack_user"):
+        _update_stack(name, json.loads(policy))
+    elif "Resources" in json.loads(policy):
         before = set(iam.managed_policies)
         moto("cloudformation.models").cloudformation_backends[ACCOUNT]["us-east-1"].create_stack(name, policy, {})
         for governed in [user, *(iam.managed_policies[arn] for arn in set(iam.managed_policies) - before)]:

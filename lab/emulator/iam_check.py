@@ -45,6 +45,14 @@ def fill_in(directory: Path, cluster: str) -> Policies:
     return Policies(json.loads(f"[{text}]".replace("BOUNDARY-ARN", BOUNDARY).replace("CLUSTER-NAME", cluster)))
 
 
+@functools.cache
+def read_login_policy(page: Path) -> Policies:
+    """The statement that the guide gives people who log in, for any cluster."""
+    statement = page.read_text().split("```json")[1].split("```")[0]
+    statement = statement.replace("StringEquals", "StringLike").replace("prod.example.com", "*")
+    return Policies([{"Version": "2012-10-17", "Statement": [json.loads(statement)]}])
+
+
 class Check:
     def __init__(self, simulator: Simulator, directory: Path) -> None:
         self.simulator, self.directory = simulator, directory
@@ -77,6 +85,8 @@ class Check:
         """An administrator's spec needs no boundary. It is judged as if it named the one that the documents require."""
         if question.action == "iam:GetPolicy":  # only a spec without a boundary looks for one
             return []
+        if question.action == "sts:GetWebIdentityToken":
+            return self.simulator.denials(read_login_policy(self.directory / "../docs/login.md"), question)
         question = Question(question.action, {arn: keys | {BOUNDARY_KEY: BOUNDARY} for arn, keys in question.resources.items()})
         # Few statements name the cluster, so most verdicts hold for all clusters.
         denials = self.simulator.denials(fill_in(self.directory, "CLUSTER-NAME"), question)

@@ -233,6 +233,8 @@ class Questions:
         changes = self.params.get("ChangeBatch", {}).get("Changes", [])
         records = [change["ResourceRecordSet"]["Name"].lower().rstrip(".") for change in changes]
         keys = {"route53:ChangeResourceRecordSetsNormalizedRecordNames": records} if records else {}
+        if changes:
+            keys["route53:ChangeResourceRecordSetsActions"] = [change["Action"] for change in changes]
         yield Question(self.action, {f"arn:aws:route53:::{kind}/{named}" if named else "*": keys})
 
     def _ask_s3(self) -> Iterator[Question]:

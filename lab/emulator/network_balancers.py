@@ -1,7 +1,9 @@
 """Network load balancers that carry TCP and check their targets. moto's are records, whose targets are healthy at once.
 
 Only those carry traffic that hide the client's address and check by HTTPS. As on AWS, a new target takes a while, a target that was
-taken out still gets connections for a while, and a connection that a target refuses is not tried on another one."""
+taken out still gets connections for a while, and a connection that a target refuses is not tried on another one.
+
+An application load balancer carries TCP to the first target group of its rules. It reads no request, and checks no target."""
 
 import contextlib
 import http.client
@@ -51,12 +53,20 @@ def _carries(group):
     return group.attributes.get("preserve_client_ip.enabled") == "false" and group.health_check_protocol == "HTTPS"
 
 
+def _find_first_group(backend: models.ELBv2Backend, listener: models.FakeListener) -> models.FakeTargetGroup | None:
+    actions = [action.data for rule in list(listener.rules.values()) for action in rule.actions]
+    groups = [group for action in actions for group in action.get("ForwardConfig", {}).get("TargetGroups", [])]
+    return backend.target_groups.get(groups[0]["TargetGroupArn"]) if groups else None
+
+
 def _listening(backend):
     """Each balancer that carries traffic, with its port and its target group."""
     for balancer in list(backend.load_balancers.values()):
         for listener in list(balancer.listeners.values()):
             group = backend.target_groups.get(listener.default_actions[0].data.get("TargetGroupArn"))
-            if group and _carries(group) and getattr(balancer, "interfaces", None):
+            if balancer.type == "application":
+                group = _find_first_group(backend, listener)
+            if group and (balancer.type == "application" or _carries(group)) and getattr(balancer, "interfaces", None):
                 yield balancer, int(listener.port), group
 
 
@@ -110,6 +120,9 @@ def _connect(server, instance, timeout):
 
 def _check(server, instance, target):
     group, well = server.group, False
+    if not _carries(group):
+        target.state = "healthy"
+        return
     with contextlib.suppress(Exception), _connect(server, instance, int(group.health_check_timeout_seconds)) as plain:
         with ssl._create_unverified_context().wrap_socket(plain) as secure:
             asking = http.client.HTTPConnection(instance)
@@ -167,7 +180,7 @@ def into(world):
         address = balancer.interfaces[0].private_ip_address
         world["balancers"].append({"address": address, "vpc": balancer.vpc_id, "groups": balancer.security_groups})
         for record in (record for zone in world["zones"] for record in zone["records"]):
-            if record.get("AliasTarget", {}).get("DNSName", "").rstrip(".") == balancer.dns_name:
+            if record["Type"] == "A" and record.get("AliasTarget", {}).get("DNSName", "").rstrip(".") == balancer.dns_name:
                 record.update(ResourceRecords=[balancers.front(address)], TTL=60)
     return world
 

@@ -75,6 +75,8 @@ def get_web_identity_token(call: Any) -> Fields:
         raise Refused("OutboundWebIdentityFederationDisabledException", "Outbound web identity federation is disabled.", 403)
     session = call.backend.get_assumed_role_from_access_key(call.access_key)
     subject = session.role_arn if session else call.backend.get_caller_identity(call.access_key, call.region)[1]
+    # moto gives its default user an ARN of STS.
+    subject = subject.replace(f":sts::{account}:user/", f":iam::{account}:user/")
     if instance := getattr(session, "lab_instance", None):
         source |= {
             "ec2_source_instance_arn": f"arn:aws:ec2:{instance.region_name}:{account}:instance/{instance.id}",

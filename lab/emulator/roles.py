@@ -6,6 +6,7 @@ import re
 from fnmatch import fnmatchcase
 from urllib.parse import parse_qs
 
+import api_request
 import scaling
 import signatures
 from moto.core.utils import utcnow
@@ -77,6 +78,8 @@ def refusal(environ):
         path = environ["PATH_INFO"].strip("/")
         action = environ["REQUEST_METHOD"].title().replace("Head", "Get") + "Object" if "/" in path else "ListBucket"
         resource = f"arn:aws:s3:::{path}"
+    elif service == "route53":
+        action, resource = api_request.parse(environ).operation, None
     elif "HTTP_X_AMZ_TARGET" in environ:
         action, resource = environ["HTTP_X_AMZ_TARGET"].rsplit(".", 1)[-1], None
     else:

@@ -21,6 +21,8 @@ def clean(record):
     """The record in one spelling: name in lower case with its dot, values as plain strings."""
     out = {key: value for key, value in copy.deepcopy(record).items() if value is not None}
     out["Name"] = canonical_name(out["Name"])
+    if alias := out.get("AliasTarget"):
+        out["AliasTarget"] = dict(sorted((alias | {"DNSName": canonical_name(alias["DNSName"])}).items()))
     values = out.pop("ResourceRecords", None) or []
     values = [item["Value"] if isinstance(item, dict) else item for item in values]
     if values:

@@ -143,6 +143,9 @@ enum Command {
         /// In `bundle-company-VERSION`, with Helm and local-path-provisioner
         #[arg(long, conflicts_with_all = ["stand_ins", "beside", "addons", "cilium"])]
         company: bool,
+        /// In `bundle-ingress-VERSION`, with the load balancer controller and external-dns
+        #[arg(long, conflicts_with_all = ["stand_ins", "beside", "addons", "cilium", "company"])]
+        ingress: bool,
     },
     /// Fetch Kubernetes' programs, or build them from source, and print where they are
     Components {
@@ -251,13 +254,14 @@ pub fn run() -> Result<ExitCode> {
         Command::Fault(command) => fault::run(&lab, command)?,
         Command::Limits(limits) => limits::run(&lab, &limits)?,
         Command::Iam(command) => iam::run(&lab, command)?,
-        Command::Bundle { kubernetes, stand_ins, arm64, beside, addons, cilium, company } => {
+        Command::Bundle { kubernetes, stand_ins, arm64, beside, addons, cilium, company, ingress } => {
             let kind = match (stand_ins, beside) {
                 _ if arm64 => bundle::Kind::StandInsWithArm64,
                 (true, _) => bundle::Kind::StandIns,
                 (_, true) => bundle::Kind::Beside,
                 _ if addons => bundle::Kind::Addons,
                 _ if cilium => bundle::Kind::Cilium,
+                _ if ingress => bundle::Kind::Ingress,
                 _ if company => bundle::Kind::Company,
                 _ => bundle::Kind::Real,
             };

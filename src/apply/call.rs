@@ -146,6 +146,14 @@ fn serves_another(change: &Change, error: &CloudError) -> bool {
     matches!(change, Change::AssociateZone { zone, .. } if !error.message.contains(zone.as_str()))
 }
 
+/// A domain that has all of these records: the cluster's name, unless external-dns made them.
+fn find_common_domain(changes: &[crate::change::RecordChange], cluster: &str) -> String {
+    let first = changes.first().map(|change| change.name.as_str());
+    let parents = std::iter::successors(first, |name| Some(name.split_once('.')?.1));
+    let has_all = |domain: &&str| changes.iter().all(|change| crate::desired::dns::is_within(&change.name, domain));
+    std::iter::once(cluster).chain(parents).find(has_all).unwrap_or(cluster).to_owned()
+}
+
 fn is_record_create(change: &Change) -> bool {
     let Change::ChangeRecords { changes, .. } = change else { return false };
     changes.iter().any(|change| change.verb == RecordVerb::Create)
@@ -224,13 +232,17 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
             cloud.role(name).await?.is_none_or(|role| !role.managed.contains(arn)).then(Changed::default)
         }
         Change::ChangeRecords { zone, changes } => {
-            let records = match cloud.records(zone, &world.record.state().cluster).await {
+            let domain = find_common_domain(changes, &world.record.state().cluster);
+            let records = match cloud.records(zone, &domain).await {
                 // With the zone its records are gone.
                 Err(error) if error.class == ErrorClass::NotFound => vec![],
                 answer => answer?,
             };
             let done = changes.iter().all(|change| {
-                let have = records.iter().find(|record| record.name == change.name && record.kind == change.kind);
+                let set = change.routing.as_ref().and_then(|routing| routing.set_identifier.as_deref());
+                let have = records
+                    .iter()
+                    .find(|record| record.name == change.name && record.kind == change.kind && record.set_identifier() == set);
                 let want: BTreeSet<&str> = change.values.iter().filter_map(Ref::known).collect();
                 match change.verb {
                     RecordVerb::Delete => have.is_none(),

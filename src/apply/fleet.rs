@@ -42,6 +42,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
             virtual_ip: virtual_ip
                 .clone()
                 .filter(|_| group.role.serves_api() && node.is_some_and(|node| node.phase != NodePhase::Leaving)),
+            spot: None,
             trusts_two_cas: inputs.pki.trusts_two(),
             federation: federation.clone().filter(|_| group.role.serves_api()),
             host_keys: node.map(|node| node.host_keys.clone()).unwrap_or_default(),

@@ -13,6 +13,7 @@ use crate::bootstrap::{Events, NodeError, NodeEvent};
 use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::desired::addons::digests;
+use crate::desired::authentication::digest_logins;
 use crate::desired::customization::{cilium_values, customized};
 use crate::desired::settings::{Told, registries, told};
 use crate::recipe::Fleet;
@@ -49,6 +50,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         group.map(|group| told(&fleet.cluster, group)),
     );
     let key = fleet.cluster.ssh.key();
+    let logins = digest_logins(&fleet.cluster).filter(|_| serves);
     let (peers, registries) =
         (machine.as_ref().map(|machine| machine.peers.clone()).unwrap_or_default(), registries(&fleet.cluster));
     let customization = group.and_then(|group| customized(&fleet.cluster, group));
@@ -62,7 +64,10 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     if task == NodeTask::Network && world.record.state().network_release.is_some() {
         world.record.update(Box::new(|state| state.network_release = None)).await.map_err(Failure::Record)?;
     }
-    let is_noted_first = matches!(task, NodeTask::Registries | NodeTask::VirtualIp | NodeTask::ChangeRuntime);
+    let is_noted_first = matches!(task, NodeTask::Registries | NodeTask::VirtualIp | NodeTask::ChangeRuntime | NodeTask::Login);
+    if serves && (task.configures() || task == NodeTask::Maintain) {
+        forget_other_logins(world, slot, logins.as_ref()).await?;
+    }
     if task.points() || is_customizing || task.configures() || is_noted_first {
         // Until it is done nobody knows what the machine has.
         let (slot, begun) = (slot.to_owned(), told.clone().map(|told| Told { live: String::new(), ..told }));
@@ -72,6 +77,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
                     NodeTask::Configure | NodeTask::AcceptIssuer => node.settings = begun,
                     NodeTask::ChangeRuntime => node.settings = begun.map(|told| Told { lasting: String::new(), ..told }),
                     NodeTask::Registries => node.registries = Some(String::new()),
+                    NodeTask::Login => node.authentication = Some(String::new()),
                     NodeTask::Prepare | NodeTask::Customize => node.customized = Some(String::new()),
                     NodeTask::VirtualIp => node.virtual_ip = Some(Default::default()),
                     _ => node.unpointed = true,
@@ -87,6 +93,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             let differs = |name: &&String| wanted.get(*name) != state.addons.get(*name);
             let begun: Vec<String> = wanted.keys().chain(state.addons.keys()).filter(differs).cloned().collect();
             state.addons.extend(begun.into_iter().map(|name| (name, String::new())));
+            state.domains.extend(state.model.features.external_dns.clone());
         };
         world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
     }
@@ -183,7 +190,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     let phase = NodePhase::after(task);
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
         || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
-        || matches!(task, NodeTask::Customize | NodeTask::VirtualIp)
+        || matches!(task, NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Login)
         || task == NodeTask::Network;
     if phase.is_none() && !is_recorded {
         return Ok(Performed::Done(None));
@@ -235,6 +242,9 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             if task == NodeTask::VirtualIp {
                 node.virtual_ip = virtual_ip;
             }
+            if joins || task == NodeTask::Login {
+                node.authentication = logins;
+            }
             if joins || task == NodeTask::Registries {
                 node.registries = registries;
             }
@@ -250,6 +260,20 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     };
     world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
     Ok(Performed::Done(None))
+}
+
+/// For tasks that write the authentication file too. A spec that is reverted after their failure has to write it again.
+async fn forget_other_logins(world: &World, slot: &str, logins: Option<&String>) -> Result<(), Failure> {
+    if world.record.state().nodes.get(slot).is_none_or(|node| node.authentication.as_ref() == logins) {
+        return Ok(());
+    }
+    let slot = slot.to_owned();
+    let edit = move |state: &mut State| {
+        if let Some(node) = state.nodes.get_mut(&slot) {
+            node.authentication = Some(String::new());
+        }
+    };
+    world.record.update(Box::new(edit)).await.map_err(Failure::Record)
 }
 
 /// The scripts of `before-leave` get no later run, so one lost connection must not skip them.
@@ -278,6 +302,9 @@ async fn fleet(shared: &Shared, task: NodeTask, slot: &str, gone: Option<String>
     let state = shared.world.record.state();
     let addresses = shared.addresses.read().await;
     let mut fleet = fleet_of(&state, inputs, &addresses);
+    for machine in fleet.machines.values_mut() {
+        machine.spot = shared.spot.get(&machine.instance).copied();
+    }
     if let Some(gone) = gone {
         with_gone(&mut fleet, slot, gone);
     }

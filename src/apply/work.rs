@@ -26,6 +26,8 @@ pub struct Shared {
     pub inputs: Option<Arc<NodeInputs>>,
     pub watch: Watch,
     pub addresses: RwLock<Addresses>,
+    /// By id, whether an instance is a Spot Instance. Until a roll, the spec may say otherwise.
+    pub spot: std::collections::BTreeMap<String, bool>,
     /// The one that this run has made.
     pub balancer: OnceLock<LoadBalancer>,
     /// Ids of the actions that have changed the account, or may have.

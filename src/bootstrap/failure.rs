@@ -37,6 +37,7 @@ impl Failure {
             NodeTask::JoinControlPlane | NodeTask::JoinWorker => "the machine is up, not fully joined",
             NodeTask::InitEtcd | NodeTask::JoinEtcd => "the machine is up; its etcd member may still be a learner",
             NodeTask::Point | NodeTask::Divert => "it has the old addresses or the new ones; no member has been removed yet",
+            NodeTask::Login => "the API server keeps running; whoever you removed may still log in",
             NodeTask::Registries => "the node keeps running; it may still use the old registry settings",
             NodeTask::Customize => {
                 "the node keeps running with the steps before this one; machines that wait for it are unchanged"

@@ -67,6 +67,7 @@ pub(super) fn machine(group: &str) -> Machine {
         is_customized: false,
         federation: None,
         trusts_two_cas: true,
+        spot: None,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),
@@ -212,7 +213,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::RotateCa,
                 NodeTask::PublishCa,
             ])
-            .chain([NodeTask::ChangeRuntime, NodeTask::Registries])
+            .chain([NodeTask::ChangeRuntime, NodeTask::Registries, NodeTask::Login])
             .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
@@ -293,11 +294,17 @@ fn every_string_of_a_spec_goes_through_the_scripts_for_auto_scaling_groups() {
     let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
     let mut spec = cluster();
     spec["groups"][1]["scaling"] = json!(Scaling::default());
+    spec["api"]["dns_zone"] = json!("");
     for text in HOSTILE {
         spec["groups"][1]["labels"]["team"] = json!(text);
         spec["hooks"][0]["action"]["file"]["content"]["text"] = json!(text);
         let cluster: Cluster = serde_json::from_value(spec.clone()).unwrap();
-        let federation = Some(Federation { issuer: text.into(), role: text.into(), vpc: Some(text.into()) });
+        let federation = Some(Federation {
+            issuer: text.into(),
+            role: text.into(),
+            vpc: Some(text.into()),
+            own_roles: [(text.into(), text.into())].into(),
+        });
         let machine = Machine { federation, ..machine("control-plane") };
         let machines = [(machine.slot.clone(), machine.clone())].into();
         let (etcd_machines, iam_arns) = Default::default();

@@ -66,3 +66,13 @@ fn a_control_plane_node_that_runs_workloads_loses_the_taint_and_the_label_of_kub
     assert_eq!(sent(&open, &reserved), [format!("{taint}="), format!("{label}="), format!("{taint}=:NoSchedule")]);
     assert_eq!(sent(&open, &open), [format!("{taint}=")], "only the label of its role");
 }
+
+#[test]
+fn a_node_keeps_its_capacity_type_when_only_the_spec_has_changed() {
+    let cluster: Cluster = serde_json::from_value(cluster()).unwrap();
+    for (spot, label) in [(None, "capacity-type=on-demand"), (Some(true), "capacity-type=spot")] {
+        let place =
+            Place { cluster: &cluster, group: cluster.groups.last().unwrap(), machine: &Machine { spot, ..machine("nodes") } };
+        assert!(labels(place, &Marks::default()).unwrap().contains(label));
+    }
+}

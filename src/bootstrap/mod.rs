@@ -186,6 +186,9 @@ pub trait Nodes: Send + Sync {
             return host.way();
         }
         let ssh = &fleet.cluster.ssh;
+        if ssh.proxy_command.is_some() {
+            return format!("kubewright ssh {} --name {} --", machine.instance, fleet.cluster.name);
+        }
         let user = |machine: &Machine| fleet.users(machine).into_iter().next().unwrap_or_default();
         let (port, colon_port) = match ssh.port {
             22 => (String::new(), String::new()),

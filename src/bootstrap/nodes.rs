@@ -1,6 +1,7 @@
 //! The real [`Nodes`]: finds out how to reach a machine, and runs a task's steps on it.
 
 mod logins;
+mod proxy_command;
 mod questions;
 
 use std::collections::BTreeMap;
@@ -43,6 +44,7 @@ pub struct SshNodes {
     ids: Arc<dyn Ids>,
     limits: Limits,
     passphrase: Option<Secret>,
+    allowed_proxy: String,
     /// Resolves hosts as `ssh` would; `None`: they are taken as the spec has them.
     openssh: Option<super::ssh::OpenSsh>,
     permission: Option<Permission>,
@@ -70,6 +72,7 @@ impl SshNodes {
             ids,
             limits: Limits::default(),
             passphrase: std::env::var("KUBEWRIGHT_SSH_PASSPHRASE").ok().filter(|phrase| !phrase.is_empty()).map(Secret::new),
+            allowed_proxy: std::env::var(proxy_command::ALLOW).unwrap_or_default(),
             permission: None,
             openssh: None,
             run,
@@ -126,7 +129,7 @@ impl SshNodes {
             }
             target.through = Some(Box::new(jump));
         }
-        let permits = bastion.map(|_| match group.role {
+        let permits = (bastion.is_some() || !target.fallback.proxy.is_empty()).then(|| match group.role {
             Role::ControlPlane => self.permits[0].clone(),
             Role::Etcd => self.permits[2].clone(),
             Role::Node | Role::Bastion => self.permits[1].clone(),
@@ -158,7 +161,8 @@ impl SshNodes {
         };
         let known = self.known(fleet, machine, events, own).await?;
         let (user, login, fallback) = self.instance_logins(&machine.login, fleet.users(machine), ssh);
-        Ok(Target { address, port: ssh.port, user, login, known, fallback, through: None })
+        let target = Target { address, port: ssh.port, user, login, known, fallback, through: None };
+        Ok(self.add_proxy(target, &fleet.cluster, &machine.instance)?)
     }
 
     /// A bastion is reached from anywhere at its public address, and through a VPN perhaps only at the private one.
@@ -235,7 +239,7 @@ impl SshNodes {
         let [first, rest @ ..] = others.as_slice() else {
             return Err(Failure::plain("no control-plane node is ready, so the cluster cannot be queried".into()));
         };
-        let nth = match fleet.cluster.has_bastion() {
+        let nth = match fleet.cluster.has_indirect_ssh() {
             true => 0,
             false => self.asked.fetch_add(1, Ordering::Relaxed) % TO_CONTROL_PLANE,
         };
@@ -308,7 +312,7 @@ impl SshNodes {
         };
         let steps = steps_of(task, fleet, place, bundle.as_deref());
         let result = run.task(task, steps.map_err(Failure::plain)?).await;
-        if fleet.cluster.has_bastion()
+        if fleet.cluster.has_indirect_ssh()
             && let Some(line) = &line
         {
             line.close().await;
@@ -335,6 +339,9 @@ impl Nodes for SshNodes {
     }
 
     async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
+        if let Some(Err(error)) = ssh.proxy_command.as_ref().map(|command| self.check_proxy(command)) {
+            return Some(Barred { only_new: false, cause: error.to_string() });
+        }
         let (login, public_key) = (self.login(&ssh.key()), ssh.public_key.clone());
         let tried = tokio::task::spawn_blocking(move || usable(&login, &public_key));
         let error = tokio::select! {

@@ -12,13 +12,15 @@ pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Rotated};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
-pub use export::{CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, KubeconfigArgs, TerraformArgs};
+pub use export::{
+    CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, KubeconfigArgs, LoginMethod, TerraformArgs,
+};
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};
 pub use state::StateCommand;
-pub use words::cluster_in;
+pub use words::{cluster_in, names_group};
 
 mod bundle;
 mod certs;
@@ -205,17 +207,17 @@ pub enum SchemaOf {
     Plan,
 }
 
-/// Delete a cluster and verify that nothing is left, or replace one instance
+/// Delete a cluster or an instance group, or replace one instance
 ///
 /// Without a state, the cluster's resources are found by their tags. `delete instance` takes an instance id, a Node or a name
-/// from `get instances`, and replaces that machine by the rules of a rolling update.
+/// from `get instances`, and replaces that machine by the rules of a rolling update. `delete ig` drains the group first.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  kubewright delete cluster demo.k8s.example.com --yes\n  kubewright delete instance i-0123456789abcdef0 --yes"
 )]
 pub struct DeleteArgs {
-    /// The word `cluster` or `instance`, and its name
-    #[arg(value_names = ["cluster|instance", "NAME"], num_args = 1..=2, required = true)]
+    /// The word `cluster`, `ig` or `instance`, and its name
+    #[arg(value_names = ["cluster|ig|instance", "NAME"], num_args = 1..=2, required = true)]
     pub words: Vec<String>,
     /// Replace the instance although the cluster is unhealthy; etcd's quorum is still kept
     #[arg(long)]

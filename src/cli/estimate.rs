@@ -10,6 +10,7 @@ use crate::cli::output_file::OutputFile;
 use crate::cli::session::Session;
 use crate::cluster::Cluster;
 use crate::cost::{Item, monthly, most_usage, usage};
+use crate::plan::document::Cost;
 
 /// How long a price is used, and how long a missing one is not asked for again.
 const KNOWN: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -22,27 +23,37 @@ struct Cached {
 }
 
 /// `before`: the applied spec. Without `may_ask`, only the cache is read. `None`: no price is known.
-pub async fn estimate(session: &Session<'_>, cluster: &Cluster, before: Option<&Cluster>, may_ask: bool) -> Option<String> {
+pub async fn estimate(session: &Session<'_>, cluster: &Cluster, before: Option<&Cluster>, may_ask: bool) -> Option<Cost> {
     let (now, before) = (usage(cluster), before.map(usage));
     let most = most_usage(cluster);
     let mut items: Vec<Item> = most.keys().chain(before.iter().flat_map(BTreeMap::keys)).cloned().collect();
     items.sort();
     items.dedup();
     let prices = prices(session, cluster.region(), items, may_ask).await;
-    let total = match monthly(&now, &prices) {
-        _ if prices.is_empty() => return None,
-        Ok(total) => total,
-        Err(unknown) => {
-            let unknown: Vec<String> = unknown.iter().map(ToString::to_string).collect();
-            return may_ask.then(|| format!("Cost: unknown; there is no price for {}.", unknown.join(", ")));
-        }
+    let unpriced: Vec<String> = monthly(&now, &prices).err().iter().flatten().map(ToString::to_string).collect();
+    if prices.is_empty() || !(may_ask || unpriced.is_empty()) {
+        return None;
+    }
+    let price = |usage| monthly(usage, &prices).ok().map(|usd| usd.round() as i64);
+    Some(Cost {
+        monthly_usd: price(&now),
+        previous_monthly_usd: before.as_ref().and_then(price),
+        max_monthly_usd: price(&most),
+        has_spot: cluster.groups.iter().any(|group| group.uses_spot()),
+        unpriced,
+    })
+}
+
+pub fn describe_cost(cost: &Cost) -> String {
+    let Some(total) = cost.monthly_usd else {
+        return format!("Cost: unknown; there is no price for {}.", cost.unpriced.join(", "));
     };
-    let change = before.and_then(|before| monthly(&before, &prices).ok()).map(|before| total.round() - before.round());
-    let change = change.filter(|change| change.abs() >= 1.0).map(|change| format!(" ({change:+.0})")).unwrap_or_default();
-    let most = monthly(&most, &prices).ok().filter(|most| most.round() > total.round());
-    let most = most.map(|most| format!(", up to {most:.0} when scaled out")).unwrap_or_default();
-    let spot = if cluster.scaled().any(|(.., scaling)| scaling.spot) { " Spot Instances cost less." } else { "" };
-    Some(format!("Cost: about {:.0} USD a month{change}{most}, at list prices and without traffic.{spot}", total.round()))
+    let change = cost.previous_monthly_usd.map(|before| total.saturating_sub(before)).filter(|change| *change != 0);
+    let change = change.map(|change| format!(" ({change:+})")).unwrap_or_default();
+    let most = cost.max_monthly_usd.filter(|most| *most > total);
+    let most = most.map(|most| format!(", up to {most} when scaled out")).unwrap_or_default();
+    let spot = if cost.has_spot { " Spot Instances cost less." } else { "" };
+    format!("Cost: about {total} USD a month{change}{most}, at list prices and without traffic.{spot}")
 }
 
 async fn prices(session: &Session<'_>, region: &str, items: Vec<Item>, may_ask: bool) -> BTreeMap<Item, f64> {

@@ -1,6 +1,6 @@
 //! The row of each command in the table of `run/order.rs`.
 
-use crate::cli::args::{CertsCommand, Command, EtcdCommand, Rotated};
+use crate::cli::args::{CertsCommand, Command, EtcdCommand, Rotated, names_group};
 use crate::run::CommandKind;
 
 pub(super) fn classify(command: &Command) -> CommandKind {
@@ -10,6 +10,7 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         }
         Command::RollingUpdate(_) => CommandKind::Roll,
         Command::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => CommandKind::Roll,
+        Command::Delete(args) if names_group(&args.words) => CommandKind::Update,
         Command::Delete(_) => CommandKind::Delete,
         Command::Upgrade(_) => CommandKind::Upgrade,
         Command::Stop(_) => CommandKind::Stop,

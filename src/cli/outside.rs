@@ -15,6 +15,7 @@ use crate::cloud::aws::{AwsCloud, CredentialsCache, checkip, connect};
 use crate::cloud::{Cloud, CloudError};
 use crate::cost::Item;
 use crate::run::{CloudConsoles, Env, Here, LockOptions, OperationError, SystemResolver};
+use crate::secret::Secret;
 use crate::store::{FileObjects, Location, Objects};
 
 /// Machines worked on at the same time; each costs a thread and an SSH connection.
@@ -39,6 +40,11 @@ pub trait Outside: Send + Sync {
     async fn prices(&self, _region: &str, items: &[Item]) -> Vec<Option<f64>> {
         vec![None; items.len()]
     }
+    /// A token that STS signs for the caller.
+    async fn request_login_token(&self, _region: Option<&str>, _audience: &str) -> Result<Option<Secret>, CloudError> {
+        Ok(None)
+    }
+
     /// Lets a person edit a file; returns when the editor has ended. It is that of kubectl or git, read as git reads it: a command of the
     /// shell, which gets the file as its last word.
     async fn edit(&self, file: &Path) -> Result<(), String> {
@@ -142,6 +148,10 @@ impl Outside for Process {
             Ok(connection) => crate::cloud::aws::prices::prices(&connection, items).await,
             Err(_) => vec![None; items.len()],
         }
+    }
+
+    async fn request_login_token(&self, region: Option<&str>, audience: &str) -> Result<Option<Secret>, CloudError> {
+        crate::cloud::aws::login::request_token(&connect(region, &self.credentials).await?, audience).await
     }
 
     fn variable(&self, name: &str) -> Option<String> {

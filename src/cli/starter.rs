@@ -68,6 +68,11 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
     draft.set("ssh.access", if flags.ssh_access.is_empty() { found.access } else { flags.ssh_access.clone() });
     draft.comment("ssh.access", "who may reach SSH; kubewright needs it");
     kops::always_on(&mut draft, found.state_is_bucket);
+    if let Some(store) = &flags.discovery_store {
+        // A kops cluster of this name has its documents at STORE/NAME.
+        draft.set("iam.issuer", format!("{}/kubewright/{name}", store.trim_end_matches('/')));
+        draft.set("features.pod_roles", true);
+    }
 
     let own = |of_group: &[String]| if of_group.len() == zones.len() { vec![] } else { of_group.to_vec() };
     let mut groups = vec![];
@@ -84,8 +89,13 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
         let unknown = |name| format!("there is no alias for the image {name}; name an AMI id of Debian or Ubuntu, or debian-13");
         let image = image.as_ref().or(flags.image.as_ref()).map(|name| kops::image(name).ok_or_else(|| unknown(name)));
         let (image, user) = image.transpose()?.unzip();
+        let size = size.as_deref().unwrap_or("t3.medium");
+        let scales = role == "node" && size.contains(',');
         groups.push(json!({
-            "name": name, "role": role, "count": count, "zones": zones, "machine_type": size.as_deref().unwrap_or("t3.medium"),
+            "name": name, "role": role, "zones": zones,
+            "count": (!scales).then_some(count), "machine_type": (!scales).then_some(size),
+            "scale": scales.then(|| json!({"min": count, "max": count})),
+            "machine_types": scales.then(|| Vec::from_iter(size.split(','))),
             "image": image, "ssh_user": user.flatten(), "volume": {"size_gib": gib}, "security_groups": security_groups,
         }));
     }

@@ -111,6 +111,14 @@ macro_rules! calls {
     };
 }
 
+/// People make this call when they log in. It is not in [`CALLS`], because no operator needs it.
+pub static GET_WEB_IDENTITY_TOKEN: Call = Call {
+    service: Service::Sts,
+    action: "GetWebIdentityToken",
+    kind: Kind::Read,
+    grant: Grant::Everywhere("it has no resource"),
+};
+
 const LISTING: Grant = Grant::Everywhere("listings have no resources");
 const REVOKE: Grant = Grant::Everywhere("the default group of a VPC, which is emptied, has no tags");
 

@@ -73,6 +73,8 @@ pub trait Cloud: Send + Sync {
 
     /// Public and private hosted zones of exactly this name, or the one of this id.
     async fn hosted_zones(&self, name: &str) -> Result<Vec<HostedZone>, CloudError>;
+    /// The names of all hosted zones, by their ids.
+    async fn hosted_zone_names(&self) -> Result<BTreeMap<String, String>, CloudError>;
     /// Record sets of the zone whose name is `suffix` or ends in `.suffix`.
     async fn records(&self, zone: &str, suffix: &str) -> Result<Vec<RecordSet>, CloudError>;
     /// `true` once a Route 53 change is on all name servers (`INSYNC`).

@@ -40,6 +40,7 @@ empty! {
     key_pairs(_: &Scope) -> Vec<KeyPair>;
     instances(_: &Scope) -> Vec<Instance>;
     unreachable() -> BTreeMap<String, String>;
+    hosted_zone_names() -> BTreeMap<String, String>;
     hosted_zones(_: &str) -> Vec<HostedZone>;
     records(_: &str, _: &str) -> Vec<RecordSet>;
     records_in_sync(_: &str) -> bool;

@@ -10,6 +10,9 @@ pub type Fields = serde_json::Map<String, serde_json::Value>;
 /// The directory that the API server's pod mounts for its audit log.
 pub const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
 
+/// What kubewright enables beside the API server's defaults.
+pub const ADMISSION_PLUGINS: [&str; 3] = ["DenyServiceExternalIPs", "EventRateLimit", "NodeRestriction"];
+
 /// Settings of the whole cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -23,6 +26,8 @@ pub struct Components {
     pub kubelet: Fields,
     /// Fields of `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1).
     pub kube_proxy: Fields,
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub dns: super::dns::Dns,
     /// Fields of containerd's `config.toml`, for every machine.
     #[serde(skip_serializing_if = "Fields::is_empty")]
     pub containerd: Fields,

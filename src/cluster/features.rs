@@ -1,5 +1,7 @@
 //! What runs in a cluster beside Kubernetes, and what its machines may ask of AWS for that.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The add-ons that kubewright brings along.
@@ -15,15 +17,36 @@ pub struct Features {
     pub ecr: bool,
     #[serde(default, skip_serializing_if = "super::is_default")]
     pub cluster_autoscaler: bool,
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub load_balancer_controller: bool,
+    /// The domains in which external-dns writes records. Without one it does not run.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub external_dns: Vec<String>,
+    /// Every controller has a pod role. Only with an issuer.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub pod_roles: bool,
+    /// Flags with their values, keyed like `images`.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub args: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+    /// Keyed like `images`.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub resources: BTreeMap<String, super::Resources>,
     /// The directory of each host below which the default StorageClass creates volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local_volumes: Option<String>,
     /// Images that take the place of pinned ones, by the last part of the pinned name.
-    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
-    pub images: std::collections::BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub images: BTreeMap<String, String>,
     /// They may overwrite objects that somebody else has created.
     #[serde(default, skip_serializing_if = "super::is_default")]
     pub take_over: bool,
+}
+
+impl Features {
+    /// Whether a controller creates load balancers whose targets are the nodes.
+    pub fn create_balancers(&self) -> bool {
+        self.cloud_controller || self.load_balancer_controller
+    }
 }
 
 /// Where a machine has the kubelet's credential providers, and their configuration.

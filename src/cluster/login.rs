@@ -52,6 +52,11 @@ impl Cluster {
         has_login_key && others(&self.ssh) == others(&other.ssh)
     }
 
+    /// Whether each SSH connection costs a session on a bastion or a process here, so that few are kept open.
+    pub fn has_indirect_ssh(&self) -> bool {
+        self.has_bastion() || self.ssh.proxy_command.is_some()
+    }
+
     /// What a new machine of a group gets.
     pub fn login(&self, group: &InstanceGroup) -> Login {
         Login { user: self.login_user(group).to_owned(), keys: vec![self.ssh.key()] }

@@ -9,8 +9,10 @@ use ipnet::Ipv4Net;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub mod authentication;
 mod charts;
 pub mod components;
+pub mod dns;
 mod existing;
 mod features;
 pub mod hooks;
@@ -18,6 +20,7 @@ mod hosts;
 pub mod image;
 mod login;
 mod marks;
+mod network;
 mod peers;
 pub mod pins;
 mod platform;
@@ -25,9 +28,11 @@ pub mod pod_roles;
 pub mod policy;
 pub mod ports;
 mod proxy;
+mod proxy_command;
 mod quorum;
 pub mod ranges;
 pub mod releases;
+mod resources;
 mod role;
 pub mod rolling;
 pub mod runtime;
@@ -47,12 +52,15 @@ pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
 pub use marks::{Marks, NodeLabels, Taint, TaintEffect};
+pub use network::{Cni, Nat, Network, Topology};
 pub use peers::{Peers, Registry, VirtualIp};
 pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};
 pub use ports::Ports;
 pub use proxy::Proxy;
+pub use proxy_command::ProxyCommand;
 pub use quorum::Quorum;
+pub use resources::Resources;
 pub use role::Role;
 pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
 pub use runtime::{Runtime, RuntimeSources};
@@ -97,6 +105,8 @@ pub struct Cluster {
     pub addons: Vec<Addon>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub iam: Iam,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login: Option<Box<authentication::Authentication>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub registries: Vec<Registry>,
     /// Multiplies every time limit of work on machines.
@@ -136,50 +146,6 @@ pub const SNAPSHOT_PART: usize = 4 << 20;
 
 fn snapshots_kept() -> u32 {
     10
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Network {
-    pub cidr: Ipv4Net,
-    pub pods: Ipv4Net,
-    pub services: Ipv4Net,
-    pub cni: Cni,
-    /// Between control planes and nodes, beyond what kubewright opens itself; without repeats.
-    #[serde(default)]
-    pub ports: Vec<Ports>,
-    pub topology: Topology,
-    /// `None`: the VPC is the cluster's own. If it names subnets, `cidr` and the number of NAT gateways mean nothing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub existing: Option<Box<Existing>>,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub underlay: Box<Underlay>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Cni {
-    Calico,
-    Cilium,
-    Flannel,
-    /// The user installs one; nodes stay NotReady until then.
-    None,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Topology {
-    /// Machines have public addresses and a route to the internet gateway.
-    Public,
-    /// Machines have private addresses only and reach out through NAT gateways in public ("utility") subnets.
-    Private { nat: Nat },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Nat {
-    /// One gateway, in the first zone: cheaper, lost with that zone.
-    One,
-    PerZone,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -229,6 +195,8 @@ pub struct Ssh {
     pub access: Vec<Ipv4Net>,
     pub address: SshAddress,
     pub host_keys: HostKeys,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy_command: Option<ProxyCommand>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -314,6 +282,7 @@ impl Cluster {
             platform: Platform::Ec2(Aws::default()),
             network: Network {
                 underlay: Default::default(),
+                kube_proxy: true,
                 cidr: nothing,
                 pods: nothing,
                 services: nothing,
@@ -332,6 +301,7 @@ impl Cluster {
                 access: vec![],
                 address: SshAddress::Public,
                 host_keys: HostKeys::Console,
+                proxy_command: None,
             },
             node_ports: vec![],
             groups: vec![],
@@ -345,6 +315,7 @@ impl Cluster {
             features: Default::default(),
             addons: vec![],
             iam: Default::default(),
+            login: None,
         }
     }
 
@@ -384,16 +355,5 @@ impl Cluster {
     pub fn login_user<'a>(&'a self, group: &'a InstanceGroup) -> &'a str {
         let of_alias = group.image_alias().map(ImageAlias::user);
         group.ssh_user.as_deref().or(of_alias).or(self.ssh.user.as_deref()).unwrap_or("admin")
-    }
-}
-
-impl Cni {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Calico => "calico",
-            Self::Cilium => "cilium",
-            Self::Flannel => "flannel",
-            Self::None => "none",
-        }
     }
 }

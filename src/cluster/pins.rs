@@ -183,6 +183,14 @@ projects! {
         ..until(29, "3.22.1", date(2027, 2, 1))
     }];
 
+    CERT_MANAGER = "cert-manager", GoModule("github.com/cert-manager/cert-manager"),
+    "the chart that `import kops` writes; its checksum and its range as several public repositories record them",
+    [Pin {
+        sha256: ["9ec67938b2981d8b333af61b3fcf53e26b4f6f5deb7ccda3de4ea116bb373a17"; 2],
+        tested: Some((33, 36)),
+        ..pin(29, "v1.21.3")
+    }];
+
     CRI_DOCKERD = "cri-dockerd", GitTags("https://github.com/Mirantis/cri-dockerd", "v"),
     "kubespray's checksums, because the project publishes none; no newer release has run",
     [Pin {
@@ -239,6 +247,14 @@ projects! {
     "its compatibility matrix",
     [pin(29, "v0.7.2"), pin(31, "v0.8.1"), pin(34, "v0.9.0")];
 
+    LOAD_BALANCER_CONTROLLER = "public.ecr.aws/eks/aws-load-balancer-controller", GoModule("sigs.k8s.io/aws-load-balancer-controller/v3"),
+    "the values of its chart; LOAD_BALANCER_CRDS changes with it",
+    [pin(29, "v3.7.1")];
+
+    EXTERNAL_DNS = "registry.k8s.io/external-dns/external-dns", GoModule("sigs.k8s.io/external-dns"),
+    "its release; from 0.23 on it needs Go 1.27, which the lab does not have",
+    [pin(29, "v0.21.0")];
+
     LOCAL_PATH = "docker.io/rancher/local-path-provisioner", GoModule("github.com/rancher/local-path-provisioner"),
     "its release",
     [pin(29, "v0.0.37")];
@@ -247,6 +263,9 @@ projects! {
     "the image of local-path-provisioner's helper pod",
     [pin(29, "1.37.0")];
 }
+
+/// The SHA-256 of the CRDs of [`LOAD_BALANCER_CONTROLLER`], from their file in the Go module.
+pub const LOAD_BALANCER_CRDS: &str = "e58313cdef2bed6d2e90eaf3b29f3281248451b3e07a7a7170bbd5b5fea39040";
 
 /// The CRDs of [`SNAPSHOT_CONTROLLER`], each with the SHA-256 of its file in the Go module.
 pub const SNAPSHOT_CRDS: [(&str, &str); 3] = [

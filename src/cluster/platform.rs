@@ -60,6 +60,8 @@ pub struct Launch {
     pub security_groups: Vec<Selector>,
     /// Existing subnets in place of the cluster's; sorted.
     pub subnets: Vec<Selector>,
+    /// kubewright launches Spot Instances. An Auto Scaling group has [`Scaling::spot`] instead.
+    pub spot: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

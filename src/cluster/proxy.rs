@@ -30,6 +30,23 @@ impl Proxy {
 }
 
 impl Cluster {
+    /// Whether the API server fetches the keys of issuers, and `extra_envs` gives it no proxy for that.
+    pub fn api_server_lacks_proxy(&self) -> bool {
+        let has_own = self.components.api_server.extra_envs.keys().any(|name| name.eq_ignore_ascii_case("https_proxy"));
+        self.has_authentication_file() && !has_own
+    }
+
+    /// The variables that give it the spec's. kubeadm takes none before 1.31, and the mirror pod would show credentials.
+    pub fn api_server_proxy(&self) -> Vec<(String, String)> {
+        let proxy = self.proxy.as_deref().filter(|proxy| proxy.credentials_env.is_none() && self.kubernetes.minor >= 31);
+        let Some(proxy) = proxy.filter(|_| self.api_server_lacks_proxy()) else { return vec![] };
+        // It calls etcd, kubelets and pods by their addresses, in whatever subnet.
+        let mut direct = vec!["0.0.0.0/0".to_owned()];
+        direct.extend(self.no_proxy());
+        direct.extend(self.components.api_server.extra_envs.get("NO_PROXY").cloned());
+        vec![("HTTPS_PROXY".into(), format!("http://{}:{}", proxy.host, proxy.port)), ("NO_PROXY".into(), direct.join(","))]
+    }
+
     /// `NO_PROXY`. Each machine adds its own address and subnet, so that a new host changes nothing on the others.
     pub fn no_proxy(&self) -> Vec<String> {
         let network = &self.network;

@@ -1,5 +1,7 @@
 //! Worker groups whose machines EC2 Auto Scaling launches, and which join without kubewright.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -9,6 +11,13 @@ use super::{Cluster, InstanceGroup, Launch, Machines};
 pub const AUTHENTICATION: &str = "authentication-config";
 /// The first minor of Kubernetes in which that file is no alpha feature.
 pub const FIRST_MINOR: u32 = 30;
+
+/// The label of Nodes that has [`name_capacity_type`].
+pub const CAPACITY_TYPE: &str = "kubewright.io/capacity-type";
+
+pub fn name_capacity_type(spot: bool) -> &'static str {
+    if spot { "spot" } else { "on-demand" }
+}
 
 /// What an Auto Scaling group may launch, and how many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -31,6 +40,9 @@ pub struct Federation {
     pub role: String,
     /// `None`: the cluster's own VPC.
     pub vpc: Option<String>,
+    /// The name of the role in each instance profile that such a group names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub own_roles: BTreeMap<String, String>,
 }
 
 impl Cluster {
@@ -50,6 +62,19 @@ impl Cluster {
         server.files.get(name).map(String::as_str)
     }
 
+    /// The instance profiles that such groups name.
+    pub fn scaled_profiles(&self) -> BTreeSet<&str> {
+        self.scaled().filter_map(|(_, launch, _)| launch.instance_profile.as_deref()).collect()
+    }
+
+    /// The endpoints of AWS that their machines call before they have run any step.
+    pub fn hosts_for_joining(&self) -> Vec<String> {
+        let region = self.region();
+        let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+        let services = ["sts", "autoscaling"].into_iter().chain((!self.has_zone()).then_some("ec2"));
+        services.map(|service| format!("{service}.{region}.{domain}")).collect()
+    }
+
     /// Every launch, once for each of its machine types.
     pub fn launches_by_type(&self) -> impl Iterator<Item = (&InstanceGroup, Launch)> {
         self.launches().flat_map(|(group, launch)| {
@@ -67,6 +92,14 @@ impl InstanceGroup {
         }
     }
 
+    pub fn uses_spot(&self) -> bool {
+        match &self.machines {
+            Machines::Instances { launch, .. } => launch.spot,
+            Machines::AutoScaling { scaling, .. } => scaling.spot,
+            Machines::Hosts(_) => false,
+        }
+    }
+
     /// The fewest machines that it is to have.
     pub fn least(&self) -> u32 {
         self.scaling().map_or(self.slot_count(), |scaling| scaling.min)
@@ -76,6 +109,7 @@ impl InstanceGroup {
     pub fn least_on_demand(&self) -> u32 {
         match self.scaling() {
             Some(scaling) if scaling.spot => scaling.min.min(scaling.on_demand_base),
+            None if self.uses_spot() => 0,
             Some(_) | None => self.least(),
         }
     }

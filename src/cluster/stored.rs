@@ -70,6 +70,8 @@ pub(super) struct Group {
     subnets: Vec<Selector>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     scaling: Option<super::Scaling>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    spot: bool,
     #[serde(flatten)]
     extras: Extras,
 }
@@ -86,10 +88,21 @@ impl From<Group> for InstanceGroup {
             metadata_hop_limit,
             security_groups,
             subnets,
+            spot,
             ..
         } = stored;
-        let launch =
-            Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets };
+        let launch = Launch {
+            zones,
+            machine_type,
+            image,
+            volume,
+            tags,
+            instance_profile,
+            metadata_hop_limit,
+            security_groups,
+            subnets,
+            spot,
+        };
         let machines = match stored.scaling {
             _ if launch.machine_type.is_empty() => Machines::Hosts(stored.hosts),
             Some(scaling) => Machines::AutoScaling { launch: Box::new(launch), scaling, detached: stored.count },
@@ -110,8 +123,18 @@ impl From<InstanceGroup> for Group {
             Machines::AutoScaling { launch, scaling, .. } => (*launch, Some(scaling), vec![]),
             Machines::Hosts(hosts) => (placeholder(role), None, hosts),
         };
-        let Launch { zones, machine_type, image, volume, tags, instance_profile, metadata_hop_limit, security_groups, subnets } =
-            launch;
+        let Launch {
+            zones,
+            machine_type,
+            image,
+            volume,
+            tags,
+            instance_profile,
+            metadata_hop_limit,
+            security_groups,
+            subnets,
+            spot,
+        } = launch;
         Self {
             name,
             role,
@@ -131,6 +154,7 @@ impl From<InstanceGroup> for Group {
             settings,
             security_groups,
             subnets,
+            spot,
             hosts,
             scaling,
             extras,
@@ -150,6 +174,7 @@ fn placeholder(role: Role) -> Launch {
         metadata_hop_limit: 1,
         security_groups: vec![],
         subnets: vec![],
+        spot: false,
     }
 }
 

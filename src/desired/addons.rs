@@ -7,9 +7,12 @@ use serde_json::{Value, json};
 use crate::cluster::{Addon, Cluster, Manifest, TakeOver};
 use crate::desired::machines::digest;
 
+mod bindings;
 mod built_in;
 mod cloud_controller;
 mod cluster_autoscaler;
+pub mod external_dns;
+pub mod load_balancer_controller;
 mod local_volumes;
 mod metrics_server;
 mod pod_roles;
@@ -17,10 +20,11 @@ mod schedule;
 mod volume_snapshots;
 mod volumes;
 
-pub use built_in::{BuiltIn, Image, Policy, Precondition, Users};
+pub use built_in::{BuiltIn, Controller, Image, Policy, Precondition, Users};
 
 /// In the order in which they are applied. Pod roles come before all that has pods.
 pub const BUILT_IN: &[BuiltIn] = &[
+    bindings::ADDON,
     schedule::ADDON,
     pod_roles::ADDON,
     cloud_controller::ADDON,
@@ -29,6 +33,8 @@ pub const BUILT_IN: &[BuiltIn] = &[
     local_volumes::ADDON,
     metrics_server::ADDON,
     cluster_autoscaler::ADDON,
+    external_dns::ADDON,
+    load_balancer_controller::ADDON,
 ];
 
 /// The add-ons that create AWS resources, which `delete cluster` looks for.
@@ -52,6 +58,11 @@ pub struct Wanted {
 /// The keys of `features.images`.
 pub fn list_image_keys() -> BTreeSet<&'static str> {
     BUILT_IN.iter().flat_map(|addon| addon.images).map(Image::key).collect()
+}
+
+/// The images that `features.args` and `features.resources` apply to.
+pub fn list_containers() -> impl Iterator<Item = &'static Image> {
+    BUILT_IN.iter().flat_map(|addon| addon.images).filter(|image| image.reserved_flags.is_some())
 }
 
 /// The built-in add-ons that the spec turns on.

@@ -2,12 +2,17 @@
 //!
 //! Whoever may write a role's policy gets whatever its boundary allows. So this one allows what kubewright's features need, and
 //! what the spec adds. It covers features that are off too, so that switching one on needs no administrator.
+//! Only the domains of external-dns cannot be known beforehand.
 
 use serde_json::{Value, json};
 
 use crate::cluster::{Bucket, Cluster};
+use crate::desired::addons::{external_dns, load_balancer_controller};
 use crate::desired::roles::{actions, allow, document};
 use crate::desired::{scaling, tags};
+
+/// IAM's quota for a managed policy, in characters without white space.
+pub const MAX_SIZE: usize = 6144;
 
 pub fn name(cluster: &str) -> String {
     format!("kubewright-{cluster}-boundary")
@@ -54,7 +59,11 @@ pub fn policy(cluster: &Cluster, state: Option<&Bucket>) -> Value {
     statements.extend(groups(&cluster.name));
     statements.extend(state.into_iter().flat_map(|bucket| snapshots(bucket, &cluster.name)));
     statements.extend(spec_statements(cluster));
-    document(statements)
+    statements.extend(external_dns::build_statements(&cluster.features.external_dns));
+    let of_ingress = load_balancer_controller::build_boundary_statements(&cluster.name);
+    let whole = document([statements.as_slice(), &of_ingress].concat());
+    // A feature that is off does not take the room of the spec's statements.
+    if cluster.features.load_balancer_controller || whole.to_string().len() <= MAX_SIZE { whole } else { document(statements) }
 }
 
 /// `ec2:Describe*` would include the user data of every instance.

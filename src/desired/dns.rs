@@ -1,9 +1,26 @@
 //! Names that the cluster answers to.
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use crate::cluster::{Cluster, Topology};
 
 /// Seconds. Short, because an address is withdrawn before its instance goes.
 pub const TTL: u32 = 30;
+
+/// The routing policy of a record. Route 53 deletes a record only if the request repeats it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Routing {
+    pub evaluates_target_health: bool,
+    pub set_identifier: Option<String>,
+    pub weight: Option<i64>,
+    pub region: Option<String>,
+    pub failover: Option<String>,
+    pub multi_value: Option<bool>,
+    pub health_check: Option<String>,
+    /// Continent, country and subdivision.
+    pub location: Option<[Option<String>; 3]>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Names {
@@ -55,3 +72,13 @@ pub fn owner_value(cluster: &str, uid: &str) -> String {
 /// Seconds that a load balancer may send new connections to a target that was taken out: two minutes, and room
 /// (kubernetes-sigs/aws-load-balancer-controller#2366).
 pub const DEREGISTERING: u32 = 150;
+
+/// Names that kubewright may have made, below the cluster's name.
+pub fn owned_names(cluster: &str) -> [String; 4] {
+    ["api", "api.internal", "bastion", "kubewright-owner"].map(|label| format!("{label}.{cluster}"))
+}
+
+/// Whether a name is this domain, or below it.
+pub fn is_within(name: &str, domain: &str) -> bool {
+    name.strip_suffix(domain).is_some_and(|labels| labels.is_empty() || labels.ends_with('.'))
+}

@@ -20,6 +20,10 @@ pub struct SecurityGroup {
     pub rules: Vec<Rule>,
 }
 
+pub fn security_group_name(cluster: &Cluster, role: Role) -> String {
+    format!("{}.{}", role.as_str(), cluster.name)
+}
+
 /// Groups of the roles that the cluster has machines for, and always those of control planes and nodes: they refer to each other.
 pub fn security_groups(cluster: &Cluster) -> Vec<SecurityGroup> {
     let mut roles = MACHINES.to_vec();
@@ -31,7 +35,7 @@ pub fn security_groups(cluster: &Cluster) -> Vec<SecurityGroup> {
         .into_iter()
         .map(|role| SecurityGroup {
             role,
-            name: format!("{}.{}", role.as_str(), cluster.name),
+            name: security_group_name(cluster, role),
             description: format!("{} machines of {}", role.as_str(), cluster.name),
             rules: rules(cluster, role),
         })

@@ -21,6 +21,7 @@ pub fn cluster() -> Cluster {
         platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: zones.clone() }),
         network: Network {
             underlay: Default::default(),
+            kube_proxy: true,
             cidr: "10.20.0.0/16".parse().unwrap(),
             pods: "192.168.0.0/16".parse().unwrap(),
             services: "10.96.0.0/12".parse().unwrap(),
@@ -39,6 +40,7 @@ pub fn cluster() -> Cluster {
             access: office,
             address: SshAddress::Public,
             host_keys: HostKeys::Console,
+            proxy_command: None,
         },
         node_ports: vec![],
         groups: vec![
@@ -51,6 +53,7 @@ pub fn cluster() -> Cluster {
         prevent_destroy: false,
         snapshots_kept: 10,
         snapshots_kept_for: None,
+        login: None,
         schedule: None,
         features: Default::default(),
         addons: vec![],
@@ -77,6 +80,7 @@ pub fn group(name: &str, role: Role, count: u32, machine_type: &str, zones: &[St
                 tags: BTreeMap::new(),
                 instance_profile: None,
                 metadata_hop_limit: 1,
+                spot: false,
                 security_groups: vec![],
             }),
         },

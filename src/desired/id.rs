@@ -42,6 +42,8 @@ pub enum ResourceId {
     Instance(String),
     /// All Route 53 records of the cluster, with their ownership record.
     Records,
+    /// The records that external-dns made, by the id of their hosted zone. They are never recorded.
+    ExternalRecords(String),
     /// That the private hosted zone of the records answers in the VPC.
     ZoneAssociation,
     /// The load balancer of the API, with its listener.
@@ -112,6 +114,7 @@ impl ResourceId {
             Self::KeyPair => ("key-pair", None),
             Self::Instance(slot) => ("instance", Some(slot)),
             Self::Records => ("records", None),
+            Self::ExternalRecords(zone) => ("external-dns-records", Some(zone)),
             Self::ZoneAssociation => ("zone-association", None),
             Self::LoadBalancer => ("api-load-balancer", None),
             Self::TargetGroup => ("api-target-group", None),
@@ -180,6 +183,7 @@ impl FromStr for ResourceId {
             ("nat-gateway", _) => Self::NatGateway(owned()),
             ("route-table", _) => Self::PrivateRouteTable(owned()),
             ("instance", _) => Self::Instance(owned()),
+            ("external-dns-records", _) => Self::ExternalRecords(owned()),
             ("pod-role", _) => Self::PodRole(owned()),
             ("oidc-provider", _) => Self::OidcProvider(owned()),
             ("auto-scaling-group", _) => Self::ScalingGroup(owned()),

@@ -1,6 +1,7 @@
 //! Resources that the cluster calls for: computed, never fetched.
 
 pub mod addons;
+pub mod authentication;
 pub mod balancer;
 pub mod boundary;
 pub mod customization;

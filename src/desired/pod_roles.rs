@@ -1,9 +1,12 @@
 //! IAM roles of pods: their names, who may assume them, and what STS reads to check a token.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::cluster::pod_roles::{Issuer, PodRole};
+use crate::desired::addons::{BuiltIn, Policy, list_enabled};
 use crate::desired::machines::digest;
 use crate::desired::roles::{PATH, Permissions, document};
 
@@ -21,22 +24,51 @@ pub fn provider_arn(arns: &str, issuer: &Issuer) -> String {
     format!("{arns}oidc-provider/{}", issuer.0)
 }
 
-/// By service account, what follows [`arns`] in the ARN of its role.
-pub fn paths(cluster: &Cluster) -> Value {
-    let path = |role: &PodRole| format!("role{PATH}{}", name(&cluster.name, cluster.region(), &role.account));
-    cluster.iam.pod_roles.iter().map(|role| (role.account.clone(), path(role))).collect()
+/// What follows [`arns`] in the ARN of a service account's role.
+pub fn path(cluster: &Cluster, account: &str) -> String {
+    format!("role{PATH}{}", name(&cluster.name, cluster.region(), account))
 }
 
-/// `None`: the spec has no role for this service account.
-pub fn permissions(cluster: &Cluster, account: &str, arns: &str) -> Option<Permissions> {
-    let (issuer, role) = (cluster.iam.issuer.as_ref()?, cluster.iam.pod_roles.iter().find(|role| role.account == account)?);
+/// The [`path`] of each of the spec's `[[pod_roles]]`, by service account.
+pub fn paths(cluster: &Cluster) -> Value {
+    cluster.iam.pod_roles.iter().map(|role| (role.account.clone(), path(cluster, &role.account))).collect()
+}
+
+/// The service accounts that have a role: those of the spec, and those of controllers.
+pub fn list_accounts(cluster: &Cluster) -> BTreeSet<String> {
+    let of_controllers = list_enabled(cluster).filter_map(|addon| addon.find_pod_role(cluster));
+    cluster.iam.pod_roles.iter().map(|role| role.account.clone()).chain(of_controllers).collect()
+}
+
+/// The feature whose controller has the role of this service account.
+pub fn find_controller(cluster: &Cluster, account: &str) -> Option<&'static BuiltIn> {
+    list_enabled(cluster).find(|addon| addon.find_pod_role(cluster).is_some_and(|own| own == account))
+}
+
+/// The spec may add to a controller's role.
+fn build_role(cluster: &Cluster, account: &str, uid: &str, partition: &str) -> Option<PodRole> {
+    let of_spec = cluster.iam.pod_roles.iter().find(|role| role.account == account).cloned();
+    let Some(policy) = find_controller(cluster, account).and_then(|addon| addon.policy) else { return of_spec };
+    let mut role = of_spec.unwrap_or_default();
+    match policy {
+        Policy::Managed(name) => role.policies.push(format!("arn:{partition}:iam::aws:policy/{name}")),
+        Policy::Inline { statements, .. } => role.statements.extend(statements(cluster, uid, partition)),
+    }
+    role.policies.sort();
+    role.policies.dedup();
+    Some(role)
+}
+
+/// `None`: this service account has no role.
+pub fn permissions(cluster: &Cluster, account: &str, uid: &str, partition: &str, arns: &str) -> Option<Permissions> {
+    let (issuer, role) = (cluster.iam.issuer.as_ref()?, build_role(cluster, account, uid, partition)?);
     let subject = format!("system:serviceaccount:{}", account.replace('/', ":"));
     let trust = json!({
         "Effect": "Allow", "Principal": {"Federated": provider_arn(arns, issuer)}, "Action": "sts:AssumeRoleWithWebIdentity",
         "Condition": {"StringEquals": {format!("{}:aud", issuer.0): Issuer::AUDIENCE, format!("{}:sub", issuer.0): subject}},
     });
     let policy = (!role.statements.is_empty()).then(|| document(role.statements.clone()));
-    Some(Permissions { trust: document(vec![trust]), policy, managed: role.policies.clone() })
+    Some(Permissions { trust: document(vec![trust]), policy, managed: role.policies })
 }
 
 /// It names the cluster, so that a plan can tell it from what an earlier cluster left in the same place.

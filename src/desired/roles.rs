@@ -82,9 +82,11 @@ pub fn policy(cluster: &Cluster, role: Role, uid: &str, partition: &str) -> Opti
     (!statements.is_empty()).then(|| document(statements))
 }
 
-/// Add-ons call AWS only from control-plane nodes.
+/// Add-ons without a pod role use that of the control-plane nodes.
 fn list_addon_policies(cluster: &Cluster, role: Role) -> impl Iterator<Item = Policy> {
-    list_enabled(cluster).filter(move |_| role.serves_api()).filter_map(|addon| addon.policy)
+    list_enabled(cluster)
+        .filter(move |addon| role.serves_api() && addon.find_pod_role(cluster).is_none())
+        .filter_map(|addon| addon.policy)
 }
 
 /// Those that workers may have too: for pulls from ECR, and the spec's.

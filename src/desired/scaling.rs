@@ -59,7 +59,7 @@ impl Template {
     pub fn of(cluster: &Cluster, group: &InstanceGroup, launch: &Launch, image: &str, security_groups: &[String]) -> Self {
         let Launch { volume, metadata_hop_limit, machine_type, .. } = launch;
         let spot = group.scaling().map(|scaling| scaling.spot);
-        let lasting = json!([
+        let mut lasting = json!([
             image,
             frozen::volume(volume),
             metadata_hop_limit,
@@ -68,6 +68,9 @@ impl Template {
             cluster.ssh.key().public,
             setup(cluster, group)
         ]);
+        if let Some(parts) = lasting.as_array_mut() {
+            parts.extend(launch.instance_profile.as_deref().map(Value::from));
+        }
         let short = |value: Value, digits: usize| digest(&value.to_string()).chars().take(digits).collect();
         Self {
             group: group.name.clone(),
@@ -110,7 +113,8 @@ impl fmt::Display for Template {
 fn setup(cluster: &Cluster, group: &InstanceGroup) -> Value {
     let login = (cluster.login_user(group), cluster.ssh.port, &cluster.ssh.authorized_keys);
     let (told, marks) = (frozen::told(&told(cluster, group)), frozen::marks(&group.marks()));
-    json!([told, customized(cluster, group), registries(cluster), marks, login])
+    let setup = json!([told, customized(cluster, group), registries(cluster), marks, login]);
+    if cluster.has_zone() { setup } else { json!([setup, "without a hosted zone"]) }
 }
 
 /// What the spec says about the bootstrap data of its groups; `None`: it has no such group.
@@ -156,10 +160,16 @@ pub fn statements(cluster: &Cluster, role: Role, uid: &str) -> Vec<Value> {
         "NumericLessThanEquals": {"sts:DurationSeconds": "300"},
     });
     match role {
-        Role::Node if cluster.scales() => vec![
-            allow("Joins", actions("sts", "GetWebIdentityToken"), json!("*"), Some(token)),
-            on_own("CompletesHooks", "CompleteLifecycleAction RecordLifecycleActionHeartbeat"),
-        ],
+        Role::Node if cluster.scales() => {
+            let mut all = vec![
+                allow("Joins", actions("sts", "GetWebIdentityToken"), json!("*"), Some(token)),
+                on_own("CompletesHooks", "CompleteLifecycleAction RecordLifecycleActionHeartbeat"),
+            ];
+            if !cluster.has_zone() {
+                all.push(allow("FindsApiServers", actions("ec2", "DescribeInstances"), json!("*"), None));
+            }
+            all
+        }
         Role::ControlPlane if cluster.scales() => {
             vec![
                 allow("AdmitsNodes", actions("ec2", "DescribeInstances"), json!("*"), None),

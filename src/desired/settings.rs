@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::components::lay_over;
+use crate::cluster::dns::Dns;
 use crate::cluster::{
     Cluster, Component, Components, Fields, HostPath, InstanceGroup, NodeSettings, Patch, PatchTarget, Runtime,
 };
@@ -53,6 +54,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         etcd,
         kubelet,
         kube_proxy,
+        dns,
         containerd: _,
         patches,
         // It is about the machines to come.
@@ -91,9 +93,17 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         let components = [("api_server", api_server), ("controller_manager", controller_manager), ("scheduler", scheduler)];
         components.into_iter().for_each(|(name, of)| component(&mut said, name, of));
         fields(&mut said, "kube_proxy", kube_proxy);
+        add_dns(&mut said, dns);
         said.extend(cluster.iam.issuer.iter().map(|issuer| ("api_server.issuer".to_owned(), issuer.url())));
+        said.extend(cluster.api_server_proxy().into_iter().map(|(name, value)| (format!("api_server.{name}"), value)));
         if cluster.scales() {
             said.insert("api_server.authentication".into(), "tokens of STS, for Auto Scaling groups".into());
+            let profiles = Vec::from_iter(cluster.scaled_profiles()).join(", ");
+            said.extend((!profiles.is_empty()).then(|| ("scale.instance_profiles".to_owned(), profiles)));
+            // The program that an earlier version has put on the node knows no proxy.
+            said.extend(cluster.proxy.iter().map(|_| ("scale.admission".to_owned(), "through the proxy".to_owned())));
+        } else if cluster.login.is_some() {
+            said.insert("api_server.authentication".into(), "a file, for [login]".into());
         }
     }
     said
@@ -110,6 +120,17 @@ fn component(said: &mut Said, name: &str, of: &Component) {
         let value = format!("{host_path} at {mount_path}, {mode} {path_type}").trim_end().to_owned();
         said.insert(format!("{name}.extra_volumes.{volume}"), value);
     }
+}
+
+fn add_dns(said: &mut Said, dns: &Dns) {
+    let Dns { replicas, nodes_per_replica, max_replicas, resources, forward } = dns;
+    for (key, number) in [("replicas", replicas), ("nodes_per_replica", nodes_per_replica), ("max_replicas", max_replicas)] {
+        said.extend(number.map(|number| (format!("dns.{key}"), number.to_string())));
+    }
+    for (table, amounts) in [("requests", &resources.requests), ("limits", &resources.limits)] {
+        said.extend(amounts.iter().map(|(name, amount)| (format!("dns.resources.{table}.{name}"), amount.clone())));
+    }
+    said.extend(forward.iter().map(|(zone, servers)| (format!("dns.forward.\"{zone}\""), servers.join(", "))));
 }
 
 /// Nested tables by their whole path, in whatever order they are written.

@@ -25,7 +25,7 @@ pub const GROUP: &str = "kubewright.io/instance-group";
 /// The cluster's uid on the machines of Auto Scaling groups. They lack [`CLUSTER_UID`], so that no listing of a plan grows with them.
 pub const SCALED_IN: &str = "kubewright.io/scaled-in";
 
-/// The cluster's uid on what the EBS driver makes. It is a tag of its own, since these outlive the cluster.
+/// The cluster's uid on what the EBS driver and the load balancer controller make. It is a tag of its own, since volumes outlive the cluster.
 pub const CLAIMED_IN: &str = "kubewright.io/claimed-in";
 
 /// The key by which Kubernetes' controllers know what is a cluster's.

@@ -3,13 +3,15 @@
 use serde_json::{Map, Value, json};
 
 use super::yaml::Node;
-use super::{Import, Kind, Object, Options};
-use crate::cluster::KubernetesVersion;
+use super::{Import, Kind, Object, Options, is_among};
 use crate::cluster::pins::DEFAULT_MINOR;
 use crate::cluster::policy::newest;
+use crate::cluster::{KubernetesVersion, ProxyCommand};
 use crate::spec::Draft;
 
 const LONGEST_NAME: usize = 53;
+/// As kops's autoscaler of CoreDNS has it.
+const NODES_PER_DNS_REPLICA: u32 = 16;
 
 /// `v1.32.0`, or `1.32` for its newest patch; without a text, the default. `None`: it is not a supported release.
 pub fn version(text: Option<&str>) -> Option<KubernetesVersion> {
@@ -28,6 +30,7 @@ pub fn always_on(draft: &mut Draft, state_is_bucket: bool) {
     draft.set("features.volumes", true);
     draft.comment("features.volumes", "PVCs on EBS");
     draft.set("etcd.snapshot_every", state_is_bucket.then_some("15m"));
+    draft.set("etcd.snapshots_kept_for", state_is_bucket.then_some("90d"));
 }
 
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Options, keys: &[String]) {
@@ -37,6 +40,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
     let given = spec.take("kubernetesVersion", Node::text);
     let kubernetes = version(given.as_deref()).or_else(|| {
         let other = version(None)?;
+        import.has_other_version = true;
         import.note(Kind::Differs, cluster, "kubernetesVersion", format!("that release is not supported; the spec has {other}"));
         Some(other)
     });
@@ -49,18 +53,30 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
     {
         access(import, cluster, field, key);
     }
+    if spec.get("api.loadBalancer").is_some() && spec.get("api.loadBalancer.type").is_none() {
+        import.draft.set("api.load_balancer", "internal");
+        import.note(
+            Kind::Differs,
+            cluster,
+            "api.loadBalancer",
+            "it has no type, so it is internal; api.load_balancer can be public",
+        );
+    }
     import.draft.set("api.load_balancer", spec.take("api.loadBalancer.type", Node::text).map(|kind| kind.to_lowercase()));
     if spec.take("api.loadBalancer.class", Node::text).is_some_and(|class| class != "Network") {
         import.note(Kind::Differs, cluster, "api.loadBalancer.class", "it becomes a Network Load Balancer");
     }
     import.draft.set("tags", tags(spec));
-    iam(import, cluster);
-    features(import, cluster, options);
+    take_policies(import, cluster);
+    always_on(&mut import.draft, options.state_is_bucket);
+    import.draft.set("dns.nodes_per_replica", NODES_PER_DNS_REPLICA);
+    import.draft.set("registries", registries(spec));
     import.differs(
         "name",
         "while the kops cluster exists in the same account, choose another name: both would use the same tags and records",
     );
     import.differs("Pod Security", "the level `baseline` is enforced; privileged pods need a label on their namespace");
+    import.differs("Services", "those with `externalIPs` are refused");
     import.differs("StorageClass", "the default is `gp3`; kops-csi-1-21, kops-ssd-1-17, gp2 and default do not exist");
     import.differs(
         "workers",
@@ -84,7 +100,7 @@ fn names(import: &mut Import, cluster: Object<'_>) {
         );
     }
     import.draft.set("name", name);
-    let dns = spec.take("topology.dns.type", Node::text).unwrap_or_default();
+    let dns = spec.take("topology.dns.type", |node| node.text().filter(|kind| is_among("Public None", kind))).unwrap_or_default();
     let has_dns = dns != "None" && !name.ends_with(".k8s.local");
     let zone = spec.take("dnsZone", Node::text).filter(|_| has_dns);
     if zone.is_none() && has_dns {
@@ -112,7 +128,9 @@ fn access(import: &mut Import, cluster: Object<'_>, field: &str, key: &'static s
     let all = cluster.spec.take(field, Node::texts).unwrap_or_default();
     let (kept, dropped): (Vec<String>, Vec<String>) = all.into_iter().partition(|range| range.parse::<ipnet::Ipv4Net>().is_ok());
     if !dropped.is_empty() {
-        import.note(Kind::Differs, cluster, field, format!("only IPv4 CIDRs are supported; left out: {}", dropped.join(", ")));
+        // Nobody is locked out while all of IPv4 has access.
+        let kind = if kept.iter().any(|range| range == "0.0.0.0/0") { Kind::Differs } else { Kind::Missing };
+        import.note(kind, cluster, field, format!("only IPv4 CIDRs are supported; left out: {}", dropped.join(", ")));
     }
     if kept.is_empty() && key != "node_ports.access" {
         import.note(Kind::Differs, cluster, field, format!("write your own network into {key}; the one there is an example"));
@@ -129,7 +147,7 @@ pub(super) fn tags(spec: &Node) -> Map<String, Value> {
     tags
 }
 
-fn iam(import: &mut Import, cluster: Object<'_>) {
+pub(super) fn take_policies(import: &mut Import, cluster: Object<'_>) {
     let spec = cluster.spec;
     import.draft.set("iam.permissions_boundary", spec.take("iam.permissionsBoundary", Node::text));
     for (roles, ours) in [(["master", "control-plane"].as_slice(), "control_plane"), (&["node"], "node")] {
@@ -141,27 +159,15 @@ fn iam(import: &mut Import, cluster: Object<'_>) {
     }
 }
 
-fn features(import: &mut Import, cluster: Object<'_>, options: &Options) {
-    let spec = cluster.spec;
-    always_on(&mut import.draft, options.state_is_bucket);
-    if !options.state_is_bucket {
-        import.differs(
-            "etcd backups",
-            "kops takes one every 15 minutes; etcd.snapshot_every does that once --state is an S3 bucket",
-        );
+/// Session Manager is used only if the roles of all machines allow it already.
+pub(super) fn reach_without_bastion(import: &mut Import) {
+    let is_ssm = |arn: &Value| arn.as_str().is_some_and(|arn| arn.ends_with(":aws:policy/AmazonSSMManagedInstanceCore"));
+    if ["iam.control_plane_policies", "iam.node_policies"].iter().all(|key| import.list(key).iter().any(is_ssm)) {
+        import.draft.set("ssh.proxy_command", ProxyCommand::SESSION_MANAGER);
+        return import.differs("SSH", "it goes through Session Manager: images need its agent, and you need its plugin");
     }
-    let stores = spec.get("etcdClusters").into_iter().flat_map(Node::items);
-    let days = stores.filter_map(|store| store.take("manager.backupRetentionDays", Node::number)).max();
-    import.draft.set("etcd.snapshots_kept_for", days.filter(|days| *days > 0).map(|days| format!("{days}d")));
-    import.draft.set("features.volumes", spec.take("cloudConfig.awsEBSCSIDriver.enabled", Node::flag));
-    for (field, key) in [
-        ("metricsServer.enabled", "features.metrics_server"),
-        ("snapshotController.enabled", "features.volume_snapshots"),
-        ("iam.allowContainerRegistry", "features.ecr"),
-    ] {
-        import.draft.set(key, spec.take(field, Node::flag).filter(|enabled| *enabled));
-    }
-    import.draft.set("registries", registries(spec));
+    let text = "kubewright needs SSH to the private addresses: use a VPN, set ssh.proxy_command, or add a bastion group";
+    import.differs("SSH", text);
 }
 
 pub(super) fn registries(spec: &Node) -> Vec<Value> {

@@ -2,29 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
+use super::images::{DEFAULT_IMAGE, take_image};
+use super::kubelet::take_kubelet;
 use super::machines::{self, Named};
-use super::network::Layout;
+use super::network::{Layout, refuses_public_address};
 use super::yaml::Node;
-use super::{Import, Kind, Object, cluster, components};
+use super::{Import, Kind, Object, cluster, merge_tables};
 use crate::cluster::{ImageAlias, Runtime};
 
 const LONGEST_NAME: usize = 40;
-
-/// The values of `image` and `ssh_user` for an image as kops names it. `None`: there is no alias for it.
-pub fn image(name: &str) -> Option<(String, Option<&'static str>)> {
-    if name.starts_with("ami-") {
-        return Some((name.to_owned(), Some("ubuntu")));
-    }
-    let is_meant = |alias: &ImageAlias| {
-        let (family, release) = alias.as_str().split_once('-').unwrap_or_default();
-        let published = alias.name_pattern("amd64");
-        let is_published = alias.is_rpm() && published.split('*').next().is_some_and(|start| name.contains(start));
-        is_published || name.contains(alias.as_str()) || family == "ubuntu" && name.contains(family) && name.contains(release)
-    };
-    ImageAlias::ALL.into_iter().find(is_meant).map(|alias| (alias.as_str().to_owned(), None))
-}
+pub(super) const HOP_LIMIT: &str = "instanceMetadata.httpPutResponseHopLimit";
 
 pub(super) fn carry_over<'a>(
     import: &mut Import,
@@ -33,25 +22,16 @@ pub(super) fn carry_over<'a>(
     layout: &Layout,
 ) -> Vec<Named<'a>> {
     let (mut groups, named): (Vec<Value>, Vec<Named<'a>>) =
-        objects.iter().filter_map(|object| group(import, *object, layout)).unzip();
-    let zone = layout.zones.first();
-    let mut add_unless_there = |role: &str, machine_type: &str, why: &str| {
-        if !groups.iter().any(|group| group.get("role").is_some_and(|has| has == role)) {
-            import.differs(role, why);
-            groups.push(json!({"name": role, "role": role, "count": 1, "zones": [zone], "machine_type": machine_type}));
-        }
-    };
-    add_unless_there(
-        "control-plane",
-        "t3.medium",
-        "the files hold no such group, so one was added; `kops get ig -o yaml` prints yours",
-    );
-    if layout.is_private {
-        add_unless_there(
-            "bastion",
-            "t3.micro",
-            "kubewright needs SSH to the machines, so a bastion was added; remove it if you have a VPN",
-        );
+        objects.iter().filter_map(|object| group(import, cluster, *object, layout)).unzip();
+    if !named.iter().any(|group| group.role == "control-plane") {
+        import.differs("control-plane", "the files hold no such group, so one was added; `kops get ig -o yaml` prints yours");
+        groups.push(json!({
+            "name": "control-plane", "role": "control-plane", "count": 1, "zones": [layout.zones.first()],
+            "machine_type": "t3.medium", "image": DEFAULT_IMAGE.as_str(),
+        }));
+    }
+    if layout.is_private && !named.iter().any(|group| group.role == "bastion") {
+        cluster::reach_without_bastion(import);
     }
     runtime(import, cluster, &mut groups);
     import.draft.set("instance_group", groups);
@@ -92,11 +72,16 @@ fn runtime(import: &mut Import, cluster: Object<'_>, groups: &mut [Value]) {
     }
 }
 
-fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option<(Value, Named<'a>)> {
+fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layout: &Layout) -> Option<(Value, Named<'a>)> {
     let spec = object.spec;
     let (role, default_count, default_gib) = match spec.take("role", Node::text).unwrap_or_default().to_lowercase().as_str() {
         "master" | "controlplane" | "control-plane" => ("control-plane", 1, 64),
         "node" | "" => ("node", 2, 128),
+        "bastion" if is_internal_bastion(cluster, object) => {
+            import.note(Kind::Missing, object, "role", "the group is left out, because a bastion would get a public address");
+            spec.mark();
+            return None;
+        }
         "bastion" if layout.is_private => ("bastion", 1, 32),
         _ => {
             import.note(Kind::Missing, object, "role", "this cluster can have no group of this role, so the group is left out");
@@ -104,22 +89,14 @@ fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option
             return None;
         }
     };
-    let (image, ssh_user) =
-        spec.take("image", Node::text).map_or(Some(("ubuntu-24.04".into(), None)), |name| image(&name)).unwrap_or_else(|| {
-            import.note(
-                Kind::Differs,
-                object,
-                "image",
-                "there is no alias for it, so the group has Debian 13; an AMI id works too",
-            );
-            (ImageAlias::Debian13.as_str().into(), None)
-        });
-    if ssh_user.is_some() {
-        import.note(Kind::Differs, object, "image", "the login user is taken to be ubuntu; correct ssh_user if it is not");
+    if role == "bastion" {
+        import.note(Kind::Differs, object, "role", "the bastion has a public address instead of a load balancer");
     }
+    let (image, ssh_user) = take_image(import, object);
     let (zones, subnets) = place(import, object, layout, role);
     let is_node = role != "bastion";
-    let amount = |field| spec.take(field, |node| Some(node.json()).filter(|value| value.is_u64() || value.is_string()));
+    let read_amount = |node: &Node| Some(node.json()).filter(|value| value.is_u64() || value.is_string());
+    let amount = |field| spec.take(field, read_amount).or(cluster.spec.take(field, read_amount));
     let name = name(import, object);
     let keys = json!({
         "name": name,
@@ -142,16 +119,42 @@ fn group<'a>(import: &mut Import, object: Object<'a>, layout: &Layout) -> Option
         "tags": cluster::tags(spec),
         "security_groups": spec.take("additionalSecurityGroups", Node::texts),
         "instance_profile": spec.take("iam.profile", |arn| arn.text()?.rsplit('/').next().map(str::to_owned)),
-        "metadata_hop_limit": spec.take("instanceMetadata.httpPutResponseHopLimit", Node::number).filter(|limit| *limit > 1),
+        "metadata_hop_limit": take_hop_limit(import, object, role),
         "rolling_update": (role == "node").then(|| json!({
             "max_surge": amount("rollingUpdate.maxSurge"),
             "max_unavailable": amount("rollingUpdate.maxUnavailable"),
         })),
-        "kubelet": is_node.then(|| components::kubelet(spec)),
+        "kubelet": is_node.then(|| merge_kubelet(import, cluster, object, role)),
         "extra_packages": is_node.then(|| spec.take("packages", Node::texts)),
         "sysctls": is_node.then(|| machines::sysctls(spec)),
     });
     Some((keys, Named { object, name, role }))
+}
+
+fn is_internal_bastion(cluster: Object<'_>, group: Object<'_>) -> bool {
+    let balancer = cluster.spec.get("topology.bastion.loadBalancer.type").and_then(Node::text);
+    balancer.is_some_and(|kind| !kind.eq_ignore_ascii_case("public")) || refuses_public_address(group.spec)
+}
+
+fn take_hop_limit(import: &mut Import, object: Object<'_>, role: &str) -> Option<u64> {
+    let limit = object.spec.take(HOP_LIMIT, Node::number).filter(|limit| *limit > 1)?;
+    if role == "control-plane" {
+        let text = "it stays 1: the built-in controllers use the host's network, and other pods must not get their role";
+        import.note(Kind::Differs, object, HOP_LIMIT, text);
+        return None;
+    }
+    Some(limit)
+}
+
+fn merge_kubelet(import: &mut Import, cluster: Object<'_>, group: Object<'_>, role: &str) -> Map<String, Value> {
+    let mut fields = Map::new();
+    if role == "control-plane" {
+        for section in ["masterKubelet", "controlPlaneKubelet"] {
+            merge_tables(&mut fields, take_kubelet(import, cluster, section));
+        }
+    }
+    merge_tables(&mut fields, take_kubelet(import, group, "kubelet"));
+    fields
 }
 
 fn name(import: &mut Import, object: Object<'_>) -> String {
@@ -193,25 +196,17 @@ fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str) -
     let subnets = object.spec.take("subnets", |node| known(node.texts()?)).unwrap_or_default();
     let mut zones: BTreeSet<String> = subnets.iter().map(|subnet| subnet.zone.clone()).collect();
     zones.extend(object.spec.take("zones", Node::texts).unwrap_or_default());
-    let is_elsewhere = role != "bastion" && subnets.iter().any(|subnet| subnet.is_private != layout.is_private);
-    if is_elsewhere {
+    let is_elsewhere = role != "bastion" && subnets.iter().any(|subnet| subnet.is_private != layout.has_private_subnets);
+    let loses_public_subnet = role != "bastion" && layout.is_private && subnets.iter().any(|subnet| !subnet.is_private);
+    object.spec.take("associatePublicIp", Node::flag);
+    if loses_public_subnet && refuses_public_address(object.spec) {
+        let text = "the topology is private, so that no machine gets a public address; new subnets get NAT gateways";
+        import.note(Kind::Differs, object, "associatePublicIp", text);
+    } else if loses_public_subnet {
         import.note(Kind::Missing, object, "subnets", "groups are all public or all private; this one becomes private");
     }
     let ids: Vec<String> = subnets.iter().filter_map(|subnet| subnet.id.clone()).collect();
     let has_own =
         role != "bastion" && !is_elsewhere && !layout.shared.is_empty() && ids.iter().any(|id| !layout.shared.contains(id));
     (if zones.len() == layout.zones.len() { vec![] } else { zones.into_iter().collect() }, if has_own { ids } else { vec![] })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_published_name_of_every_alias_is_known() {
-        for alias in ImageAlias::ALL {
-            let name = format!("{}/{}", alias.owner(), alias.name_pattern("arm64").replace('*', "6.20261001"));
-            assert_eq!(image(&name), Some((alias.as_str().into(), None)), "{name}");
-        }
-    }
 }

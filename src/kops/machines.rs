@@ -58,8 +58,7 @@ impl Hooks {
     fn add(&mut self, import: &mut Import, object: Object<'_>, groups: &[&Named<'_>], is_group: bool) {
         for field in ["additionalUserData", "fileAssets", "hooks"] {
             for item in object.spec.get(field).iter().flat_map(|list| list.items()) {
-                item.mark();
-                let roles = item.get("roles").and_then(Node::texts).unwrap_or_default();
+                let roles = item.take("roles", Node::texts).unwrap_or_default();
                 let has_role = |role: &str| {
                     roles.iter().any(|given| (given.to_lowercase() == "node") == (role == "node") && given != "Bastion")
                 };
@@ -68,7 +67,14 @@ impl Hooks {
                     .filter(|group| roles.is_empty() || has_role(group.role))
                     .map(|group| group.name.as_str())
                     .collect();
-                if names.is_empty() || item.get("disabled").and_then(Node::flag) == Some(true) {
+                if item.take("disabled", Node::flag) == Some(true) {
+                    item.mark();
+                    import.note_at(Kind::Missing, object.file, item.line, field, "no unit is disabled; do that in [[scripts]]");
+                    continue;
+                }
+                if names.is_empty() {
+                    item.mark();
+                    import.note_at(Kind::Missing, object.file, item.line, field, "left out: no group of nodes has these roles");
                     continue;
                 }
                 let groups = json!((is_group || !roles.is_empty()).then_some(names));
@@ -77,8 +83,9 @@ impl Hooks {
                     "fileAssets" => self.asset(item, &groups),
                     _ => self.unit(item, &groups),
                 };
-                if let Err((kind, why)) = added {
-                    import.note_at(kind, object.file, item.line, field, why);
+                if let Err(why) = added {
+                    item.mark();
+                    import.note_at(Kind::Missing, object.file, item.line, field, why);
                 }
             }
         }
@@ -91,21 +98,21 @@ impl Hooks {
         self.scripts.push(json!({"name": name.trim_start_matches('-'), "run": run, "when": when, "groups": groups}));
     }
 
-    fn user_data(&mut self, item: &Node, groups: &Value) -> Result<(), (Kind, &'static str)> {
+    fn user_data(&mut self, item: &Node, groups: &Value) -> Result<(), &'static str> {
         let is_script = text(item, "type").as_deref() == Some("text/x-shellscript");
         let run = text(item, "content")
             .filter(|_| is_script)
-            .ok_or((Kind::Differs, "only shell scripts are carried over; write this part as [[files]] and [[scripts]]"))?;
+            .ok_or("only shell scripts are carried over; write this part as [[files]] and [[scripts]]")?;
         self.script(&text(item, "name").unwrap_or_default(), run, "before-packages", groups);
         Ok(())
     }
 
-    fn asset(&mut self, item: &Node, groups: &Value) -> Result<(), (Kind, &'static str)> {
-        let path = text(item, "path").or_else(|| Some(format!("/srv/kubernetes/assets/{}", text(item, "name")?)));
-        let path =
-            path.filter(|path| !is_owned(path)).ok_or((Kind::Differs, "not carried over: kubewright writes this path itself"))?;
+    fn asset(&mut self, item: &Node, groups: &Value) -> Result<(), &'static str> {
+        let name = text(item, "name");
+        let path = text(item, "path").or_else(|| Some(format!("/srv/kubernetes/assets/{}", name?)));
+        let path = path.filter(|path| !is_owned(path)).ok_or("not carried over: kubewright writes this path itself")?;
         let given = text(item, "content").unwrap_or_default();
-        let content = match item.get("isBase64").and_then(Node::flag) {
+        let content = match item.take("isBase64", Node::flag) {
             Some(true) => {
                 STANDARD.decode(given.split_whitespace().collect::<String>()).ok().and_then(|bytes| String::from_utf8(bytes).ok())
             }
@@ -113,9 +120,9 @@ impl Hooks {
         };
         let content = content
             .filter(|text| !text.contains('\0'))
-            .ok_or((Kind::Differs, "not carried over: files are text; let a script download this one"))?;
+            .ok_or("not carried over: files are text; let a script download this one")?;
         if content.contains("PRIVATE KEY-----") {
-            return Err((Kind::Differs, "not carried over: it holds a private key; pass it by `content_env` of [[files]]"));
+            return Err("not carried over: it holds a private key; pass it by `content_env` of [[files]]");
         }
         let mode = text(item, "mode").unwrap_or_else(|| "0440".into());
         self.files.push(json!({"path": path, "content": content, "mode": mode, "groups": groups}));
@@ -123,16 +130,16 @@ impl Hooks {
     }
 
     /// A hook is a systemd unit, as kops writes it.
-    fn unit(&mut self, item: &Node, groups: &Value) -> Result<(), (Kind, &'static str)> {
-        let manifest = text(item, "manifest")
-            .ok_or((Kind::Differs, "not carried over: a hook runs no container; write it as one of [[scripts]]"))?;
+    fn unit(&mut self, item: &Node, groups: &Value) -> Result<(), &'static str> {
+        let manifest =
+            text(item, "manifest").ok_or("not carried over: a hook runs no container; write it as one of [[scripts]]")?;
         let name = text(item, "name").unwrap_or_else(|| format!("kops-hook-{}", self.files.len()));
         let is_typed = [".service", ".timer", ".mount", ".socket", ".path"].iter().any(|kind| name.ends_with(kind));
         let name = if is_typed { name } else { format!("{name}.service") };
         let lines = |field: &str, key: &str| -> String {
-            item.get(field).and_then(Node::texts).into_iter().flatten().map(|unit| format!("{key}={unit}\n")).collect()
+            item.take(field, Node::texts).into_iter().flatten().map(|unit| format!("{key}={unit}\n")).collect()
         };
-        let content = match item.get("useRawManifest").and_then(Node::flag) {
+        let content = match item.take("useRawManifest", Node::flag) {
             Some(true) => manifest,
             _ => format!("[Unit]\n{}{}\n[Service]\n{manifest}\n", lines("requires", "Requires"), lines("before", "Before")),
         };
@@ -149,5 +156,5 @@ impl Hooks {
 }
 
 fn text(item: &Node, field: &str) -> Option<String> {
-    item.get(field).and_then(Node::text)
+    item.take(field, Node::text)
 }

@@ -2,11 +2,19 @@
 //!
 //! The files of this module take the fields that they carry over. [`unread`] then reports all others, so none is lost silently.
 
+mod addons;
 mod cluster;
 mod components;
+mod edits;
+mod etcd;
 mod groups;
+mod images;
+mod kubelet;
+mod login;
 mod machines;
 mod network;
+mod pod_roles;
+mod rules;
 mod scaling;
 mod unread;
 mod yaml;
@@ -14,23 +22,26 @@ mod yaml;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use serde_json::{Map, Value};
 
 use crate::clean;
+use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
 use crate::spec::{self, Draft, Severity, SpecFiles};
 use yaml::Node;
 
 pub use cluster::{always_on, version};
-pub use groups::image;
+pub use edits::apply_edits;
+pub use images::image;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
     /// The spec does not load until this is changed.
     Invalid,
-    /// kubewright has nothing like it.
+    /// The new cluster does not do what the field asks for.
     Missing,
-    /// It works otherwise here.
+    /// Its job is still done, in another way.
     Differs,
 }
 
@@ -71,6 +82,10 @@ struct Object<'a> {
 #[derive(Default)]
 struct Import {
     draft: Draft,
+    /// The spec has another Kubernetes than the kops cluster.
+    has_other_version: bool,
+    /// The draft is that of `create cluster`, whose other edits are still to come.
+    is_from_flags: bool,
     notes: Vec<Note>,
 }
 
@@ -91,8 +106,54 @@ impl Import {
     }
 
     fn differs(&mut self, field: &str, text: &str) {
-        self.notes.push(Note { kind: Kind::Differs, file: None, line: None, field: field.into(), text: text.into() });
+        self.note_general(Kind::Differs, field, text);
     }
+
+    fn note_general(&mut self, kind: Kind, subject: &str, text: &str) {
+        self.notes.push(Note { kind, file: None, line: None, field: subject.into(), text: text.into() });
+    }
+
+    fn version(&self) -> Option<KubernetesVersion> {
+        version(self.draft.get("kubernetes").and_then(Value::as_str))
+    }
+
+    fn minor(&self) -> u32 {
+        self.version().map_or(0, |version| version.minor)
+    }
+
+    fn list(&self, key: &str) -> &[Value] {
+        self.draft.get(key).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    }
+
+    /// Sets a dotted path in the table at `key`. Null sets nothing.
+    fn set_below(&mut self, key: &str, path: &str, value: impl Into<Value>) {
+        let value = value.into();
+        if !value.is_null() {
+            let mut table = self.draft.get(key).and_then(Value::as_object).cloned().unwrap_or_default();
+            insert_at(&mut table, path, value);
+            self.draft.set(key, table);
+        }
+    }
+}
+
+fn insert_at(table: &mut Map<String, Value>, path: &str, value: Value) {
+    let nested = path.rsplit('.').fold(value, |inner, name| Value::from_iter([(name, inner)]));
+    if let Value::Object(nested) = nested {
+        merge_tables(table, nested);
+    }
+}
+
+fn merge_tables(table: &mut Map<String, Value>, more: Map<String, Value>) {
+    for (name, value) in more {
+        match (table.entry(name).or_insert(Value::Null), value) {
+            (Value::Object(inner), Value::Object(more)) => merge_tables(inner, more),
+            (place, value) => *place = value,
+        }
+    }
+}
+
+fn is_among(words: &str, word: &str) -> bool {
+    words.split_whitespace().any(|listed| listed == word)
 }
 
 /// Whether a file that is given as a spec is kops's YAML.
@@ -121,7 +182,7 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
             Some("Cluster") if root.is_kops() => clusters.push(object),
             Some("InstanceGroup") if root.is_kops() => groups.push(object),
             Some("SSHCredential") => keys.extend(object.spec.take("publicKey", Node::text)),
-            Some("Keyset") => import.note_at(Kind::Differs, file, root.line, "Keyset", unread::NEW_CAS),
+            Some("Keyset") => import.note_at(Kind::Differs, file, root.line, "Keyset", rules::NEW_CAS),
             _ if root.fields().is_empty() && root.items().is_empty() => {}
             other => {
                 let text = "not imported: name a manifest in [[addons]], and a component's configuration in its `files`";
@@ -136,12 +197,23 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     };
     cluster::carry_over(&mut import, *cluster, options, &keys);
     let layout = network::carry_over(&mut import, *cluster, &groups);
-    components::carry_over(&mut import, *cluster);
+    etcd::carry_over(&mut import, *cluster, options.state_is_bucket);
     let named = groups::carry_over(&mut import, *cluster, &groups, &layout);
     machines::carry_over(&mut import, *cluster, &named);
     scaling::carry_over(&mut import, *cluster, &named);
+    carry_over_settings(&mut import, *cluster);
     unread::report(&mut import, *cluster, &groups);
     Ok(import.finish())
+}
+
+/// What runs on the machines. The draft has its network, groups and files by now.
+fn carry_over_settings(import: &mut Import, cluster: Object<'_>) {
+    network::tune_pod_network(import, cluster);
+    login::carry_over(import, cluster);
+    components::carry_over(import, cluster);
+    kubelet::carry_over(import, cluster);
+    pod_roles::carry_over(import, cluster);
+    addons::carry_over(import, cluster);
 }
 
 impl Import {
@@ -156,6 +228,7 @@ impl Import {
             self.notes.push(Note { kind: Kind::Invalid, file: None, line, field: "spec".into(), text });
         }
         self.notes.sort_by_key(|note| (note.kind, note.file.is_none(), note.file.clone(), note.line));
+        self.notes.dedup();
         Imported { spec, notes: self.notes }
     }
 }

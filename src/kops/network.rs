@@ -5,7 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipnet::Ipv4Net;
 
 use super::yaml::Node;
-use super::{Import, Kind, Object};
+use super::{Import, Kind, Object, is_among};
+
+/// `FIELD=VALUE`: options of kops that are values of Cilium's chart.
+const CILIUM_VALUES: &str = "agentPodAnnotations=podAnnotations agentPrometheusPort=prometheus.port \
+    cpuRequest=resources.requests.cpu debug=debug.enabled enableL7Proxy=l7Proxy \
+    enablePolicy=policyEnforcementMode enablePrometheusMetrics=prometheus.enabled hubble.enabled=hubble.enabled \
+    hubble.enabled=hubble.relay.enabled hubble.metrics=hubble.metrics.enabled memoryRequest=resources.requests.memory \
+    operatorPodAnnotations=operator.podAnnotations";
 
 pub(super) struct Subnet {
     pub zone: String,
@@ -19,7 +26,10 @@ pub(super) struct Layout {
     /// By name.
     pub subnets: BTreeMap<String, Subnet>,
     pub zones: Vec<String>,
+    /// No machine gets a public address.
     pub is_private: bool,
+    /// Some of kops's machines are in private subnets.
+    pub has_private_subnets: bool,
     /// The ids in `network.subnets`.
     pub shared: Vec<String>,
 }
@@ -27,20 +37,25 @@ pub(super) struct Layout {
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Object<'_>]) -> Layout {
     let spec = cluster.spec;
     let subnet = |node: &Node| {
-        let kind = node.take("type", Node::text).unwrap_or_default();
-        let (is_private, is_utility) = (kind == "Private" || kind == "DualStack", kind == "Utility");
-        let subnet = Subnet { zone: node.take("zone", Node::text)?, id: node.take("id", Node::text), is_private, is_utility };
+        let kind = node.take("type", |node| node.text().filter(|kind| is_among("Public Utility Private DualStack", kind)));
+        let is_utility = kind.as_deref() == Some("Utility");
+        let is_private = is_private_subnet(node);
+        let zone = node.take("zone", Node::text)?;
+        let id = spec.get("networkID").and_then(|_| node.take("id", Node::text));
+        if id.is_some() {
+            node.mark_fields("cidr egress");
+        }
+        let subnet = Subnet { zone, id, is_private, is_utility };
         Some((node.take("name", Node::text).unwrap_or_else(|| subnet.zone.clone()), subnet))
     };
     let subnets: BTreeMap<String, Subnet> = spec.get("subnets").iter().flat_map(|list| list.items()).filter_map(subnet).collect();
-    let is_bastion = |group: &&Object<'_>| group.spec.get("role").and_then(Node::text).is_some_and(|role| role == "Bastion");
-    let named: BTreeSet<String> = groups
-        .iter()
-        .filter(|group| !is_bastion(group))
-        .filter_map(|group| group.spec.get("subnets")?.texts())
-        .flatten()
-        .collect();
-    let is_private = subnets.iter().any(|(name, subnet)| subnet.is_private && (named.is_empty() || named.contains(name)));
+    let is_bastion =
+        |group: &Node| group.get("role").and_then(Node::text).is_some_and(|role| role.eq_ignore_ascii_case("bastion"));
+    let nodes = Vec::from_iter(groups.iter().map(|group| group.spec).filter(|group| !is_bastion(group)));
+    let has_private_subnets = uses_private_subnets(spec, &subnets, &nodes);
+    let topologies = ["topology.masters", "topology.nodes"].map(|field| spec.take(field, Node::text));
+    let asks_for_private = topologies.iter().flatten().any(|topology| !topology.eq_ignore_ascii_case("public"));
+    let is_private = has_private_subnets || asks_for_private || nodes.iter().any(|group| refuses_public_address(group));
     let zones = Vec::from_iter(subnets.values().map(|subnet| subnet.zone.clone()).collect::<BTreeSet<_>>());
     let draft = &mut import.draft;
     draft.set("aws.region", zones.first().map(|zone| zone.trim_end_matches(|c: char| c.is_ascii_lowercase())));
@@ -51,7 +66,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
             |zone: &String| subnets.values().filter(|one| one.zone == *zone && is_meant(one)).find_map(|one| one.id.clone());
         Vec::from_iter(zones.iter().filter_map(of_zone))
     };
-    let shared = one_in_each_zone(&|subnet| subnet.is_private == is_private && !subnet.is_utility);
+    let shared = one_in_each_zone(&|subnet| subnet.is_private == has_private_subnets && !subnet.is_utility);
     let (vpc, range) = (spec.take("networkID", Node::text), spec.take("networkCIDR", Node::text));
     ranges(import, cluster, range.as_ref().and_then(|range| range.parse().ok()));
     let draft = &mut import.draft;
@@ -73,11 +88,35 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
         Some(vpc) => {
             draft.set("network.vpc", vpc);
             draft.set("network.subnets", shared.clone());
-            draft.set("network.utility_subnets", one_in_each_zone(&|subnet| is_private && !subnet.is_private));
+            draft.set(
+                "network.utility_subnets",
+                one_in_each_zone(&|subnet| is_private && (subnet.is_utility || has_private_subnets && !subnet.is_private)),
+            );
         }
     }
     cni(import, cluster);
-    Layout { subnets, zones, is_private, shared }
+    Layout { subnets, zones, is_private, has_private_subnets, shared }
+}
+
+/// A type that cannot be read must not give machines public addresses.
+fn is_private_subnet(subnet: &Node) -> bool {
+    subnet.get("type").is_some_and(|kind| !is_among("Public Utility", &kind.text().unwrap_or_default()))
+}
+
+/// A group whose subnets are not known may be in any of them.
+fn uses_private_subnets(spec: &Node, subnets: &BTreeMap<String, Subnet>, groups: &[&Node]) -> bool {
+    let is_public = |name: &String| subnets.get(name).is_some_and(|subnet| !subnet.is_private);
+    let stays_public = |group: &&Node| {
+        let names = group.get("subnets").and_then(Node::texts).unwrap_or_default();
+        !names.is_empty() && names.iter().all(is_public)
+    };
+    // The list also has subnets without a zone.
+    let mut listed = spec.get("subnets").into_iter().flat_map(Node::items);
+    listed.any(is_private_subnet) && (groups.is_empty() || !groups.iter().all(stays_public))
+}
+
+pub(super) fn refuses_public_address(group: &Node) -> bool {
+    group.get("associatePublicIp").is_some_and(|node| node.flag() != Some(true))
 }
 
 /// kops gives pods the second half of `nonMasqueradeCIDR`, and Services its first eighth.
@@ -96,19 +135,32 @@ fn cni(import: &mut Import, cluster: Object<'_>) {
     let name = chosen.map_or("kubenet", |(name, _)| name.as_str());
     let cni = match name {
         "calico" | "cilium" | "flannel" => name,
-        "cni" => "none",
+        "cni" | "external" => "none",
         _ => {
-            let (kind, why) = if name == "amazonvpc" {
+            let (kind, why) = if is_among("amazonvpc amazonVPC lyftvpc", name) {
                 (Kind::Missing, "pods get no VPC addresses")
             } else {
                 (Kind::Differs, "it is not supported")
             };
             import.note(kind, cluster, &format!("networking.{name}"), format!("{why}; the spec has Cilium"));
-            chosen.iter().for_each(|(_, node)| node.mark());
+
             "cilium"
         }
     };
     // Options stay unread.
     chosen.iter().filter(|(_, node)| node.fields().is_empty()).for_each(|(_, node)| node.mark());
     import.draft.set("network.cni", cni);
+}
+
+pub(super) fn tune_pod_network(import: &mut Import, cluster: Object<'_>) {
+    let spec = cluster.spec;
+    let cni = import.draft.get("network.cni").and_then(|cni| cni.as_str()).unwrap_or_default().to_owned();
+    if is_among("cilium none", &cni) && spec.take("kubeProxy.enabled", Node::flag) == Some(false) {
+        import.draft.set("network.kube_proxy", false);
+        spec.mark_fields("kubeProxy networking.cilium.enableNodePort");
+    }
+    let Some(cilium) = spec.get("networking.cilium").filter(|_| cni == "cilium") else { return };
+    for (field, path) in CILIUM_VALUES.split_whitespace().filter_map(|pair| pair.split_once('=')) {
+        import.set_below("cilium.values", path, cilium.take(field, |node| Some(node.json()).filter(|value| value != "")));
+    }
 }

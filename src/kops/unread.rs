@@ -1,159 +1,67 @@
-//! The fields that no other file of this module has taken, and what each of them means here.
+//! Reports the fields that no other file of this module has taken.
 
-use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
+use super::rules::{self, Rule, Verdict};
 use super::yaml::{Content, Node};
-use super::{Import, Kind, Object};
+use super::{Import, Object};
 
-/// Fields, separated by spaces, and what is said of them. `FIELD=VALUE` applies to that value only. The first rule that applies counts.
-type Rule = (&'static str, Option<(Kind, &'static str)>);
+static CLUSTER: LazyLock<Index> = LazyLock::new(|| Index::build(&[rules::CLUSTER, rules::ADDONS, rules::MACHINES]));
+static GROUP: LazyLock<Index> = LazyLock::new(|| Index::build(&[rules::GROUP, rules::MACHINES]));
 
-/// It means nothing here, or is so anyway.
-const DROPPED: Option<(Kind, &str)> = None;
-
-const fn missing(text: &'static str) -> Option<(Kind, &'static str)> {
-    Some((Kind::Missing, text))
+struct Index {
+    /// By `FIELD`, `FIELD=VALUE` or `FIELD.*`.
+    verdicts: BTreeMap<String, Verdict>,
+    /// Fields below which there are rules.
+    parents: BTreeSet<String>,
 }
 
-const fn differs(text: &'static str) -> Option<(Kind, &'static str)> {
-    Some((Kind::Differs, text))
+impl Index {
+    fn build(tables: &[&[Rule]]) -> Self {
+        let mut verdicts = BTreeMap::new();
+        for (prefix, fields, verdict) in tables.iter().copied().flatten() {
+            verdicts.extend(fields.split_whitespace().map(|field| (format!("{prefix}{field}"), *verdict)));
+        }
+        let paths = verdicts.keys().filter_map(|field| field.split('=').next());
+        let parents = paths.flat_map(list_parents).map(str::to_owned).collect();
+        Self { verdicts, parents }
+    }
+
+    /// The most specific rule counts.
+    fn find_verdict(&self, path: &str, node: &Node) -> Verdict {
+        let with_value = node.text().map(|value| format!("{path}={value}"));
+        let inherited = list_parents(path).flat_map(|parent| [format!("{parent}.*"), parent.to_owned()]);
+        let mut keys = with_value.into_iter().chain([path.to_owned()]).chain(inherited);
+        keys.find_map(|key| self.verdicts.get(&key).copied()).unwrap_or(rules::UNKNOWN)
+    }
 }
 
-const CLUSTER: &[Rule] = &[
-    (
-        "channel cloudProvider=aws configBase secretStore masterInternalName authorization.rbac iam.legacy api.dns \
-         containerRuntime=containerd kubeDNS.provider=CoreDNS kubelet.anonymousAuth=false kubelet.authenticationTokenWebhook=true \
-         kubelet.authorizationMode=Webhook kubeProxy.enabled=true subnets.cidr topology.masters topology.nodes metricsServer.insecure \
-         etcdClusters.name etcdClusters.cpuRequest etcdClusters.memoryRequest etcdClusters.provider etcdClusters.etcdMembers.name \
-         etcdClusters.etcdMembers.instanceGroup etcdClusters.etcdMembers.encryptedVolume etcdClusters.manager.env \
-         etcdClusters.manager.image etcdClusters.manager.logLevel networking.calico.majorVersion networking.flannel.backend=vxlan \
-         cloudControllerManager.cloudProvider encryptionConfig serviceAccountIssuerDiscovery.enableAWSOIDCProvider=true",
-        DROPPED,
-    ),
-    ("authorization.alwaysAllow", differs("RBAC is always on")),
-    ("keyStore", differs(NEW_CAS)),
-    ("containerRuntime", differs("the runtime is containerd")),
-    ("kubeProxy.enabled networking.cilium.enableNodePort", differs("kube-proxy runs, also beside Cilium")),
-    ("networking.flannel.backend", differs("Flannel uses VXLAN")),
-    ("sshKeyName", differs("kubewright needs SSH: name that key in ssh.public_key and ssh.private_key")),
-    ("certManager nodeProblemDetector addons", differs("name the project's manifest or Helm chart in [[addons]]")),
-    ("assets", differs("name mirrors in [[registries]] and packages.mirror")),
-    ("etcdClusters.version etcdClusters.image", differs("kubeadm chooses the release of etcd")),
-    ("etcdClusters.backups", differs("the state store keeps etcd.snapshots_kept snapshots")),
-    (
-        "etcdClusters.etcdMembers.volumeSize etcdClusters.etcdMembers.volumeType etcdClusters.etcdMembers.volumeIops \
-         etcdClusters.etcdMembers.volumeThroughput etcdClusters.etcdMembers.kmsKeyId",
-        differs("etcd uses the root volume: set `volume` of the control-plane groups"),
-    ),
-    (
-        "api.loadBalancer.crossZoneLoadBalancing api.loadBalancer.idleTimeoutSeconds",
-        differs("the load balancer has fixed settings"),
-    ),
-    ("topology.bastion.bastionPublicName", differs("with a hosted zone, the bastion is bastion.<name>")),
-    ("externalPolicies.bastion additionalPolicies.bastion", differs("give the bastion an instance_profile of your own")),
-    ("subnets.egress", differs("new private subnets get new NAT gateways; existing subnets keep their routes")),
-    ("rollingUpdate", differs("set rolling_update of each group")),
-    ("masterKubelet controlPlaneKubelet", differs("set `kubelet` of the control-plane groups")),
-    ("cloudControllerManager cloudConfig", differs("the cloud controller and the EBS CSI driver have fixed settings")),
-    ("target", differs("`export terraform` writes the network as a module, and no instances")),
-    ("clusterAutoscaler", missing("cluster-autoscaler has fixed settings; for others, name its Helm chart in [[addons]]")),
-    ("karpenter", differs("name its Helm chart in [[addons]]; `export karpenter` prints the node class")),
-    ("warmPool", missing("there are no warm pools; `bake` shortens the start of a machine")),
-    ("nodeTerminationHandler", differs("machines of groups with `scale` drain themselves, without a queue")),
-    ("podIdentityWebhook", differs("from Kubernetes 1.34 on, the API server gives the pods of [[pod_roles]] their roles")),
-    ("iam.serviceAccountExternalPermissions", missing("a role in [[pod_roles]] needs iam.issuer, and names one service account")),
-    ("iam.useServiceAccountExternalPermissions", missing("the built-in controllers use the role of the control-plane nodes")),
-    ("serviceAccountIssuerDiscovery serviceOIDCProvider", missing("the issuer is in a bucket, and its only audience is STS")),
-    ("awsLoadBalancerController externalDns", missing("this controller is not built in; name its Helm chart in [[addons]]")),
-    ("authentication", missing("there is no login with IAM; OIDC works by api_server.extra_args")),
-    ("kubeDNS", missing("CoreDNS has kubeadm's settings, and there is no node-local DNS")),
-    ("nonMasqueradeCIDR subnets.ipv6CIDR", missing("there is no IPv6")),
-    (
-        "additionalNetworkCIDRs subnets.additionalRoutes subnets.publicIP",
-        missing("create such a VPC yourself, and name it in network.vpc"),
-    ),
-    ("networking.cilium.ipam", missing("pods get no VPC addresses")),
-    ("networking.cilium.*", differs("not carried over: write the value of Cilium's chart into [cilium]")),
-    ("networking.calico.*", missing("the pod network has fixed settings; with cni = \"none\" you install your own")),
-    ("api.loadBalancer.* topology.bastion.loadBalancer", missing("load balancers have no such option")),
-    ("containerd.nvidiaGPU", missing("GPU drivers are not built in; install them by [[scripts]], or use an AMI that has them")),
-    ("containerd.*", missing("containerd is the distribution's; [containerd] sets fields of its config.toml")),
-    (
-        "kubeAPIServer.* kubeControllerManager.* kubeScheduler.*",
-        differs("not carried over: use extra_args for a flag, and [[patches]] for resources"),
-    ),
-    ("kubelet.* kubeProxy.*", differs(FIELDS)),
-];
-
-const GROUP: &[Rule] = &[
-    (
-        "associatePublicIp compressUserData rootVolumeEncryption rootVolumeOptimization manager=CloudGroup autoscale=true \
-         instanceMetadata.httpTokens=required kubelet.anonymousAuth=false",
-        DROPPED,
-    ),
-    ("instanceMetadata.httpTokens", differs("IMDSv2 is always required")),
-    ("subnets", differs("the Cluster does not have all of these subnets, so the group uses all zones")),
-    ("rollingUpdate", differs("control-plane nodes are replaced one at a time, and nodes are always drained")),
-    (
-        "autoscale autoscalePriority instanceProtection manager maxInstanceLifetime suspendProcesses warmPool",
-        missing("Auto Scaling groups have no such option"),
-    ),
-    (
-        "mixedInstancesPolicy.spotAllocationStrategy mixedInstancesPolicy.spotInstancePools capacityRebalance",
-        differs("Spot Instances are price-capacity-optimized, with Capacity Rebalancing"),
-    ),
-    ("maxPrice mixedInstancesPolicy spotDurationInMinutes", missing("this needs a group with `scale`, or has no counterpart")),
-    (
-        "additionalUserData fileAssets hooks packages sysctlParameters",
-        differs("not carried over: a bastion gets none of this, and a sysctl is written NAME=VALUE"),
-    ),
-    ("externalLoadBalancers", missing("machines are not registered with your load balancers; use a Service")),
-    (
-        "cpuCredits detailedInstanceMonitoring securityGroupOverride tenancy volumes volumeMounts",
-        missing("instances have no such option"),
-    ),
-    ("kubelet.*", differs(FIELDS)),
-];
-
-pub(super) const NEW_CAS: &str = "the new cluster gets new CAs; `create cluster --ca-dir` takes your own";
-const FIELDS: &str = "not carried over: write the field of KubeletConfiguration or KubeProxyConfiguration into the spec";
-const UNKNOWN: &str = "left out: kubewright does not know this field, or cannot read its value";
+/// The nearest comes first.
+fn list_parents(path: &str) -> impl Iterator<Item = &str> {
+    path.rmatch_indices('.').filter_map(|(dot, _)| path.get(..dot))
+}
 
 pub(super) fn report(import: &mut Import, cluster: Object<'_>, groups: &[Object<'_>]) {
-    for (object, rules) in groups.iter().map(|group| (*group, GROUP)).chain([(cluster, CLUSTER)]) {
-        walk(import, object.file, rules, "", object.spec);
+    for (object, index) in groups.iter().map(|group| (*group, &*GROUP)).chain([(cluster, &*CLUSTER)]) {
+        walk(import, object.file, index, "", object.spec);
     }
 }
 
-fn walk(import: &mut Import, file: &str, rules: &[Rule], path: &str, node: &Node) {
-    if node.is_read() {
+fn walk(import: &mut Import, file: &str, index: &Index, path: &str, node: &Node) {
+    if node.is_read() || asks_for_nothing(path, node) {
         return;
     }
-    let (value, parent) = (node.text(), path.rsplit_once('.').map(|(parent, _)| parent));
-    let applies = |field: &str| match field.split_once('=') {
-        Some((field, wanted)) => field == path && value.as_deref() == Some(wanted),
-        None => field == path || field.strip_suffix(".*").is_some_and(|above| Some(above) == parent),
-    };
-    let below = format!("{path}.");
-    let fields = || rules.iter().flat_map(|(fields, _)| fields.split_whitespace());
-    let has_exceptions = path.is_empty() || fields().any(|field| field.starts_with(&below)) || is_partly_read(node);
-    let rule = rules.iter().find(|(fields, _)| fields.split_whitespace().any(applies));
-    // Below a field that has a rule, what has no rule of its own falls under that one.
-    let inherited =
-        || rules.iter().find(|(fields, _)| fields.split_whitespace().any(|field| path.starts_with(&format!("{field}."))));
-    match (&node.content, rule.or_else(inherited)) {
-        (_, Some((_, None))) => {}
-        // Only the kinds of authentication and authorization are chosen by an empty map.
-        (Content::Map(all), _) if all.is_empty() && !path.starts_with("auth") => {}
-        (Content::Map(all), _) if has_exceptions => {
-            for (key, node) in all {
-                walk(import, file, rules, &if path.is_empty() { key.clone() } else { format!("{below}{key}") }, node);
-            }
+    let rule_path = path.replace("masterKubelet", "kubelet").replace("controlPlaneKubelet", "kubelet");
+    let has_parts = !node.fields().is_empty() || !node.items().is_empty();
+    if has_parts && (path.is_empty() || index.parents.contains(&rule_path) || is_partly_read(node)) {
+        for (name, field) in node.fields() {
+            let below = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+            walk(import, file, index, &below, field);
         }
-        (Content::List(items), _) if has_exceptions => items.iter().for_each(|item| walk(import, file, rules, path, item)),
-        (_, rule) if is_off(node, rule.is_some_and(|(_, said)| said.is_some_and(|(kind, _)| kind == Kind::Missing))) => {}
-        (_, Some((_, Some((kind, text))))) => import.note_at(*kind, file, node.line, path, text),
-        (_, None) => import.note_at(Kind::Missing, file, node.line, path, UNKNOWN),
+        node.items().iter().for_each(|item| walk(import, file, index, path, item));
+    } else if let Some((kind, text)) = index.find_verdict(&rule_path, node) {
+        import.note_at(kind, file, node.line, path, text);
     }
 }
 
@@ -161,11 +69,14 @@ fn is_partly_read(node: &Node) -> bool {
     node.fields().iter().map(|(_, node)| node).chain(node.items()).any(|node| node.is_read() || is_partly_read(node))
 }
 
-/// Whether a field asks for nothing. `false` does so only for a feature: as a setting it may switch a default off.
-fn is_off(node: &Node, is_feature: bool) -> bool {
+/// A plain `false` may switch a default off, so it needs a rule.
+fn asks_for_nothing(path: &str, node: &Node) -> bool {
     match &node.content {
-        Content::Scalar(value) => value.is_null() || value == "" || is_feature && *value == Value::Bool(false),
+        Content::Scalar(value) => value.is_null() || value == "",
         Content::List(items) => items.is_empty(),
-        Content::Map(_) => node.get("enabled").and_then(Node::flag) == Some(false),
+        Content::Map(fields) if fields.is_empty() => !super::is_among(rules::ON_WHEN_EMPTY, path),
+        Content::Map(_) => {
+            super::is_among(rules::OFF_BY_DEFAULT, path) && node.get("enabled").and_then(Node::flag) == Some(false)
+        }
     }
 }

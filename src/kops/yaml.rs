@@ -11,7 +11,12 @@ use serde_saphyr::Spanned;
 use crate::clean;
 
 /// Fields that hold scripts, manifests or policies, which have placeholders of their own.
-const VERBATIM: [&str; 9] = [
+const VERBATIM: [&str; 14] = [
+    "additionalConfig",
+    "agentPodAnnotations",
+    "externalCoreFile",
+    "podAnnotations",
+    "webhookTemplate",
     "additionalPolicies",
     "additionalUserData",
     "annotations",
@@ -106,6 +111,11 @@ impl Node {
 
     pub fn mark(&self) {
         self.is_read.set(true);
+    }
+
+    /// Marks the fields at these paths, which spaces separate.
+    pub fn mark_fields(&self, paths: &str) {
+        paths.split_whitespace().filter_map(|path| self.get(path)).for_each(Self::mark);
     }
 
     pub fn is_read(&self) -> bool {

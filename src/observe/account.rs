@@ -280,7 +280,9 @@ fn kind(resource: &ResourceId) -> Option<Kind> {
         ResourceId::ScalingGroup(_) => Kind::ScalingGroup,
         ResourceId::LaunchTemplate(_) => Kind::LaunchTemplate,
         // These are read by name, whatever their tags say.
-        ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::Leftover(..) => return None,
+        ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::Leftover(..) | ResourceId::ExternalRecords(_) => {
+            return None;
+        }
         ResourceId::LoadBalancer | ResourceId::TargetGroup | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => return None,
         ResourceId::DefaultSecurityGroup | ResourceId::Records | ResourceId::ZoneAssociation => return None,
     })

@@ -3,6 +3,7 @@
 pub mod account;
 pub(crate) mod api;
 pub(crate) mod delegation;
+pub(crate) mod domains;
 pub(crate) mod hosts;
 pub mod images;
 mod pod_roles;

@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use crate::cloud::optional::if_allowed;
 use crate::cloud::{Cloud, CloudError};
 use crate::cluster::pod_roles::Issuer;
-use crate::desired::pod_roles::{arns, name, provider_arn};
+use crate::desired::pod_roles::{arns, list_accounts, name, provider_arn};
 use crate::desired::{ResourceId, tags};
 use crate::observed::{IamRole, OidcProvider};
 use crate::recorded::State;
@@ -21,7 +21,7 @@ pub(super) async fn roles_and_providers(
         return futures::try_join!(find_roles(cloud, cluster), find_providers(cloud, cluster));
     };
     let iam = &state.model.iam;
-    let wanted = iam.pod_roles.iter().map(|role| ResourceId::PodRole(role.account.clone()));
+    let wanted = list_accounts(&state.model).into_iter().map(ResourceId::PodRole);
     let wanted = wanted.chain(iam.issuer.iter().map(|issuer| ResourceId::OidcProvider(issuer.0.clone())));
     let wanted = wanted.chain(state.issuers.iter().cloned().map(ResourceId::OidcProvider));
     let had = state.resources.keys().filter(|one| matches!(one, ResourceId::PodRole(_) | ResourceId::OidcProvider(_)));

@@ -61,6 +61,15 @@ pub async fn failed_launches(cloud: &dyn Cloud, groups: &[ScalingGroup]) -> Resu
     Ok(failed)
 }
 
+/// The role in each instance profile that such a group names.
+pub async fn profile_roles(cloud: &dyn Cloud, cluster: &Cluster) -> Result<BTreeMap<String, Option<String>>, CloudError> {
+    let mut roles = BTreeMap::new();
+    for name in cluster.scaled_profiles() {
+        roles.insert(name.to_owned(), cloud.profile(name).await?.and_then(|profile| profile.role));
+    }
+    Ok(roles)
+}
+
 /// The account's customer managed default key for EBS, if such a group names no key; and a warning if that may not be asked.
 pub async fn default_key(cloud: &dyn Cloud, cluster: &Cluster) -> Result<(Option<String>, Option<String>), CloudError> {
     let is_used = cluster.scaled().any(|(_, launch, _)| launch.volume.tuning.kms_key.is_none());

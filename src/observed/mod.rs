@@ -212,6 +212,9 @@ pub struct Instance {
     /// The ids of its root volume and its first network interface, which get its tags at the launch. Not stored either.
     #[serde(skip)]
     pub attached: Vec<String>,
+    /// It is a Spot Instance. Not stored either.
+    #[serde(skip)]
+    pub spot: bool,
 }
 
 /// EC2's states, under EC2's names.
@@ -309,9 +312,17 @@ pub struct RecordSet {
     /// It is an alias: its one value is a name in this hosted zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias_zone: Option<String>,
+    /// What makes it special, if a request can repeat that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<Box<crate::desired::dns::Routing>>,
 }
 
 impl RecordSet {
+    /// It tells records of one name and type apart.
+    pub fn set_identifier(&self) -> Option<&str> {
+        self.routing.as_ref()?.set_identifier.as_deref()
+    }
+
     /// Whether it is an alias of a cluster's API balancer, be that gone. AWS begins a balancer's DNS name with its name.
     pub fn leads_to_balancer_of(&self, cluster: &str) -> bool {
         let own = format!("{}-", crate::desired::balancer::name(cluster));

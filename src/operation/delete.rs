@@ -19,6 +19,7 @@ use crate::desired::{ResourceId, tags};
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::{observe, observe_settled};
 use crate::observed::{Account, Observed, meant};
+use crate::plan::external_records::list_domains;
 use crate::plan::found::objects;
 use crate::plan::{Blocker, Plan, Verb, delete};
 use crate::recorded::State;
@@ -214,6 +215,7 @@ async fn plan_on_ec2(
     };
     let mut plan = delete(&state.cluster, &state.uid, &state.region, state, &observed);
     let leftovers = Box::pin(besides::besides(cloud, &mut plan, state, &observed, also)).await?;
+    besides::add_records(cloud, &mut plan, &list_domains(state, &observed)).await?;
     if opened.held.is_none() {
         let (_, unlisted) = or_poorer(futures::try_join!(cloud.role_names(), cloud.provider_arns()))?;
         let recover = format!("kubewright recover {} -f FILE", state.cluster);
@@ -281,8 +283,10 @@ async fn locked(
     let ran = Box::pin(scripts::run(&run, &opened.store, &world, scripts::take(&mut prepared.plan), &observed)).await;
     let mut outcome = Outcome::default();
     let features = &before.model.features;
-    if features.cloud_controller
+    let domains = list_domains(&before, &observed);
+    if features.create_balancers()
         || features.volumes
+        || !domains.is_empty()
         || before.model.scales()
         || !observed.scaling_groups.is_empty()
         || !prepared.leftovers.is_empty()
@@ -334,6 +338,7 @@ async fn locked(
         named.leftovers = prepared.leftovers;
         Box::pin(besides::besides(opened.cloud.as_ref(), &mut left, &named, &again, also)).await?;
     }
+    besides::add_records(opened.cloud.as_ref(), &mut left, &domains).await?;
     let remaining: Vec<String> = left
         .actions
         .iter()

@@ -65,7 +65,14 @@ pub(super) fn oversized_user_data(cluster: &Cluster, pki: &Pki) -> Result<Vec<Di
                 format!("instance group {}: with {cas} its user data has {bytes} bytes, and EC2 takes {LIMIT}", group.name);
             let next =
                 "use a CA with a smaller certificate, such as an ECDSA one, or give the group a `count` instead of `scale`";
-            problems.push(Diagnostic::new(what).next(next));
+            let mut problem = Diagnostic::new(what);
+            if cluster.proxy.as_ref().is_some_and(|proxy| proxy.ca.is_some() && proxy.credentials_env.is_none()) {
+                problem = problem.row(
+                    "why",
+                    "proxy.ca counts too, unless proxy.no_proxy has AWS's endpoints; only its root certificate is needed",
+                );
+            }
+            problems.push(problem.next(next));
         }
     }
     Ok(problems)

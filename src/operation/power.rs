@@ -1,5 +1,6 @@
 //! `stop` and `start`. The state says that a cluster is stopped from before its first instance stops until its last one runs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -7,8 +8,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::{self, Event, Outcome, Sink};
 use crate::cloud::Scope;
-use crate::cluster::Platform;
-use crate::desired::ResourceId;
+use crate::cluster::{Platform, Role};
+use crate::desired::{ResourceId, tags};
 use crate::diagnostic::Diagnostic;
 use crate::observe::{images, scaling};
 use crate::observed::Observed;
@@ -43,6 +44,7 @@ pub async fn prepare_power(env: &Env, name: &str, running: bool) -> Result<(Swit
     let observed = observe(&opened).await?;
     let plan = power::plan(&opened.state, &observed, running);
     let mut warnings = gather_warnings(&opened, &observed, running).await;
+    warnings.extend(check_spot_instances(&opened.state, &observed, running)?);
     warnings.extend(check_local_volumes(env, &opened.state, &observed, &plan).await?);
     let switched = switched(&plan, running, warnings);
     if !running {
@@ -61,6 +63,24 @@ async fn gather_warnings(Opened { cloud, state, .. }: &Opened, observed: &Observ
         warnings.push(format!("Karpenter's machines ({launched}) are terminated too, with their disks"));
     }
     warnings
+}
+
+/// A stop terminates Spot Instances. That is refused for the control plane and etcd, and a warning for other machines.
+fn check_spot_instances(state: &State, observed: &Observed, running: bool) -> Result<Vec<String>, OperationError> {
+    let terminated = observed.instances.iter().filter(|one| !running && one.spot && one.is_live() && !is_of_karpenter(one));
+    let groups: BTreeSet<&String> = terminated.filter_map(|one| one.tags.get(tags::GROUP)).collect();
+    let mut known = groups.iter().filter_map(|name| state.model.group(name));
+    if let Some(group) = known.find(|group| matches!(group.role, Role::ControlPlane | Role::Etcd)) {
+        let (name, cluster) = (&group.name, &state.cluster);
+        let what = format!("the Spot Instances of {name} cannot be stopped, and the cluster needs their disks");
+        let next = match group.uses_spot() {
+            true => format!("kubewright update {cluster} --set instance_group.{name}.spot=false --yes"),
+            false => format!("kubewright rolling-update {cluster} --yes"),
+        };
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
+    }
+    let warn = |name| format!("the Spot Instances of {name} are terminated, with their disks; `start` launches new ones");
+    Ok(groups.into_iter().map(warn).collect())
 }
 
 /// Refuses to terminate the only copy of a local PV, and returns the warnings about other local PVs.
@@ -109,6 +129,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, running: bool) -> Result
     let observed = observe(&opened).await?;
     let plan = power::plan(&recorder.state(), &observed, running);
     let mut warnings = gather_warnings(&opened, &observed, running).await;
+    warnings.extend(check_spot_instances(&opened.state, &observed, running)?);
     warnings.extend(check_local_volumes(&run.env, &recorder.state(), &observed, &plan).await?);
     warnings.iter().for_each(|warning| (run.events)(Event::Note(warning.clone())));
     if !running {

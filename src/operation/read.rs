@@ -5,7 +5,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::apply::{Addresses, NodeInputs, addresses, fleet_of};
-use crate::cluster::{API_PORT, Platform, Role};
+use crate::cluster::scaling::name_capacity_type;
+use crate::cluster::{API_PORT, Cluster, Platform, Role};
 use crate::desired::dns::names as names_of;
 use crate::desired::{ResourceId, balancer, tags};
 use crate::observe::{account, scaling};
@@ -101,6 +102,8 @@ pub struct InstanceRow {
     pub private_address: String,
     pub public_address: String,
     pub launched: String,
+    /// `spot` or `on-demand`; empty for a host.
+    pub capacity_type: String,
 }
 
 /// Live instances of a cluster, with what is recorded of their nodes; one listing.
@@ -145,6 +148,10 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
                 id: instance.id,
                 state: match state.model.platform {
                     Platform::Ec2(_) => instance.state.to_string(),
+                    Platform::Hosts => String::new(),
+                },
+                capacity_type: match state.model.platform {
+                    Platform::Ec2(_) => name_capacity_type(instance.spot).into(),
                     Platform::Hosts => String::new(),
                 },
                 zone: instance.zone,
@@ -195,7 +202,7 @@ pub struct Access {
     pub until: Timestamp,
     /// The control plane that it leads to, slot and address, where the API's name cannot be found from here.
     pub instead: Option<(String, String)>,
-    pub has_zone: bool,
+    pub model: Box<Cluster>,
 }
 
 impl Access {
@@ -225,7 +232,7 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(unsigned)?;
     let current = [keys.for_clients()].into_iter().chain(keys.trusted()).map(|of| of.ca_cert.clone());
     let cas = current.chain([keys.first_ca().to_owned()]).collect();
-    Ok(Access { cas, uid: held.state.uid.clone(), has_zone: model.has_zone(), cluster: name, kubeconfig, until, instead })
+    Ok(Access { cas, uid: held.state.uid.clone(), model: Box::new(model.clone()), cluster: name, kubeconfig, until, instead })
 }
 
 /// A client certificate, its key, and the last moment at which it is valid.

@@ -197,7 +197,8 @@ async fn register(
                 (state.hosts, state.nodes, state.resources) = (surveyed.hosts, surveyed.nodes, surveyed.resources);
             }
             state.register(model);
-            (state.images, state.federation) = (pinned, federation);
+            state.images = pinned;
+            state.record_federation(federation);
 
             state.last_run = Some(begun);
         })

@@ -298,7 +298,9 @@ impl Action {
             ) => "settings",
             (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control-plane node",
             (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control-plane node",
-            (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize, .. }, _) => "settings",
+            (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize | NodeTask::Login, .. }, _) => {
+                "settings"
+            }
             (Work::Node { task: NodeTask::Customize | NodeTask::VirtualIp, .. }, _) => "settings",
             (Work::Node { task: NodeTask::JoinWorker | NodeTask::BootstrapData, .. }, _) => "join nodes",
             (Work::Node { task: NodeTask::Label | NodeTask::Register, .. }, _) => "labels",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::change::Change;
 use crate::cluster::{Cluster, Manifest, Packages};
-use crate::desired::addons::{BUILT_IN, Wanted, digests, list_enabled, wanted};
+use crate::desired::addons::{BUILT_IN, BuiltIn, Wanted, digests, list_enabled, wanted};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::plan::ActionId;
@@ -17,6 +17,7 @@ use crate::task::NodeTask;
 /// After all other work on machines: add-ons need nodes to run on.
 pub fn follow(builder: &mut Builder<'_>) {
     refuse(builder);
+    super::controllers::check(builder);
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
     let planes = builder.control_planes();
     let Some(plane) = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first()) else { return };
@@ -121,11 +122,13 @@ fn refuse(builder: &mut Builder<'_>) {
     }
 }
 
-/// Whether a controller that calls AWS leaves, and none comes.
+/// Whether a controller stops using the role of the control-plane nodes, and none begins to.
 pub(super) fn only_leave(builder: &Builder<'_>) -> bool {
     let (cluster, have) = (builder.input.cluster, &builder.input.recorded.addons);
-    let controllers = BUILT_IN.iter().filter(|addon| addon.is_aws_controller());
-    let moves: Vec<_> = controllers.map(|addon| (have.contains_key(addon.name), (addon.is_wanted)(cluster))).collect();
+    let controllers = BUILT_IN.iter().filter(|addon| addon.controller.is_some());
+    let used = |addon: &BuiltIn| have.contains_key(addon.name) && addon.find_pod_role(builder.applied_or_begun()).is_none();
+    let uses = |addon: &BuiltIn| (addon.is_wanted)(cluster) && addon.find_pod_role(cluster).is_none();
+    let moves: Vec<_> = controllers.map(|addon| (used(addon), uses(addon))).collect();
     let scaling_comes = builder.input.cluster.scales() && builder.input.recorded.bootstrap_data.is_none();
     moves.contains(&(true, false)) && !moves.contains(&(false, true)) && !scaling_comes
 }

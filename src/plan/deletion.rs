@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Asg, Change, Elb, Ref};
 use crate::cluster::Role;
-use crate::desired::dns::owner_value;
+use crate::desired::dns::{owned_names, owner_value};
 use crate::desired::{Peer, ResourceId, Rule, tags};
 use crate::diagnostic::Diagnostic;
 use crate::observed::InstanceState;
@@ -42,7 +42,7 @@ impl Doomed {
         match self.resource {
             ResourceId::Records => 0,
             ResourceId::Instance(_) | ResourceId::LoadBalancer | ResourceId::ScalingGroup(_) => 1,
-            ResourceId::LaunchTemplate(_) => 2,
+            ResourceId::LaunchTemplate(_) | ResourceId::ExternalRecords(_) => 2,
             ResourceId::NatGateway(_) | ResourceId::InstanceProfile(_) | ResourceId::TargetGroup | ResourceId::Leftover(..) => 2,
             ResourceId::NatAddress(_) | ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => 3,
             ResourceId::KeyPair | ResourceId::IamRole(_) | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => 3,
@@ -110,11 +110,6 @@ fn leaving(observed: &Observed, uid: &str) -> Vec<Doomed> {
             Some(Doomed { resource, id: id.clone(), twin: false, leaving: true })
         })
         .collect()
-}
-
-/// Names that kubewright may have made, below the cluster's name.
-pub(super) fn owned_names(cluster: &str) -> [String; 4] {
-    ["api", "api.internal", "bastion", "kubewright-owner"].map(|label| format!("{label}.{cluster}"))
 }
 
 /// Deletes the records as they are now, provided that the ownership record is ours. The ownership record goes with the rest:
@@ -273,7 +268,7 @@ fn calls(doomed: &Doomed, found: &Found<'_>) -> Vec<Call> {
             [balancer::call(Elb::DeleteBalancer(this()))].into_iter().chain(gone).collect()
         }
         ResourceId::TargetGroup => vec![balancer::call(Elb::DeleteGroup(this()))],
-        ResourceId::Records | ResourceId::Leftover(..) => vec![],
+        ResourceId::Records | ResourceId::ExternalRecords(_) | ResourceId::Leftover(..) => vec![],
     }
 }
 

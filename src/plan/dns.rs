@@ -88,6 +88,7 @@ pub fn ownership(builder: &mut Builder<'_>) {
                 ttl: 300,
                 values: vec![Ref::Known(value)],
                 alias_zone: None,
+                routing: None,
             };
             let change = Change::ChangeRecords { zone: zone.id.clone(), changes: vec![record] };
             let calls = vec![Call::Change(change), Call::Record(zone.id.clone())];
@@ -234,6 +235,7 @@ pub(super) fn deletion(record: &RecordSet) -> RecordChange {
         ttl: record.ttl,
         values: record.values.iter().cloned().map(Ref::Known).collect(),
         alias_zone: record.alias_zone.clone().map(Ref::Known),
+        routing: record.routing.clone(),
     }
 }
 

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
+use crate::desired::dns::owned_names;
 use crate::desired::tags;
 use crate::digest::sha256;
 use crate::observed::{Observed, RecordSet, SecurityGroup};
-use crate::plan::deletion::owned_names;
 use crate::plan::found::Tagged;
 use crate::plan::{Plan, Totals};
 
@@ -39,6 +39,24 @@ pub struct Document {
     pub totals: Totals,
     /// Where the state is.
     pub state: String,
+    /// Absent if no price is known. A change of prices does not outdate a saved plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cost: Option<Cost>,
+}
+
+/// An estimate in whole US dollars, at On-Demand list prices and without traffic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Cost {
+    /// With Auto Scaling groups at their minimum; null: a price is missing.
+    pub monthly_usd: Option<i64>,
+    /// The same for the applied spec.
+    pub previous_monthly_usd: Option<i64>,
+    /// With Auto Scaling groups at their maximum.
+    pub max_monthly_usd: Option<i64>,
+    /// Some machines are Spot Instances, which cost less.
+    pub has_spot: bool,
+    /// What has no known price.
+    pub unpriced: Vec<String>,
 }
 
 /// The command that made the plan, and applies it.

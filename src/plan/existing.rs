@@ -66,7 +66,7 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
         }
     }
     ranges(builder, vpc, &used);
-    if cluster.features.cloud_controller {
+    if cluster.features.create_balancers() {
         balancers(builder);
     }
 }

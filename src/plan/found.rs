@@ -283,9 +283,11 @@ impl<'a> Found<'a> {
             ResourceId::TargetGroup => first(&self.target_groups, resource),
             ResourceId::ScalingGroup(_) => first(&self.scaling_groups, resource),
             ResourceId::LaunchTemplate(_) => first(&self.launch_templates, resource),
-            ResourceId::Leftover(..) | ResourceId::DefaultSecurityGroup | ResourceId::Records | ResourceId::ZoneAssociation => {
-                None
-            }
+            ResourceId::Leftover(..)
+            | ResourceId::ExternalRecords(_)
+            | ResourceId::DefaultSecurityGroup
+            | ResourceId::Records
+            | ResourceId::ZoneAssociation => None,
         }
     }
 }

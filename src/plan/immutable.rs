@@ -36,6 +36,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         addons: _,
         iam: _,
         registries: _,
+        login: _,
         timeout_factor: _,
         runtime_sources: _,
         releases: _,
@@ -44,7 +45,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         proxy: _,
         cilium: _,
     } = previous;
-    let crate::cluster::Network { cidr, pods, services, cni, ports: _, topology, existing, underlay } = network;
+    let crate::cluster::Network { cidr, pods, services, cni, kube_proxy, ports: _, topology, existing, underlay } = network;
     let kind = |topology: &crate::cluster::Topology| match topology {
         crate::cluster::Topology::Public => "public",
         crate::cluster::Topology::Private { .. } => "private",
@@ -68,7 +69,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         other => other.clone(),
     };
     let mtu = |mtu: Option<u32>| mtu.map_or_else(|| "nothing".to_owned(), |mtu| mtu.to_string());
-    let fixed: [(&str, String, String); 11] = [
+    let fixed: [(&str, String, String); 12] = [
         ("the role that runs etcd", previous.etcd_role().as_str().into(), cluster.etcd_role().as_str().into()),
         ("network.mtu", mtu(underlay.mtu), mtu(cluster.network.underlay.mtu)),
         ("network.vpc", whose(existing), whose(&cluster.network.existing)),
@@ -78,11 +79,12 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         ("network.pods", text(pods), text(&cluster.network.pods)),
         ("network.services", text(services), text(&cluster.network.services)),
         ("network.cni", cni.as_str().into(), cluster.network.cni.as_str().into()),
+        ("network.kube_proxy", kube_proxy.to_string(), cluster.network.kube_proxy.to_string()),
         ("network.topology", kind(topology).into(), kind(&cluster.network.topology).into()),
         ("api.dns_zone", zone_before.clone(), dns_zone),
     ];
     for (field, was, is) in fixed {
-        let in_nodes = ["network.pods", "network.services", "network.cni", "network.mtu"].contains(&field);
+        let in_nodes = ["network.pods", "network.services", "network.cni", "network.kube_proxy", "network.mtu"].contains(&field);
         if was != is && (has_nodes || !in_nodes) {
             builder.error_at(
                 field,

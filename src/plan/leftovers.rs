@@ -23,12 +23,17 @@ pub struct Premises<'a> {
 }
 
 impl Premises<'_> {
-    /// Controllers tag by the cluster's name, which another cluster in a shared VPC may have as well. There the targets have to tell.
+    /// Controllers tag by the cluster's name, which another cluster in a shared VPC may have as well. There the uid or the targets have to tell.
     fn is_proven(&self, one: &Balancer) -> bool {
         let groups = self.balancers.iter().filter(|group| group.balancers.contains(&one.id));
         let mut targets = groups.chain([one]).flat_map(|of| &of.targets).peekable();
         let by_targets = targets.peek().is_some() && targets.all(|target| self.own.contains(target));
-        is_made_in(&self.state.cluster, &one.tags) && (self.is_own || self.state.leftovers.contains(&one.id) || by_targets)
+        is_made_in(&self.state.cluster, &one.tags)
+            && (self.is_own || self.state.leftovers.contains(&one.id) || by_targets || self.has_uid(&one.tags))
+    }
+
+    fn has_uid(&self, of_object: &Tags) -> bool {
+        of_object.get(tags::CLAIMED_IN) == Some(&self.state.uid)
     }
 
     /// A target group stays with a balancer that stays.
@@ -57,7 +62,7 @@ pub fn balancers(plan: &mut Plan, site: &Premises<'_>, around: &mut Around) -> B
         ));
         awaited.insert(one.interfaces());
     }
-    let may_be_ours = site.is_own && (site.state.model.features.cloud_controller || site.state.model.is_unknown());
+    let may_be_ours = site.is_own && (site.state.model.features.create_balancers() || site.state.model.is_unknown());
     for description in around.interfaces.iter().map(|interface| &interface.description) {
         let Some(name) = description.strip_prefix("ELB ") else { continue };
         let is_deleted = site.balancers.iter().all(|one| one.interfaces() != *description);
@@ -78,7 +83,8 @@ pub fn balancers(plan: &mut Plan, site: &Premises<'_>, around: &mut Around) -> B
         }
         let mut holders = around.interfaces.iter().filter(|interface| interface.groups.contains(&group.id));
         let is_free = holders.all(|interface| interface.instance.as_ref().is_some_and(|instance| site.own.contains(instance)));
-        let (kind, goes) = (Leftover::BalancerGroup, is_free && (site.is_own || proven.contains(&group.id)));
+        let (kind, goes) =
+            (Leftover::BalancerGroup, is_free && (site.is_own || proven.contains(&group.id) || site.has_uid(&group.tags)));
         if goes {
             actions.push(action(kind, &group.id, vec![delete(kind, &group.id)], group.name.clone(), &unnamed));
         } else if !site.is_own {

@@ -59,6 +59,7 @@ fn is_live(observed: &Observed, instance: &str) -> bool {
 pub fn with_permitted(base: &Cluster, edited: &Cluster) -> Cluster {
     let mut cluster = base.clone();
     cluster.ssh.access.clone_from(&edited.ssh.access);
+    cluster.ssh.proxy_command.clone_from(&edited.ssh.proxy_command);
     cluster.api.access.clone_from(&edited.api.access);
     cluster.node_ports.clone_from(&edited.node_ports);
     for group in &mut cluster.groups {

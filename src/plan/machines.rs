@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Change, Ref, RunInstance};
 use crate::cluster::Role;
+use crate::cluster::scaling::name_capacity_type;
 use crate::desired::{Machine, ResourceId, Slot, tags};
 use crate::observed::Instance;
 use crate::observed::InstanceState;
@@ -232,6 +233,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Acti
         instance_profile: launch.instance_profile.clone().or_else(|| roles::profile(builder, machine)),
         metadata_hop_limit: launch.metadata_hop_limit,
         source_dest_check: machine.source_dest_check,
+        spot: launch.spot,
         tags,
     };
     let this = Ref::Id(machine.id.clone());
@@ -243,7 +245,8 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Acti
         calls.push(Call::Change(Change::ModifySourceDestCheck { instance: this, value: false }));
     }
     let mut action = create(machine.id.clone(), calls, after);
-    action.details = vec![format!("{}  {} ({})  {}", launch.machine_type, image.name, image.id, machine.slot.zone)];
+    let spot = if launch.spot { " Spot" } else { "" };
+    action.details = vec![format!("{}{spot}  {} ({})  {}", launch.machine_type, image.name, image.id, machine.slot.zone)];
     action.reasons.extend((!reason.is_empty()).then_some(reason));
     builder.push(action);
 }
@@ -280,6 +283,9 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
     }
     if launch.machine_type != instance.machine_type {
         reasons.push(format!("machine type {} -> {}", instance.machine_type, launch.machine_type));
+    }
+    if group.scaling().is_none() && launch.spot != instance.spot {
+        reasons.push(format!("capacity type {} -> {}", name_capacity_type(instance.spot), name_capacity_type(launch.spot)));
     }
     if let (Some(was), Some(is)) = (&instance.subnet, builder.their_subnet(machine))
         && was != is

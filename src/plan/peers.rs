@@ -34,13 +34,14 @@ pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, role: R
             continue;
         }
         let detail = match role {
-            Role::Node if cluster.has_zone() => "DNS takes the place of /etc/hosts; kube-proxy restarts",
-            Role::Node => "/etc/hosts names the control-plane nodes; kube-proxy restarts",
+            Role::Node if cluster.has_zone() => "DNS takes the place of /etc/hosts",
+            Role::Node => "/etc/hosts names the control-plane nodes",
             _ if cluster.has_etcd_apart() => "API servers restart, one at a time, if etcd's members have changed",
             _ => "the address of the API on the loopback interface",
         };
+        let restart = if role == Role::Node && cluster.network.kube_proxy { "; kube-proxy restarts" } else { "" };
         let after = before.iter().cloned().chain([task_id(NodeTask::JoinWorker, slot)]).collect();
-        let action = Action { details: vec![detail.into()], ..task(NodeTask::Point, slot, after) };
+        let action = Action { details: vec![format!("{detail}{restart}")], ..task(NodeTask::Point, slot, after) };
         if role == Role::Node {
             last.push(action.id.clone());
             builder.add(action);

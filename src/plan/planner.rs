@@ -67,6 +67,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     super::registration::register_again(builder);
     members::follow(builder);
     let configured = settings::configure_control_plane(builder);
+    super::authentication::follow(builder);
     let publishing = nodes::bootstrap(builder);
     settings::configure_workers(builder, configured);
     logins::authorize(builder);
@@ -76,6 +77,8 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     peers::registries(builder);
     pod_network::follow_spec(builder);
     scaling::follow(builder);
+    super::proxy::warn_of_direct_requests(builder);
+    builder.plan.warnings.extend(super::idle::list_warnings(builder.input.cluster));
     addons::follow(builder);
     publishing
 }

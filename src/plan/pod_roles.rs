@@ -2,7 +2,7 @@
 
 use crate::change::{Change, Iam, Ref};
 use crate::cluster::pod_roles::Issuer;
-use crate::desired::pod_roles::{arns, discovery, paths, provider_arn};
+use crate::desired::pod_roles::{arns, discovery, find_controller, list_accounts, path, provider_arn};
 use crate::desired::{ResourceId, tags};
 use crate::observed::Observed;
 use crate::plan::action::{Action, Call, Verb};
@@ -31,20 +31,19 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     }
     let arns = arns(&state.partition, &state.account);
     provider(builder, issuer, &provider_arn(&arns, issuer));
-    for role in &cluster.iam.pod_roles {
-        let resource = ResourceId::PodRole(role.account.clone());
+    for account in list_accounts(cluster) {
+        let resource = ResourceId::PodRole(account.clone());
         if builder.exists(&resource) {
             roles::follow(builder, resource, vec![]);
             continue;
         }
         // IAM may refuse a trust policy whose provider does not exist.
         roles::new_role(builder, resource, issuer_ready(builder));
-        if cluster.mutation_version().is_none() {
-            let path = paths(cluster).get(&role.account).and_then(|path| path.as_str().map(str::to_owned)).unwrap_or_default();
+        if cluster.mutation_version().is_none() && find_controller(cluster, &account).is_none() {
+            let path = path(cluster, &account);
             builder.plan.warnings.push(format!(
-                "before Kubernetes 1.34 the pods of {} need a token and AWS_ROLE_ARN={arns}{path} in their own manifests; \
-                 docs/pod-roles.md has the lines",
-                role.account
+                "before Kubernetes 1.34 the pods of {account} need a token and AWS_ROLE_ARN={arns}{path} in their own manifests; \
+                 docs/pod-roles.md has the lines"
             ));
         }
     }

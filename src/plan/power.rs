@@ -35,7 +35,8 @@ pub fn begins_empty_etcd(plan: &Plan, cluster: &Cluster) -> bool {
 /// Control-plane nodes stop first, so that nothing evicts the pods of workers that are gone. All start at once.
 ///
 /// Spot Instances cannot be stopped, and a group replaces a stopped machine. So Auto Scaling groups launch no more, and their machines
-/// are terminated, as are those of Karpenter. The desired capacity stays, and comes back with the start.
+/// are terminated, as are those of Karpenter. The desired capacity stays, and comes back with the start. Spot Instances of a group with
+/// `count` are terminated too, and the update after the start replaces them.
 pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed, running: bool) -> Plan {
     let mut actions: Vec<(bool, Action)> = vec![];
     for (resource, record) in &state.resources {
@@ -46,6 +47,9 @@ pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed
         let switch = Call::Change(Change::SetPower { instance: this(), running });
         // EC2 refuses to switch an instance that is still switching.
         let calls = match (instance.state, running) {
+            (InstanceState::Running | InstanceState::Pending, false) if instance.spot => {
+                vec![Call::Change(Change::TerminateInstance { instance: this() })]
+            }
             (InstanceState::Running, false) | (InstanceState::Stopped, true) => vec![switch, wait(running)],
             (InstanceState::Pending, false) | (InstanceState::Stopping, true) => vec![wait(!running), switch, wait(running)],
             (InstanceState::Stopping, false) | (InstanceState::Pending, true) => vec![wait(running)],

@@ -46,6 +46,8 @@ pub struct Findings {
     pub login_error: Option<Diagnostic>,
     /// The URL under which STS signs the account's tokens, if that was asked. An empty one: it signs none.
     pub token_issuer: Option<String>,
+    /// The role in each instance profile that a group with `scale` names; `None`: there is no such profile, or it is empty.
+    pub profile_roles: std::collections::BTreeMap<String, Option<String>>,
     /// Whether EC2 Auto Scaling may use each KMS key, if that was asked. It matters if a launch template is created.
     pub keys: std::collections::BTreeMap<String, crate::observed::KeyAccess>,
     /// The account's default key for EBS, if that was asked and it is a customer managed one.

@@ -37,7 +37,10 @@ fn permissions(builder: &Builder<'_>, cluster: &Cluster, resource: &ResourceId) 
             policy: roles::policy(cluster, *role, builder.input.uid, partition),
             managed: roles::managed(cluster, *role, partition),
         },
-        ResourceId::PodRole(of) => pod_roles::permissions(cluster, of, &pod_roles::arns(partition, account)).unwrap_or_default(),
+        ResourceId::PodRole(of) => {
+            pod_roles::permissions(cluster, of, builder.input.uid, partition, &pod_roles::arns(partition, account))
+                .unwrap_or_default()
+        }
         _ => Permissions::default(),
     }
 }
@@ -65,7 +68,8 @@ pub fn stays(builder: &Builder<'_>, role: Role) -> bool {
     };
     let staying = || builder.found.instances.iter().filter(|(resource, _)| !is_leaving(resource)).flat_map(|(_, twins)| twins);
     let is_used = || staying().any(|instance| instance.profile.as_deref() == profile);
-    roles::is_wanted(builder.input.cluster, role) || profile.is_some() && is_used()
+    let is_used_by_group = || role == Role::Node && super::scaling::may_have_former_profile(builder);
+    roles::is_wanted(builder.input.cluster, role) || profile.is_some() && (is_used() || is_used_by_group())
 }
 
 pub fn grant(builder: &mut Builder<'_>) {
@@ -88,10 +92,11 @@ pub fn withdraw(builder: &mut Builder<'_>) {
         let is_dropped = builder.input.previous.is_some_and(|previous| roles::is_wanted(previous, role))
             && !roles::is_wanted(builder.input.cluster, role);
         if is_dropped && stays(builder, role) {
-            builder.plan.warnings.push(format!(
-                "the IAM role {} stays, without permissions, until the last machine that has it is replaced",
-                name(builder, role)
-            ));
+            let how = if roles::asks(builder.input.cluster, role) { "" } else { ", without permissions," };
+            builder
+                .plan
+                .warnings
+                .push(format!("the IAM role {} stays{how} until the last machine that has it is replaced", name(builder, role)));
         }
         if stays(builder, role) && (addons::only_leave(builder) || !roles::is_wanted(builder.input.cluster, role)) {
             follow(builder, ResourceId::IamRole(role), addons::ids(&builder.plan));

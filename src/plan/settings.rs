@@ -10,6 +10,7 @@ use crate::desired::{Machine, tags};
 use crate::plan::ActionId;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
+use crate::plan::scaling::profiles::has_other_role;
 use crate::task::NodeTask;
 
 /// How a machine comes to what the spec says to its components.
@@ -41,6 +42,7 @@ pub fn follows(builder: &Builder<'_>, machine: &Machine) -> Follows {
         // Its group is newer than the applied spec.
         None if before.is_none() => Follows::Already,
         None if was_made_for(builder.group(machine)) => Follows::Live,
+        Some(have) if have == want && machine.role.serves_api() && has_other_role(builder) => Follows::Live,
         Some(have) if have == want => Follows::Already,
         Some(have) if have.lasting == want.lasting => Follows::Live,
         _ => Follows::Anew,
@@ -74,6 +76,7 @@ pub fn configure_control_plane(builder: &mut Builder<'_>) -> Vec<ActionId> {
     let (planes, changes) = find_due(builder, |role| role != Role::Node);
     let of = |machine: &Machine| changes.get(machine.group.as_str()).map(Vec::as_slice).unwrap_or_default();
     let mut before = builder.members.clone();
+    before.extend(super::authentication::revoke_all(builder));
     if let Some(first) = planes.iter().find(|machine| of(machine).iter().any(|change| change.component() == "etcd")) {
         let mut save = task(NodeTask::Snapshot, &first.name, before.clone());
         save.reasons = vec!["etcd's settings change".into()];
@@ -126,7 +129,9 @@ fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], aft
     let mut action = task(NodeTask::Configure, &machine.name, after);
     action.reasons = vec!["the spec changed".into()];
     action.details = changes.iter().map(line).collect();
-    if changes.is_empty() {
+    if changes.is_empty() && machine.role.serves_api() && has_other_role(builder) {
+        action.reasons = vec!["the instance profile of a group with `scale` has another role".into()];
+    } else if changes.is_empty() {
         action.details.push("as the spec says; an earlier run did not finish it".into());
     }
     action.disruptive = restarts(changes, builder.control_planes().len() == 1);
@@ -144,26 +149,28 @@ fn changed(builder: &Builder<'_>, machine: &Machine) -> Vec<Difference> {
 }
 
 fn restarts(changes: &[Difference], alone: bool) -> Option<String> {
-    let programs: BTreeSet<&str> = changes.iter().filter_map(|change| program(change.component())).collect();
+    let programs: BTreeSet<&str> = changes.iter().filter_map(program).collect();
     let serves = ["kube-apiserver", "etcd"].iter().any(|program| programs.contains(program));
     let names = programs.iter().copied().collect::<Vec<_>>().join(", ");
     let then = match (alone && serves, programs.contains("the kubelet") || programs.contains("containerd")) {
         (true, _) => "the API does not answer meanwhile, as there is one control-plane node",
         (false, true) => "one machine first, then the others; pods keep running",
+        (false, false) if names == "CoreDNS" => "its Deployment rolls",
         (false, false) => "one machine at a time",
     };
     (!programs.is_empty()).then(|| format!("restarts {names}: {then}"))
 }
 
-/// The program that reads a table of the spec when it starts.
-fn program(table: &str) -> Option<&'static str> {
-    Some(match table {
+/// The program that reads a key of the spec when it starts.
+fn program(change: &Difference) -> Option<&'static str> {
+    Some(match change.component() {
         "api_server" => "kube-apiserver",
         "controller_manager" => "kube-controller-manager",
         "scheduler" => "kube-scheduler",
         "etcd" => "etcd",
         "kubelet" | "kubelet_args" => "the kubelet",
         "kube_proxy" => "kube-proxy",
+        "dns" if change.key.starts_with("dns.resources.") || change.key.starts_with("dns.forward.") => "CoreDNS",
         "containerd" => "containerd",
         _ => return None,
     })

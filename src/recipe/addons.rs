@@ -43,7 +43,11 @@ fn described(fleet: &Fleet, addon: &Wanted, secrets: Secrets) -> Result<Value, S
         }
         _ => {
             let manifests = manifests(&fleet.cluster, &fleet.iam_arns, addon, secrets)?;
-            json!({"name": name, "digest": digest, "take_over": take_over, "manifests": manifests})
+            let value = |key: &str| addon.template.as_ref().and_then(|(_, values)| values.get(key));
+            json!({
+                "name": name, "digest": digest, "take_over": take_over, "manifests": manifests,
+                "namespaces": value("needed_namespaces"), "webhook": value("webhook"),
+            })
         }
     })
 }
@@ -57,7 +61,8 @@ fn manifests(cluster: &Cluster, iam_arns: &str, addon: &Wanted, secrets: Secrets
         let paths = values.get("roles").and_then(Value::as_object).into_iter().flatten();
         let roles: Value = paths.map(|(of, path)| (of, format!("{iam_arns}{}", path.as_str().unwrap_or_default()))).collect();
         let url = url.as_ref().map(|url| url.expose());
-        let values = json!({"of": values, "images": addon.images, "proxy_url": url, "roles": roles.to_string()});
+        let values =
+            json!({"of": values, "images": addon.images, "proxy_url": url, "roles": roles.to_string(), "arns": iam_arns});
         all.push(Manifest::Text(render(&format!("addons/{name}.yaml.j2"), values)?));
     }
     Ok(all)
@@ -106,7 +111,6 @@ pub(crate) fn unbundled(cluster: &Cluster) -> Option<String> {
 mod tests {
     use super::*;
     use crate::cluster::{Addon, Bucket, Chart, Features, Proxy, Schedule, Values};
-    use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
 
     #[test]
     fn every_feature_of_every_minor_is_objects_that_run_its_images_and_hold_any_value_as_it_is() {
@@ -129,7 +133,9 @@ mod tests {
                 take_over: false,
                 metrics_server: true,
                 cluster_autoscaler: true,
-                images: Default::default(),
+                load_balancer_controller: true,
+                external_dns: vec![odd.into()],
+                ..Features::default()
             };
             for addon in wanted(&cluster, "0123456789") {
                 let Some(Manifest::Text(text)) = manifests(&cluster, "", &addon, Secrets::Read).unwrap().pop() else {
@@ -142,8 +148,8 @@ mod tests {
                 let run: std::collections::BTreeSet<&str> = containers.map(|one| one["image"].as_str().unwrap()).collect();
                 let own = addon.images.iter().filter(|(name, _)| **name != "helper").map(|(_, image)| image.as_str());
                 assert_eq!(run, own.collect());
-                let calls_aws = [CLOUD_CONTROLLER, VOLUMES].contains(&addon.name.as_str());
-                let secret = objects.iter().find(|one| one["kind"] == "Secret").map(|one| one["stringData"]["url"].clone());
+                let calls_aws = BUILT_IN.iter().any(|one| one.name == addon.name && one.controller.is_some());
+                let secret = objects.iter().find_map(|one| one.pointer("/stringData/url").cloned());
                 assert_eq!(secret, (calls_aws && volume_snapshots).then(|| format!("http://{odd}:3128").into()), "{text}");
                 assert_eq!(text.contains("HTTPS_PROXY"), secret.is_some(), "{text}");
                 assert!(!addon.images.is_empty() || objects[0]["data"]["bucket"] == odd, "{text}");
@@ -199,12 +205,41 @@ mod tests {
     }
 
     #[test]
+    fn every_container_takes_flags_and_resources_and_every_controller_a_token() {
+        let mut cluster = crate::desired::fixture::cluster();
+        cluster.iam.issuer = Some(crate::cluster::pod_roles::Issuer("issuer.example".into()));
+        let features = json!({
+            "cloud_controller": true, "volumes": true, "volume_snapshots": true, "metrics_server": true, "local_volumes": "/srv",
+            "cluster_autoscaler": true, "load_balancer_controller": true, "external_dns": ["example.com"], "pod_roles": true,
+        });
+        cluster.features = serde_json::from_value(features).unwrap();
+        for image in crate::desired::addons::list_containers() {
+            let (key, features) = (image.key(), &mut cluster.features);
+            features.args = serde_json::from_value(json!({key: {"v": ["7", "\"\n"], "events": ["false"]}})).unwrap();
+            features.resources = serde_json::from_value(json!({key: {"requests": {}, "limits": {"memory": "9Mi"}}})).unwrap();
+            let text = rendered(&cluster).unwrap().into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n---\n");
+            assert_eq!((text.matches("AWS_ROLE_ARN").count(), text.matches("serviceAccountToken").count()), (5, 5));
+            let objects: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
+            let containers = objects.iter().filter_map(|one| one["spec"]["template"]["spec"]["containers"].as_array()).flatten();
+            let changed: Vec<_> = containers.filter(|one| one["resources"]["limits"]["memory"] == "9Mi").collect();
+            let [container] = changed[..] else { panic!("{key}: {changed:?}") };
+            assert_eq!(container["image"], image.pin.image(cluster.kubernetes.minor));
+            assert_eq!(container["resources"]["requests"], json!({"cpu": "10m", "memory": "9Mi"}));
+            let args = container["args"].as_array().unwrap().iter().filter_map(Value::as_str);
+            let set: Vec<_> = args.filter(|arg| arg.starts_with("--v=") || arg.contains("-events")).collect();
+            assert_eq!(set, [if key == "external-dns" { "--no-events" } else { "--events=false" }, "--v=7", "--v=\"\n"]);
+        }
+    }
+
+    #[test]
     fn the_spec_can_replace_every_image_and_that_changes_one_add_on() {
         let mut cluster = crate::desired::fixture::cluster();
         let features = &mut cluster.features;
         (features.cloud_controller, features.volumes, features.volume_snapshots, features.metrics_server) =
             (true, true, true, true);
         features.local_volumes = Some("/srv".into());
+        features.load_balancer_controller = true;
+        features.external_dns = vec!["example.com".into()];
         features.cluster_autoscaler = true;
         let pinned = wanted(&cluster, "0123456789");
         let mut replaced = std::collections::BTreeSet::new();

@@ -20,11 +20,12 @@ fn deleted(pods: &str) -> Vec<String> {
 }
 
 #[test]
-fn one_pod_moves_only_where_all_of_them_are_on_one_other_machine() {
+fn one_pod_moves_only_where_several_share_another_machine() {
     let (a, b) = ("coredns-a i-1 <none>\n", "coredns-b i-1 <none>\n");
     for pods in [[a, b].concat(), [b, a].concat()] {
         assert_eq!(deleted(&pods), ["coredns-b"], "every join chooses the same one");
     }
+    assert_eq!(deleted(&[a, b, "coredns-c i-3 <none>\n"].concat()), ["coredns-b"]);
     for pods in [
         "",
         a,

@@ -2,10 +2,12 @@
 
 pub(crate) mod addons;
 mod archive;
+mod authentication;
 pub mod bundle;
 pub(crate) mod cas;
 pub(crate) mod certificates;
 pub mod cni;
+mod coredns;
 mod customization;
 #[cfg(test)]
 mod dns_tests;
@@ -88,6 +90,8 @@ pub struct Machine {
     pub federation: Option<crate::cluster::Federation>,
     /// A rotation is under way, during which its `ca.crt` has two certificates.
     pub trusts_two_cas: bool,
+    /// Whether EC2 listed it as a Spot Instance. `None`: it is taken to be as its group says.
+    pub spot: Option<bool>,
 }
 
 /// All that a task may use beside its machine.

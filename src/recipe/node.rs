@@ -10,7 +10,8 @@ use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
-use super::{cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use super::{authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::Pki;
 use crate::task::NodeTask;
@@ -24,8 +25,10 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Prepare if !place.group.role.has_kubelet() => {}
         NodeTask::Prepare => prepare::steps(&mut list, place, pki, bundle)?,
         NodeTask::Init => {
+            authentication::write_file(&mut list, place)?;
             list.named("init", 10 * MINUTE, "kubeadm init --config /etc/kubernetes/kubewright/init.yaml", {
-                Work::Init(body("init", json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart()}))?)
+                let values = json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart(), "kube_proxy": cluster.network.kube_proxy});
+Work::Init(body("init", values)?)
             });
             list.mix(init_files(place, &redacted())?.expose());
             list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
@@ -39,8 +42,10 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             if bundle.is_some_and(|bundle| bundle.sum("bin/crictl").is_none()) {
                 serving(&mut list, place)?;
             }
+            super::coredns::follow_kubeadm(&mut list, place)?;
         }
         NodeTask::JoinControlPlane | NodeTask::JoinWorker => {
+            authentication::write_file(&mut list, place)?;
             let control_plane = place.group.role.serves_api();
             let server = format!("https://{}", kubeadm::control_plane_endpoint(cluster));
             let own = kubeadm::own_server(place.machine);
@@ -55,7 +60,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             list.mix(kubeadm::join_file(place, &discovery)?.expose());
             if control_plane {
                 list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
-                list.add("endpoint", MINUTE, Work::Now(body("endpoint", json!({"lines": endpoint(cluster, place.machine)}))?));
+                let values = json!({"name": cluster.api_internal_name(), "lines": endpoint(cluster, place.machine)});
+                list.add("endpoint", MINUTE, Work::Now(body("endpoint", values)?));
             }
             // A control plane's come with `Ready`: the next one waits for this task.
             if !control_plane {
@@ -75,6 +81,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Point => peers::point(&mut list, place)?,
         NodeTask::Divert => peers::planes(&mut list, place, false)?,
         NodeTask::Registries => registries::write(&mut list, "registries", cluster, None)?,
+        NodeTask::Login => authentication::reload_file(&mut list, place)?,
         NodeTask::ChangeRuntime => hosts::change_runtime(&mut list, place, bundle)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
         NodeTask::Reset => hosts::reset(&mut list, place, pki)?,
@@ -167,6 +174,7 @@ pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
             ("topology.kubernetes.io/region".into(), cluster.region().to_owned()),
             ("topology.kubernetes.io/zone".into(), machine.zone.clone()),
             ("node.kubernetes.io/instance-type".into(), launch.machine_type.clone()),
+            (CAPACITY_TYPE.into(), name_capacity_type(machine.spot.unwrap_or(launch.spot)).into()),
         ]
     });
     let own = own.into_iter().chain(of_ec2.into_iter().flatten());

@@ -35,11 +35,9 @@ pub(super) fn planes(list: &mut List, place: Place<'_>, restarts: bool) -> Resul
     let mut lines: Vec<String> = place.machine.peers.planes.iter().map(|address| format!("{address} {name}")).collect();
     let first = place.machine.node.bytes().map(usize::from).sum::<usize>().checked_rem(lines.len());
     lines.rotate_left(first.ok_or("the API would have no address left")?);
-    list.add(
-        "endpoint",
-        MINUTE,
-        Work::Now(body("planes", json!({"name": name, "lines": lines.join("\n"), "restarts": restarts}))?),
-    );
+    let kube_proxy = place.cluster.network.kube_proxy;
+    let values = json!({"name": name, "lines": lines.join("\n"), "restarts": restarts, "kube_proxy": kube_proxy});
+    list.add("endpoint", MINUTE, Work::Now(body("planes", values)?));
     Ok(())
 }
 

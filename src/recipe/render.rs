@@ -28,6 +28,11 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
         let machine = &with_holes(machine);
         let place = Place { cluster, group, machine };
         let control_plane = group.role.serves_api();
+        if control_plane && cluster.has_authentication_file() {
+            let unknown = crate::cluster::Federation { issuer: "<issuer of the account>".into(), ..Default::default() };
+            let file = kubeadm::authentication::file(cluster, machine.federation.as_ref().unwrap_or(&unknown))?;
+            put(file.path.trim_start_matches('/'), file.text.expose());
+        }
         if control_plane && first {
             first = false;
             put("etc/kubernetes/kubewright/init.yaml", kubeadm::init_file(place, &steps::redacted())?.expose());

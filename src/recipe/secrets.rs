@@ -61,7 +61,7 @@ fn all(cluster: &Cluster) -> Vec<(Needs, Result<Secret, String>)> {
     let logins = cluster.registries.iter().filter_map(|registry| credentials(registry).transpose());
     let mut all: Vec<_> = logins.map(|login| (Needs::Registries, login)).collect();
     if let Some(name) = cluster.proxy.as_ref().and_then(|proxy| proxy.credentials_env.as_ref()) {
-        let has_controller = cluster.features.cloud_controller || cluster.features.volumes;
+        let has_controller = crate::desired::addons::list_enabled(cluster).any(|addon| addon.controller.is_some());
         let needs = [Needs::Customization].into_iter().chain(has_controller.then_some(Needs::Addons));
         all.extend(needs.map(|needs| (needs, pair(name, "USER:PASSWORD of the proxy"))));
     }

@@ -27,6 +27,7 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
         return members::configure(list, place, false);
     }
     super::ecr::provider(list, place.cluster)?;
+    super::authentication::write_file(list, place)?;
     super::scaling::programs::admission(list, place)?;
     // The unit's flag for name servers would win over a new `resolvConf`.
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, false)?));
@@ -34,7 +35,11 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
     // A unit that still runs for other patches is not this one.
     list.mix(&read);
     list.add("ready", 10 * MINUTE, Work::Registered { ready: place.cluster.network.cni != Cni::None, version: None });
-    serving(list, place)
+    serving(list, place)?;
+    if control_plane {
+        super::coredns::configure(list, place)?;
+    }
+    Ok(())
 }
 
 fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {

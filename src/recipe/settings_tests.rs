@@ -197,6 +197,7 @@ impl Plane {
             is_customized: false,
             federation: None,
             trusts_two_cas: false,
+            spot: None,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

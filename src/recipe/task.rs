@@ -21,6 +21,9 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         (Machines::Hosts(_), NodeTask::VirtualIp) if place.machine.virtual_ip.is_some() => {
             hosts::claim(&mut list, fleet, place, None)?
         }
+        (Machines::AutoScaling { .. }, NodeTask::JoinWorker) if !cluster.has_zone() => {
+            super::scaling::programs::follow_api(&mut list, place)?
+        }
         (_, NodeTask::JoinWorker) if !cluster.has_zone() => peers::planes(&mut list, place, false)?,
         (Machines::Hosts(_) | Machines::Instances { .. } | Machines::AutoScaling { .. }, _) => {}
     }

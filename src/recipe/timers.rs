@@ -51,6 +51,7 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
             + &etcd_tool()?
             + &render("snapshot.sh.j2", json!({"part": SNAPSHOT_PART, "keys": SNAPSHOT_KEYS}))?;
         timers.push(timer("snapshot", "Saves etcd where the spec schedules that", 120, &script));
+        timers.extend(build_dns_timer(cluster)?);
     }
     if cluster.has_apt() {
         let script = program("kubelet")? + &render("apt/renew-keys.sh.j2", json!({"newest_minor": NEWEST_MINOR}))?;
@@ -58,6 +59,15 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
     }
     list.add("timers", MINUTE, Work::Now(body("timers", json!({"timers": timers}))?));
     Ok(())
+}
+
+/// Only where CoreDNS's replicas follow the number of Nodes.
+pub(super) fn build_dns_timer(cluster: &crate::cluster::Cluster) -> Result<Option<Value>, String> {
+    if cluster.components.dns.nodes_per_replica.is_none() {
+        return Ok(None);
+    }
+    let script = super::steps::program(cluster, "/etc/kubernetes/admin.conf")? + &render("scale-dns.sh.j2", json!({}))?;
+    Ok(Some(timer("dns", "Scales CoreDNS with the number of Nodes", 60, &script)))
 }
 
 /// The first run waits until the clock of a machine that boots is set. Runs that say nothing leave nothing in the journal.

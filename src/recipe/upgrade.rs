@@ -89,6 +89,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
             5 * MINUTE,
             Work::Now(format!("{}# {version}\n", body("api", json!({"own": kubeadm::own_server(place.machine)}))?)),
         );
+        super::coredns::follow_kubeadm(list, place)?;
     }
     list.add("programs", 15 * MINUTE, programs);
     let ready = cluster.network.cni != Cni::None;
@@ -121,6 +122,7 @@ mod tests {
             is_customized: false,
             federation: None,
             trusts_two_cas: false,
+            spot: None,
             virtual_ip: None,
             login: Default::default(),
             host: Default::default(),

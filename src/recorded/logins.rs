@@ -17,6 +17,21 @@ pub struct RecordedLogin {
 }
 
 impl State {
+    /// If an instance profile has another role now, the control-plane nodes count as not configured until they have been told.
+    pub fn record_federation(&mut self, federation: Option<crate::cluster::Federation>) {
+        let has_other_role = self.federation.as_ref().zip(federation.as_ref()).is_some_and(|(old, new)| {
+            old.own_roles.iter().any(|(profile, was)| new.own_roles.get(profile).is_some_and(|is| is != was))
+        });
+        self.federation = federation;
+        if !has_other_role {
+            return;
+        }
+        let serves_api = |slot: &str| crate::desired::Slot::role(slot, &self.model).is_some_and(|role| role.serves_api());
+        for told in self.nodes.iter_mut().filter(|(slot, _)| serves_api(slot)).filter_map(|(_, node)| node.settings.as_mut()) {
+            told.live.clear();
+        }
+    }
+
     /// Makes this the registered model, and keeps what is needed to reach the machines of the one before.
     pub fn register(&mut self, model: Cluster) {
         let before = self.with_leaving(&self.model);

@@ -72,6 +72,9 @@ pub struct State {
     /// Issuers whose documents may be published without an OIDC provider, by which they are found otherwise.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub issuers: BTreeSet<String>,
+    /// Every domain that external-dns has had. Its records stay when a domain leaves the spec.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub domains: BTreeSet<String>,
     /// What a delete has found to be made by the cluster. It is written before the machines end: as targets they are the proof.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub leftovers: BTreeSet<String>,
@@ -125,6 +128,7 @@ impl State {
             bootstrap_data: None,
             trust: None,
             issuers: BTreeSet::new(),
+            domains: BTreeSet::new(),
             leftovers: BTreeSet::new(),
             hosts: BTreeMap::new(),
             former_groups: vec![],
@@ -212,6 +216,9 @@ pub struct Node {
     /// The same of its proxy, files, scripts, packages and sysctls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub customized: Option<String>,
+    /// The same of the logins that its API server has loaded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authentication: Option<String>,
     /// What its keepalived was last told. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_ip: Option<VirtualIp>,
@@ -261,6 +268,7 @@ impl Node {
             unpointed: false,
             registries: None,
             customized: None,
+            authentication: None,
             virtual_ip: None,
             login: None,
             moved_from: None,
@@ -331,6 +339,7 @@ impl NodePhase {
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
             NodeTask::ChangeRuntime | NodeTask::Register => None,
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
+            NodeTask::Login => None,
             NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp | NodeTask::BootstrapData => None,
             NodeTask::Drain => Some(Self::Leaving),
             NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,

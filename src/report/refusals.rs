@@ -18,6 +18,16 @@ const REMEDIES: &[(&str, &str, &str)] = &[
          `aws ec2 describe-instance-types --filters Name=free-tier-eligible,Values=true` lists",
     ),
     ("InsufficientFreeAddressesInSubnet", "", "give the instance group more zones, or fewer machines"),
+    (
+        "InsufficientInstanceCapacity",
+        "spot",
+        "try again later, or give the group another machine type or zone, or `spot = false`",
+    ),
+    (
+        "AuthFailure.ServiceLinkedRoleCreationNotPermitted",
+        "spot",
+        "have an administrator run `aws iam create-service-linked-role --aws-service-name spot.amazonaws.com`, then run the same command again",
+    ),
     ("PendingVerification", "", "AWS is still verifying the account: run the same command again later"),
     (
         "OptInRequired",

@@ -174,6 +174,10 @@ impl Cloud for Guarded {
         self.cloud.unreachable().await
     }
 
+    async fn hosted_zone_names(&self) -> Result<BTreeMap<String, String>, CloudError> {
+        self.cloud.hosted_zone_names().await
+    }
+
     async fn hosted_zones(&self, name: &str) -> Result<Vec<HostedZone>, CloudError> {
         self.cloud.hosted_zones(name).await
     }

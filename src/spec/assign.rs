@@ -41,6 +41,10 @@ impl Assignment {
         Self { key: ["instance_group".to_owned(), group.to_owned()].into_iter().chain(self.key).collect(), ..self }
     }
 
+    pub fn first_key(&self) -> &str {
+        self.key.first().map_or("", String::as_str)
+    }
+
     pub fn flag(&self) -> &'static str {
         if self.value.is_some() { "--set" } else { "--unset" }
     }
@@ -59,8 +63,7 @@ fn dotted(parts: &[String]) -> String {
 
 /// The edited text, and for each edit what to write into another copy of the spec. The result is not validated.
 pub fn assign(bytes: &[u8], edits: &[Assignment]) -> Result<(Vec<u8>, Vec<String>), String> {
-    let text = source::plain(std::str::from_utf8(bytes).map_err(|_| "the spec is not UTF-8")?);
-    let mut document: DocumentMut = text.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
+    let mut document = parse_document(bytes)?;
     let (schema, mut instructions) = (build_typed_schema(), vec![]);
     for (index, edit) in edits.iter().enumerate() {
         let of_key = edits.iter().take(index + 1).filter(|other| other.key == edit.key);
@@ -69,9 +72,19 @@ pub fn assign(bytes: &[u8], edits: &[Assignment]) -> Result<(Vec<u8>, Vec<String
         let done = apply(document.as_table_mut(), &schema, &edit.key, values, Vec::new());
         instructions.push(done.map_err(|why| format!("{} {edit}: {why}", edit.flag()))?);
     }
-    let edited = document.to_string();
-    let edited = if text.contains("\r\n") { edited.replace("\r\n", "\n").replace('\n', "\r\n") } else { edited };
-    Ok((edited.into_bytes(), instructions))
+    Ok((render_document(&document, bytes), instructions))
+}
+
+pub(super) fn parse_document(bytes: &[u8]) -> Result<DocumentMut, String> {
+    let text = source::plain(std::str::from_utf8(bytes).map_err(|_| "the spec is not UTF-8")?);
+    text.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())
+}
+
+/// With the line endings of the `original`.
+pub(super) fn render_document(document: &DocumentMut, original: &[u8]) -> Vec<u8> {
+    let text = document.to_string();
+    let has_crlf = original.windows(2).any(|pair| pair == b"\r\n");
+    if has_crlf { text.replace("\r\n", "\n").replace('\n', "\r\n").into_bytes() } else { text.into_bytes() }
 }
 
 /// The spec's schema, with the types of the fields that Kubernetes defines.
@@ -108,6 +121,7 @@ fn apply(
             };
             (key, known.get(name).ok_or_else(unknown)?)
         }
+        (None, Some(tables)) if tables.get("type").is_some_and(|kind| kind == "object") => (key, tables),
         // Released versions wrote `evictionHard.memory.available` as nested tables.
         (None, Some(_)) if value.is_none() && key.first().and_then(|name| table.get(name)).is_some_and(Item::is_table_like) => {
             (key.get(..1).unwrap_or(key), FREE)
@@ -124,10 +138,11 @@ fn apply(
         return Ok(write(table, name, value, &above));
     }
     if let (Some(entries), Some((entry, rest))) = (schema.get("items"), rest.split_first()) {
+        let hint = if name == "instance_group" { "; `create ig` and `delete ig` add and remove groups" } else { "" };
         if rest.is_empty() {
-            return Err(format!("it names no key of `{entry}`"));
+            return Err(format!("it names no key of `{entry}`{hint}"));
         }
-        let found = entry_of(table.get_mut(name), entry).ok_or_else(|| format!("`{name}` has no entry named `{entry}`"))?;
+        let found = entry_of(table.get_mut(name), entry).ok_or_else(|| format!("`{name}` has no entry named `{entry}`{hint}"))?;
         return apply(found, entries, rest, value, Vec::new()).map(|what| format!("in {name} \"{entry}\": {what}"));
     }
     if !table.contains_key(name) && value.is_some() {
@@ -199,6 +214,10 @@ fn parse_map(text: &str, schema: &Json) -> Option<Value> {
 fn typed(text: &str, schema: &Json) -> Value {
     match (schema.get("type").and_then(Json::as_str), text.parse::<Value>().ok()) {
         (Some("string"), Some(value @ Value::String(_))) | (Some("array"), Some(value @ Value::Array(_))) => value,
+        // One value, where a list of them is allowed too.
+        (None, Some(value)) if !value.is_array() && schema.get("items").is_some() => {
+            typed(text, schema.get("items").unwrap_or(&Json::Null))
+        }
         (Some("object"), None) => parse_map(text, schema).unwrap_or_else(|| text.into()),
         (Some("array"), Some(item @ Value::InlineTable(_))) => Array::from_iter([item]).into(),
         (Some("array"), _) => {
@@ -239,6 +258,9 @@ mod tests {
             ("api.access=['10.0.0.0/8']", "/api/access", r#"["10.0.0.0/8"]"#),
             ("kubelet.maxPods=60", "/kubelet/maxPods", "60"),
             ("kubelet.evictionHard.'memory.available'=1Gi", "/kubelet/evictionHard/memory.available", "\"1Gi\""),
+            ("features.args.metrics-server.v=4", "/features/args/metrics-server/v", "\"4\""),
+            ("features.args.external-dns.source=['ingress']", "/features/args/external-dns/source", r#"["ingress"]"#),
+            ("features.resources.external-dns.limits.memory=1Gi", "/features/resources/external-dns/limits/memory", "\"1Gi\""),
             ("features.volumes=true", "/features/volumes", "true"),
             ("api_server.extra_args.v=4", "/api_server/extra_args/v", "\"4\""),
             ("tags.note=a=\"b\"\nc", "/tags/note", r#""a=\"b\"\nc""#),

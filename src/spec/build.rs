@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+mod authentication;
 mod charts;
 mod components;
+mod dns;
 mod features;
 mod hooks;
 mod hosts;
 mod lost_nodes;
 mod releases;
+mod resources;
 
 use super::SpecFiles;
 use super::file::{ApiKeys, GroupKeys, PackageKeys, SpecFile, SshKeys};
@@ -24,7 +27,7 @@ use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
     Api, Aws, Cluster, Components, Existing, InstanceGroup, Launch, Machines, Nat, Network, NodeSettings, Packages, Platform,
-    Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
+    ProxyCommand, Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
 };
 
 /// What a spec is read in.
@@ -43,6 +46,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let mut components = components::of(spec, around, findings);
     lost_nodes::spell_out(spec, components.as_mut().unwrap_or(&mut Components::default()), findings);
     let addons = features::addons(spec, around, findings);
+    let login = authentication::build_login(spec, around, findings);
     let (all_hooks, proxy) = (hooks::all(spec, around, findings), hooks::proxy(spec, around, findings));
     let cilium = charts::cilium(spec, around, findings);
     let releases = releases::build_releases(spec, findings);
@@ -61,7 +65,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let (ssh, public_key, auth) = ssh?;
     let groups = spec.instance_group.as_ref()?.value.values().zip(settings);
     let mut groups = groups.map(|(keys, settings)| group(keys, settings?, &zones, ssh)).collect::<Option<Vec<_>>>()?;
-    let features = features::of(&spec.features.as_ref()?.value)?;
+    let features = features::of(&spec.features.as_ref()?.value, findings)?;
     for group in groups.iter_mut().filter(|group| features.ecr && group.role.joins()) {
         group.settings.kubelet_args.extend(crate::cluster::ECR_FLAGS.map(|(flag, value)| (flag.to_owned(), value.to_owned())));
     }
@@ -79,6 +83,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
             pods: value(&network.pods)?.0,
             services: value(&network.services)?.0,
             cni: value(&network.cni)?,
+            kube_proxy: value(&network.kube_proxy)?,
             ports: network.ports.as_ref()?.value.values().copied().collect(),
             existing: value(&network.vpc).map(|vpc| {
                 let [subnets, utility_subnets] =
@@ -105,10 +110,12 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
                 Reach::Private => SshAddress::Private,
             },
             host_keys: value(&ssh.host_keys)?,
+            proxy_command: value(&ssh.proxy_command).map(|command| ProxyCommand(command.0)),
         },
         node_ports: cidrs(&spec.node_ports.as_ref()?.value.access)?,
         tags: tags(&spec.tags)?,
         packages: packages?,
+        login: login?,
         runtime_sources: Box::new(components::runtime_sources(&spec.packages.as_ref()?.value)),
         components: Box::new(components),
         prevent_destroy: value(&spec.prevent_destroy)?,
@@ -209,6 +216,7 @@ fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[S
         tags: tags(&keys.tags)?,
         security_groups: sorted(&keys.security_groups, |name| &name.0),
         subnets: sorted(&keys.subnets, |name| &name.0),
+        spot: value(&keys.spot)? && keys.scale.is_none(),
         instance_profile: value(&keys.instance_profile).map(|name| name.0),
         metadata_hop_limit: u8::try_from(value(&keys.metadata_hop_limit)?.0).ok()?,
     })

@@ -4,12 +4,18 @@
 //! `kubewright schema > clusters/kubewright.schema.json`.
 
 mod additions;
+mod authentication;
+mod dns;
 mod releases;
+mod resources;
 mod roles;
 mod scaling;
 
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
+pub(crate) use authentication::{BindingKeys, IamLoginKeys, LoginKeys, OidcKeys};
+pub(crate) use dns::DnsKeys;
 pub(crate) use releases::ReleaseKeys;
+pub(crate) use resources::{QuantityKeys, ResourceKeys};
 pub(crate) use roles::{IamKeys, PodRoleKeys};
 use scaling::ScaleKeys;
 use toml::de::DeTable;
@@ -23,8 +29,11 @@ use super::values::account::{KmsKey, SecurityGroupName, Sha256, SubnetName, VpcN
 use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
+use super::values::features::{Domain, FeatureContainer, FlagValues};
 use super::values::hooks::{FilePath, PackageName, SnapshotPlace, SysctlName, SysctlValue};
-use super::values::hosts::{HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts};
+use super::values::hosts::{
+    CommandText, HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts,
+};
 use super::values::images::{FeatureImage, ImageName};
 use super::values::kube::{Days, LabelKey, LabelValue, Period};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
@@ -58,6 +67,8 @@ table! {
         network: NetworkKeys = default({});
         /// How the Kubernetes API is reached. Required on EC2.
         api: ApiKeys = optional;
+        /// How people log in to the API, and what they may do. Needs Kubernetes 1.30.
+        login: LoginKeys = optional;
         /// How kubewright logs in to the machines.
         ssh: SshKeys = required;
         /// Services of type NodePort (tcp and udp 30000 to 32767).
@@ -76,6 +87,8 @@ table! {
         kubelet: FreeFields = default({});
         /// Fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1); they override kubewright's.
         kube_proxy: FreeFields = default({});
+        /// Replicas, resources and forwarded zones of CoreDNS.
+        dns: DnsKeys = default({});
         /// Fields of containerd's config.toml for every machine; they override kubewright's.
         containerd: FreeFields = default({});
         /// How soon an unresponsive node becomes NotReady, and its pods are evicted.
@@ -133,6 +146,8 @@ table! {
         services: Cidr = default("10.96.0.0/12");
         /// The CNI. With `none` you install one yourself, and nodes stay NotReady until then.
         cni: Cni = default("calico");
+        /// With false, kube-proxy is not installed, and Cilium or your own CNI implements Services. Only for a new cluster.
+        kube_proxy: bool = default(true);
         /// Extra traffic that cluster machines may send to control-plane nodes, such as "22/tcp", "2379-2380/tcp", `icmp`,
         /// `ipip` or `all`. TCP, UDP and ICMP are open already, except SSH, and etcd from workers. Workers accept everything
         /// from the cluster.
@@ -200,6 +215,8 @@ table! {
         address: SshAddress = optional on Ec2;
         /// How host keys are verified: from the instance's console output, or by trusting the first one seen.
         host_keys: HostKeys = default("console") on Ec2;
+        /// A program that carries SSH, such as Session Manager's client. `{instance_id}`, `{address}`, `{port}` and `{region}` are filled in.
+        proxy_command: CommandText = optional on Ec2;
     }
 }
 
@@ -254,9 +271,9 @@ table! {
         count: Int<0, 5000> = required on Ec2;
         /// Instead of `count`, for workers: an Auto Scaling group launches and replaces the machines, which join by themselves.
         scale: ScaleKeys = optional on Ec2;
-        /// With `scale`: the machines are Spot Instances.
+        /// The machines are Spot Instances. With `count`, only `update` replaces an interrupted one.
         spot: bool = default(false) on Ec2;
-        /// With `spot`: so many machines are On-Demand Instances all the same.
+        /// With `spot` and `scale`: so many machines are On-Demand Instances all the same.
         on_demand_base: Int<0, 5000> = default(0) on Ec2;
         /// Zones of this group, spread evenly. Default: all of the cluster.
         zones: List<Zone> = optional on Ec2;
@@ -439,10 +456,21 @@ table! {
         ecr: bool = default(false) on Ec2;
         /// cluster-autoscaler: groups with `scale` grow for pending pods, and shrink when nodes are not needed.
         cluster_autoscaler: bool = default(false) on Ec2;
+        /// The AWS Load Balancer Controller: an Ingress of the class `alb` gets an Application Load Balancer.
+        load_balancer_controller: bool = default(false) on Ec2;
+        /// Domains in which external-dns creates Route 53 records for Ingresses and Services.
+        external_dns: List<Domain> = default([]) on Ec2;
+        /// With `iam.issuer`: the cloud controller, the EBS CSI driver and cluster-autoscaler get IAM roles of their own.
+        /// The other controllers always do.
+        pod_roles: bool = default(false) on Ec2;
         /// Let the features overwrite objects that somebody else has created, except CRDs. They are then deleted with the feature.
         take_over: bool = default(false);
         /// Images to use instead of the pinned ones, by the last part of their names, such as `metrics-server`.
         images: Map<FeatureImage, ImageName> = default({});
+        /// Flags without their dashes, keyed like `images`. They replace kubewright's flags of the same name. A list repeats a flag.
+        args: Map<FeatureContainer, Map<FlagName, FlagValues>> = default({});
+        /// `requests` and `limits`, each with `cpu` and `memory`, keyed like `images`.
+        resources: Map<FeatureContainer, ResourceKeys> = default({});
     }
 }
 

@@ -231,6 +231,10 @@ impl<'t> Findings<'t> {
         self.lines.line_of(byte)
     }
 
+    pub fn has_errors(&self) -> bool {
+        self.list.iter().any(|problem| problem.severity == Severity::Error)
+    }
+
     pub fn keep(&mut self, wanted: impl FnMut(&Problem) -> bool) {
         self.list.retain(wanted);
     }

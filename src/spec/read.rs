@@ -187,8 +187,9 @@ impl<K: Text, V: Read> Read for Map<K, V> {
             return None;
         };
         let mut entries = Vec::new();
+        let holds_tables = || V::schema().get("type").is_some_and(|kind| kind == "object");
         for (name, value) in table {
-            if let Some(whole) = dotted(name.get_ref(), value.get_ref()) {
+            if let Some(whole) = dotted(name.get_ref(), value.get_ref()).filter(|_| !holds_tables()) {
                 let fault = Fault::new(
                     Code::WrongType,
                     format!("the key {} must be in quotes: its dots mean tables otherwise", quoted(&whole)),

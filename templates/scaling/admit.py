@@ -24,6 +24,7 @@ from kube import Api, Refused
 ADDRESS = "node-restriction.kubernetes.io/kubewright-address"
 SCALED = "node-restriction.kubernetes.io/kubewright-scaled"
 ZONE = "topology.kubernetes.io/zone"
+CAPACITY_TYPE = "kubewright.io/capacity-type"
 REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 # Seconds until a Node that is not Ready counts as lost. Kubernetes evicts its pods then, too.
@@ -41,6 +42,7 @@ class Instance:
     address: str
     zone: str
     machine_type: str
+    capacity_type: str
     tags: dict[str, str]
 
 
@@ -55,6 +57,7 @@ def instances(region: str, ids: list[str]) -> dict[str, Instance]:
                 item.findtext("{*}privateIpAddress", ""),
                 item.findtext("{*}placement/{*}availabilityZone", ""),
                 item.findtext("{*}instanceType", ""),
+                "spot" if item.findtext("{*}instanceLifecycle") == "spot" else "on-demand",
                 {tag.findtext("{*}key", ""): tag.findtext("{*}value", "") for tag in item.iterfind("{*}tagSet/{*}item")},
             )
     return found
@@ -142,7 +145,7 @@ class Admission:
             if instance.state == "terminated":
                 forget(api, name)
             elif instance.address and group in of["groups"]:
-                own = {ADDRESS: instance.address, SCALED: group, ZONE: instance.zone}
+                own = {ADDRESS: instance.address, SCALED: group, ZONE: instance.zone, CAPACITY_TYPE: instance.capacity_type}
                 labels = {"node.kubernetes.io/instance-type": instance.machine_type, **of["groups"][group], **own}
                 with contextlib.suppress(Refused):
                     api.ask("/api/v1/nodes/" + name, "PATCH", {"metadata": {"labels": labels}})

@@ -4,6 +4,7 @@ import base64
 import functools
 import json
 import pwd
+import random
 import re
 import shutil
 import subprocess
@@ -15,7 +16,7 @@ from typing import Any
 
 import aws
 from kube import Api, Refused
-from machine import CA, DIRECTORY, HERE, as_kubelet, hook, run, send_heartbeat, settings
+from machine import CA, DIRECTORY, HERE, as_kubelet, hook, list_control_planes, run, send_heartbeat, settings
 
 HOLES = {"instance": "instance-id", "address": "local-ipv4", "zone": "placement/availability-zone"}
 
@@ -45,8 +46,12 @@ def verified(secret: Any, name: str, ca: str, directory: Path) -> str:
 
 def fetch() -> None:
     of, bearer = settings(), token()
+    addresses = list_control_planes() if of.get("control_plane") else [""]
+    if not addresses:
+        raise OSError("no control-plane node is running")
     try:
-        secret = Api(of["server"], CA, token=bearer).ask("/api/v1/namespaces/kube-system/secrets/" + of["secret"])
+        api = Api(of["server"], CA, token=bearer, address=random.choice(addresses))
+        secret = api.ask("/api/v1/namespaces/kube-system/secrets/" + of["secret"])
     except Refused as error:
         claims = base64.urlsafe_b64decode(bearer.split(".")[1] + "==").decode() if error.status == 401 else "accepted"
         raise OSError(f"{error}; the token's claims: {claims}") from None
@@ -95,7 +100,9 @@ def seal(data: Any) -> None:
             path.unlink()
     for directory in (DIRECTORY / "run", HERE):
         shutil.rmtree(directory)
-    Path("/etc/machine-id").write_text("")
+    # A machine from the image has to use the proxy of its own user data.
+    for path in [Path("/etc/machine-id"), *DIRECTORY.glob("proxy")]:
+        path.write_text("")
     print("kubewright: this machine is ready to become an image")
 
 

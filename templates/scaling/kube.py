@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import socket
 import ssl
 from typing import Any
 
@@ -13,9 +14,9 @@ class Refused(OSError):
 
 
 class Api:
-    """One connection, with a client certificate and its key in one file, or with a token."""
+    """One connection, with a client certificate and its key in one file, or with a token. `address` takes the place of DNS."""
 
-    def __init__(self, server: str, ca: str, certificate: str = "", token: str = "") -> None:
+    def __init__(self, server: str, ca: str, certificate: str = "", token: str = "", address: str = "") -> None:
         context = ssl.create_default_context(cafile=ca)
         # The CA may be an intermediate, or have no key usage. Python 3.9 lacks the name VERIFY_X509_PARTIAL_CHAIN.
         context.verify_flags |= 0x80000
@@ -24,6 +25,9 @@ class Api:
             context.load_cert_chain(certificate)
         self.headers = {"Authorization": "Bearer " + token} if token else {}
         self.connection = http.client.HTTPSConnection(server, context=context, timeout=30)
+        if address:
+            plain = socket.create_connection((address, self.connection.port), 5)
+            self.connection.sock = context.wrap_socket(plain, server_hostname=self.connection.host)
 
     def ask(self, path: str, method: str = "GET", body: Any = None, accept: str = "application/json") -> Any:
         """Every failure is an OSError."""

@@ -26,6 +26,14 @@ def as_kubelet() -> Api:
     return Api(settings()["server"], CA, CERTIFICATE)
 
 
+def list_control_planes() -> list[str]:
+    """The addresses of the instances in their security group. Only TLS proves that one is an API server."""
+    of = settings()
+    fields = {"Filter.1.Name": "instance.group-name", "Filter.1.Value.1": of["control_plane"]}
+    items = aws.call(of["region"], "ec2", "DescribeInstances", fields).iterfind(".//{*}instancesSet/{*}item")
+    return [item.findtext("{*}privateIpAddress", "") for item in items if item.findtext("{*}instanceState/{*}name") == "running"]
+
+
 def hook(name: str, result: str = "") -> None:
     """Completes a lifecycle hook, or extends it. A machine that is in no group has none."""
     of = settings()

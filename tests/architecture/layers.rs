@@ -180,6 +180,7 @@ fn the_world_enters_where_it_is_said_to() {
                 "src/cloud/aws",
                 "src/bootstrap/nodes.rs",
                 "src/bootstrap/nodes/logins.rs",
+                "src/bootstrap/nodes/proxy_command.rs",
                 "src/recipe/secrets.rs",
             ],
         ),

@@ -5,6 +5,7 @@ mod goldens;
 mod nodes;
 mod pair;
 mod programs;
+mod proxy;
 mod render;
 mod ssh;
 mod sshd;

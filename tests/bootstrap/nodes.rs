@@ -17,7 +17,7 @@ use kubewright::task::NodeTask;
 use crate::bootstrap::sshd::{Sshd, free_port, keygen, limits, public};
 use crate::support::fleet::{Told, cluster, fleet, machine};
 
-struct Console(Option<String>);
+pub struct Console(pub Option<String>);
 
 #[async_trait]
 impl Consoles for Console {

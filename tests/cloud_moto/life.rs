@@ -212,6 +212,7 @@ pub fn request((subnet, group, key): (&str, &str, &str), image: &Image, tags: Ta
         instance_profile: None,
         metadata_hop_limit: 1,
         source_dest_check: true,
+        spot: false,
         tags,
     }
 }
@@ -276,6 +277,7 @@ async fn records(script: &mut Script<'_>, (zone, name): (&str, &str)) {
         ttl: 60,
         values: values.iter().map(|value| known(value)).collect(),
         alias_zone: None,
+        routing: None,
     };
     let batch = |changes: Vec<RecordChange>| Change::ChangeRecords { zone: zone.to_owned(), changes };
     let all = |verb| {

@@ -9,30 +9,34 @@ use crate::support::cluster::{Cluster, Spec};
 use crate::support::lab::{Lab, until};
 use crate::support::machine::Machine;
 
-const POLICY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/policy.yaml");
+pub const POLICY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/policy.yaml");
 const LIMIT: Duration = Duration::from_secs(120);
 
 /// The agent writes these. All nodes share the kernel of the machine that runs the lab.
-fn kernel_settings() -> [String; 2] {
+pub fn kernel_settings() -> [String; 2] {
     ["unprivileged_bpf_disabled", "timer_migration"]
         .map(|name| std::fs::read_to_string(format!("/proc/sys/kernel/{name}")).unwrap_or_default())
 }
 
 /// What Cilium changes beyond [`inventory`].
-fn datapath(host: &Machine) -> String {
+pub fn datapath(host: &Machine) -> String {
     host.sh("ip rule; ip route show table all; find /sys/fs/bpf; ipset list -n; sysctl net.ipv4.conf.all.rp_filter")
 }
 
-pub fn on_hosts(lab: &Lab) {
+pub fn build_bundle(lab: &Lab) -> std::path::PathBuf {
     let version = lab.kubernetes();
     let made = lab.command(&["bundle", "--kubernetes", &version, "--cilium"]).status().expect("the lab");
     assert!(made.success(), "there is no bundle with Cilium");
+    lab.folder.join(format!("bundle-cilium-{version}"))
+}
+
+pub fn on_hosts(lab: &Lab) {
+    let bundle = build_bundle(lab);
     let mut cluster = Cluster::real(lab, "home", false);
     let hosts = rack(&mut cluster, ["pi-1", "nuc"]);
     hosts[1].sh("sysctl -qw net.ipv4.conf.all.rp_filter=2; ip rule add pref 500 from 192.0.2.7 lookup 7");
     let (settings, before) = (kernel_settings(), hosts.each_ref().map(|host| (inventory(host), datapath(host))));
-    let spec =
-        two_hosts(&cluster).set("[network]", "cni", "\"cilium\"").bundle(&lab.folder.join(format!("bundle-cilium-{version}")));
+    let spec = two_hosts(&cluster).set("[network]", "cni", "\"cilium\"").bundle(&bundle);
     applied(&cluster, "create", &spec, &[]).says(&["2 of 2 nodes joined"]);
     let carries_packets = || cluster.ok(&["validate", "--wait", "5m", "--network"]).says(&["Pods reach each other"]);
     carries_packets();

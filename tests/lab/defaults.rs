@@ -9,9 +9,11 @@ use kubewright::cluster::pins::{CILIUM, CLOUD_CONTROLLER, DEFAULT_MINOR, EBS_DRI
 use toml::{Table, Value};
 
 use crate::lab::account::account;
+use crate::lab::ingress::{assert_ingress_is_served, plant_foreign_records};
 use crate::lab::live::LONG;
 use crate::lab::minors::{Restored, VERSIONS, provide};
 use crate::lab::workloads::shop;
+use crate::support::beside::grow_first_cluster;
 use crate::support::cluster::{Cluster, Done};
 use crate::support::lab::{Lab, wait};
 use crate::support::machine::machines;
@@ -66,9 +68,60 @@ pub fn first_cluster(lab: &Lab) {
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
 }
 
+pub fn grown_cluster(lab: &Lab) {
+    let differences = list_differences(lab, &lab.kubernetes());
+    let differences: Vec<&str> = differences.iter().flat_map(|setting| ["--set", setting]).collect();
+    let mut cluster = Cluster::real(lab, "dev", false);
+    grant_permissions(&mut cluster);
+    plant_foreign_records(lab);
+    let list_resources = || account(lab).without("iam-user").without("iam-policy");
+    let before = list_resources();
+    type_from_readme(&cluster, &format!("{CREATE} --yes"), &differences).says(&["2 of 2 nodes joined"]);
+    let old = machines(lab);
+    // The lab has no GitHub, and a file in the machine's bundle takes the place of a download.
+    let fetch = "curl -fsS --create-dirs -O --output-dir /var/lib/kubewright/bundle/manifests";
+    for machine in &old {
+        machine.sh(&format!("{fetch} https://packages.lab.internal/load-balancer-crds.yaml"));
+    }
+
+    let spec = cluster.path("dev.toml");
+    fs::write(&spec, grow_first_cluster(&fs::read_to_string(&spec).unwrap())).unwrap();
+    fs::write(cluster.path("iam.json"), cluster.ok(&["export", "iam-policy", "-f", &spec, "--user", "alice"]).out).unwrap();
+    lab.ask(&["iam", "user", "alice", "--stack", &cluster.path("iam.json")]);
+    type_from_readme(&cluster, "kubewright update -f dev.toml", &["--yes"]);
+    type_from_readme(&cluster, "kubewright export kubeconfig", &[]);
+    assert_ingress_is_served(&cluster);
+    type_from_readme(&cluster, "kubewright validate --wait 10m", &[]);
+    type_from_readme(&cluster, "kubewright update -f dev.toml", &[]).says(&["No changes"]);
+    type_from_readme(&cluster, "kubectl get nodes", &["-l", "kubewright.io/instance-group=spot"]).says(&[" Ready "]);
+    assert!(old.iter().all(|old| machines(lab).iter().any(|new| old.instance == new.instance)));
+    assert_colleague_may_only_view(&cluster);
+
+    type_from_readme(&cluster, "kubewright delete cluster NAME", &["--yes"]).says(&["of external-dns", "0 remain"]);
+    list_resources().assert_same_as(&before);
+    println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
+}
+
+/// He has a directory of his own, without the state.
+fn assert_colleague_may_only_view(cluster: &Cluster<'_>) {
+    let mut colleague = Cluster::real(cluster.lab, "dev", false);
+    type_from_readme(cluster, "kubewright export kubeconfig", &["--login", "iam", "--kubeconfig", &colleague.path("kubeconfig")]);
+    let policy =
+        r#"{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sts:GetWebIdentityToken", "Resource": "*"}]}"#;
+    fs::write(colleague.path("policy.json"), policy).unwrap();
+    let keys = cluster.lab.json(&["iam", "user", "bob", "--policy", &colleague.path("policy.json")]);
+    use_keys(&mut colleague, &keys);
+    type_line(&colleague, "kubectl get ingresses", &[]).expect(0).says(&["web.apps.k8s.example.com"]);
+    type_line(&colleague, "kubectl get secrets", &[]).expect(1).says(&["iam:user/bob", "forbidden"]);
+}
+
 /// Runs a line of README in a shell, with further arguments.
 fn type_from_readme(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     assert!(README.lines().any(|written| written.split('#').next().unwrap().trim() == line), "README has no line `{line}`");
+    type_line(cluster, line, more).expect(0)
+}
+
+fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_kubewright")).parent().unwrap();
     let path = format!("PATH={}:{}/operator:/usr/bin:/bin", programs.display(), cluster.bundle().display());
     let kubeconfig = format!("KUBECONFIG={}", cluster.path("kubeconfig"));
@@ -80,7 +133,7 @@ fn type_from_readme(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     let status = wait(&mut command.stdin(Stdio::null()).stdout(out).stderr(err).spawn().unwrap(), LONG);
     println!("{line}: {:.0?}", begun.elapsed());
     let [out, err] = ["out", "err"].map(|name| fs::read_to_string(cluster.path(name)).unwrap());
-    Done { code: status.code(), out, err }.expect(0)
+    Done { code: status.code(), out, err }
 }
 
 /// The lab stands in for `aws cloudformation deploy`. From here on, it denies what those policies do not allow.
@@ -88,6 +141,10 @@ fn grant_permissions(cluster: &mut Cluster<'_>) {
     let export = README.lines().find(|line| line.starts_with("kubewright export iam-policy")).expect("README's export");
     type_from_readme(cluster, export.split('#').next().unwrap().trim(), &[]);
     let keys = cluster.lab.json(&["iam", "user", "alice", "--stack", &cluster.path("iam.json")]);
+    use_keys(cluster, &keys);
+}
+
+fn use_keys(cluster: &mut Cluster<'_>, keys: &serde_json::Value) {
     cluster.env = vec![
         ("KUBEWRIGHT_LAB_KEYS".into(), "keep".into()),
         ("AWS_ACCESS_KEY_ID".into(), keys["access_key_id"].as_str().unwrap().into()),

@@ -22,6 +22,7 @@ mod etcd;
 mod hardening;
 mod hooks;
 mod hosts;
+mod ingress;
 mod joins;
 mod kubernetes;
 mod lifecycle;
@@ -40,6 +41,8 @@ mod rpm;
 mod rules;
 mod runtimes;
 mod scaling;
+mod services;
+mod scaling_beside;
 mod settings;
 mod snapshots;
 mod steps;
@@ -87,6 +90,8 @@ const TESTS: &[(&str, Test)] = &[
 /// Many minutes on real Kubernetes: `./test real`.
 const REAL: &[(&str, Test)] = &[
     ("the_first_cluster_of_the_readme_works_as_typed", defaults::first_cluster),
+    ("the_first_cluster_gains_spot_a_login_and_an_ingress_by_edits", defaults::grown_cluster),
+    ("an_ingress_gets_an_alb_and_a_name_and_the_delete_leaves_neither", ingress::with_pod_roles),
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("control_plane_joins_overlap_and_are_resumed_after_a_kill", joins::overlap),
     ("hosts_get_their_packages_from_apt_and_lose_them_with_the_reset", hosts::from_apt),
@@ -95,6 +100,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_virtual_ip_follows_a_roll_a_host_that_leaves_and_a_loss_of_power", virtual_ip::follows),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
     ("auto_scaling_groups_heal_scale_and_roll_without_a_failed_request", scaling::live),
+    ("a_group_without_a_zone_behind_a_proxy_with_its_own_profile_follows_the_control_plane", scaling_beside::live),
     ("a_baked_image_joins_without_packages_and_karpenter_launches_a_machine", scaling::baked),
     ("a_live_cluster_gets_pod_roles_and_auto_scaling_groups_without_a_failed_request", pod_roles::added),
     ("the_same_fails_no_request_behind_a_load_balancer", pod_roles::added_behind_a_load_balancer),
@@ -119,6 +125,8 @@ const REAL: &[(&str, Test)] = &[
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
     ("what_is_wrong_is_named_and_mended_by_the_next_run", broken::faults),
     ("cilium_carries_packets_enforces_policies_and_goes_with_the_reset", cilium::on_hosts),
+    ("without_kube_proxy_services_survive_a_roll_of_the_control_plane", services::roll_without_a_zone),
+    ("without_kube_proxy_a_host_follows_dns_settings_a_restore_and_a_new_ca", services::live_on_a_host),
     ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),

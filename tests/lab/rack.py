@@ -8,6 +8,9 @@ import boto3
 ec2 = boto3.client("ec2")
 vpc = ec2.create_vpc(CidrBlock="192.168.1.0/24")["Vpc"]["VpcId"]
 subnet = ec2.create_subnet(VpcId=vpc, CidrBlock="192.168.1.0/24", AvailabilityZone="us-east-1a")["Subnet"]["SubnetId"]
+# With a machine of this name, all get public addresses.
+if "public" in sys.argv[1:]:
+    ec2.modify_subnet_attribute(SubnetId=subnet, MapPublicIpOnLaunch={"Value": True})
 group = ec2.create_security_group(VpcId=vpc, GroupName="open", Description="open")["GroupId"]
 ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=[{"IpProtocol": "-1", "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}])
 ec2.import_key_pair(KeyName="own", PublicKeyMaterial=open(os.path.expanduser("~/.ssh/id_ed25519.pub"), "rb").read())

@@ -87,7 +87,7 @@ fn resize(cluster: &Cluster<'_>, group: &str, size: usize) {
 }
 
 /// Gives the Node that takes the place of a killed one.
-fn replaced(cluster: &Cluster<'_>) -> String {
+pub fn replaced(cluster: &Cluster<'_>) -> String {
     let old = ready(cluster, "nodes").remove(0);
     let new = || ready(cluster, "nodes").into_iter().find(|node| *node != old);
     cluster.lab.ask(&["kill", &old]);

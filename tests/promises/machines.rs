@@ -20,6 +20,7 @@ pub fn changed(rig: &Rig) -> BTreeSet<(NodeTask, String)> {
         NodeTask::ChangeRuntime,
         NodeTask::Refresh,
         NodeTask::Registries,
+        NodeTask::Login,
         NodeTask::Customize,
         NodeTask::BeforeLeave,
         NodeTask::VirtualIp,

@@ -40,10 +40,11 @@ pub fn attributes() -> Vec<(&'static str, &'static str, Kept)> {
         Instance {
             id: Fixed, state: Watched, image: Fixed, machine_type: Watched, zone: Fixed, subnet: Fixed, private_address: Fixed,
             public_address: Watched, key_name: Fixed, security_groups: Watched, source_dest_check: Watched, launched: Fixed,
-            unreachable: Watched, tags: Watched, reason: Fixed, profile: Watched, attached: Fixed,
+            unreachable: Watched, tags: Watched, reason: Fixed, profile: Watched, attached: Fixed, spot: Fixed,
         }
         HostedZone { id: Fixed, name: Fixed, private: Fixed, name_servers: Fixed, vpcs: Watched }
-        RecordSet { name: Watched, kind: Fixed, ttl: Watched, values: Watched, special: Watched, alias_zone: Watched }
+        // `routing` only spells out `special`.
+        RecordSet { name: Watched, kind: Fixed, ttl: Watched, values: Watched, special: Watched, alias_zone: Watched, routing: Fixed }
     }
 }
 

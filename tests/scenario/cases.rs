@@ -449,6 +449,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         addons: _,
         iam: _,
         registries: _,
+        // `login.rs` changes it.
+        login: _,
         // `tests/promises/edits` changes it, and every key that has no case here.
         timeout_factor: _,
         runtime_sources: _,
@@ -470,11 +472,23 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         ignore_preflight_errors: _,
         // No key of a spec.
         signed_kubelets: _,
+        dns: _,
     } = *components;
-    let Network { cidr: _, pods: _, services: _, cni: _, ports: _, topology: _, existing: _, underlay: _ } = network;
+    let Network { cidr: _, pods: _, services: _, cni: _, kube_proxy: _, ports: _, topology: _, existing: _, underlay: _ } =
+        network;
     // `balancer.rs` changes the last.
     let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _ } = api;
-    let Ssh { user: _, port: _, public_key: _, auth: _, authorized_keys: _, access: _, address: _, host_keys: _ } = ssh;
+    let Ssh {
+        proxy_command: _,
+        user: _,
+        port: _,
+        public_key: _,
+        auth: _,
+        authorized_keys: _,
+        access: _,
+        address: _,
+        host_keys: _,
+    } = ssh;
     for group in groups {
         let InstanceGroup {
             run_workloads: _,
@@ -502,6 +516,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             // `scaling.rs` changes these.
             security_groups: _,
             subnets: _,
+            // `spot.rs` changes this.
+            spot: _,
         } = *launch;
         let NodeSettings { runtime: _, kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } =
             settings;

@@ -28,6 +28,8 @@ async fn a_change_shows_its_difference_and_prices_are_asked_for_once() {
     let _ = desk.run("scale nodes --count 2").await.expect(0).says(&["about 176 USD a month (+70)"]);
     let _ = desk.run("scale nodes --count 0").await.expect(0).says(&["(-69)"]);
     let _ = desk.run("update").await.expect(0).says(&["about 106 USD a month,"]);
+    let plan: serde_json::Value = serde_json::from_str(&desk.run("scale nodes --count 2 -o json").await.expect(0).out).unwrap();
+    assert_eq!(["monthly_usd", "previous_monthly_usd"].map(|key| plan["cost"][key].as_i64()), [Some(176), Some(106)]);
     assert_eq!(calls(), 1);
     let _ = desk.run("edit ig nodes --set machine_type=m5.large").await.expect(0).says(&["no price for m5.large"]);
     std::fs::write(desk.world.home.path().join(".cache/kubewright/prices-us-east-1.json"), "{").unwrap();

@@ -10,8 +10,10 @@ use async_trait::async_trait;
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
+use kubewright::cloud::CloudError;
 use kubewright::cost::Item;
 use kubewright::run::{Env, OperationError};
+use kubewright::secret::Secret;
 use kubewright::store::Location;
 
 use crate::support::world::{Ran, World};
@@ -73,6 +75,10 @@ impl Outside for Desk {
 
     async fn public_address(&self) -> Result<Ipv4Addr, String> {
         self.address.ok_or("no answer".into())
+    }
+
+    async fn request_login_token(&self, region: Option<&str>, audience: &str) -> Result<Option<Secret>, CloudError> {
+        Ok(region.map(|region| Secret::new(format!("{region} {audience}"))))
     }
 
     /// Those of us-east-1.

@@ -126,7 +126,7 @@ async fn the_boundary_of_a_first_cluster_has_the_actions_of_features_that_come_l
     let scaled =
         "--unset instance_group.nodes.count --set instance_group.nodes.scale.min=1 --set instance_group.nodes.scale.max=2";
     let spec = desk
-        .run(&format!("{CREATE} --dry-run {scaled} --set features.ecr=true --set features.cluster_autoscaler=true"))
+        .run(&format!("{CREATE} --dry-run {scaled} --set features.ecr=true --set features.load_balancer_controller=true --set features.cluster_autoscaler=true"))
         .await
         .expect(0)
         .out;

@@ -7,13 +7,13 @@ use kubewright::cloud::Cloud as _;
 use kubewright::cloud::fake::console_text;
 use kubewright::observed::KmsKey;
 
-use crate::support::beside::{scaled, zoneless};
+use crate::support::beside::scaled;
 use crate::support::world::{NAME, SMALL, World, changes, edit, name_of};
 
 const GROUP: &str = "nodes.demo.k8s.example.com";
 
 /// The machines of the group `nodes` that have joined.
-fn serving(world: &World) -> Vec<String> {
+pub fn serving(world: &World) -> Vec<String> {
     let members = world.cloud.edit(|account| account.scaling.groups.get(GROUP).map(|group| group.members.clone()));
     members.into_iter().flatten().filter(|member| member.serves()).map(|member| member.id).collect()
 }
@@ -28,7 +28,7 @@ async fn resize(world: &World, name: &str, count: u32) {
     let _ = world.run(&["status"]).await;
 }
 
-async fn apply(world: &World, text: &str) {
+pub async fn apply(world: &World, text: &str) {
     let _ = world.run(&["update", "-f", &world.spec(text), "--yes"]).await.expect(0);
 }
 
@@ -95,8 +95,7 @@ async fn a_group_that_cannot_work_is_refused_with_the_way_out() {
         (edit(&scaled(1, 5), "1.34.2", "1.29.4"), "Kubernetes 1.30 or newer"),
         (scaled(1, 300), "network.pods"),
         (with("metadata_hop_limit = 2"), "remove `metadata_hop_limit`"),
-        (with("instance_profile = 'own'"), "remove `instance_profile`"),
-        (zoneless(&scaled(1, 5)), "dns_zone"),
+        (with("instance_profile = 'own'"), "aws iam get-instance-profile"),
         (format!("api_server.extra_args.oidc-client-id = 'a'\n{}", scaled(1, 5)), "oidc"),
         (scaled(1, 5), "aws iam enable-outbound-web-identity-federation"),
     ] {

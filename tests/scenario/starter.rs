@@ -42,6 +42,13 @@ async fn each_flag_reaches_the_spec_and_gives_a_clean_plan() {
         ("--admin-access 10.0.0.0/8 --ssh-access 10.1.0.0/16", "access = [\"10.1.0.0/16\"]"),
         ("--cloud-labels Team=a,cost.center=\"7\"", "\"cost.center\" = \"7\""),
         ("--api-loadbalancer-type Internal", "load_balancer = \"internal\""),
+        ("--discovery-store s3://issuers/", "pod_roles = true"),
+        ("--node-size t3.medium,t3.large", "scale = { min = 2, max = 2 }"),
+        ("--set cluster.spec.kubeProxy.enabled=false", "kube_proxy = false"),
+        ("--set spec.cloudProvider.aws.loadBalancerController.enabled=true", "load_balancer_controller = true"),
+        ("--set spec.externalDNS.provider=external-dns", "external_dns = [\"k8s.example.com\"]"),
+        ("--set spec.kubeDNS.upstreamNameservers=9.9.9.9,1.1.1.1", "[\"9.9.9.9\", \"1.1.1.1\"]"),
+        ("--set spec.clusterAutoscaler.enabled=true --set spec.clusterAutoscaler.expander=random", "expander = \"random\""),
         ("--set iam.issuer=s3://issuers/a", "issuer = \"s3://issuers/a\""),
         ("--set kubelet.maxPods=60 --unset features.volumes", "[kubelet]\nmaxPods = 60"),
     ] {
@@ -58,7 +65,8 @@ async fn what_cannot_work_is_refused_by_name_and_leaves_no_file() {
     for (flags, code, says) in [
         ("--zones us-east-1", 64, "such as us-east-1a"),
         ("--target terraform", 64, "`export terraform`"),
-        ("--discovery-store s3://a", 64, "--set iam.issuer="),
+        ("--set spec.kubeDNS.nodeLocalDNS.enabled=true", 64, "no node-local DNS"),
+        ("--set spec.sshAccess=10.0.0.0/8", 64, "use a flag"),
         ("--networking weave", 64, "use cilium"),
         ("--kubernetes-version 1.8.7", 64, "1.29 to"),
         ("--image amazon/al2023", 64, "no alias"),

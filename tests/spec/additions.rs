@@ -77,6 +77,24 @@ fn one_mistake_is_one_error_at_its_line_and_shows_no_secret() {
         ("releases.pod_network = { version = '1.20', SUM }", "an exact version"),
         ("releases.pod_network = { version = '1.20.6' }", "sha256"),
         ("releases.pod_network = { version = '1.20.6', SUM }\nnetwork.cni = 'none'", "installs no pod network"),
+        ("dns.replicas = 0", "1 to 1000"),
+        ("dns.resources.limits.memory = '256m'", "an amount of memory"),
+        ("dns.resources.limits.cpu = '1Gi'", "a number of CPUs"),
+        ("dns.max_replicas = 5", "needs `nodes_per_replica`"),
+        ("dns = { nodes_per_replica = 8, max_replicas = 1 }", "which is 2"),
+        ("dns.resources.requests.memory = '0.2Gi'", "170Mi"),
+        ("dns.resources.limits.cpu = '50m'", "100m"),
+        ("dns.forward.'a.example {' = ['10.0.0.2']", "a zone in lower case"),
+        ("dns.forward.local = ['10.0.0.2']", "overlaps cluster.local"),
+        ("dns.forward.'svc.cluster.local' = ['10.0.0.2']", "overlaps cluster.local"),
+        ("dns.forward.corp = []", "1 to 15"),
+        ("dns.forward.corp = ['127.0.0.53']", "that pods reach"),
+        ("dns.forward.corp = ['10.0.0.2:+53']", "that pods reach"),
+        ("dns.forward.corp = ['ns.example.com']", "that pods reach"),
+        ("dns.forward.'.' = ['10.96.0.10:53']", "would loop"),
+        ("network.kube_proxy = false", "calico needs kube-proxy"),
+        ("kube_proxy.mode = 'ipvs'\nnetwork = { cni = 'none', kube_proxy = false }", "nothing reads [kube_proxy]"),
+        ("cilium.values.kubeProxyReplacement = false\nnetwork = { cni = 'cilium', kube_proxy = false }", "Services need"),
         ("cilium.values.a = 1", "needs cni = \"cilium\""),
         ("api = { endpoint = 'k8s.example.com', virtual_ip = true }", "needs an IPv4 address"),
         ("api = { endpoint = '10.1.0.1', virtual_ip = true }", "a free address"),
@@ -131,4 +149,20 @@ fn every_path_that_kubewright_renders_is_refused_and_no_secret_is_rendered() {
     }
     let values: serde_json::Value = serde_json::from_slice(&files["a/var/lib/kubewright/addons/a.values-1.yaml"]).unwrap();
     assert_eq!(values, serde_json::json!({"db": {"word": "<$PATH>"}}));
+}
+
+#[test]
+fn kubeadm_gets_the_settings_of_its_add_ons_from_the_version_that_knows_them() {
+    let mut cluster = with("network = { cni = 'cilium', kube_proxy = false }\ndns.resources.limits.memory = '1Gi'").unwrap();
+    for (version, knows) in [("1.30.9", false), ("1.31.0", true)] {
+        cluster.kubernetes = version.parse().unwrap();
+        let files = rendered(&cluster);
+        let has = |name: &str, text: &str| {
+            files.iter().any(|(path, content)| path.contains(name) && String::from_utf8_lossy(content).contains(text))
+        };
+        assert_eq!(has("init.yaml", "proxy: {\"disabled\":true}"), knows);
+        assert_eq!(has("patches/corednsdeployment", "1Gi"), knows);
+        assert!(has("values.yaml", "kubeProxyReplacement: true\nk8sServiceHost: \"api.internal.a.example.com\""));
+        assert!(!has("values.yaml", "portmap"));
+    }
 }

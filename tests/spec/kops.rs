@@ -3,7 +3,7 @@
 use kubewright::kops::{Imported, Kind, Options, import, is_yaml};
 use serde_json::{Value, json};
 
-const CLUSTER: &str = "apiVersion: kops.k8s.io/v1alpha2
+pub(super) const CLUSTER: &str = "apiVersion: kops.k8s.io/v1alpha2
 kind: Cluster
 metadata:
   name: shop.k8s.local
@@ -19,19 +19,19 @@ spec:
   - {name: b, zone: eu-west-1b, type: Public}
 ";
 
-fn group(name: &str, role: &str, more: &str) -> String {
+pub(super) fn group(name: &str, role: &str, more: &str) -> String {
     format!(
         "---\napiVersion: kops/v1alpha2\nkind: InstanceGroup\nmetadata:\n  name: {name}\nspec:\n  role: {role}\n  subnets: [a]\n{more}"
     )
 }
 
-fn imported(text: &str) -> Result<Imported, String> {
+pub(super) fn imported(text: &str) -> Result<Imported, String> {
     let options = Options { public_key: "~/.ssh/id.pub".into(), private_key: None, state_is_bucket: true };
     import(&[("k.yaml".into(), text.into())], &options).map_err(|refusal| format!("{refusal:?}"))
 }
 
 /// With one more line in the Cluster, and one more in the group of workers. They are lines 15 and 32.
-fn with(of_cluster: &str, of_group: &str) -> Imported {
+pub(super) fn with(of_cluster: &str, of_group: &str) -> Imported {
     imported(&format!(
         "{CLUSTER}  {of_cluster}\n{}{}",
         group("master-a", "Master", ""),
@@ -120,15 +120,15 @@ fn every_other_field_is_named_with_its_line() {
         ("kubeProxy: {enabled: false}", "", Kind::Differs, "kubeProxy.enabled"),
         ("kubelet: {anonymousAuth: true}", "", Kind::Differs, "kubelet.anonymousAuth"),
         ("authorization: {alwaysAllow: {}}", "", Kind::Differs, "authorization.alwaysAllow"),
-        ("kubeAPIServer: {auditPolicyFile: /srv/policy.yaml}", "", Kind::Differs, "kubeAPIServer.auditPolicyFile"),
-        ("kubeAPIServer: {cpuRequest: 200m}", "", Kind::Differs, "kubeAPIServer.cpuRequest"),
+        ("kubeAPIServer: {auditPolicyFile: /srv/policy.yaml}", "", Kind::Missing, "kubeAPIServer.auditPolicyFile"),
+        ("kubeAPIServer: {cpuRequest: 200m}", "", Kind::Missing, "kubeAPIServer.cpuRequest"),
         ("iam: {allowContainerRegistry: true, surprise: 1}", "", Kind::Missing, "iam.surprise"),
         ("addtionalPolicies: {node: x}", "", Kind::Missing, "addtionalPolicies"),
         ("additionalPolicies: {node: not JSON}", "", Kind::Missing, "additionalPolicies.node"),
-        ("nodePortAccess: ['::/0']", "", Kind::Differs, "nodePortAccess"),
-        ("hooks: [{execContainer: {image: a}}]", "", Kind::Differs, "hooks"),
-        ("fileAssets: [{path: /etc/hosts, content: a}]", "", Kind::Differs, "fileAssets"),
-        ("", "maxPrice: '0.1'", Kind::Missing, "maxPrice"),
+        ("nodePortAccess: ['::/0']", "", Kind::Missing, "nodePortAccess"),
+        ("hooks: [{execContainer: {image: a}}]", "", Kind::Missing, "hooks"),
+        ("fileAssets: [{path: /etc/hosts, content: a}]", "", Kind::Missing, "fileAssets"),
+        ("", "maxPrice: '0.1'", Kind::Differs, "maxPrice"),
         ("", "rootVolumeSize: large", Kind::Missing, "rootVolumeSize"),
         ("", "instanceMetadata: {httpTokens: optional}", Kind::Differs, "instanceMetadata.httpTokens"),
         ("", "image: amazon/al2023", Kind::Differs, "image"),
@@ -215,8 +215,9 @@ fn a_range_or_spot_instances_make_an_auto_scaling_group_where_one_can_work() {
     let keys = ["scale", "spot", "on_demand_base", "machine_types"].map(|key| spec["instance_group"][1][key].clone());
     assert_eq!(keys, [json!({"min": 1, "max": 4}), json!(true), json!(1), json!(["m5.large"])]);
     assert_eq!((&spec["features"]["cluster_autoscaler"], placed(&scaled)), (&json!(true), vec![]));
-    let without_zone = of(CLUSTER);
-    assert!(without_zone.spec.contains("count = 1") && placed(&without_zone).iter().any(|note| note.2 == "maxSize"));
+    assert!(of(CLUSTER).spec.contains("scale = "));
+    let too_old = of(&CLUSTER.replace("1.33", "1.29"));
+    assert!(too_old.spec.contains("count = 1") && placed(&too_old).iter().any(|note| note.2 == "maxSize"));
 }
 
 #[test]

@@ -11,7 +11,7 @@ pub const ED25519: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKC
 pub const MINIMAL: &str = include_str!("../../clusters/minimal.toml");
 pub const PRIVATE: &str = include_str!("../../clusters/private-bastion.toml");
 /// The specs that are shipped.
-pub const EXAMPLES: [(&str, &str); 10] = [
+pub const EXAMPLES: [(&str, &str); 11] = [
     ("company", include_str!("../../clusters/company.toml")),
     ("minimal", MINIMAL),
     ("ha", include_str!("../../clusters/ha.toml")),
@@ -22,6 +22,7 @@ pub const EXAMPLES: [(&str, &str); 10] = [
     ("one-machine", include_str!("../../clusters/one-machine.toml")),
     ("external-etcd", include_str!("../../clusters/external-etcd.toml")),
     ("auto-scaling", include_str!("../../clusters/auto-scaling.toml")),
+    ("production", include_str!("../../clusters/production.toml")),
 ];
 /// One of them with a bundle besides, to make mistakes in.
 pub const HA: &str =
@@ -45,7 +46,7 @@ impl Default for Files {
         empty
             .with("/home/demo/.ssh/id_ed25519.pub", ED25519)
             .with("/specs/clusters/../.lab/bundle/VERSION", "1")
-            .with("/specs/clusters/company-ca.crt", "-----BEGIN CERTIFICATE-----\n")
+            .with("/specs/clusters/company-ca.crt", include_str!("ca.crt"))
             .with("/home/demo/.ssh/patch.yaml", "maxPods: 60\n")
     }
 }

@@ -1,4 +1,4 @@
-//! Steps against a real API server and etcd, without controllers or nodes. The cases are the functions of `api.sh` and `addons.sh`.
+//! Steps against a real API server and etcd, without controllers or nodes. The cases are the functions of `api.sh`, `addons.sh` and `login.sh`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,6 +25,8 @@ pub fn trials() -> Vec<Trial> {
         trial("crds_of_enabled_subcharts_are_upgraded", true),
         trial("a_chart_takes_only_what_is_its_own", true),
         trial("a_crd_has_one_owner", true),
+        trial("login_follows_the_spec_without_a_restart", false),
+        trial("login_fails_while_an_issuer_is_down", false),
         trial("a_refused_uninstall_can_be_reverted", true),
         trial("only_webhooks_that_leave_are_deleted", true),
         trial("ledgers_of_released_versions_are_understood", true),
@@ -59,7 +61,12 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
     fs::write(at("add-ons"), script_of(NodeTask::Addons, &fleet, "a", "add-ons")?)?;
     let source = |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
     fs::write(at("etcd-tidy"), source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none"))?;
-    let script =
-        format!("{}\n{}\nstart_api_server\n{name}", source("tests/steps_lab/api.sh")?, source("tests/steps_lab/addons.sh")?);
+    let cases = if name.starts_with("login_") {
+        super::login::write_steps(directory.path(), &cluster)?;
+        source("tests/steps_lab/login.sh")?
+    } else {
+        source("tests/steps_lab/addons.sh")? + "start_api_server"
+    };
+    let script = format!("{}\n{cases}\n{name}", source("tests/steps_lab/api.sh")?);
     Ok(run_on_machine(&lab.folder.join("cache/base"), directory.path(), &script)?)
 }

@@ -37,7 +37,7 @@ END
     --client-ca-file=ca.crt --tls-cert-file=apiserver.crt --tls-private-key-file=apiserver.key \
     --service-account-issuer=https://test --service-account-key-file=sa.pub --service-account-signing-key-file=sa.key \
     --feature-gates=MutatingAdmissionPolicy=true --runtime-config=admissionregistration.k8s.io/v1beta1=true \
-    --disable-admission-plugins=ServiceAccount >/tmp/api.log 2>&1 &
+    --disable-admission-plugins=ServiceAccount "$@" >/tmp/api.log 2>&1 &
   eventually api_ready
   cd /tmp || exit
   touch applied objects releases names

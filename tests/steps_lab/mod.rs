@@ -2,6 +2,7 @@
 
 mod api;
 mod keys;
+mod login;
 mod system;
 
 use std::path::Path;

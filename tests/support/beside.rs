@@ -132,6 +132,29 @@ pub fn claim(world: &World, name: &str, uid: &str) {
     world.cloud.edit(|account| account.claimed.extend([(Leftover::Volume, "vol"), (Leftover::VolumeSnapshot, "snap")].map(one)));
 }
 
+/// README's spec with a second zone, an Ingress controller, names, a colleague and a Spot group.
+pub fn grow_first_cluster(spec: &str) -> String {
+    let spec = spec.replacen("zones = [\"us-east-1a\"]", "zones = [\"us-east-1a\", \"us-east-1b\"]", 1);
+    let features = "[features]\nload_balancer_controller = true\nexternal_dns = [\"apps.k8s.example.com\"]\n";
+    let tables = r#"
+[[login.iam]]
+arn = "arn:aws:iam::123456789012:user/bob"
+groups = ["developers"]
+
+[[login.bindings]]
+group = "developers"
+cluster_role = "view"
+
+[[instance_group]]
+name = "spot"
+role = "node"
+machine_type = "t3.large"
+scale = { min = 1, max = 2 }
+spot = true
+"#;
+    edit(&spec, "[features]\n", features) + tables
+}
+
 /// The same cluster without a hosted zone.
 pub fn zoneless(spec: &str) -> String {
     edit(spec, "dns_zone = \"k8s.example.com\", ", "")
@@ -144,6 +167,13 @@ pub fn own_subnets(spec: &str) -> String {
         true => edit(spec, "network = { ", &format!("network = {{ {keys}, ")),
         false => edit(spec, "\n[ssh]", &format!("network = {{ {keys} }}\n[ssh]")),
     }
+}
+
+/// An instance profile that the user has made.
+pub fn plant_profile(world: &World, name: &str, role: Option<&str>) {
+    let (id, role) = (format!("AIPA{name}"), role.map(str::to_owned));
+    let profile = kubewright::observed::InstanceProfile { id, name: name.into(), role, ..Default::default() };
+    world.cloud.edit(|account| account.profiles.insert(name.into(), profile));
 }
 
 /// [`SMALL`] with its workers in an Auto Scaling group.

@@ -28,6 +28,7 @@ pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
                 tags: BTreeMap::new(),
                 instance_profile: None,
                 metadata_hop_limit: 1,
+                spot: false,
                 security_groups: vec![],
             }),
         },
@@ -59,6 +60,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: vec!["us-east-1a".into()] }),
         network: Network {
             underlay: Default::default(),
+            kube_proxy: true,
             existing: Default::default(),
             cidr: "10.20.0.0/16".parse().unwrap(),
             pods: "192.168.0.0/16".parse().unwrap(),
@@ -77,6 +79,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
             access: vec![],
             address: SshAddress::Private,
             host_keys: HostKeys::Console,
+            proxy_command: None,
         },
         node_ports: vec![],
         groups: vec![group("control-plane", Role::ControlPlane, 3), group("nodes", Role::Node, 3)],
@@ -86,6 +89,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         prevent_destroy: false,
         snapshots_kept: 10,
         snapshots_kept_for: None,
+        login: None,
     }
 }
 
@@ -94,6 +98,7 @@ pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machin
         is_customized: false,
         federation: None,
         trusts_two_cas: false,
+        spot: None,
         virtual_ip: None,
         login: Default::default(),
         host: Default::default(),

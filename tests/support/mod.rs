@@ -5,6 +5,7 @@
 pub mod beside;
 pub mod cluster;
 pub mod control;
+pub mod edits;
 pub mod fleet;
 pub mod inside;
 pub mod lab;

@@ -1,14 +1,17 @@
 //! The images and manifests of kubewright's features, of programs that are built from their Go modules.
+//!
+//! The SDK for Go ignores `AWS_ENDPOINT_URL` when it exchanges a token, so STS has a variable of its own.
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use crate::components::catalogue::{ADDONS, CLOUD_CONTROLLERS};
+use crate::components::catalogue::{ADDONS, CLOUD_CONTROLLERS, INGRESS};
 use crate::components::{self, Programs, Servers};
 use crate::http::INSIDE;
 use crate::image::Image;
+use crate::pins;
 use crate::state::Lab;
 
 /// Folder in the registry, program and version, and whether workers run it.
@@ -35,6 +38,7 @@ pub fn fill(lab: &Lab, servers: &Servers, dir: &Path, kubernetes: &str) -> Resul
         let path = format!("/bin/{program}");
         let mut image = Image::new(&[format!("registry.k8s.io/{folder}/{program}:v{version}")], &[&path])
             .file(programs.path(program)?, &path)
+            .env(&format!("AWS_ENDPOINT_URL_STS=http://{INSIDE}"))
             .env(&format!("AWS_ENDPOINT_URL=http://{INSIDE}"));
         if program == "aws-ebs-csi-driver" {
             image = image.system(&lab.base_image(), &TOOLS.split(' ').collect::<Vec<_>>())?.link("/etc/mtab", "/proc/mounts");
@@ -52,4 +56,20 @@ pub fn fill(lab: &Lab, servers: &Servers, dir: &Path, kubernetes: &str) -> Resul
         fs::write(dir.join(format!("manifests/{kind}.yaml")), bytes)?;
     }
     Ok(())
+}
+
+/// The load balancer controller with its CRDs, and external-dns.
+pub fn fill_ingress(lab: &Lab, servers: &Servers, dir: &Path) -> Result<()> {
+    let programs = components::shared(lab, servers, &INGRESS)?;
+    for (program, pin) in [("controller", &pins::LOAD_BALANCER_CONTROLLER), ("external-dns", &pins::EXTERNAL_DNS)] {
+        let path = format!("/bin/{program}");
+        Image::new(&[pin.image(pins::DEFAULT_MINOR)], &[&path])
+            .file(programs.path(program)?, &path)
+            .env(&format!("AWS_ENDPOINT_URL_STS=http://{INSIDE}"))
+            .env(&format!("AWS_ENDPOINT_URL=http://{INSIDE}"))
+            .write(&dir.join(format!("images/control-plane-{program}.tar")))?;
+    }
+    let file = "helm/aws-load-balancer-controller/crds/crds.yaml";
+    let crds = components::asset(lab, &INGRESS, "sigs.k8s.io/aws-load-balancer-controller/v3", file)?;
+    Ok(fs::write(dir.join("manifests/load-balancer-crds.yaml"), crds)?)
 }

@@ -22,6 +22,8 @@ pub fn publish(lab: &Lab, servers: &Servers, kubernetes: &str) -> Result<()> {
     let work = empty(&lab.bundle_of("mirror"))?;
     addons::fill(lab, servers, &work, kubernetes)?;
     cilium::fill(lab, servers, &work)?;
+    addons::fill_ingress(lab, servers, &work)?;
+    fs::copy(work.join("manifests/load-balancer-crds.yaml"), lab.packages().join("load-balancer-crds.yaml"))?;
     let mut digests = BTreeMap::new();
     for archive in fs::read_dir(work.join("images"))? {
         let (repository, digest) = publish_image(lab, &archive?.path())?;
@@ -33,7 +35,8 @@ pub fn publish(lab: &Lab, servers: &Servers, kubernetes: &str) -> Result<()> {
 
     let url = packages::mirror();
     println!("packages.mirror={url}\npackages.signing_key={}", key.trim());
-    println!("registries=[{{name='registry.k8s.io', mirrors=['{url}']}}, {{name='quay.io', mirrors=['{url}']}}]");
+    let registries = ["registry.k8s.io", "quay.io", "public.ecr.aws"].map(|name| format!("{{name='{name}', mirrors=['{url}']}}"));
+    println!("registries=[{}]", registries.join(", "));
     println!("releases.pod_network={{version='{}', url='{url}/cilium.tgz', sha256='{chart_sum}'}}", CILIUM.version);
     println!(
         "releases.helm={{version='{}', mirror='{url}', sha256_amd64='{helm_sum}', sha256_arm64='{helm_sum}'}}",

@@ -32,6 +32,8 @@ pub enum Kind {
     Beside,
     /// The same with what kubewright's features run.
     Addons,
+    /// The same with the load balancer controller and external-dns.
+    Ingress,
     /// The same with Cilium and Helm.
     Cilium,
     /// The same with Helm and local-path-provisioner.
@@ -61,6 +63,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
         let dir = match kind {
             Kind::Beside => lab.bundle_of(version),
             Kind::Addons => lab.bundle_of(&format!("addons-{version}")),
+            Kind::Ingress => lab.bundle_of(&format!("ingress-{version}")),
             Kind::Cilium => lab.bundle_of(&format!("cilium-{version}")),
             Kind::Company => lab.bundle_of(&format!("company-{version}")),
             _ => lab.bundle(),
@@ -69,6 +72,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
         fill(&release, &dir)?;
         match kind {
             Kind::Addons => addons::fill(lab, servers, &dir, version)?,
+            Kind::Ingress => addons::fill_ingress(lab, servers, &dir)?,
             Kind::Cilium => cilium::fill(lab, servers, &dir)?,
             Kind::Company => company::fill(lab, servers, &dir)?,
             Kind::Real | Kind::Beside | Kind::StandIns | Kind::StandInsWithArm64 => {}

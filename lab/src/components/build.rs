@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::catalogue::{CILIUM, KARPENTER, Module};
+use super::catalogue::{CILIUM, INGRESS, KARPENTER, Module};
 use crate::state::Lab;
 use crate::{digest, requirements, run};
 
@@ -38,9 +38,9 @@ pub fn key(module: &Module) -> String {
 const FLAGS: [&str; 6] = ["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-tags", "netgo,osusergo"];
 
 /// The compiler spends much of its time on inlining Kubernetes' client and on debug information, which the linker drops.
-/// Go's runtime and cryptography keep their inlining. Karpenter and Cilium are large and share nothing, so they are not optimized at all.
+/// Go's runtime and cryptography keep their inlining. The largest modules are not optimized at all.
 fn compiler_flags(module: &Module) -> [&'static str; 2] {
-    let all = if [KARPENTER.name, CILIUM.name].contains(&module.name) {
+    let all = if [KARPENTER.name, CILIUM.name, INGRESS.name].contains(&module.name) {
         "-gcflags=all=-N -l -dwarf=false"
     } else {
         "-gcflags=all=-l -dwarf=false"

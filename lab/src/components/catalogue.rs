@@ -373,6 +373,16 @@ pub const KARPENTER: Module = Module {
     release: None,
 };
 
+/// The AWS Load Balancer Controller and external-dns, on Cilium's libraries.
+pub const INGRESS: Module = Module {
+    name: "ingress",
+    version: "3.7.1",
+    files: files!("ingress": "go.mod" "go.sum"),
+    programs: &[("sigs.k8s.io/aws-load-balancer-controller/v3", "controller"), ("sigs.k8s.io/external-dns", "external-dns")],
+    stamp: "",
+    ..KARPENTER
+};
+
 /// What every Kubernetes version of the lab shares.
 pub const SHARED: &[&Module] = &[&FLANNEL, &FLANNEL_CNI, &TOOLBOX];
 

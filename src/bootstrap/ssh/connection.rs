@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::dial::{Link, dial};
+use super::wire::Wire;
 use super::{Call, Limits, Output, SshError, Target, exec};
 
 /// An open, authenticated connection. Calls are carried out one after the other; dropping it ends the one in progress.
@@ -77,7 +78,10 @@ fn serve(link: &Link, inbox: &Receiver<Request>, keepalive: Duration, unwanted: 
     loop {
         match inbox.recv_timeout(keepalive) {
             Ok(request) => {
-                let result = exec::run(link, request.call, keepalive, unwanted);
+                let mut result = exec::run(link, request.call, keepalive, unwanted);
+                if let (Err(SshError::Lost { detail, .. }), Wire::Proxy(_, proxy)) = (&mut result, &link.wire) {
+                    *detail = proxy.explain(detail);
+                }
                 let ended = result.is_err();
                 let _ = request.reply.send(result);
                 if ended {

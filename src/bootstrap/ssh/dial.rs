@@ -8,7 +8,7 @@ use ssh2::{MethodType, Session};
 
 use super::error::{code, session_code};
 use super::wire::Wire;
-use super::{Known, Limits, SshError, Target, auth, hostkey, jump};
+use super::{Known, Limits, SshError, Target, auth, hostkey, jump, proxy};
 
 /// Ciphers in order of preference: AES-GCM is the cheapest with hardware support, and bundles are large.
 const CIPHERS: [&str; 6] = [
@@ -143,7 +143,7 @@ fn shake(target: &Target, address: &str, limits: &Limits, known: &Known) -> Resu
     let at = &place(target, address);
     let wire = match bastion {
         Some(bastion) => jump::through(bastion, address, target.port, limits, at)?,
-        None if !target.fallback.proxy.is_empty() => jump::by_command(&target.fallback.proxy, at)?,
+        None if !target.fallback.proxy.is_empty() => proxy::start(&target.fallback.proxy)?,
         None => Wire::Tcp(socket(address, target.port, limits.connect, at)?),
     };
     let io_error = |error: io::Error| SshError::Unreachable { at: at.into(), detail: error.to_string() };
@@ -160,10 +160,13 @@ fn shake(target: &Target, address: &str, limits: &Limits, known: &Known) -> Resu
     }
     session.handshake().map_err(|error| {
         let detail = error.message().to_string();
-        match session_code(&error) {
-            code::KEX_FAILURE | code::KEY_EXCHANGE_FAILURE => Failure::NoCommonAlgorithm(detail),
-            code::TIMEOUT => SshError::TimedOut { at: at.into(), during: "SSH handshake", limit: limits.handshake }.into(),
-            code::BANNER_RECV => SshError::Handshake { at: at.into(), detail: format!("{detail} (not an SSH server?)") }.into(),
+        match (session_code(&error), &wire) {
+            (code::KEX_FAILURE | code::KEY_EXCHANGE_FAILURE, _) => Failure::NoCommonAlgorithm(detail),
+            (_, Wire::Proxy(_, proxy)) => SshError::Unreachable { at: at.into(), detail: proxy.explain(&detail) }.into(),
+            (code::TIMEOUT, _) => SshError::TimedOut { at: at.into(), during: "SSH handshake", limit: limits.handshake }.into(),
+            (code::BANNER_RECV, _) => {
+                SshError::Handshake { at: at.into(), detail: format!("{detail} (not an SSH server?)") }.into()
+            }
             _ => SshError::Handshake { at: at.into(), detail }.into(),
         }
     })?;

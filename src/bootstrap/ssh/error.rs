@@ -35,6 +35,8 @@ pub enum SshError {
     Denied { at: String, user: String, key: String },
     #[error("no SSH agent: {detail}; start one and `ssh-add` the key, or name a key file in the spec (ssh.private_key)")]
     NoAgent { detail: String },
+    #[error("the SSH proxy command cannot run: {detail}")]
+    NoProxy { detail: String },
     #[error("the SSH agent does not hold the key {fingerprint} of ssh.public_key; `ssh-add` it")]
     AgentLacksKey { fingerprint: String },
     #[error("private key {}: {detail}", .path.display())]
@@ -69,6 +71,7 @@ impl SshError {
             | Self::Unpinned { .. }
             | Self::Denied { .. }
             | Self::NoAgent { .. }
+            | Self::NoProxy { .. }
             | Self::AgentLacksKey { .. }
             | Self::KeyFile { .. }
             | Self::OtherPair { .. }
@@ -84,6 +87,7 @@ impl SshError {
             Self::NoShell { .. }
             | Self::Denied { .. }
             | Self::NoAgent { .. }
+            | Self::NoProxy { .. }
             | Self::AgentLacksKey { .. }
             | Self::KeyFile { .. }
             | Self::OtherPair { .. } => true,

@@ -4,10 +4,7 @@
 
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
-use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::event::PollFlags;
@@ -40,25 +37,6 @@ pub(super) fn through(link: Link, address: &str, port: u16, limits: &Limits, at:
         .name("ssh-bridge".into())
         .spawn(move || bridge(&link, channel, far, keepalive))
         .map_err(broken)?;
-    Ok(Wire::Bridge(near))
-}
-
-/// Starts a `ProxyCommand`, and returns the near end of its stdin and stdout. It exits when that end is closed.
-pub(super) fn by_command(words: &[String], at: &str) -> Result<Wire, SshError> {
-    let broken = |error: io::Error| SshError::Unreachable { at: at.into(), detail: format!("`{}`: {error}", words.join(" ")) };
-    let (near, far) = UnixStream::pair().map_err(broken)?;
-    let (stdin, stdout) = (OwnedFd::from(far.try_clone().map_err(broken)?), OwnedFd::from(far));
-    let mut command = Command::new(words.first().map_or("", String::as_str));
-    // Its own process group: Ctrl-C lets the steps that run finish, and they need their connection.
-    command.args(words.iter().skip(1)).stdin(stdin).stdout(stdout).stderr(Stdio::piped()).process_group(0);
-    let child = command.spawn().map_err(broken)?;
-    let at = at.to_owned();
-    let reap = move || {
-        if let Some(output) = child.wait_with_output().ok().filter(|output| !output.status.success()) {
-            tracing::warn!("the proxy of {at} failed: {}", crate::clean::last_lines(&output.stderr, 2, &[]).join("; "));
-        }
-    };
-    std::thread::Builder::new().name("ssh-proxy".into()).spawn(reap).map_err(broken)?;
     Ok(Wire::Bridge(near))
 }
 

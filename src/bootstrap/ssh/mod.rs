@@ -16,6 +16,7 @@ mod hostkey;
 mod jump;
 mod known;
 mod pair;
+mod proxy;
 mod wire;
 
 use std::path::PathBuf;

@@ -1,16 +1,20 @@
-//! What carries the bytes of a session: a TCP socket, or the near end of a bridge through a bastion.
+//! What carries the bytes of a session: a TCP socket, or the near end of a bridge through a bastion or a proxy command.
 
 use std::io;
 use std::net::TcpStream;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use super::proxy::Proxy;
+
 pub(super) enum Wire {
     Tcp(TcpStream),
     Bridge(UnixStream),
+    Proxy(UnixStream, Arc<Proxy>),
 }
 
 impl Wire {
@@ -18,6 +22,7 @@ impl Wire {
         Ok(match self {
             Self::Tcp(socket) => Self::Tcp(socket.try_clone()?),
             Self::Bridge(socket) => Self::Bridge(socket.try_clone()?),
+            Self::Proxy(socket, proxy) => Self::Proxy(socket.try_clone()?, Arc::clone(proxy)),
         })
     }
 }
@@ -26,7 +31,7 @@ impl AsFd for Wire {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match self {
             Self::Tcp(socket) => socket.as_fd(),
-            Self::Bridge(socket) => socket.as_fd(),
+            Self::Bridge(socket) | Self::Proxy(socket, _) => socket.as_fd(),
         }
     }
 }
@@ -35,7 +40,7 @@ impl AsRawFd for Wire {
     fn as_raw_fd(&self) -> RawFd {
         match self {
             Self::Tcp(socket) => socket.as_raw_fd(),
-            Self::Bridge(socket) => socket.as_raw_fd(),
+            Self::Bridge(socket) | Self::Proxy(socket, _) => socket.as_raw_fd(),
         }
     }
 }

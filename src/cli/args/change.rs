@@ -4,17 +4,19 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-/// Create a cluster from a spec, or from flags
+/// Create a cluster from a spec or from flags, or an instance group
 ///
 /// Shows the plan. With --yes, stores the spec and applies it. Flags are those of kops; --yes writes them to the spec NAME.toml.
+/// `create ig GROUP` adds a group to the stored spec: one worker with the type and image of the first workers, unless --role,
+/// --zones, --node-count, --node-size, --image or --set say otherwise.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  kubewright create cluster -f clusters/ha.toml --yes\n  kubewright create cluster dev --zones us-east-1a --yes\n  \
                         kubewright create cluster dev --zones us-east-1a --dry-run -o toml"
 )]
 pub struct CreateArgs {
-    /// The word `cluster`, and the name of a cluster that is created from flags
-    #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
+    /// The word `cluster`, and the name of a cluster that is created from flags; or the word `ig` and a new instance group
+    #[arg(value_names = ["cluster|ig", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
     /// The spec file
     #[arg(short, long, value_name = "FILE")]
@@ -22,6 +24,9 @@ pub struct CreateArgs {
     /// Take the cluster's CAs from this directory, with kubeadm's file names
     #[arg(long, value_name = "DIR", conflicts_with = "plan_out")]
     pub ca_dir: Option<PathBuf>,
+    /// The role of a new instance group. Default: node
+    #[arg(long, value_name = "ROLE")]
+    pub role: Option<String>,
     #[command(flatten)]
     pub apply: ApplyArgs,
     #[command(flatten)]

@@ -44,8 +44,7 @@ pub struct EditArgs {
 impl EditArgs {
     /// What follows the word for an instance group, if that is the first.
     pub fn group(&self) -> Option<&[String]> {
-        let (noun, rest) = self.words.split_first()?;
-        ["ig", "instance-group", "instancegroup", "instancegroups"].contains(&noun.as_str()).then_some(rest)
+        self.words.get(1..).filter(|_| super::names_group(&self.words))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Arg, Args, Subcommand};
+use clap::{Arg, Args, Subcommand, ValueEnum};
 
 use super::duration;
 
@@ -57,6 +57,27 @@ pub struct KubeconfigArgs {
     /// Replace that plugin by a certificate; otherwise a kubeconfig that has the plugin keeps it
     #[arg(long, conflicts_with = "auth_plugin")]
     pub no_auth_plugin: bool,
+    /// Write no secret: each person logs in as the spec allows, without access to the state store
+    #[arg(long, value_name = "METHOD", conflicts_with_all = ["user", "group", "valid", "auth_plugin", "no_auth_plugin"])]
+    pub login: Option<LoginMethod>,
+    /// The OIDC provider, if the spec has several
+    #[arg(long, value_name = "URL", requires = "login")]
+    pub issuer: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum LoginMethod {
+    Iam,
+    Oidc,
+}
+
+impl LoginMethod {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Iam => "iam",
+            Self::Oidc => "oidc",
+        }
+    }
 }
 
 #[derive(Debug, Args)]
@@ -72,9 +93,9 @@ pub struct HolderArgs {
     pub valid: Option<Duration>,
 }
 
-/// Print a client certificate and its key as an ExecCredential
+/// Print a client certificate or a token as an ExecCredential
 ///
-/// kubectl runs this for a kubeconfig that was exported with --auth-plugin.
+/// kubectl runs this for a kubeconfig that was exported with --auth-plugin or --login iam.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright export credential demo.k8s.example.com")]
 pub struct CredentialArgs {
@@ -89,6 +110,12 @@ pub struct CredentialArgs {
     /// Use only a certificate that was cached for the CAs with this digest
     #[arg(long, value_name = "DIGEST")]
     pub ca: Option<String>,
+    /// Print a token that STS signs for your AWS credentials; the state store is not read
+    #[arg(long, requires = "cluster", conflicts_with_all = ["user", "group", "valid", "uid", "ca"])]
+    pub iam: bool,
+    /// The region in which STS is asked; the default is that of your AWS profile
+    #[arg(long, value_name = "REGION", requires = "iam")]
+    pub region: Option<String>,
 }
 
 /// Write the network of a spec and a state bucket as a Terraform module, and print the spec lines that use it

@@ -20,7 +20,7 @@ pub struct SpecFlags {
     /// Instance type. Default: t3.medium
     #[arg(long, alias = "master-size", value_name = "TYPE")]
     pub control_plane_size: Option<String>,
-    /// Instance type. Default: t3.medium
+    /// Instance type; several, with commas, make an Auto Scaling group. Default: t3.medium
     #[arg(long, value_name = "TYPE")]
     pub node_size: Option<String>,
     /// Size of the root volume
@@ -86,6 +86,9 @@ pub struct SpecFlags {
     /// Default: ~/.ssh/id_ed25519.pub, id_rsa.pub, or a new key ~/.ssh/kubewright_ed25519
     #[arg(long, value_name = "FILE")]
     pub ssh_public_key: Option<String>,
+    /// A public bucket for the issuer of IAM roles for pods; the built-in controllers then get such roles
+    #[arg(long, value_name = "S3_URL")]
+    pub discovery_store: Option<String>,
     /// Tags of all AWS resources
     #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',')]
     pub cloud_labels: Vec<String>,
@@ -116,7 +119,7 @@ pub enum Dns {
 /// Flags and commands of kops that kubewright lacks, separated by spaces, and the nearest way.
 const OF_KOPS: [(&str, &str); 15] = [
     ("--target --out", "kubewright creates the instances itself; `export terraform` writes the network as a module"),
-    ("--discovery-store", "--set iam.issuer=s3://BUCKET/PREFIX publishes the issuer of IAM roles for pods (IRSA)"),
+    ("--node-volume-type --control-plane-volume-type", "use --set instance_group.GROUP.volume.kind=TYPE"),
     ("--encrypt-etcd-storage --etcd-storage-type --etcd-clusters", "etcd uses the root volume, which is always encrypted"),
     ("--api-loadbalancer-class", "the load balancer is always a Network Load Balancer; remove the flag"),
     (

@@ -23,6 +23,8 @@ impl Command {
             Self::Validate(args) => &args.words,
             Self::Recover(args) => &args.words,
             Self::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => return None,
+            Self::Create(args) if names_group(&args.words) => return None,
+            Self::Delete(args) if names_group(&args.words) => return None,
             Self::Delete(args) => return args.words.get(1).map(String::as_str),
             // The word may be an instance group.
             Self::Get(args) if args.kind == super::Kind::InstanceGroups => return None,
@@ -49,6 +51,11 @@ impl Command {
         };
         cluster_in(words).ok().flatten()
     }
+}
+
+/// Whether the words are `ig GROUP`, in any of its spellings.
+pub fn names_group(words: &[String]) -> bool {
+    words.first().is_some_and(|noun| ["ig", "instance-group", "instancegroup", "instancegroups"].contains(&noun.as_str()))
 }
 
 /// The name in `[cluster] NAME`.

@@ -6,12 +6,12 @@ use std::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::Failure;
-use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in};
+use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
 use crate::cli::command::rotate_ca::{ca_dir_flag, own_cas};
 use crate::cli::command::{rolling, saved, set};
-use crate::cli::estimate::estimate;
+use crate::cli::estimate::{describe_cost, estimate};
 use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
@@ -30,8 +30,14 @@ use crate::shell::word;
 use crate::task::NodeTask;
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
+    if names_group(&args.words) {
+        return Box::pin(super::group::create(session, args)).await;
+    }
+    if args.role.is_some() {
+        return Err(Refusal::Usage("--role is for `create ig`".into()));
+    }
     if let Some(noun) = args.words.first().filter(|word| *word != "cluster") {
-        return Err(Refusal::Usage(format!("`{noun}` cannot be created; only a `cluster` can: create cluster -f FILE")));
+        return Err(Refusal::Usage(format!("`{noun}` cannot be created; write: create cluster -f FILE, or create ig GROUP")));
     }
     if args.file.is_none() && args.apply.plan.is_none() {
         return Box::pin(super::create::run(session, args)).await;
@@ -137,17 +143,17 @@ async fn dry_run(
         (Err(error), _) => return Err(error.into()),
     };
     let plan = &prepared.plan;
+    if request.saved.is_none() && plan.errors.is_empty() {
+        let changes = !plan.is_empty() || prepared.new_revision;
+        prepared.cost = estimate(session, &prepared.cluster, prepared.applied(), changes).await;
+    }
     match &request.saved {
         Some(saved) => session.show(&saved.document, || page(session, &prepared))?,
         // The document has a digest of every object, which a table does not show.
         None if session.is_for_people() => {
             let mut below = Page::new(session.ui.width());
-            let changes = !plan.is_empty() || prepared.new_revision;
-            let cost = estimate(session, &prepared.cluster, prepared.applied(), changes && plan.errors.is_empty()).await;
-            cost.iter()
-                .filter(|_| plan.errors.is_empty())
-                .chain(&updates)
-                .for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
+            let cost = prepared.cost.as_ref().map(describe_cost);
+            cost.iter().chain(&updates).for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
             // The time in the plan is all that the user has waited for.
             prepared.seconds = env.clock.now().duration_since(begun).as_secs_f64();
             session.ui.result(&page(session, &prepared));

@@ -11,6 +11,7 @@ use crate::cli::ssh_key::{self, GENERATED, Key};
 use crate::cli::starter::{self, Found};
 use crate::desired::{boundary, roles};
 use crate::diagnostic::Diagnostic;
+use crate::kops;
 use crate::operation::{UpdateRequest, discover, prepare_update};
 use crate::report::exit;
 use crate::run::Env;
@@ -37,7 +38,10 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     let key = key(session, &args, scratch.path()).await?;
     let draft =
         starter::draft(&name, &args.flags, find(session, &env, &name, &args.flags, key).await?).map_err(Refusal::Usage)?;
-    let (bytes, _) = assign(draft.text().as_bytes(), &args.set.edits()).map_err(Refusal::Usage)?;
+    let mut edits = args.set.edits();
+    let (draft, notes) = kops::apply_edits(draft, &mut edits).map_err(Refusal::Usage)?;
+    notes.iter().for_each(|note| session.say(&format!("spec.{}: {}", note.field, note.text)));
+    let (bytes, _) = assign(draft.text().as_bytes(), &edits).map_err(Refusal::Usage)?;
     let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
     if args.flags.dry_run {
@@ -129,7 +133,8 @@ async fn add_boundary(session: &Session<'_>, env: &Env, spec: Vec<u8>, is_only_p
         return Ok(spec);
     };
     let cluster = loaded.cluster;
-    let has_roles = roles::ROLES.iter().any(|role| roles::is_wanted(&cluster, *role)) || !cluster.iam.pod_roles.is_empty();
+    let has_roles = roles::ROLES.iter().any(|role| roles::is_wanted(&cluster, *role))
+        || !crate::desired::pod_roles::list_accounts(&cluster).is_empty();
     if !has_roles || cluster.iam.permissions_boundary.is_some() {
         return Ok(spec);
     }

@@ -20,12 +20,15 @@ use crate::run::OperationError;
 use crate::secret::Secret;
 use crate::store::Location;
 
-const API: &str = "client.authentication.k8s.io/v1";
+pub(super) const API: &str = "client.authentication.k8s.io/v1";
 pub(super) const VALIDITY: Duration = Duration::from_secs(3600);
 /// Pointers of `state move` that are followed.
 const MOVES: usize = 8;
 
 pub async fn run(session: &Session<'_>, args: CredentialArgs) -> Result<u8, Refusal> {
+    if let Some(cluster) = args.cluster.as_deref().filter(|_| args.iam) {
+        return super::login::print_token(session, cluster, args.region.as_deref()).await;
+    }
     let (holder, name) = (holder(&args.holder, VALIDITY)?, session.cluster(args.cluster.as_deref()));
     let key =
         json!([absolute(&session.global.state), name, args.uid, args.ca, holder.user, holder.group, holder.validity.as_secs()]);

@@ -4,7 +4,7 @@ use std::sync::Mutex;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::args::DeleteArgs;
+use crate::cli::args::{DeleteArgs, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
@@ -16,6 +16,9 @@ use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
 
 pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
+    if names_group(&args.words) {
+        return Box::pin(super::group::delete(session, args)).await;
+    }
     if let [noun, machine @ ..] = args.words.as_slice()
         && noun == "instance"
     {
@@ -55,7 +58,9 @@ fn name(session: &Session<'_>, args: &DeleteArgs) -> Result<String, Refusal> {
         ["cluster", name] => Some((*name).to_owned()),
         ["cluster"] => session.cluster(None),
         [noun, ..] => {
-            return Err(Refusal::Usage(format!("`{noun}` cannot be deleted; write: delete cluster NAME, or delete instance ID")));
+            return Err(Refusal::Usage(format!(
+                "`{noun}` cannot be deleted; write: delete cluster NAME, delete ig GROUP, or delete instance ID"
+            )));
         }
         [] => None,
     };

@@ -49,14 +49,22 @@ async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, R
     let variable = session.outside.variable("KUBECONFIG");
     let path = target(args.kubeconfig.as_deref(), variable.as_deref(), session.outside.home().as_deref()).map_err(failed)?;
     let env = session.env().await?;
+    // The method names the user and the context, so that those of an administrator stay.
+    args.holder.user = args.login.map(|method| method.as_str().to_owned()).or(args.holder.user);
     let holder = holder(&args.holder, if args.auth_plugin { super::credential::VALIDITY } else { ADMIN_VALIDITY })?;
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
-    let Access { cluster, uid, cas, mut kubeconfig, until, instead, has_zone } = access;
+    let Access { cluster, uid, cas, mut kubeconfig, until, instead, model } = access;
     let earlier = match Destination::of(&path) {
-        Destination::File(file) if !args.auth_plugin && !args.no_auth_plugin => read_plugin(&file, &kubeconfig, &cas),
+        Destination::File(file) if !args.auth_plugin && !args.no_auth_plugin && args.login.is_none() => {
+            read_plugin(&file, &kubeconfig, &cas)
+        }
         Destination::File(_) | Destination::Stdout | Destination::Stream => None,
     };
     args.auth_plugin |= earlier.is_some();
+    if let Some(method) = args.login {
+        let exec = super::login::build_entry(&model, method, args.issuer.as_deref())?;
+        kubeconfig = with_plugin(&kubeconfig, exec).map_err(Diagnostic::new)?;
+    }
     if args.auth_plugin {
         let exec = super::credential::entry(session, &cluster, &uid, &cas, &args.holder, earlier.as_ref())?;
         kubeconfig = with_plugin(&kubeconfig, exec).map_err(Diagnostic::new)?;
@@ -83,7 +91,8 @@ async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, R
     let (written, renamed) = merge_into(&path, kubeconfig.expose(), &cas).map_err(failed)?;
     if !session.is_for_people() {
         let machine = instead.as_ref().map(|(slot, address)| json!({ "name": slot, "address": address }));
-        let value = json!({ "cluster": cluster, "kubeconfig": written, "until": (!args.auth_plugin).then(|| until.to_string()), "instead_of_api": machine });
+        let until = (!args.auth_plugin && args.login.is_none()).then(|| until.to_string());
+        let value = json!({ "cluster": cluster, "kubeconfig": written, "until": until, "instead_of_api": machine });
         session.show(&value, || session.ui.page())?;
     }
     let context = args.holder.user.as_ref().map_or_else(|| cluster.clone(), |user| format!("{user}@{cluster}"));
@@ -96,13 +105,14 @@ async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, R
     }
     let until = until.strftime("%F %H:%M UTC");
     session.say(&match args.auth_plugin {
+        _ if args.login.is_some() => "This context holds no secret: whoever uses it logs in as themselves.".to_owned(),
         true => "kubectl renews its certificate by itself, as long as you may read the state store.".to_owned(),
         false => format!("Its certificate is valid until {until}; the same command issues a new one."),
     });
     if let Some((slot, address)) = instead.as_ref().filter(|(slot, _)| Slot::is_host(slot)) {
         session
             .say(&format!("The kubeconfig points to {address}, which is {slot}; with api.endpoint it would outlive that host."));
-    } else if let Some((slot, address)) = instead.as_ref().filter(|_| !has_zone) {
+    } else if let Some((slot, address)) = instead.as_ref().filter(|_| !model.has_zone()) {
         let until = match slot == Access::LOAD_BALANCER {
             true => "",
             false => {

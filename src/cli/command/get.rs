@@ -171,7 +171,7 @@ fn group_table(rows: &[GroupRow], wide: bool) -> Table {
 fn instance_table(rows: &[InstanceRow], wide: bool) -> Table {
     let mut headings = vec!["NAME", "ID", "STATE", "NODE", "PRIVATE-IP"];
     if wide {
-        headings.extend(["PUBLIC-IP", "GROUP", "ROLE", "ZONE", "MACHINE-TYPE", "IMAGE", "LAUNCHED"]);
+        headings.extend(["PUBLIC-IP", "GROUP", "ROLE", "ZONE", "MACHINE-TYPE", "IMAGE", "LAUNCHED", "CAPACITY"]);
     }
     let mut table = Table::new(&headings);
     for row in rows {
@@ -188,10 +188,11 @@ fn instance_table(rows: &[InstanceRow], wide: bool) -> Table {
             private_address,
             public_address,
             launched,
+            capacity_type,
         } = row;
         let mut cells: Vec<String> = [slot, id, state, node, private_address].map(Clone::clone).to_vec();
         if wide {
-            cells.extend([public_address, group, role, zone, machine_type, image, launched].map(Clone::clone));
+            cells.extend([public_address, group, role, zone, machine_type, image, launched, capacity_type].map(Clone::clone));
         }
         table.row(cells);
     }

@@ -15,10 +15,11 @@ use crate::cloud::permissions::tailored::{MAX_SIZE, Needs};
 use crate::cluster::{Bucket, Cluster};
 use crate::desired::boundary;
 use crate::diagnostic::Diagnostic;
+use crate::kops;
 use crate::recorded::State;
 use crate::report::exit;
 use crate::shell::word;
-use crate::spec::assign;
+use crate::spec::{Assignment, assign};
 use crate::store::Location;
 
 const BOUNDARY: &str = "boundary";
@@ -28,7 +29,15 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     let (cluster, state) = load_cluster(session, args).await?;
     let bucket = state_bucket(session);
     let existing = state.iter().flat_map(|state| &state.resources).map(|(id, record)| (id.clone(), record.id.clone())).collect();
-    let needs = Needs { cluster: &cluster, state: bucket.as_ref(), existing, passed_roles: &args.pass_role };
+    let mut domains = state.as_ref().map(|state| state.domains.clone()).unwrap_or_default();
+    domains.extend(cluster.features.external_dns.clone());
+    let needs = Needs {
+        cluster: &cluster,
+        state: bucket.as_ref(),
+        existing,
+        domains: Vec::from_iter(domains),
+        passed_roles: &args.pass_role,
+    };
     let mut policies = needs.policies();
     if policies.is_empty() {
         session.say(&format!("{} runs on hosts and has its state in a directory, so it needs no IAM policy.", cluster.name));
@@ -61,11 +70,12 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
 
 async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cluster, Option<State>), Refusal> {
     let name = session.cluster(args.cluster.as_deref());
+    let mut edits = args.set.edits();
     let (path, bytes) = match (&args.file, args.flags != SpecFlags::default()) {
         (Some(_), true) => return Err(Refusal::Usage("name a spec with -f FILE, or a new cluster with flags, not both".into())),
         (Some(path), false) => (path.clone(), spec_files::read(path).map_err(Refusal::Spec)?),
         (None, true) => {
-            (PathBuf::from("spec.toml"), draft_spec(session, name, &args.flags).map_err(Refusal::Usage)?.into_bytes())
+            (PathBuf::from("spec.toml"), draft_spec(session, name, &args.flags, &mut edits).map_err(Refusal::Usage)?.into_bytes())
         }
         (None, false) if !args.set.edits().is_empty() => {
             return Err(Refusal::Usage("--set and --unset need -f FILE or --zones".into()));
@@ -78,7 +88,6 @@ async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cl
             return Ok((held.state.model.clone(), Some(held.state)));
         }
     };
-    let edits = args.set.edits();
     let bytes = if edits.is_empty() { bytes } else { assign(&bytes, &edits).map_err(Refusal::Usage)?.0 };
     let cluster = spec_files::check(&path, &bytes, &WithAnyKey(OwnFiles::new(&session.here()))).map_err(Refusal::Spec)?.cluster;
     match session.typed.name.as_ref().filter(|name| **name != cluster.name) {
@@ -88,7 +97,12 @@ async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cl
 }
 
 /// The spec that `create cluster` would write, with examples for the addresses that it looks up.
-fn draft_spec(session: &Session<'_>, name: Option<String>, flags: &SpecFlags) -> Result<String, String> {
+fn draft_spec(
+    session: &Session<'_>,
+    name: Option<String>,
+    flags: &SpecFlags,
+    edits: &mut Vec<Assignment>,
+) -> Result<String, String> {
     let zones = if flags.zones.is_empty() { &flags.control_plane_zones } else { &flags.zones };
     let name = name
         .filter(|_| !zones.is_empty())
@@ -104,7 +118,8 @@ fn draft_spec(session: &Session<'_>, name: Option<String>, flags: &SpecFlags) ->
         key: Key { public: ANY_KEY.into(), private: None },
         state_is_bucket: state_bucket(session).is_some(),
     };
-    Ok(starter::draft(&name, flags, found)?.text())
+    let (draft, _) = kops::apply_edits(starter::draft(&name, flags, found)?, edits)?;
+    Ok(draft.text())
 }
 
 fn state_bucket(session: &Session<'_>) -> Option<Bucket> {

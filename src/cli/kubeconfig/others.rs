@@ -26,6 +26,12 @@ fn is_our_plugin(exec: &Value) -> bool {
     (word(0), word(1)) == (Some("export"), Some("credential"))
 }
 
+/// Whether both run the same program for the same issuer.
+fn is_same_login(exec: &Value, new: &Value) -> bool {
+    let Some(new) = new.pointer("/users/0/user/exec") else { return false };
+    ["/command", "/args/0", "/args/1"].iter().all(|field| exec.pointer(field) == new.pointer(field))
+}
+
 /// The `exec` entry that an earlier export has given this user.
 pub(super) fn find_plugin<'a>(config: &'a Value, new: &Value, cas: &[String]) -> Option<&'a Value> {
     find_namesake(config, new, "user")?
@@ -38,8 +44,10 @@ pub(super) fn make_room(config: &mut Value, new: &Value, cas: &[String]) -> Opti
     let server = find_other_server(config, new, cas).map(marked);
     let leads_elsewhere =
         find_namesake(config, new, "context").is_some_and(|old| old.get("cluster") != new.pointer("/clusters/0/name"));
-    let has_other_plugin = find_namesake(config, new, "user")
-        .is_some_and(|old| old.get("auth-provider").is_some() || old.get("exec").is_some_and(|exec| !is_our_plugin(exec)));
+    let has_other_plugin = find_namesake(config, new, "user").is_some_and(|old| {
+        old.get("auth-provider").is_some()
+            || old.get("exec").is_some_and(|exec| !is_our_plugin(exec) && !is_same_login(exec, new))
+    });
     let has_other_user = find_namesake(config, new, "context").is_some_and(|old| old.get("user") != new.pointer("/users/0/name"));
     let (kinds, why): (&[&str], String) = match server {
         Some(server) => (&["cluster", "user", "context"], format!("another cluster, at {server}")),

@@ -78,7 +78,8 @@ impl Entry<'_> {
             Some(name) => format!("{name} ({})", request.image),
             None => request.image.clone(),
         };
-        Some(format!("{}, {image}, {} GiB {}", request.machine_type, request.volume_gib, request.volume_kind))
+        let spot = if request.spot { " Spot" } else { "" };
+        Some(format!("{}{spot}, {image}, {} GiB {}", request.machine_type, request.volume_gib, request.volume_kind))
     }
 
     fn request(&self) -> Option<&crate::change::RunInstance> {

@@ -21,6 +21,7 @@ pub fn resource(id: &ResourceId) -> String {
         ResourceId::Instance(slot) if Slot::is_host(slot) => format!("host {slot}"),
         ResourceId::Instance(slot) => format!("instance {slot}"),
         ResourceId::Records => "DNS records".into(),
+        ResourceId::ExternalRecords(zone) => format!("DNS records in {zone}"),
         ResourceId::ZoneAssociation => "zone association".into(),
         ResourceId::LoadBalancer => "API load balancer".into(),
         ResourceId::TargetGroup => "API target group".into(),
@@ -114,6 +115,7 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::Registries, .. }, _) => {
             of("configuring registries on", "configured registries on", "given its registries")
         }
+        (Work::Node { task: NodeTask::Login, .. }, _) => of("loading logins on", "loaded logins on", "given its logins"),
         (Work::Node { task: NodeTask::Customize, .. }, _) => of("customizing", "customized", "customized"),
         (Work::Node { task: NodeTask::BeforeLeave, .. }, _) => {
             of("running scripts on", "ran scripts on", "given its last scripts")

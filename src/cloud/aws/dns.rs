@@ -1,5 +1,8 @@
 //! Route 53: hosted zones and their records.
 
+use std::collections::BTreeMap;
+
+use aws_sdk_route53::types::builders::ResourceRecordSetBuilder;
 use aws_sdk_route53::types::{self as sdk, ChangeAction, ChangeBatch, ChangeStatus, ResourceRecord, ResourceRecordSet, RrType};
 
 use super::send::{Repeat, send};
@@ -9,7 +12,7 @@ use crate::change::{RecordChange, RecordVerb};
 use crate::cloud::optional::or_poorer;
 use crate::cloud::resolve::known;
 use crate::cloud::{ErrorClass, calls};
-use crate::desired::dns::is_zone_id;
+use crate::desired::dns::{Routing, is_zone_id};
 use crate::observed::{HostedZone, RecordSet};
 
 /// Largest pages of Route 53.
@@ -55,6 +58,26 @@ impl AwsCloud {
             *zone = whole.unwrap_or_else(|| zone.clone());
         }
         Ok(found)
+    }
+
+    pub(super) async fn list_zone_names(&self) -> Result<BTreeMap<String, String>> {
+        let call = &calls::LIST_HOSTED_ZONES_BY_NAME;
+        let mut request = self.route53.list_hosted_zones_by_name().max_items(ZONES_PAGE);
+        let mut names = BTreeMap::new();
+        loop {
+            let page = send(&self.pace, call, Repeat::Harmless, || request.clone().send()).await?;
+            let before = names.len();
+            for zone in page.hosted_zones() {
+                names.insert(zone.id().trim_start_matches("/hostedzone/").to_owned(), plain_name(zone.name()));
+            }
+            if !page.is_truncated() {
+                return Ok(names);
+            }
+            if names.len() == before {
+                return Err(hollow(call, "next page"));
+            }
+            request = request.set_dns_name(page.next_dns_name).set_hosted_zone_id(page.next_hosted_zone_id);
+        }
     }
 
     /// With the name servers of a public one, the VPCs of a private one.
@@ -173,17 +196,51 @@ fn sdk_change(change: &RecordChange) -> Result<sdk::Change> {
     });
     let set =
         ResourceRecordSet::builder().name(format!("{}.", plain_name(&change.name))).r#type(RrType::from(change.kind.as_str()));
+    let routing = change.routing.as_deref().cloned().unwrap_or_default();
     let set = match change.alias_zone.as_ref().zip(change.values.first()) {
         Some((zone, name)) => {
-            let target = sdk::AliasTarget::builder().evaluate_target_health(false);
+            let target = sdk::AliasTarget::builder().evaluate_target_health(routing.evaluates_target_health);
             let target = target.hosted_zone_id(known(zone).map_err(hole(call))?);
             let target = target.dns_name(format!("{}.", known(name).map_err(hole(call))?));
             set.alias_target(target.build().map_err(|error| unsent(call, error))?)
         }
         None => set.ttl(i64::from(change.ttl)).set_resource_records(Some(values.collect::<Result<Vec<_>>>()?)),
     };
-    let set = set.build().map_err(|error| unsent(call, error))?;
+    let set = add_routing(set, routing).build().map_err(|error| unsent(call, error))?;
     sdk::Change::builder().action(verb).resource_record_set(set).build().map_err(|error| unsent(call, error))
+}
+
+fn add_routing(set: ResourceRecordSetBuilder, routing: Routing) -> ResourceRecordSetBuilder {
+    let location = routing.location.map(|[continent, country, subdivision]| {
+        sdk::GeoLocation::builder()
+            .set_continent_code(continent)
+            .set_country_code(country)
+            .set_subdivision_code(subdivision)
+            .build()
+    });
+    set.set_set_identifier(routing.set_identifier)
+        .set_weight(routing.weight)
+        .set_region(routing.region.as_deref().map(Into::into))
+        .set_failover(routing.failover.as_deref().map(Into::into))
+        .set_multi_value_answer(routing.multi_value)
+        .set_health_check_id(routing.health_check)
+        .set_geo_location(location)
+}
+
+fn read_routing(set: &ResourceRecordSet) -> Option<Routing> {
+    if set.traffic_policy_instance_id.is_some() || set.geo_proximity_location.is_some() || set.cidr_routing_config.is_some() {
+        return None;
+    }
+    Some(Routing {
+        evaluates_target_health: set.alias_target().is_some_and(|alias| alias.evaluate_target_health()),
+        set_identifier: set.set_identifier.clone(),
+        weight: set.weight,
+        region: set.region().map(|region| region.as_str().to_owned()),
+        failover: set.failover().map(|failover| failover.as_str().to_owned()),
+        multi_value: set.multi_value_answer,
+        health_check: set.health_check_id.clone(),
+        location: set.geo_location.clone().map(|place| [place.continent_code, place.country_code, place.subdivision_code]),
+    })
 }
 
 fn record_set(set: &ResourceRecordSet) -> RecordSet {
@@ -202,6 +259,7 @@ fn record_set(set: &ResourceRecordSet) -> RecordSet {
         ttl: set.ttl().and_then(|ttl| u32::try_from(ttl).ok()).unwrap_or(0),
         values: values.chain(set.alias_target().map(|alias| plain_name(alias.dns_name()))).collect(),
         special,
+        routing: read_routing(set).filter(|_| special).map(Box::new),
         alias_zone: set.alias_target().map(|alias| alias.hosted_zone_id().to_owned()),
     }
 }

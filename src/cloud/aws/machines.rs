@@ -111,6 +111,7 @@ impl AwsCloud {
             .network_interfaces(interface)
             .block_device_mappings(root_volume(wanted))
             .metadata_options(metadata)
+            .set_instance_market_options(wanted.spot.then(build_spot_options))
             .set_iam_instance_profile(profile)
             .set_user_data(user_data)
             .set_tag_specifications((!tags.is_empty()).then_some(tags));
@@ -213,6 +214,12 @@ pub(super) fn iops(kind: &str, gib: u32, tuning: &crate::cluster::Tuning) -> Opt
     tuning.iops.or(kind.starts_with("io").then(|| gib.saturating_mul(50).clamp(100, 3000))).map(u32::cast_signed)
 }
 
+/// A persistent request would launch instances that no state records, even after the cluster is deleted.
+fn build_spot_options() -> sdk::InstanceMarketOptionsRequest {
+    let options = sdk::SpotMarketOptions::builder().spot_instance_type(sdk::SpotInstanceType::OneTime).build();
+    sdk::InstanceMarketOptionsRequest::builder().market_type(sdk::MarketType::Spot).spot_options(options).build()
+}
+
 fn root_volume(wanted: &RunInstance) -> BlockDeviceMapping {
     let size = i32::try_from(wanted.volume_gib).unwrap_or(i32::MAX);
     let tuning = &wanted.volume_tuning;
@@ -267,6 +274,7 @@ fn seen(instance: &sdk::Instance) -> Option<Instance> {
         // Another listing tells this for an instance that runs.
         unreachable: stopped_since(instance).map(|since| Unreachable { since, lost: false }),
         tags: seen_tags(instance.tags()),
+        spot: instance.instance_lifecycle() == Some(&sdk::InstanceLifecycleType::Spot),
         reason: instance.state_reason().map(reason),
         profile: some(instance.iam_instance_profile().and_then(|profile| profile.id())),
     })

@@ -16,6 +16,7 @@ mod ending;
 mod guests;
 mod keys;
 mod leftovers;
+pub mod login;
 mod machines;
 mod network;
 pub mod objects;
@@ -170,6 +171,10 @@ impl Cloud for AwsCloud {
 
     async fn unreachable(&self) -> Result<BTreeMap<String, String>> {
         self.list_unreachable().await
+    }
+
+    async fn hosted_zone_names(&self) -> Result<BTreeMap<String, String>> {
+        self.list_zone_names().await
     }
 
     async fn hosted_zones(&self, name: &str) -> Result<Vec<HostedZone>> {

@@ -289,6 +289,7 @@ fn machine(tags: Tags) -> Change {
         instance_profile: Some("p".into()),
         metadata_hop_limit: 2,
         source_dest_check: true,
+        spot: false,
         tags,
     };
     Change::RunInstance { token: "t".into(), request: Box::new(request) }

@@ -72,6 +72,13 @@ impl Cloud for FakeCloud {
         self.perform("ec2:DescribeInstanceStatus", None, |world| Ok(world.list_silent())).await
     }
 
+    async fn hosted_zone_names(&self) -> Result<BTreeMap<String, String>> {
+        self.perform("route53:ListHostedZonesByName", None, |world| {
+            Ok(world.hosted_zones.iter().map(|(id, zone)| (id.clone(), zone.seen.name.clone())).collect())
+        })
+        .await
+    }
+
     async fn hosted_zones(&self, name: &str) -> Result<Vec<HostedZone>> {
         if is_zone_id(name) {
             return self.perform("route53:GetHostedZone", None, |world| Ok(world.list_hosted_zones(name))).await;

@@ -148,7 +148,15 @@ fn record_set(change: &RecordChange) -> Answer<RecordSet> {
     if change.kind == "TXT" && values.iter().any(|value| value.len() > 255) {
         return refuse("CharacterStringTooLong");
     }
-    Ok(RecordSet { name, kind: change.kind.clone(), ttl: change.ttl, values, special: false, alias_zone })
+    Ok(RecordSet {
+        name,
+        kind: change.kind.clone(),
+        ttl: change.ttl,
+        values,
+        special: change.routing.is_some(),
+        alias_zone,
+        routing: change.routing.clone(),
+    })
 }
 
 fn apply(records: &mut BTreeMap<(String, String), RecordSet>, verb: RecordVerb, wanted: RecordSet) -> Answer<()> {
@@ -174,7 +182,7 @@ fn apply(records: &mut BTreeMap<(String, String), RecordSet>, verb: RecordVerb, 
                 values.sort();
                 values
             };
-            if held.special
+            if (held.special, &held.routing) != (wanted.special, &wanted.routing)
                 || (held.ttl, &held.alias_zone) != (wanted.ttl, &wanted.alias_zone)
                 || sorted(&held.values) != sorted(&wanted.values)
             {

@@ -98,6 +98,7 @@ fn request_of(seen: &Instance) -> RunInstance {
         instance_profile: None,
         metadata_hop_limit: 1,
         source_dest_check: seen.source_dest_check.unwrap_or(true),
+        spot: seen.spot,
         tags: seen.tags.clone(),
     }
 }

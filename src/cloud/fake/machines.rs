@@ -97,6 +97,7 @@ impl World {
             tags: request.tags.clone(),
             reason: None,
             profile,
+            spot: request.spot,
             attached: ["vol", "eni"].map(|kind| id.replacen('i', kind, 1)).into(),
         };
         let reads_left = self.options.reads_until_running;
@@ -223,6 +224,9 @@ impl World {
         let id = known(instance)?;
         let instance = self.instances.get_mut(id).ok_or_else(|| not_found(id))?;
         match (instance.seen.state, running) {
+            (_, false) if instance.seen.spot => {
+                return Err(Refusal::new("UnsupportedOperation", format!("You can't stop the Spot Instance '{id}'")));
+            }
             (InstanceState::Running, false) => {
                 (instance.seen.state, instance.seen.public_address) = (InstanceState::Stopping, None)
             }

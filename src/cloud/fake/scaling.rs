@@ -184,6 +184,7 @@ impl World {
         let members = |subnet: &&String| {
             group.members.iter().filter(|member| self.subnets.get(*subnet).is_some_and(|one| one.zone == member.zone)).count()
         };
+        let on_demand = group.members.iter().filter(|member| self.instances.get(&member.id).is_some_and(|one| !one.seen.spot));
         let request = RunInstance {
             image: data.image,
             machine_type: group.scaling.machine_types.first().cloned().unwrap_or(data.machine_type),
@@ -199,6 +200,7 @@ impl World {
             instance_profile: Some(data.instance_profile),
             metadata_hop_limit: data.metadata_hop_limit,
             source_dest_check: true,
+            spot: group.scaling.spot && on_demand.count() >= group.scaling.on_demand_base as usize,
             tags: data.tags,
         };
         let token = format!("scaling-{}", self.instances.len());

@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use super::{balancer_policy, ec2_statements, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
 use crate::cloud::calls::{self, Grant};
+use crate::cluster::authentication::login_audience;
 use crate::cluster::{Bucket, Cluster, Platform};
+use crate::desired::addons::external_dns;
+pub use crate::desired::boundary::MAX_SIZE;
 use crate::desired::dns::is_zone_id;
 use crate::desired::roles::{self, PATH, ROLES, actions, allow, document};
-use crate::desired::{ResourceId, boundary, tags};
-
-/// IAM's quota for a managed policy, in characters without white space.
-pub const MAX_SIZE: usize = 6144;
+use crate::desired::{ResourceId, boundary, pod_roles, tags};
 
 /// What the policies depend on.
 pub struct Needs<'a> {
@@ -21,6 +21,8 @@ pub struct Needs<'a> {
     pub state: Option<&'a Bucket>,
     /// The ids of what a registered cluster has. What its spec has dropped must still be deleted.
     pub existing: BTreeMap<ResourceId, String>,
+    /// The domains in which external-dns may have left records.
+    pub domains: Vec<String>,
     /// ARNs of the roles in the user's own instance profiles.
     pub passed_roles: &'a [String],
 }
@@ -51,7 +53,7 @@ impl Needs<'_> {
     }
 
     fn has_pod_roles(&self) -> bool {
-        !self.cluster.iam.pod_roles.is_empty() || self.existing.keys().any(|id| matches!(id, ResourceId::PodRole(_)))
+        !pod_roles::list_accounts(self.cluster).is_empty() || self.existing.keys().any(|id| matches!(id, ResourceId::PodRole(_)))
     }
 
     fn account_policies(&self) -> Vec<(&'static str, Value)> {
@@ -60,15 +62,29 @@ impl Needs<'_> {
         let had_balancer = self.existing.contains_key(&ResourceId::TargetGroup);
         let mut all = vec![("cluster", document([ec2_statements(), self.zone_statements()].concat()))];
         // Users run controllers of their own too, so any cluster may leave load balancers.
-        all.push(("leftovers", leftovers_policy(&cluster.name)));
+        all.push(("leftovers", self.leftovers_policy()));
         all.extend(self.has_roles().then(|| ("roles", self.roles_policy())));
         all.extend((cluster.scales() || had_groups).then(|| ("scaling", scaling_policy(&cluster.name))));
         all.extend((cluster.api.load_balancer.is_some() || had_balancer).then(|| ("api", balancer_policy())));
         all.extend(
             cluster.iam.issuer.as_ref().map(|issuer| ("issuer", issuer_policy(&issuer.0, issuer.bucket(), &issuer.key("*")))),
         );
+        all.extend(cluster.has_iam_login().then(|| ("login", login_policy(&cluster.name))));
         all.extend(self.machines_policy().map(|policy| ("machines", policy)));
         all
+    }
+
+    fn leftovers_policy(&self) -> Value {
+        let mut policy = leftovers_policy(&self.cluster.name);
+        if let Some(statements) = policy.get_mut("Statement").and_then(Value::as_array_mut).filter(|_| !self.domains.is_empty()) {
+            let deletes_only = json!({
+                "ForAllValues:StringLike": external_dns::match_names(&self.domains),
+                "ForAllValues:StringEquals": {"route53:ChangeResourceRecordSetsActions": "DELETE"},
+            });
+            let actions = vec![calls::LIST_RESOURCE_RECORD_SETS.name(), calls::CHANGE_RESOURCE_RECORD_SETS.name()];
+            statements.push(allow("OfExternalDns", actions, json!("arn:*:route53:::hostedzone/*"), Some(deletes_only)));
+        }
+        policy
     }
 
     /// The id of the hosted zone, if the spec or the state has it.
@@ -112,17 +128,40 @@ impl Needs<'_> {
         document(statements)
     }
 
-    /// For the user's own KMS keys and instance profiles.
+    /// For Spot Instances, and the user's own KMS keys and instance profiles.
     fn machines_policy(&self) -> Option<Value> {
         let keys: BTreeSet<_> = self.cluster.launches().filter_map(|(_, launch)| launch.volume.tuning.kms_key.as_ref()).collect();
         let use_key =
             |(n, key): (usize, &String)| allow_key(&format!("VolumeKey{n}"), boundary::volume_key_actions(), key, "ec2");
         let mut statements: Vec<Value> = keys.into_iter().enumerate().map(use_key).collect();
+        if !self.cluster.scaled_profiles().is_empty() {
+            statements.push(allow("ReadProfiles", vec![calls::GET_INSTANCE_PROFILE.name()], json!("*"), None));
+        }
+        if self.cluster.launches().any(|(_, launch)| launch.spot) {
+            // EC2 creates its role with an account's first Spot request, in the caller's name.
+            let of_service = json!({"StringEquals": {"iam:AWSServiceName": "spot.amazonaws.com"}});
+            statements.push(allow("SpotRole", actions("iam", "CreateServiceLinkedRole"), json!("*"), Some(of_service)));
+            statements.push(allow(
+                "SpotRequests",
+                vec![calls::RUN_INSTANCES.name()],
+                super::arns(&["spot-instances-request"]),
+                None,
+            ));
+        }
         if !self.passed_roles.is_empty() {
             statements.push(super::allow_passing(json!(self.passed_roles)));
         }
         (!statements.is_empty()).then(|| document(statements))
     }
+}
+
+/// The operator reads the account's issuer, and people ask for tokens.
+fn login_policy(cluster: &str) -> Value {
+    let audience = json!({"ForAllValues:StringEquals": {"sts:IdentityTokenAudience": login_audience(cluster)}});
+    document(vec![
+        allow("ReadIssuer", vec![calls::GET_FEDERATION_INFO.name()], json!("*"), None),
+        allow("LogIn", vec![calls::GET_WEB_IDENTITY_TOKEN.name()], json!("*"), Some(audience)),
+    ])
 }
 
 /// The bucket's other clusters have their CAs' keys in it.

@@ -74,6 +74,15 @@ pub fn flag_named(component: &str, version: KubernetesVersion, name: &str) -> Op
     flags.into_iter().find(|flag| plain(flag) == plain(name))
 }
 
+pub fn has_feature_gate(minor: u32, name: &str) -> bool {
+    knows(spans("kubernetes gates"), minor, name)
+}
+
+/// Whether the API server has this admission plugin.
+pub fn has_plugin(minor: u32, name: &str) -> bool {
+    knows(spans("kube-apiserver plugins"), minor, name)
+}
+
 /// Flags that go on the way from one version to another, by component.
 pub fn lost(from: KubernetesVersion, to: KubernetesVersion) -> Vec<(&'static str, Vec<&'static str>)> {
     let of = |component: &'static str| {

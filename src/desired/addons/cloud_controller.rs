@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::built_in::{BuiltIn, Image, Policy, Users, with_proxy};
+use super::built_in::{BuiltIn, Controller, Image, Policy, Users};
 use crate::cluster::{Cluster, pins};
 use crate::desired::roles::{actions, allow};
 use crate::desired::tags;
@@ -12,9 +12,14 @@ pub const ADDON: BuiltIn = BuiltIn {
     is_wanted: |cluster| cluster.features.cloud_controller,
     template: "cloud-controller",
     values: build_values,
-    images: &[Image::always("controller", &pins::CLOUD_CONTROLLER)],
+    images: &[Image::always("controller", &pins::CLOUD_CONTROLLER)
+        .reserving("bind-address cloud-config cloud-provider cluster-name leader-elect secure-port")],
     downloads: None,
     policy: Some(Policy::Inline { position: 1, statements: build_statements }),
+    controller: Some(Controller {
+        account: "aws-cloud-controller-manager",
+        wants_pod_role: |cluster| cluster.features.pod_roles,
+    }),
     precondition: None,
     users: Some(Users {
         kind: "service",
@@ -25,7 +30,7 @@ pub const ADDON: BuiltIn = BuiltIn {
 
 fn build_values(cluster: &Cluster, _uid: &str) -> Value {
     let have_groups = cluster.kubernetes.minor >= 35;
-    with_proxy(cluster, json!({"cluster": cluster.name, "region": cluster.region(), "balancers_have_groups": have_groups}))
+    json!({"cluster": cluster.name, "region": cluster.region(), "balancers_have_groups": have_groups})
 }
 
 /// It changes only what has the cluster's tag.

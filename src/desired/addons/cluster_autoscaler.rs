@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::built_in::{BuiltIn, Image, Policy};
+use super::built_in::{BuiltIn, Controller, Image, Policy};
 use crate::cluster::{Cluster, pins};
 use crate::desired::roles::{actions, allow};
 use crate::desired::tags;
@@ -12,9 +12,10 @@ pub const ADDON: BuiltIn = BuiltIn {
     is_wanted: |cluster| cluster.features.cluster_autoscaler,
     template: "cluster-autoscaler",
     values: |cluster, _| json!({"cluster": cluster.name, "region": cluster.region(), "ignored_labels": LABELS_THAT_DIFFER}),
-    images: &[Image::always("autoscaler", &pins::AUTOSCALER)],
+    images: &[Image::always("autoscaler", &pins::AUTOSCALER).reserving("address cloud-provider leader-elect")],
     downloads: None,
     policy: Some(Policy::Inline { position: 4, statements: build_statements }),
+    controller: Some(Controller { account: "cluster-autoscaler", wants_pod_role: |cluster| cluster.features.pod_roles }),
     precondition: None,
     users: None,
 };

@@ -10,9 +10,13 @@ pub const ADDON: BuiltIn = BuiltIn {
     is_wanted: |cluster| cluster.features.local_volumes.is_some(),
     template: "local-volumes",
     values: build_values,
-    images: &[Image::always("provisioner", &pins::LOCAL_PATH), Image::always("helper", &pins::BUSYBOX)],
+    images: &[
+        Image::always("provisioner", &pins::LOCAL_PATH).reserving("config namespace service-account-name"),
+        Image { reserved_flags: None, ..Image::always("helper", &pins::BUSYBOX) },
+    ],
     downloads: None,
     policy: None,
+    controller: None,
     precondition: None,
     users: Some(Users { kind: "pv", field: ".spec.storageClassName", value: "local-path" }),
 };

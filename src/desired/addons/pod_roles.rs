@@ -14,6 +14,7 @@ pub const ADDON: BuiltIn = BuiltIn {
     images: &[],
     downloads: None,
     policy: None,
+    controller: None,
     precondition: None,
     users: None,
 };

@@ -14,6 +14,7 @@ pub const ADDON: BuiltIn = BuiltIn {
     images: &[],
     downloads: None,
     policy: Some(Policy::Inline { position: 2, statements: build_statements }),
+    controller: None,
     precondition: Some(Precondition {
         holds: |cluster| build_settings(cluster, "").is_some(),
         refusal: "etcd.snapshot_every needs the state in a bucket: control-plane nodes do not reach this directory",

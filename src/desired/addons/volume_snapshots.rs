@@ -10,9 +10,10 @@ pub const ADDON: BuiltIn = BuiltIn {
     is_wanted: |cluster| cluster.features.volume_snapshots,
     template: "volume-snapshots",
     values: |_, _| json!({}),
-    images: &[Image::always("controller", &pins::SNAPSHOT_CONTROLLER)],
+    images: &[Image::always("controller", &pins::SNAPSHOT_CONTROLLER).reserving("leader-election")],
     downloads: Some(list_crds),
     policy: None,
+    controller: None,
     precondition: None,
     users: None,
 };

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::built_in::{BuiltIn, Image, Policy, Users, with_proxy};
+use super::built_in::{BuiltIn, Controller, Image, Policy, Users};
 use crate::cluster::{Cluster, pins};
 use crate::desired::tags;
 
@@ -12,28 +12,35 @@ pub const ADDON: BuiltIn = BuiltIn {
     template: "volumes",
     values: build_values,
     images: &[
-        Image::always("driver", &pins::EBS_DRIVER),
-        Image::always("provisioner", &pins::CSI_PROVISIONER),
-        Image::always("attacher", &pins::CSI_ATTACHER),
-        Image::always("resizer", &pins::CSI_RESIZER),
-        Image::always("registrar", &pins::CSI_REGISTRAR),
-        Image { name: "snapshotter", pin: &pins::CSI_SNAPSHOTTER, is_wanted: |cluster| cluster.features.volume_snapshots },
+        Image::always("driver", &pins::EBS_DRIVER).reserving("endpoint extra-tags k8s-tag-cluster-id"),
+        Image::always("provisioner", &pins::CSI_PROVISIONER).reserving(SIDECAR_FLAGS),
+        Image::always("attacher", &pins::CSI_ATTACHER).reserving(SIDECAR_FLAGS),
+        Image::always("resizer", &pins::CSI_RESIZER).reserving(SIDECAR_FLAGS),
+        Image::always("registrar", &pins::CSI_REGISTRAR).reserving("csi-address kubelet-registration-path"),
+        Image {
+            name: "snapshotter",
+            pin: &pins::CSI_SNAPSHOTTER,
+            is_wanted: |cluster| cluster.features.volume_snapshots,
+            reserved_flags: Some(SIDECAR_FLAGS),
+        },
     ],
     downloads: None,
     policy: Some(Policy::Managed(POLICY)),
+    controller: Some(Controller { account: "ebs-csi-controller", wants_pod_role: |cluster| cluster.features.pod_roles }),
     precondition: None,
     users: Some(Users { kind: "pv", field: ".spec.csi.driver", value: "ebs.csi.aws.com" }),
 };
+
+const SIDECAR_FLAGS: &str = "csi-address leader-election";
 
 /// AWS's own, since copies of it go stale (eksctl-io/eksctl#8422). Unlike its first version, it is not under the path `service-role`.
 const POLICY: &str = "AmazonEBSCSIDriverPolicyV2";
 
 fn build_values(cluster: &Cluster, uid: &str) -> Value {
-    let values = json!({
+    json!({
         "cluster": cluster.name, "region": cluster.region(), "tags": volume_tags(cluster, uid),
         "snapshots": cluster.features.volume_snapshots,
-    });
-    with_proxy(cluster, values)
+    })
 }
 
 /// The driver's flag cannot hold every tag, and the driver does not start with one of its own.

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use super::Also;
 use crate::cloud::optional::if_allowed;
 use crate::cloud::{Cloud, CloudError, around};
-use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES};
-use crate::observe::scaling;
+use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES, load_balancer_controller};
+use crate::observe::{domains, scaling};
 use crate::observed::Observed;
 use crate::plan::scaling::strays;
-use crate::plan::{Plan, blockers, foreign_rules, going, leftovers};
+use crate::plan::{Plan, blockers, external_records, foreign_rules, going, leftovers};
 use crate::recorded::State;
 
 /// Adds what kubewright has not made to a plan: what Kubernetes made, and what of others is in the way. Gives the proofs of the first.
@@ -25,7 +25,8 @@ pub(super) async fn besides(
     launched.retain(|instance| strays::is_of_karpenter(instance) && own.insert(instance.id.clone()));
     strays::add(plan, &launched, &templates);
     let has = |feature: bool, addon: &str| feature || state.addons.contains_key(addon);
-    let has_controller = has(state.model.features.cloud_controller, CLOUD_CONTROLLER);
+    let has_controller = has(state.model.features.cloud_controller, CLOUD_CONTROLLER)
+        || has(state.model.features.load_balancer_controller, load_balancer_controller::ADDON.name);
     let is_unknown = state.model.is_unknown();
     let of_groups = observed.security_groups.iter().find(|group| own.contains(&group.id)).map(|group| &group.vpc);
     let shared = of_groups.or(observed.borrowed.vpc().map(|vpc| &vpc.id));
@@ -50,6 +51,23 @@ pub(super) async fn besides(
         asked(also.volumes || has(state.model.features.volumes, VOLUMES), is_unknown, cloud.claimed(&state.uid)).await?;
     leftovers::volumes(plan, &claimed.unwrap_or_default(), also.volumes);
     Ok(proven)
+}
+
+/// Adds the records that external-dns made in these domains.
+pub(super) async fn add_records(cloud: &dyn Cloud, plan: &mut Plan, domains: &BTreeSet<String>) -> Result<(), CloudError> {
+    for (zone, names) in domains::find_zones(cloud, domains).await? {
+        let mut records = vec![];
+        for name in names {
+            match if_allowed(cloud.records(&zone, &name).await)? {
+                Some(listed) => records.extend(listed),
+                None => {
+                    external_records::keep(plan, &zone, &name, "if external-dns made any: these credentials may not list them")
+                }
+            }
+        }
+        external_records::delete(plan, &zone, &records);
+    }
+    Ok(())
 }
 
 /// A listing that has to be made, or is made where the credentials allow it, or is not made.

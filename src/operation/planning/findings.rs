@@ -4,7 +4,7 @@ use crate::change::{Asg, Change};
 use crate::cluster::Packages;
 use crate::cluster::policy::support::warn_of_end_of_life;
 use crate::diagnostic::Diagnostic;
-use crate::observe::{delegation, scaling};
+use crate::observe::{delegation, domains, scaling};
 use crate::observed::Observed;
 use crate::operation::launch::oversized_user_data;
 use crate::operation::login::Obstacle;
@@ -38,10 +38,11 @@ pub(super) async fn gather(
     if opened.held.is_none() {
         warnings.extend(warnings_of_the_store(env).await?);
     }
+    warnings.extend(domains::warn_of_missing_zones(opened.cloud.as_ref(), &cluster.features.external_dns, &state.domains).await?);
     // The issuer of an account stays, so a plan without a change does not ask for it.
     let is_known = state.federation.is_some() && state.applied_model.as_ref() == Some(cluster);
     let token_issuer =
-        if cluster.scales() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
+        if cluster.trusts_sts() && !is_known { Some(opened.cloud.token_issuer().await?.unwrap_or_default()) } else { None };
     let (default_key, unasked) =
         if is_known { (None, None) } else { scaling::default_key(opened.cloud.as_ref(), cluster).await? };
     warnings.extend(unasked);
@@ -52,6 +53,7 @@ pub(super) async fn gather(
     };
     Ok(Findings {
         token_issuer,
+        profile_roles: scaling::profile_roles(opened.cloud.as_ref(), cluster).await?,
         keys,
         default_key,
         bootstrap_data: bootstrap_revision(cluster),

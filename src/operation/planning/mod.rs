@@ -19,7 +19,7 @@ use crate::operation::request::UpdateRequest;
 use crate::operation::saved::settled;
 use crate::operation::volumes;
 use crate::operation::{changed, history, login};
-use crate::plan::document::{self, Basis, Command, Document, FORMAT, SpecBasis};
+use crate::plan::document::{self, Basis, Command, Cost, Document, FORMAT, SpecBasis};
 use crate::plan::found::objects;
 use crate::plan::images::needs_catalogue;
 use crate::plan::images::newer::Images;
@@ -47,6 +47,8 @@ pub struct Prepared {
     /// Calls that making the plan took.
     pub calls: Calls,
     pub seconds: f64,
+    /// A dry run adds it, because prices are cached on the operator's machine.
+    pub cost: Option<Cost>,
     /// Where the state is.
     pub location: String,
     /// The file differs from the registered revision.
@@ -77,6 +79,7 @@ impl Prepared {
     pub fn document(&self) -> Result<Document, OperationError> {
         let plan = self.without_uid.as_ref().unwrap_or(&self.plan);
         let document = Document {
+            cost: self.cost.clone(),
             format: FORMAT,
             checksum: String::new(),
             kubewright: env!("CARGO_PKG_VERSION").to_owned(),
@@ -295,6 +298,7 @@ pub(super) async fn make_plan(
     }
     let new_images = images::moved(&pinned, &plan.images);
     let prepared = Prepared {
+        cost: None,
         plan,
         basis: basis(opened, request),
         command: if request.create { Command::Create } else { Command::Update },

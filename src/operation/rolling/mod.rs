@@ -256,7 +256,7 @@ async fn rolled(
     let (begun, images) = (env.begin(0), state.images);
     let federation = prepared.plan.federation;
     let edit = move |state: &mut State| {
-        state.federation = federation;
+        state.record_federation(federation);
         (state.last_run, state.images, state.replacing, state.deleting) = (Some(begun), images, replacing, deleting);
     };
     recorder.update(edit).await?;

@@ -21,6 +21,7 @@ pub struct Seen<'a> {
     pub pods: &'a [SeenPod],
     pub vitals: &'a Vitals,
     pub cni: Cni,
+    pub has_kube_proxy: bool,
     /// The control plane that was asked.
     pub asked: &'a str,
     pub has_etcd_apart: bool,
@@ -58,7 +59,8 @@ impl Seen<'_> {
         problems.extend(self.etcd());
         problems.extend(self.static_pods());
         let (addons, told) = self.addons();
-        let blind = addons.iter().any(|(name, _)| ["coredns", "kube-proxy"].contains(name));
+        let proxy = if self.has_kube_proxy { "kube-proxy" } else { "cilium" };
+        let blind = addons.iter().any(|(name, _)| ["coredns", proxy].contains(name));
         problems.extend(addons.into_iter().map(|(_, problem)| problem));
         problems.extend(self.dns().filter(|_| !blind));
         problems.extend(self.other_pods(&told));
@@ -146,9 +148,8 @@ impl Seen<'_> {
     fn addons(&self) -> (Vec<(&str, Diagnostic)>, BTreeSet<&str>) {
         let (mut problems, mut told) = (vec![], BTreeSet::new());
         let Some(addons) = &self.vitals.addons else { return (problems, told) };
-        let mut required = vec![("kube-system", "kube-proxy"), ("kube-system", "coredns")];
-        required.extend(network(self.cni));
-        required.rotate_right(usize::from(self.cni != Cni::None));
+        let proxy = self.has_kube_proxy.then_some(("kube-system", "kube-proxy"));
+        let required = network(self.cni).into_iter().chain(proxy).chain([("kube-system", "coredns")]);
         for (namespace, name) in required {
             if !addons.iter().any(|addon| (addon.namespace.as_str(), addon.name.as_str()) == (namespace, name)) {
                 problems.push((name, self.missing(namespace, name)));

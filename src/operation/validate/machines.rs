@@ -119,6 +119,10 @@ impl Examination<'_> {
                 "check that it is on and reachable from here:  {} true",
                 self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
             ),
+            Platform::Ec2(_) if model.ssh.proxy_command.is_some() => format!(
+                "check that ssh.proxy_command works from here:  {} true",
+                self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
+            ),
             Platform::Ec2(_) => {
                 let access: Vec<String> = model.ssh.access.iter().map(ToString::to_string).collect();
                 let access = if access.is_empty() { "nobody".into() } else { access.join(", ") };

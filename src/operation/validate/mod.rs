@@ -242,6 +242,7 @@ impl Examination<'_> {
                     pods: &pods,
                     vitals: &vitals,
                     cni: self.state.model.network.cni,
+                    has_kube_proxy: self.state.model.network.kube_proxy,
                     asked: &asked,
                     has_etcd_apart: self.state.model.has_etcd_apart(),
                 };

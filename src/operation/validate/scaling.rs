@@ -27,8 +27,13 @@ impl Examination<'_> {
                 None => validation.warnings.extend((seen.serving() < seen.desired).then_some(what)),
             }
         }
-        if self.state.model.scales() && self.cloud.token_issuer().await?.is_none() {
-            let what = "no new machine of an Auto Scaling group can join: outbound identity federation is off in this account";
+        if self.state.model.trusts_sts() && self.cloud.token_issuer().await?.is_none() {
+            let effect = if self.state.model.scales() {
+                "no new machine of an Auto Scaling group can join"
+            } else {
+                "nobody can log in by IAM"
+            };
+            let what = format!("{effect}: outbound identity federation is off in this account");
             validation.problems.push(Diagnostic::new(what).next("aws iam enable-outbound-web-identity-federation"));
         }
         Ok(())

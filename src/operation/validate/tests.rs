@@ -82,12 +82,17 @@ impl Case {
     }
 
     fn problems(&self) -> Vec<Diagnostic> {
+        self.find_problems(true)
+    }
+
+    fn find_problems(&self, has_kube_proxy: bool) -> Vec<Diagnostic> {
         Seen {
             has_etcd_apart: Default::default(),
             rows: &self.rows,
             pods: &self.pods,
             vitals: &self.vitals,
             cni: Cni::Flannel,
+            has_kube_proxy,
             asked: "cp-1",
         }
         .problems()
@@ -101,6 +106,14 @@ fn a_cluster_that_works_has_no_problem_and_neither_has_one_that_cannot_be_asked(
     case.vitals = Vitals::default();
     case.pods.retain(|pod| pod.name.starts_with("kube-proxy"));
     assert_eq!(case.problems(), [], "no answer is not a wrong answer");
+}
+
+#[test]
+fn kube_proxy_is_missed_only_if_the_spec_has_it() {
+    let mut case = Case::new();
+    case.vitals.addons.as_mut().unwrap().retain(|addon| addon.name != "kube-proxy");
+    assert_eq!(case.find_problems(true).len(), 1);
+    assert_eq!(case.find_problems(false), []);
 }
 
 /// Each fault is one problem, told with what to type.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::{Doomed, actions, leaving};
-use crate::desired::{ResourceId, Slot};
+use crate::desired::{ResourceId, Slot, pod_roles};
 use crate::plan::builder::Builder;
 use crate::plan::departures::{self, Departure};
 use crate::plan::leaving::release_id;
-use crate::plan::{Action, ActionId, ActionKind, Verb, balancer, firewall, roles, scaling, zoneless};
+use crate::plan::{Action, ActionId, ActionKind, Verb, addons, balancer, firewall, roles, scaling, zoneless};
 use crate::recorded::NodePhase;
 
 /// Objects with the cluster's uid that the cluster does not call for: twins of interrupted runs, machines beyond the count,
@@ -22,7 +22,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
             ResourceId::Instance(slot) => builder.is_wanted(slot),
             ResourceId::IamRole(role) | ResourceId::InstanceProfile(role) => roles::stays(builder, *role),
             ResourceId::LoadBalancer | ResourceId::TargetGroup => builder.input.cluster.api.load_balancer.is_some(),
-            ResourceId::PodRole(account) => builder.input.cluster.iam.pod_roles.iter().any(|role| role.account == *account),
+            ResourceId::PodRole(account) => pod_roles::list_accounts(builder.input.cluster).contains(account),
             ResourceId::OidcProvider(url) => builder.input.cluster.iam.issuer.as_ref().is_some_and(|issuer| issuer.0 == *url),
             // Its machines are drained first, by actions of their own.
             ResourceId::ScalingGroup(_) => true,
@@ -91,6 +91,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
         }
         // What stays lets go of it first.
         match action.resource {
+            ResourceId::PodRole(_) => action.after.extend(addons::ids(&builder.plan)),
             ResourceId::NatGateway(_) => action.after.extend(tables.clone()),
             ResourceId::SecurityGroup(_) => action.after.extend(rules.clone()),
             ResourceId::Subnet(..) => action.after.extend(balancer::ready().into_iter().chain(builder.members.clone())),

@@ -58,6 +58,7 @@ pub fn launch(state: &State, resource: &ResourceId, name: &str, template: Templa
         instance_profile: Some(template.instance_profile),
         metadata_hop_limit: template.metadata_hop_limit,
         source_dest_check: true,
+        spot: false,
         tags,
     };
     let run = Call::Change(Change::RunInstance { token: String::new(), request: Box::new(request) });

@@ -4,6 +4,7 @@
 
 pub mod baking;
 pub mod leaving;
+pub(super) mod profiles;
 mod refusals;
 mod renewal;
 pub mod strays;
@@ -22,7 +23,7 @@ use crate::plan::nodes::{task, task_id};
 use crate::plan::{ActionId, ActionKind};
 use crate::task::NodeTask;
 
-pub(super) use template::is_wanted as wants_template;
+pub(super) use template::{is_wanted as wants_template, may_have_former_profile};
 
 pub fn call(name: &str, edit: Asg) -> Call {
     Call::Change(Change::Asg { name: name.to_owned(), edit })
@@ -35,7 +36,9 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         refusals::check(builder);
         let issuer = builder.input.findings.token_issuer.as_ref().or(state.federation.as_ref().map(|known| &known.issuer));
         let (role, vpc) = (role_arn(cluster, &state.partition, &state.account), builder.borrowed.get(&ResourceId::Vpc).cloned());
-        builder.plan.federation = issuer.cloned().map(|issuer| Federation { issuer, role, vpc });
+        let own_roles = profiles::resolve_roles(builder);
+        builder.plan.federation = issuer.cloned().map(|issuer| Federation { issuer, role, vpc, own_roles });
+        profiles::warn_of_permissions(builder);
     }
     let is_before = |action: &&Action| match &action.resource {
         ResourceId::Instance(slot) => crate::desired::Slot::role(slot, cluster) == Some(Role::ControlPlane),

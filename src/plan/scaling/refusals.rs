@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::rolling::resolve;
-use crate::cluster::scaling::{AUTHENTICATION, FIRST_MINOR};
+use crate::cluster::scaling::FIRST_MINOR;
 use crate::cluster::{Image, Launch, Packages};
 use crate::observed::KeyAccess;
 use crate::plan::builder::Builder;
@@ -27,11 +27,6 @@ pub(super) fn check(builder: &mut Builder<'_>) {
                 "remove `metadata_hop_limit`",
             ),
             (
-                launch.instance_profile.is_some(),
-                "only the cluster's own IAM role lets machines join",
-                "remove `instance_profile`, and add its policies in [iam]",
-            ),
-            (
                 architectures.len() > 1,
                 "its machine types have different architectures, and it has one image",
                 "use one group for each architecture",
@@ -50,7 +45,6 @@ pub(super) fn check(builder: &mut Builder<'_>) {
 
 fn of_cluster(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
-    let flags = &cluster.components.api_server.extra_args;
     let rules = [
         (
             cluster.kubernetes.minor < FIRST_MINOR,
@@ -61,22 +55,6 @@ fn of_cluster(builder: &mut Builder<'_>) {
             matches!(cluster.packages, Packages::Bundle(_)),
             "an apt repository: a bundle does not reach their machines".into(),
             format!("use source = \"apt\" in [packages], or {OR_COUNT}"),
-        ),
-        (
-            !cluster.has_zone(),
-            "a hosted zone, in which their machines find the API".into(),
-            format!("set api.dns_zone, or {OR_COUNT}"),
-        ),
-        (cluster.proxy.is_some(), "a way to STS without [proxy]".into(), format!("remove [proxy], or {OR_COUNT}")),
-        (
-            flags.keys().any(|flag| flag.starts_with("oidc-")),
-            format!("the API server's {AUTHENTICATION}, with which it does not take oidc-* flags"),
-            format!("move them into an AuthenticationConfiguration in api_server.files, and name that in {AUTHENTICATION}"),
-        ),
-        (
-            flags.contains_key(AUTHENTICATION) && cluster.own_authentication().is_none(),
-            format!("to add their issuer to the file of {AUTHENTICATION}"),
-            "put that file into api_server.files, and name it as /etc/kubernetes/files/NAME".into(),
         ),
         (
             builder.input.findings.token_issuer.as_deref() == Some(""),

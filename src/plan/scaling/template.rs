@@ -24,6 +24,16 @@ pub(in crate::plan) fn is_wanted(builder: &Builder<'_>, name: &str) -> bool {
     launch.is_some_and(|(group, launch)| wanted(builder, group, launch).is_none_or(|template| template.to_string() == name))
 }
 
+/// Whether a group that names an instance profile has machines of an earlier template, which may have the cluster's profile.
+pub(in crate::plan) fn may_have_former_profile(builder: &Builder<'_>) -> bool {
+    let mut groups = builder.input.cluster.scaled().filter(|(_, launch, _)| launch.instance_profile.is_some());
+    groups.any(|(group, launch, _)| {
+        let wanted = wanted(builder, group, launch).map(|template| template.lasting);
+        let mut members = builder.found.scaling_group(&group.name).into_iter().flat_map(|have| &have.members);
+        members.any(|member| member.template.as_deref().and_then(Template::read).map(|template| template.lasting) != wanted)
+    })
+}
+
 /// `None`: the plan has an error about the group's image.
 pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch) -> Option<Template> {
     let (cluster, template) = (builder.input.cluster, wanted(builder, group, launch)?);
@@ -46,7 +56,10 @@ pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &
         volume_gib: launch.volume.size_gib,
         volume_kind: launch.volume.kind.clone(),
         volume_tuning: launch.volume.tuning.clone(),
-        instance_profile: roles::name(&cluster.name, cluster.region(), Role::Node),
+        instance_profile: launch
+            .instance_profile
+            .clone()
+            .unwrap_or_else(|| roles::name(&cluster.name, cluster.region(), Role::Node)),
         metadata_hop_limit: launch.metadata_hop_limit,
         tags: of_machines,
     };

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Cni, Packages, Platform};
+use crate::cluster::{API_PORT, Cluster, Cni, Packages, Platform};
 
 /// Name of the release's manifest beside the kustomization, which may name nothing outside of its folder.
 pub(crate) const MANIFEST: &str = "release.yaml";
@@ -145,8 +145,12 @@ pub(crate) fn underlay(cluster: &Cluster) -> Option<Settings> {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct CiliumValues {
-    /// kubeadm installs kube-proxy.
     kube_proxy_replacement: bool,
+    /// Without kube-proxy, the Service `kubernetes` does not work until the agent runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    k8s_service_host: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    k8s_service_port: Option<u16>,
     routing_mode: &'static str,
     tunnel_protocol: &'static str,
     tunnel_port: u16,
@@ -208,13 +212,16 @@ struct Operator {
 pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
     let image = Image { use_digest: matches!(cluster.packages, Packages::Apt { .. }) };
     let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.least()).sum();
+    let replaces_proxy = !cluster.network.kube_proxy;
     CiliumValues {
-        kube_proxy_replacement: false,
+        kube_proxy_replacement: replaces_proxy,
+        k8s_service_host: replaces_proxy.then(|| cluster.api_internal_name()),
+        k8s_service_port: replaces_proxy.then_some(API_PORT),
         routing_mode: "tunnel",
         tunnel_protocol: "vxlan",
         tunnel_port: 8472,
         ipam: Ipam { mode: "kubernetes" },
-        cni: Chaining { chaining_mode: "portmap" },
+        cni: Chaining { chaining_mode: if replaces_proxy { "none" } else { "portmap" } },
         k8s: K8s { require_ipv4_pod_cidr: true },
         hubble: Enabled { enabled: false },
         image,

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::check::document;
 use super::model::HostPathMount;
 use super::{FOLDER, File};
-use crate::cluster::components::AUDIT_LOGS;
+use crate::cluster::components::{ADMISSION_PLUGINS, AUDIT_LOGS};
 use crate::pki::Keyring;
 use crate::secret::Secret;
 
@@ -32,7 +32,7 @@ pub(crate) fn flags() -> Vec<(&'static str, String)> {
     let file = |name: &str| format!("{}/{name}", folder());
     vec![
         // 1.2.11, 1.2.12, 1.2.14; the last is kubeadm's own default.
-        ("enable-admission-plugins", "DenyServiceExternalIPs,EventRateLimit,NodeRestriction".into()),
+        ("enable-admission-plugins", ADMISSION_PLUGINS.join(",")),
         ("admission-control-config-file", file("admission.yaml")),
         // 1.2.16 to 1.2.19, 3.2.1
         ("audit-policy-file", file("audit-policy.yaml")),

@@ -192,7 +192,8 @@ fn cert_sans(place: Place<'_>, own: bool) -> Vec<String> {
 fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<String>) -> ClusterConfiguration {
     let off = || ("profiling", "false".to_string());
     let mut components = place.cluster.components.spelt_out();
-    components.api_server.extra_args.extend(super::authentication::flag(place.cluster));
+    super::authentication::set_flag(place.cluster, &mut components.api_server.extra_args);
+    components.api_server.extra_envs.extend(place.cluster.api_server_proxy());
     ClusterConfiguration {
         api_version: api.as_str(),
         kind: "ClusterConfiguration",
@@ -220,6 +221,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
             &components.controller_manager,
         ),
         scheduler: Component::new(api, vec![off()], vec![], &components.scheduler),
+        proxy: (api == KubeadmApi::V1Beta4 && !place.cluster.network.kube_proxy).then_some(Disabled { disabled: true }),
         etcd: match place.group.role.serves_api() && place.cluster.has_etcd_apart() {
             true => Some(Etcd::External {
                 endpoints: etcd_urls(&place.machine.peers.etcd),

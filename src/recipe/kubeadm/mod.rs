@@ -8,6 +8,7 @@ mod files;
 pub mod issuer;
 pub mod model;
 mod patches;
+mod people;
 mod timeouts;
 
 pub use api_server::{api_server_files, encryption_file};

@@ -107,6 +107,14 @@ pub struct ClusterConfiguration {
     pub scheduler: Component,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd: Option<Etcd>,
+    /// Only v1beta4 has it. An older `kubeadm upgrade` skips kube-proxy if its ConfigMap is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<Disabled>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Disabled {
+    pub disabled: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -7,6 +7,7 @@ use super::build::Place;
 use super::check::document;
 use super::{FOLDER, File};
 use crate::cluster::{InstanceGroup, Patch, PatchKind, PatchTarget, Runtime};
+use crate::recipe::coredns;
 use crate::secret::Secret;
 
 /// Folder of a machine's patches; there only if it has any.
@@ -16,12 +17,12 @@ pub(crate) fn folder() -> String {
 
 pub(crate) fn has_any(place: Place<'_>) -> bool {
     let of_spec = !place.cluster.components.patches.is_empty() || !place.group.settings.patches.is_empty();
-    of_spec || has_fields(place.group) || of_issuer(place).is_some() || of_rotation(place).is_some() || of_docker(place).is_some()
+    of_spec || has_fields(place.group) || of_rotation(place).is_some() || patches_follow_version(place)
 }
 
 /// Whether an upgrade has to write the patches again.
 pub(crate) fn patches_follow_version(place: Place<'_>) -> bool {
-    of_issuer(place).is_some() || of_docker(place).is_some()
+    of_issuer(place).is_some() || of_docker(place).is_some() || coredns::build_patch(place).is_some()
 }
 
 /// cri-dockerd's streaming URLs have no scheme, so `exec` and `attach` fail with this gate, which is on from 1.36
@@ -78,6 +79,10 @@ pub fn patch_files(place: Place<'_>) -> Result<Vec<File>, String> {
     if has_fields(place.group) {
         let text = document("kubeadm/fields.yaml.j2", &place.group.settings.kubelet)?;
         files.insert(0, file(0, PatchTarget::Kubelet, PatchKind::Merge, text));
+    }
+    if let Some(text) = coredns::build_patch(place) {
+        let path = format!("{}/corednsdeployment+strategic.yaml", folder());
+        files.push(File { path, mode: "0600", text: Secret::new(text) });
     }
     Ok(files)
 }

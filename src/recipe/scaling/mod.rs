@@ -52,16 +52,22 @@ fn objects(fleet: &Fleet, wanted: &str, sign: impl Fn(&[u8]) -> Result<Vec<u8>, 
     let names: Vec<String> = groups().map(secret_name).collect();
     let mut all = vec![
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": about(NAME), "data": {"settings": settings.to_string()}}),
-        json!({
-            "apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": about(NAME),
-            "rules": [{"apiGroups": [""], "resources": ["secrets"], "resourceNames": names, "verbs": ["get"]}],
-        }),
-        json!({
-            "apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": about(NAME),
+    ];
+    // Machines that joined before the cluster got its hosted zone still read the endpoints.
+    let readable =
+        [("kube-system", "", "secrets", names), ("default", "discovery.k8s.io", "endpointslices", vec!["kubernetes".into()])];
+    for (namespace, api_group, resource, names) in readable {
+        let metadata = json!({"name": NAME, "namespace": namespace, "labels": {LABEL: wanted}});
+        all.push(json!({
+            "apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": metadata,
+            "rules": [{"apiGroups": [api_group], "resources": [resource], "resourceNames": names, "verbs": ["get"]}],
+        }));
+        all.push(json!({
+            "apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": metadata,
             "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": NAME},
             "subjects": [{"apiGroup": RBAC, "kind": "Group", "name": "system:nodes"}],
-        }),
-    ];
+        }));
+    }
     for group in groups() {
         let text = data(fleet, group)?.to_string();
         let data = json!({"signature": STANDARD.encode(sign(text.as_bytes())?), "data": STANDARD.encode(text)});
@@ -112,7 +118,8 @@ fn baked(steps: &[Step]) -> Vec<String> {
 
 /// Pulls the images without which no worker is Ready.
 fn pulls(cluster: &Cluster) -> Result<Vec<Step>, String> {
-    let own = [policy(cluster.kubernetes).sandbox_image(), format!("registry.k8s.io/kube-proxy:v{}", cluster.kubernetes)];
+    let mut own = vec![policy(cluster.kubernetes).sandbox_image()];
+    own.extend(cluster.network.kube_proxy.then(|| format!("registry.k8s.io/kube-proxy:v{}", cluster.kubernetes)));
     let network = cluster.network_pin().map_or(&[][..], |pin| pin.images);
     let images: Vec<&str> = own.iter().map(String::as_str).chain(network.iter().copied()).collect();
     let mut list = List(vec![]);

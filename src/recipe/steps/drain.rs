@@ -17,7 +17,7 @@ const EXCLUDED: &str = crate::cluster::Marks::EXCLUDED;
 
 fn script(name: &str, place: Place<'_>, mut values: Value) -> Result<String, String> {
     let Place { cluster, group, machine } = place;
-    let is_target = cluster.features.cloud_controller && group.takes_workloads() && !group.labels.contains_key(EXCLUDED);
+    let is_target = cluster.features.create_balancers() && group.takes_workloads() && !group.labels.contains_key(EXCLUDED);
     if let Some(values) = values.as_object_mut() {
         values.insert("node".into(), machine.node.as_str().into());
         values.insert("excluded".into(), if is_target { EXCLUDED } else { "" }.into());

@@ -28,6 +28,7 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
         etcd: Component { extra_args: args(&etcd.extra_args)?, extra_envs: envs(&etcd.extra_envs)?, ..Component::default() },
         kubelet: fields(&spec.kubelet)?,
         kube_proxy: fields(&spec.kube_proxy)?,
+        dns: super::dns::build_dns(&spec.dns.as_ref()?.value, findings),
         containerd: fields(&spec.containerd)?,
         patches: patches?,
         ignore_preflight_errors: checks(&spec.ignore_preflight_errors)?,

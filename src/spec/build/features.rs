@@ -1,22 +1,30 @@
 //! Features, roles, and the manifests of add-ons.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::components::text;
+use super::resources::{build_resources, check_limits};
 use super::{Surroundings, resolve, sorted, value};
 use crate::cluster::pod_roles::{Issuer, PodRole};
 use crate::cluster::{Addon, Destination, Features, Iam, Manifest, Schedule, TakeOver};
 use crate::spec::file::{AddonKeys, EtcdKeys, FeatureKeys, PodRoleKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
-use crate::spec::read::List;
-use crate::spec::values::components::FreeFields;
+use crate::spec::read::{List, Map};
+use crate::spec::values::components::{FlagName, FreeFields};
+use crate::spec::values::features::FlagValues;
 use crate::spec::values::hooks::SnapshotPlace;
 
 /// The text is in every write of the state.
 pub(super) const LONGEST: usize = 256 * 1024;
 
-pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
+pub(super) fn of(keys: &FeatureKeys, findings: &mut Findings) -> Option<Features> {
+    let resources = keys.resources.as_ref()?.value.0.iter();
+    for (name, keys) in resources.clone() {
+        check_limits(&build_resources(&keys.value), &name.span, findings);
+    }
     Some(Features {
         cloud_controller: value(&keys.cloud_controller)?,
         volumes: value(&keys.volumes)?,
@@ -25,9 +33,18 @@ pub(super) fn of(keys: &FeatureKeys) -> Option<Features> {
         take_over: value(&keys.take_over)?,
         ecr: value(&keys.ecr)?,
         cluster_autoscaler: value(&keys.cluster_autoscaler)?,
+        load_balancer_controller: value(&keys.load_balancer_controller)?,
+        external_dns: sorted(&keys.external_dns, |domain| &domain.0),
+        pod_roles: value(&keys.pod_roles)?,
+        args: keys.args.as_ref()?.value.0.iter().map(|(name, flags)| (name.value.0.clone(), build_flags(&flags.value))).collect(),
+        resources: resources.map(|(name, keys)| (name.value.0.clone(), build_resources(&keys.value))).collect(),
         local_volumes: value(&keys.local_volumes)?.then_some(value(&keys.local_volumes_path)?.0),
         images: keys.images.as_ref()?.value.0.iter().map(|(name, image)| (name.value.0.clone(), image.value.0.clone())).collect(),
     })
+}
+
+fn build_flags(flags: &Map<FlagName, FlagValues>) -> BTreeMap<String, Vec<String>> {
+    flags.0.iter().map(|(name, values)| (name.value.0.clone(), values.value.0.clone())).collect()
 }
 
 pub(super) fn schedule(keys: &EtcdKeys) -> Option<Schedule> {

@@ -97,7 +97,7 @@ pub(super) fn extras(packages: &Option<At<List<PackageName>>>, sysctls: &Option<
 pub(super) fn proxy(spec: &SpecFile, around: &Surroundings, findings: &mut Findings) -> Option<Option<Box<Proxy>>> {
     let Some(At { value: keys, .. }) = &spec.proxy else { return Some(None) };
     let ca = match &keys.ca {
-        Some(at) => Some(certificates(at, around, findings)?),
+        Some(at) => Some(certificates(at, Code::Proxy, around, findings)?),
         None => None,
     };
     let url = value(&keys.url)?;
@@ -105,13 +105,13 @@ pub(super) fn proxy(spec: &SpecFile, around: &Surroundings, findings: &mut Findi
     Some(Some(Box::new(Proxy { host: url.host, port: url.port, no_proxy, credentials_env, ca })))
 }
 
-fn certificates(at: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Option<String> {
+pub(super) fn certificates(at: &At<PathText>, code: Code, around: &Surroundings, findings: &mut Findings) -> Option<String> {
     let reason = match text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around) {
         Ok(text) if text.contains("PRIVATE KEY-----") => "it holds a private key".into(),
         Ok(text) if text.contains("-----BEGIN CERTIFICATE-----") => return Some(text),
         Ok(_) => "it holds no PEM certificate".into(),
         Err(reason) => reason,
     };
-    findings.error(&at.span, Fault::new(Code::Proxy, format!("the CA {} cannot be used: {reason}", quoted(&at.value.0))));
+    findings.error(&at.span, Fault::new(code, format!("the CA {} cannot be used: {reason}", quoted(&at.value.0))));
     None
 }

@@ -1,6 +1,6 @@
 //! Who may reach what: what locks the user out, and what lets the whole internet in.
 
-use crate::cluster::{Role, SshAddress};
+use crate::cluster::{Image, ProxyCommand, Role, SshAddress};
 use crate::spec::file::SpecFile;
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings};
@@ -11,9 +11,15 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     let api = spec.api.as_ref().and_then(|api| api.value.access.as_ref());
     let ssh = spec.ssh.as_ref().and_then(|ssh| ssh.value.access.as_ref());
     let node_ports = spec.node_ports.as_ref().and_then(|ports| ports.value.access.as_ref());
+    let has_proxy = spec.ssh.as_ref().is_some_and(|ssh| ssh.value.proxy_command.is_some());
     let lists = [
         ("api.access", "the Kubernetes API", api, Some("kubectl and `validate` will not work from here")),
-        ("ssh.access", "SSH", ssh, Some("kubewright itself cannot bootstrap the machines, unless it runs inside the VPC")),
+        (
+            "ssh.access",
+            "SSH",
+            ssh,
+            (!has_proxy).then_some("kubewright itself cannot bootstrap the machines, unless it runs inside the VPC"),
+        ),
         ("node_ports.access", "NodePorts", node_ports, None),
     ];
     for (key, words, list, locked_out) in lists {
@@ -40,6 +46,18 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         repeated(ports, ToString::to_string, findings);
     }
     route(spec, findings);
+    check_ssm_agent(spec, findings);
+}
+
+/// kubewright installs everything over SSH, so the image has to bring the agent.
+fn check_ssm_agent(spec: &SpecFile, findings: &mut Findings) {
+    let Some(command) = spec.ssh.as_ref().and_then(|ssh| ssh.value.proxy_command.as_ref()) else { return };
+    let mut images = spec.instance_group.iter().flat_map(|groups| groups.value.values()).filter_map(|keys| keys.image.as_ref());
+    let has_debian = images.any(|image| matches!(image.value, Image::Alias(alias) if alias.as_str().starts_with("debian")));
+    if has_debian && ProxyCommand(command.value.0.clone()).uses_session_manager() {
+        let message = "Session Manager needs the SSM agent: Ubuntu has it, Debian does not";
+        findings.warning(&command.span, Fault::new(Code::NoRoute, message));
+    }
 }
 
 /// AWS refuses the same rule twice.
@@ -75,7 +93,7 @@ fn route(spec: &SpecFile, findings: &mut Findings) {
                 findings.error(&role.span, fault.help("remove the group, or set ssh.address = \"private\""));
             }
         }
-        (_, true) if no_bastion => {
+        (_, true) if no_bastion && ssh.value.proxy_command.is_none() => {
             let span = address.map_or(&topology.span, |address| &address.span);
             let fault = Fault::new(
                 Code::NoRoute,

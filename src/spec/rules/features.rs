@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::ECR_FLAGS;
+use crate::desired::addons::list_containers;
 use crate::spec::file::{AddonKeys, FeatureKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
@@ -15,6 +16,7 @@ const LONGEST_STATEMENTS: usize = 6000;
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     if let Some(keys) = &spec.features {
         features(spec, &keys.value, findings);
+        check_controllers(spec, &keys.value, findings);
     }
     let lists = spec.iam.iter().flat_map(|iam| [&iam.value.control_plane_statements, &iam.value.node_statements]);
     lists.flatten().for_each(|list| statements(list, findings));
@@ -52,6 +54,20 @@ fn features(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Findings) {
             _ => continue,
         };
         findings.error(&flag.span, fault(message, "remove the flag; or remove the feature, and install your own"));
+    }
+}
+
+fn check_controllers(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Findings) {
+    let lacks_issuer = spec.iam.as_ref().is_some_and(|iam| iam.value.issuer.is_none());
+    if let Some(key) = keys.pod_roles.as_ref().filter(|key| key.value && lacks_issuer) {
+        findings.error(&key.span, Fault::new(Code::PodRole, "roles for controllers need `issuer = \"s3://BUCKET\"` in [iam]"));
+    }
+    for (container, flags) in keys.args.iter().flat_map(|args| &args.value.0) {
+        let Some(image) = list_containers().find(|image| image.key() == container.value.0) else { continue };
+        for (flag, _) in flags.value.0.iter().filter(|(flag, _)| image.reserves_flag(&flag.value.0)) {
+            let message = format!("`{}` of {} cannot be changed: the feature depends on it", flag.value.0, image.key());
+            findings.error(&flag.span, Fault::new(Code::Addon, message));
+        }
     }
 }
 

@@ -5,13 +5,16 @@ use super::problem::Findings;
 use super::table::Ground;
 
 mod access;
+mod authentication;
 mod charts;
 mod components;
+mod dns;
 mod existing;
 mod features;
 mod groups;
 mod hooks;
 mod hosts;
+mod kube_proxy;
 mod login;
 mod network;
 mod registries;
@@ -24,15 +27,18 @@ mod zones;
 pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     zones::check(spec, findings);
     network::check(spec, findings);
+    kube_proxy::check(spec, findings);
     match findings.ground {
         Ground::Ec2 => access::check(spec, findings),
         Ground::Hosts => hosts::check(spec, findings),
     }
     registries::check(spec, findings);
     login::check(spec, findings);
+    authentication::check(spec, findings);
     groups::check(spec, findings);
     scaling::check(spec, findings);
     components::check(spec, findings);
+    dns::check(spec, findings);
     runtime::check(spec, findings);
     existing::check(spec, findings);
     features::check(spec, findings);

@@ -12,6 +12,11 @@ const MOST_TYPES: usize = 40;
 
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     for keys in spec.instance_group.iter().flat_map(|groups| groups.value.values()) {
+        let is_critical = keys.role.as_ref().is_some_and(|role| matches!(role.value, Role::ControlPlane | Role::Etcd));
+        if let Some(spot) = keys.spot.as_ref().filter(|spot| spot.value && is_critical) {
+            let message = "AWS may terminate all of these at once, with the API or etcd's data";
+            findings.warning(&spot.span, Fault::new(Code::Scaling, message));
+        }
         for (span, message) in mistakes(keys) {
             findings.error(span, Fault::new(Code::Scaling, message));
         }
@@ -36,7 +41,8 @@ fn mistakes(keys: &GroupKeys) -> Vec<(&Span, &'static str)> {
     let base = keys.on_demand_base.as_ref().filter(|at| at.value.0 > 0 && keys.spot.as_ref().is_some_and(|at| !at.value));
     found.extend(base.map(|at| (&at.span, "`on_demand_base` needs `spot = true`")));
     let Some(scale) = &keys.scale else {
-        found.extend(spot.filter(|_| keys.count.is_some()).map(|at| (&at.span, "`spot` needs `scale` instead of `count`")));
+        let base = keys.on_demand_base.as_ref().filter(|at| at.value.0 > 0 && spot.is_some() && keys.count.is_some());
+        found.extend(base.map(|at| (&at.span, "`on_demand_base` needs `scale` instead of `count`")));
         return found;
     };
     if keys.role.as_ref().is_some_and(|role| role.value != Role::Node) {

@@ -7,12 +7,18 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::names::{User, is_dns_name};
 use super::{is_of, texts};
+use crate::cluster::ProxyCommand;
 use crate::spec::problem::{Code, Fault};
 use crate::spec::public_key::fields;
 use crate::spec::read::Text;
 
 fn not<T: Text>(text: &str) -> Fault {
     super::not::<T>(Code::Host, text)
+}
+
+texts! {
+    Code::Login;
+    CommandText, "a program and its arguments with {instance_id} or {address}, without quotes, % tokens or shell syntax", ProxyCommand::is_valid;
 }
 
 texts! {

@@ -1,8 +1,11 @@
 //! What single values must look like: one type per kind of value, each with its grammar and its words.
 
 pub(crate) mod account;
+pub(crate) mod authentication;
 pub(crate) mod charts;
 pub(crate) mod components;
+pub(crate) mod dns;
+pub(crate) mod features;
 pub(crate) mod hooks;
 pub(crate) mod hosts;
 pub(crate) mod images;
@@ -11,6 +14,7 @@ pub(crate) mod machine;
 pub(crate) mod names;
 pub(crate) mod net;
 pub(crate) mod ports;
+pub(crate) mod quantity;
 pub(crate) mod words;
 
 use super::problem::{Code, Fault, quoted};

@@ -23,7 +23,7 @@ pub(crate) fn is_dns_name(text: &str) -> bool {
 }
 
 /// Why a text is not a DNS name, in words.
-fn dns_fault(code: Code, text: &str) -> Fault {
+pub(super) fn dns_fault(code: Code, text: &str) -> Fault {
     let fault = |reason: String| Fault::new(code, format!("{} is not a DNS name: {reason}", quoted(text)));
     let odd = text.chars().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '.'));
     if let Some(odd) = odd {

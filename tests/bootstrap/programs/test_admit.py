@@ -59,7 +59,7 @@ class Cluster(World):
         self.instances[name] = (
             f"<item><instanceId>{name}</instanceId><instanceState><name>{state}</name></instanceState>"
             f"<privateIpAddress>{ADDRESS}</privateIpAddress><placement><availabilityZone>a</availabilityZone></placement>"
-            f"<instanceType>t3.large</instanceType><tagSet>{items}</tagSet></item>"
+            f"<instanceType>t3.large</instanceType><instanceLifecycle>spot</instanceLifecycle><tagSet>{items}</tagSet></item>"
         )
 
     def make_request(self, subject: str = SUBJECT, extensions: str = NAMES, key: str = NEW_KEY) -> bytes:
@@ -117,6 +117,7 @@ class NewNodes(Cluster):
         self.admission.admit(self.api, CLUSTER)
         labels = self.nodes[NODE]["metadata"]["labels"]
         self.assertEqual([labels[key] for key in (admit.ADDRESS, admit.SCALED, "team")], [ADDRESS, "nodes", "blue"])
+        self.assertEqual(labels[admit.CAPACITY_TYPE], "spot")
         self.submit(self.make_request())
         for _ in range(2):
             self.admission.admit(self.api, CLUSTER)

@@ -23,7 +23,7 @@ class BootstrapData(World):
         secret = {"data": {part: base64.b64encode(value) for part, value in parts.items()}}
         self.settings.update(server="", secret="nodes", audience="")
         self.replace("join.CA", str(bundle))
-        self.replace("join.Api", lambda *_, token: mock.Mock(ask=lambda _: secret))
+        self.replace("join.Api", lambda *_, token, address: mock.Mock(ask=lambda _: secret))
         join.fetch()
         return json.loads((self.directory / "bootstrap.json").read_text())
 

@@ -95,7 +95,7 @@ impl kubewright::spec::SpecFiles for Files {
 }
 
 const OUTPUTS: &str = r#"{"workers": {"value": {"h7": "10.1.0.7", "h9": "10.1.0.9"}}}"#;
-const CA: &str = "-----BEGIN CERTIFICATE-----\n";
+const CA: &str = include_str!("../../spec/ca.crt");
 const ADDON: &str = "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: own\n";
 
 fn model(spec: &Spec) -> Option<Cluster> {

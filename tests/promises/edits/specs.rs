@@ -3,57 +3,16 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
+pub use crate::support::edits::Spec;
 use crate::support::racks::{apart, rack};
-use crate::support::world::{LARGE, OTHER_KEY, PRIVATE, SMALL};
-
-/// A spec as a tree.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Spec(pub Value);
+use crate::support::world::{LARGE, PRIVATE, SMALL};
 
 impl Spec {
-    fn parse(text: &str) -> Self {
-        Self(toml::from_str(text).unwrap_or_else(|error| panic!("{error}\n{text}")))
-    }
-
-    pub fn text(&self) -> String {
-        toml::to_string(&self.0).unwrap()
-    }
-
-    /// Applies the parts of an edit, which `;` separates: `PATH = VALUE` sets, `PATH += VALUE` appends, `-PATH` removes. In a path,
-    /// `@NAME` is an instance group, and an entry of a list goes by its name. `None`: the spec lacks what the edit is about.
-    pub fn edited(&self, edit: &str) -> Option<Self> {
-        let mut tree = self.0.clone();
-        for part in edit.replace("OTHER_KEY", OTHER_KEY).split(';').map(str::trim) {
-            let (path, value) =
-                part.split_once(" = ").filter(|(path, _)| !path.contains(' ')).or(part.split_once(" += ")).unzip();
-            let path = path.unwrap_or_else(|| &part[1..]).replace('@', "instance_group.");
-            let mut names: Vec<&str> = path.split('.').collect();
-            let last = names.pop()?;
-            let parent = names.into_iter().try_fold(&mut tree, child)?;
-            match value.map(|value| Self::parse(&format!("value = {value}")).0["value"].take()) {
-                Some(value) if part.contains(" += ") => child(parent, last)?.as_array_mut()?.push(value),
-                Some(value) => drop(parent.as_object_mut()?.insert(last.into(), value)),
-                None => match parent {
-                    Value::Array(list) => drop(list.remove(list.iter().position(|entry| entry["name"] == last)?)),
-                    table => drop(table.as_object_mut()?.remove(last)?),
-                },
-            }
-        }
-        Some(Self(tree)).filter(|edited| edited != self)
-    }
-
     /// The keys of the schema in which two specs differ.
     pub fn differences(&self, other: &Self) -> BTreeSet<String> {
         KEYS.iter().filter(|key| values(&self.0, key) != values(&other.0, key)).cloned().collect()
-    }
-}
-
-fn child<'a>(parent: &'a mut Value, name: &str) -> Option<&'a mut Value> {
-    match parent {
-        Value::Array(list) => list.iter_mut().find(|entry| entry["name"] == name),
-        table => Some(table.as_object_mut()?.entry(name).or_insert_with(|| Map::new().into())),
     }
 }
 
@@ -167,6 +126,7 @@ pub const OTHERS: &[&str] = &[
     "network.pods = '10.244.0.0/16'",
     "network.services = '10.112.0.0/12'",
     "network.cni = 'flannel'",
+    "network.cni = 'cilium'; network.kube_proxy = false",
     "network.ports = ['ipip']",
     "network.topology = 'private'",
     "network.vpc = 'tag:Name=shared'; network.subnets = ['tag:tier=public']",
@@ -180,10 +140,15 @@ pub const OTHERS: &[&str] = &[
     "api.endpoint = 'k8s.home.arpa'",
     "api.endpoint = '10.1.0.100'; api.loopback = true",
     "api.access = ['198.51.100.0/24']",
+    "login.iam = [{ arn = 'arn:aws:iam::123456789012:role/a', groups = ['a'] }]",
+    "login.oidc = [{ issuer = 'https://id.example.com', client_id = 'a', username_claim = 'sub', username_prefix = 'a:', \
+     groups_claim = 'roles', groups_prefix = 'a:', required_claims.hd = 'a', denied_users = ['b'], scopes = [], ca = 'ca.crt' }]",
+    "login.bindings = [{ group = 'a', cluster_role = 'edit', namespaces = ['a'] }, { user = 'b', cluster_role = 'view' }]",
     "ssh.user = 'nobody'",
     "ssh.port = 2222",
     "ssh.private_key = 'id_ed25519'",
     "ssh.agent = true",
+    "ssh.proxy_command = 'nc {address} {port}'",
     "ssh.access += '198.51.100.0/24'",
     "ssh.address = 'private'",
     "ssh.host_keys = 'trust-on-first-use'",
@@ -208,6 +173,8 @@ pub const OTHERS: &[&str] = &[
     "features.metrics_server = true; features.images.metrics-server = 'registry.example.com/metrics-server:v1'",
     "kubelet.cpuManagerPolicy = 'static'",
     "kube_proxy.mode = 'ipvs'",
+    "dns = { replicas = 3, nodes_per_replica = 8, max_replicas = 9, forward = { corp = ['10.0.0.2'] } }",
+    "dns.resources = { requests = { cpu = '1', memory = '1Gi' }, limits = { cpu = '2', memory = '2Gi' } }",
     "lost_nodes = { noticed_after = '30s', evicted_after = '1m' }",
     "patches = [{ target = 'kubeletconfiguration', kind = 'merge', file = 'patch.yaml' }]",
     "ignore_preflight_errors = ['NumCPU']",
@@ -220,6 +187,9 @@ pub const OTHERS: &[&str] = &[
     "registries = [{ name = 'docker.io', mirrors = ['https://mirror.example.com'] }]",
     "registries = [{ name = 'docker.io', credentials_env = 'NOT_SET_ANYWHERE' }]",
     "features.ecr = true",
+    "features.load_balancer_controller = true; features.external_dns = ['k8s.example.com']",
+    "features.volumes = true; features.pod_roles = true; iam.issuer = 's3://issuers/demo'",
+    "features = { metrics_server = true, args.metrics-server.v = '4', resources.metrics-server.limits.memory = '1Gi' }",
     "@batch.scale = { min = 3, max = 9 }; features.cluster_autoscaler = true",
     "-@batch.machine_type; @batch.machine_types = ['m5.large', 't3.large']; @batch.spot = true; @batch.on_demand_base = 1",
     "iam.issuer = 's3://issuers'; pod_roles = [{ namespace = 'a', service_account = 'b', policies = ['POLICY'], statements = [STATEMENT] }]",
@@ -228,6 +198,7 @@ pub const OTHERS: &[&str] = &[
     "-@nodes.hosts; @nodes.hosts_from = 'outputs.json#workers'",
     "@nodes.ssh_user = 'nobody'",
     "@nodes.volume = { size_gib = 80, kind = 'gp3', iops = 4000, throughput = 250, kms_key = 'alias/ebs' }",
+    "@nodes.spot = true",
     "@nodes.labels = { tier = 'web' }",
     "@nodes.taints = ['dedicated=web:NoSchedule']",
     "@nodes.security_groups = ['tag:Name=database-clients']",

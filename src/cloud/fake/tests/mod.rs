@@ -45,6 +45,7 @@ fn machine(subnet: &str, group: &str) -> RunInstance {
         instance_profile: None,
         metadata_hop_limit: 1,
         source_dest_check: true,
+        spot: false,
         tags: owned(),
     }
 }

@@ -20,8 +20,9 @@ impl Restoring<'_> {
             false => Err("the last update is not finished".into()),
         };
         if let Err(why) = done {
-            let text =
-                format!("kube-proxy and new machines get the settings of the snapshot's time until a setting changes: {why}");
+            let text = format!(
+                "CoreDNS, kube-proxy and new machines get the settings of the snapshot's time until a setting changes: {why}"
+            );
             self.listener(slot)(NodeEvent::Warning(text));
         }
     }

@@ -1,0 +1,74 @@
+//! `create ig` and `delete ig`: the stored spec gains or loses an instance group, and the result is planned as `update` would.
+
+use crate::cli::args::{ApplyArgs, CreateArgs, DeleteArgs, SpecFlags};
+use crate::cli::command::{change, set};
+use crate::cli::session::{Refusal, Session};
+use crate::diagnostic::Diagnostic;
+use crate::operation::{Registered, UpdateRequest, registered};
+use crate::shell::word;
+use crate::spec::{Assignment, add_group, assign, remove_group};
+
+pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
+    let name = args.words.get(1).ok_or_else(|| Refusal::Usage("which instance group? write: create ig GROUP".into()))?;
+    let edits = list_edits(&args).map_err(Refusal::Usage)?;
+    let env = session.env().await?;
+    let stored = registered(&env, session.cluster(None).as_deref(), None).await?;
+    let cluster = &stored.cluster;
+    if env.held(cluster).await?.1.state.model.group(name).is_some() {
+        let what = format!("{cluster} already has an instance group {name}");
+        return Err(Diagnostic::new(what).next(format!("kubewright edit ig {name} --name {cluster}")).into());
+    }
+    let command = format!("kubewright create ig {} --name {cluster}{}", word(name), set::flags(&edits));
+    let given: Vec<&str> = edits.iter().map(Assignment::first_key).collect();
+    let text = add_group(&stored.spec, name, &given).map_err(Refusal::Usage)?;
+    let edits: Vec<Assignment> = edits.into_iter().map(|edit| edit.in_group(name)).collect();
+    let (text, _) = assign(&text, &edits).map_err(Refusal::Usage)?;
+    update_spec(session, stored, text, args.apply, &command).await
+}
+
+/// The flags, as keys of the group.
+fn list_edits(args: &CreateArgs) -> Result<Vec<Assignment>, String> {
+    let SpecFlags { zones, node_count, node_size, image, dry_run, .. } = args.flags.clone();
+    let flags = SpecFlags { zones, node_count, node_size, image, dry_run, ..SpecFlags::default() };
+    let files = [&args.file, &args.ca_dir, &args.apply.plan, &args.apply.plan_out];
+    if flags != args.flags || files.iter().any(|file| file.is_some()) {
+        return Err("`create ig` takes only --role, --zones, --node-count, --node-size, --image and --set KEY=VALUE".into());
+    }
+    let values = [
+        ("role", args.role.as_ref().map(|role| role.to_lowercase())),
+        ("zones", (!flags.zones.is_empty()).then(|| flags.zones.join(","))),
+        ("count", flags.node_count.map(|count| count.to_string())),
+        ("machine_type", flags.node_size),
+        ("image", flags.image),
+    ];
+    let of_flags = values.into_iter().filter_map(|(key, value)| Some(Assignment::set(&format!("{key}={}", value?))));
+    of_flags.chain(args.set.edits().into_iter().map(Ok)).collect()
+}
+
+pub async fn delete(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
+    let name = args.words.get(1).ok_or_else(|| Refusal::Usage("which instance group? write: delete ig GROUP".into()))?;
+    if args.force || args.purge || args.volumes || args.abandon {
+        return Err(Refusal::Usage("--force, --purge, --volumes and --abandon are not for `delete ig`".into()));
+    }
+    let env = session.env().await?;
+    let stored = registered(&env, session.cluster(None).as_deref(), None).await?;
+    set::group(&env, &stored.cluster, name).await?;
+    let text = remove_group(&stored.spec, name).map_err(Refusal::Usage)?;
+    let command = format!("kubewright delete ig {name} --name {}", stored.cluster);
+    update_spec(session, stored, text, ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command).await
+}
+
+async fn update_spec(
+    session: &Session<'_>,
+    stored: Registered,
+    text: Vec<u8>,
+    apply: ApplyArgs,
+    command: &str,
+) -> Result<u8, Refusal> {
+    let Registered { cluster, revision, .. } = stored;
+    let spec = session.stored_spec(&cluster, text).await?;
+    session.say("Make the same change in your spec file, or `update -f` will revert it.");
+    session.next("Afterwards, this prints the spec:", &format!("kubewright get spec {cluster}"), None);
+    let request = UpdateRequest { name: Some(cluster), spec: Some(spec), edited: Some(revision), ..UpdateRequest::default() };
+    change::run(session, request, apply, command).await
+}

@@ -1,0 +1,68 @@
+//! Addresses, the pod network and the topology.
+
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+
+use super::{Existing, Ports, Underlay, is_default};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Network {
+    pub cidr: Ipv4Net,
+    pub pods: Ipv4Net,
+    pub services: Ipv4Net,
+    pub cni: Cni,
+    /// False: the pod network implements Services.
+    #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
+    pub kube_proxy: bool,
+    /// Between control planes and nodes, beyond what kubewright opens itself; without repeats.
+    #[serde(default)]
+    pub ports: Vec<Ports>,
+    pub topology: Topology,
+    /// `None`: the VPC is the cluster's own. If it names subnets, `cidr` and the number of NAT gateways mean nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub existing: Option<Box<Existing>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub underlay: Box<Underlay>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cni {
+    Calico,
+    Cilium,
+    Flannel,
+    /// The user installs one; nodes stay NotReady until then.
+    None,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Topology {
+    /// Machines have public addresses and a route to the internet gateway.
+    Public,
+    /// Machines have private addresses only and reach out through NAT gateways in public ("utility") subnets.
+    Private { nat: Nat },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Nat {
+    /// One gateway, in the first zone: cheaper, lost with that zone.
+    One,
+    PerZone,
+}
+
+fn yes() -> bool {
+    true
+}
+
+impl Cni {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Calico => "calico",
+            Self::Cilium => "cilium",
+            Self::Flannel => "flannel",
+            Self::None => "none",
+        }
+    }
+}

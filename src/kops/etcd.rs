@@ -1,0 +1,66 @@
+//! Backups and settings of etcd. Only kops's cluster `main` has a counterpart.
+
+use jiff::SignedDuration;
+
+use super::yaml::Node;
+use super::{Import, Kind, Object, is_among};
+
+/// Flags that do not depend on kops's paths and ports.
+const FLAGS: &str = "auto-compaction-mode auto-compaction-retention election-timeout heartbeat-interval log-level \
+    max-request-bytes metrics quota-backend-bytes snapshot-count";
+
+pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, state_is_bucket: bool) {
+    for store in cluster.spec.get("etcdClusters").into_iter().flat_map(Node::items) {
+        match store.take("name", Node::text).filter(|name| name != "main") {
+            Some(name) => {
+                store.mark();
+                let text = format!("`{name}` and its settings are left out: one etcd holds all data");
+                import.note_at(Kind::Differs, cluster.file, store.line, "etcdClusters", &text);
+            }
+            None => take_main(import, store, state_is_bucket),
+        }
+    }
+    if state_is_bucket {
+        import.differs("etcd backups", "the last ten are kept, and one of each day; kops also keeps one of each hour for a week");
+    } else {
+        let text = "none are scheduled, because the state is in a directory; import again with --state s3://BUCKET/PREFIX";
+        import.note_general(Kind::Missing, "etcd backups", text);
+    }
+}
+
+fn take_main(import: &mut Import, store: &Node, state_is_bucket: bool) {
+    let days = store.take("manager.backupRetentionDays", |node| format_days(node.number()?));
+    import.draft.set("etcd.snapshots_kept_for", days);
+    let read_minutes = |node: &Node| Some(read_duration(node)?.as_mins()).filter(|minutes| (5..=24 * 60).contains(minutes));
+    let minutes = store.take("manager.backupInterval", read_minutes).filter(|_| state_is_bucket);
+    import.draft.set("etcd.snapshot_every", minutes.map(|minutes| format!("{minutes}m")));
+    for variable in store.get("manager.env").into_iter().flat_map(Node::items) {
+        take_variable(import, variable);
+    }
+}
+
+fn take_variable(import: &mut Import, variable: &Node) -> Option<()> {
+    let (name, value) = (variable.get("name")?, variable.get("value")?);
+    let flag = name.text()?.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-");
+    if flag == "manager-daily-backups-retention" {
+        let text = value.text()?;
+        let read = |(unit, days): (char, u64)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(days);
+        let days = [('d', 1), ('y', 365)].into_iter().find_map(read)?;
+        import.draft.set("etcd.snapshots_kept_for", format_days(days)?);
+    } else if is_among(FLAGS, &flag) {
+        import.set_below("etcd.extra_args", &flag, value.text()?);
+    } else {
+        return None;
+    }
+    name.mark();
+    value.mark();
+    Some(())
+}
+
+fn format_days(days: u64) -> Option<String> {
+    (1..=3650).contains(&days).then(|| format!("{days}d"))
+}
+
+fn read_duration(node: &Node) -> Option<SignedDuration> {
+    node.text()?.parse().ok()
+}

@@ -1,0 +1,61 @@
+//! The issuer of service-account tokens, and IAM roles for pods.
+
+use serde_json::{Value, json};
+
+use super::addons::take_enabled;
+use super::yaml::Node;
+use super::{Import, Kind, Object};
+
+const STORE: &str = "serviceAccountIssuerDiscovery.discoveryStore";
+/// From this minor on, an admission policy puts roles into pods.
+const FIRST_MUTATING_MINOR: u32 = 34;
+
+pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
+    let spec = cluster.spec;
+    take_issuer(import, cluster);
+    if import.draft.get("iam.issuer").is_none() {
+        return;
+    }
+    import.draft.set("features.pod_roles", spec.take("iam.useServiceAccountExternalPermissions", Node::flag));
+    let items = spec.get("iam.serviceAccountExternalPermissions").map(Node::items).unwrap_or_default();
+    import.draft.set("pod_roles", Vec::from_iter(items.iter().filter_map(take_role)));
+    if import.minor() >= FIRST_MUTATING_MINOR && take_enabled(import, cluster, "podIdentityWebhook").is_some() {
+        import.note(Kind::Differs, cluster, "podIdentityWebhook", "the API server gives the pods of [[pod_roles]] their roles");
+    }
+}
+
+fn take_issuer(import: &mut Import, cluster: Object<'_>) {
+    if cluster.spec.take(STORE, Node::text).is_none() {
+        return;
+    }
+    let read_bucket = |field| Some(cluster.spec.get(field)?.text()?.strip_prefix("s3://")?.split('/').next()?.to_owned());
+    // The issuer's bucket is public, and these hold the keys of kops's CAs.
+    let secret = ["configBase", "configStore", "keyStore", "secretStore"].map(read_bucket);
+    let bucket = read_bucket(STORE).filter(|name| !name.contains('.') && !secret.iter().flatten().any(|other| other == name));
+    // The provider and the documents in the store itself are those of kops's cluster.
+    let name = import.draft.get("name").and_then(Value::as_str).unwrap_or_default();
+    let issuer = format!("s3://{}/kubewright/{name}", bucket.as_deref().unwrap_or("your-public-bucket"));
+    let text = match bucket {
+        Some(_) => format!("the issuer is {issuer}, which has to be public; roles of your own need to trust it"),
+        None => {
+            import.draft.comment("iam.issuer", "an example: write your own bucket");
+            "write a public S3 bucket into iam.issuer: one that holds no state, and has no dot in its name".into()
+        }
+    };
+    import.note(Kind::Differs, cluster, STORE, text);
+    import.draft.set("iam.issuer", issuer);
+}
+
+/// One with a wildcard stays unread.
+fn take_role(item: &Node) -> Option<Value> {
+    let plain = |field| item.get(field)?.text().filter(|text| !text.contains('*'));
+    let (namespace, name) = (plain("namespace")?, plain("name")?);
+    // Statements that cannot be read may deny what the managed policies allow.
+    let statements = match item.get("aws.inlinePolicy") {
+        Some(node) => serde_json::from_str::<Vec<Value>>(&node.text()?).ok()?,
+        None => vec![],
+    };
+    item.mark_fields("namespace name aws.inlinePolicy");
+    let policies = item.take("aws.policyARNs", Node::texts);
+    Some(json!({"namespace": namespace, "service_account": name, "policies": policies, "statements": statements}))
+}

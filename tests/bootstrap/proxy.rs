@@ -1,0 +1,88 @@
+//! `ssh.proxy_command` in front of a real sshd.
+
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kubewright::bootstrap::ssh::{Client, Connection, Known, SshError, Target};
+use kubewright::bootstrap::{Nodes, SshNodes};
+use kubewright::clock::{RandomIds, SystemClock};
+use kubewright::cluster::ProxyCommand;
+use kubewright::pki::Pki;
+use kubewright::recipe::Machine;
+
+use crate::bootstrap::nodes::Console;
+use crate::bootstrap::sshd::{Sshd, keygen, limits, public, user};
+use crate::support::fleet::{cluster, fleet, machine};
+
+fn is_running(pid: &str) -> bool {
+    let state = Command::new("ps").args(["-o", "stat=", "-p", pid]).output().unwrap().stdout;
+    state.trim_ascii().first().is_some_and(|state| *state != b'Z')
+}
+
+#[tokio::test]
+async fn an_allowed_command_carries_pinned_connections_and_leaves_no_process() {
+    let directory = tempfile::tempdir().unwrap();
+    let [script, pids, known_hosts] = ["proxy.sh", "pids", "known_hosts"].map(|name| directory.path().join(name));
+    std::fs::write(&script, include_str!("proxy.sh")).unwrap();
+    let key = keygen(directory.path(), "id", "ed25519", "");
+    let sshd = Sshd::start(&["ed25519"], &[public(&key)], "");
+    let command = format!("bash {} {} {{instance_id}} {{port}}", script.display(), pids.display());
+    let mut spec = cluster(&public(&key), &key, Path::new("/nonexistent"));
+    (spec.ssh.port, spec.ssh.proxy_command) = (sshd.port, Some(ProxyCommand(command.clone())));
+    spec.groups.iter_mut().for_each(|group| group.ssh_user = Some(user()));
+    let pki = Pki::generate(jiff::Timestamp::now()).unwrap();
+    let allow =
+        |text: &str| SshNodes::new(Arc::new(Console(None)), Arc::new(SystemClock), Arc::new(RandomIds)).with_allowed_proxy(text);
+    let find_target = async |allowed: &str, instance: &str| {
+        // sshd does not listen at this address.
+        let machine = Machine { host_keys: vec![sshd.host_key("ed25519")], ..machine("a", "nodes", instance, "127.0.0.9") };
+        allow(allowed).login_to("a", fleet(&spec, &pki, &[machine], &[])).await
+    };
+
+    assert!(allow("").barred(&spec.ssh).await.unwrap().cause.contains("KUBEWRIGHT_ALLOW_PROXY_COMMAND"));
+    assert!(find_target("bash", "i-0a").await.unwrap_err().contains("not allowed"));
+    assert!(find_target(&command, "--help").await.unwrap_err().contains("not a valid {instance_id}"));
+    assert!(!pids.exists());
+
+    let target = find_target(&command, "i-0a").await.unwrap();
+    let connection = Connection::open(target.clone(), limits()).await.unwrap();
+    let other_key = Target { known: Known::Keys(vec![public(&key)]), ..target.clone() };
+    assert!(matches!(Connection::open(other_key, limits()).await, Err(SshError::HostKey { .. })));
+    let error = Connection::open(find_target(&command, "i-0b").await.unwrap(), limits()).await.err().unwrap();
+    let text = error.to_string();
+    assert!(error.is_retryable() && text.contains("TargetNotConnected: i-0b") && !text.contains('\x1b'), "{text}");
+
+    let started = std::fs::read_to_string(&pids).unwrap();
+    let is_any_running = || started.split_whitespace().any(is_running);
+    assert!(is_any_running());
+    drop(connection);
+    let terminated = async {
+        while is_any_running() {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), terminated).await.unwrap();
+
+    // `ssh`, `logs` and `proxy` use OpenSSH's client, which runs the command itself.
+    let mut target = target;
+    target.fallback.proxy.push("no-child".into());
+    let client = Client::new(&target, &known_hosts, &["-oBatchMode=yes".into()]).unwrap();
+    std::fs::write(&known_hosts, &client.known_hosts).unwrap();
+    let output = Command::new("ssh").args(&client.arguments).arg("echo hello").output().unwrap();
+    assert_eq!(output.stdout, b"hello\n", "{output:?}");
+}
+
+#[test]
+fn a_command_names_the_machine_and_needs_no_shell() {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/ssh.md")).unwrap();
+    for text in [ProxyCommand::SESSION_MANAGER, ProxyCommand::INSTANCE_CONNECT] {
+        assert!(ProxyCommand::is_valid(text) && page.contains(text), "{text}");
+    }
+    for text in
+        ["", "nc", "{address}", "nc {address} %p", "nc {address} {prot}", "nc '{address}'", "A=b nc {address}", "nc {address}|a"]
+    {
+        assert!(!ProxyCommand::is_valid(text), "{text}");
+    }
+}

@@ -1,0 +1,120 @@
+//! `import kops` weakens no cluster silently, and calls missing what is lost.
+
+use kubewright::kops::{Imported, Kind};
+use serde_json::{Value, json};
+
+use super::kops::{CLUSTER, group, imported, with};
+
+const DIFFERS: Option<Kind> = Some(Kind::Differs);
+const MISSING: Option<Kind> = Some(Kind::Missing);
+
+/// A value of the spec, and the gravest note that has a line.
+fn inspect(imported: &Imported, pointer: &str) -> (Value, Option<Kind>) {
+    let spec: Value = toml::from_str(&imported.spec).unwrap();
+    let kinds = imported.notes.iter().filter(|note| note.line.is_some()).map(|note| note.kind);
+    (spec.pointer(pointer).cloned().unwrap_or_default(), kinds.min())
+}
+
+#[test]
+fn the_api_server_keeps_its_protections_and_can_start() {
+    let merged = json!({"enable-admission-plugins": "AlwaysPullImages,DenyServiceExternalIPs,EventRateLimit,NodeRestriction"});
+    for (field, flags, kind) in [
+        ("appendAdmissionPlugins: [AlwaysPullImages]", merged.clone(), None),
+        ("admissionControl: [AlwaysPullImages, Initializers]", merged.clone(), DIFFERS),
+        ("enableAdmissionPlugins: [PodSecurityPolicy, AlwaysPullImages]", merged, MISSING),
+        ("enableAdmissionPlugins: AlwaysPullImages", Value::Null, MISSING),
+        ("disableAdmissionPlugins: [NodeRestriction, PodSecurity]", Value::Null, DIFFERS),
+        ("authorizationMode: AlwaysAllow", Value::Null, DIFFERS),
+        ("authorizationMode: 'Node,Webhook'", Value::Null, MISSING),
+        ("featureGates: {TTLAfterFinished: 'true', AllBeta: 'true'}", json!({"feature-gates": "AllBeta=true"}), DIFFERS),
+        ("insecurePort: 8080, etcdServers: ['https://127.0.0.1:4001']", Value::Null, DIFFERS),
+        ("enableProfiling: true", json!({"profiling": "true"}), DIFFERS),
+    ] {
+        assert_eq!(
+            inspect(&with(&format!("kubeAPIServer: {{{field}}}"), ""), "/api_server/extra_args"),
+            (flags, kind),
+            "{field}"
+        );
+    }
+}
+
+#[test]
+fn settings_of_the_cluster_reach_their_keys() {
+    let iam =
+        "authentication: {aws: {identityMappings: [{arn: 'arn:aws:iam::111122223333:role/a', groups: ['system:masters']}]}}";
+    let oidc = "kubeAPIServer: {oidcIssuerURL: 'https://a', oidcClientID: b, oidcGroupsClaim: c, oidcRequiredClaim: [d=e, f=g]}";
+    let in_state = "configBase: s3://a/b\n  serviceAccountIssuerDiscovery: {discoveryStore: 's3://a/c'}";
+    let yearly = "etcdClusters: [{manager: {env: [{name: ETCD_MANAGER_DAILY_BACKUPS_RETENTION, value: 1y}]}}]";
+    for (field, pointer, value, kind) in [
+        ("", "/etcd/snapshots_kept_for", json!("90d"), None),
+        (yearly, "/etcd/snapshots_kept_for", json!("365d"), None),
+        ("etcdClusters: [{manager: {backupInterval: 1h0m0s}}]", "/etcd/snapshot_every", json!("60m"), None),
+        (iam, "/login/bindings", json!([{"group": "kops:masters", "cluster_role": "cluster-admin"}]), DIFFERS),
+        ("authentication: {aws: {}}", "/login", Value::Null, MISSING),
+        (oidc, "/login/oidc/0/username_prefix", json!("https://a#"), None),
+        (oidc, "/login/oidc/0/groups_prefix", json!(""), None),
+        (oidc, "/login/oidc/0/required_claims", json!({"d": "e", "f": "g"}), None),
+        (in_state, "/iam/issuer", json!("s3://your-public-bucket/kubewright/shop.k8s.local"), DIFFERS),
+        ("kubeDNS: {stubDomains: {a.corp: [10.0.0.2]}}", "/dns/forward", json!({"a.corp": ["10.0.0.2"]}), None),
+        ("certManager: {enabled: true}", "/addons/0/values", json!({"crds": {"enabled": true}}), DIFFERS),
+        ("certManager: {enabled: true, managed: false}", "/addons", Value::Null, DIFFERS),
+        ("externalDns: {provider: external-dns}", "/features/external_dns", Value::Null, MISSING),
+        ("kubelet: {readOnlyPort: 10255}", "/kubelet/readOnlyPort", json!(10255), DIFFERS),
+    ] {
+        assert_eq!(inspect(&with(field, ""), pointer), (value, kind), "{field}");
+    }
+}
+
+#[test]
+fn workers_keep_their_distribution_and_their_on_demand_machines() {
+    for (field, key, value, kind) in [
+        ("image: 099720109477/ubuntu/images/ubuntu-focal-20.04-amd64", "image", json!("ubuntu-24.04"), DIFFERS),
+        ("image: 111122223333/hardened-ubuntu-22.04", "image", json!("ubuntu-22.04"), MISSING),
+        ("image: kope.io/k8s-1.17-debian-stretch", "image", json!("debian-13"), DIFFERS),
+        ("maxSize: 10\n  mixedInstancesPolicy: {onDemandBase: 1, onDemandAboveBase: 50}", "on_demand_base", json!(6), DIFFERS),
+        ("maxPrice: '1'\n  instanceMetadata: {httpPutResponseHopLimit: 2}", "metadata_hop_limit", Value::Null, MISSING),
+        ("minSize: 1\n  maxSize: 3\n  iam: {profile: own}", "scale/max", json!(3), None),
+    ] {
+        assert_eq!(inspect(&with("", field), &format!("/instance_group/1/{key}")), (value, kind), "{field}");
+    }
+}
+
+#[test]
+fn pods_do_not_get_the_role_of_the_control_plane() {
+    let plane = group("m", "Master", "  instanceMetadata: {httpPutResponseHopLimit: 3}\n");
+    let imported = imported(&format!("{CLUSTER}{plane}")).unwrap();
+    assert_eq!(inspect(&imported, "/instance_group/0/metadata_hop_limit"), (Value::Null, DIFFERS));
+}
+
+#[test]
+fn no_public_address_and_no_bastion_appears_unasked() {
+    let (private, plane) = (CLUSTER.replace("Public", "Private"), group("m", "Master", ""));
+    for text in [
+        format!("{CLUSTER}{plane}  associatePublicIp: false\n"),
+        format!("{private}{plane}"),
+        format!("{}{plane}", CLUSTER.replace("zone: eu-west-1a, type: Public", "type: Private")),
+        format!("{private}{}", plane.replace("[a]", "[unknown]")),
+        format!("{}{plane}", CLUSTER.replace("Public", "private")),
+        format!("{private}  topology: {{bastion: {{loadBalancer: {{type: Internal}}}}}}\n{plane}{}", group("b", "Bastion", "")),
+    ] {
+        let imported = imported(&text).unwrap();
+        assert_eq!(inspect(&imported, "/network/topology").0, "private", "{text}");
+        assert!(!imported.spec.contains("bastion") && imported.notes.iter().any(|note| note.field == "SSH"), "{text}");
+    }
+}
+
+#[test]
+fn session_manager_is_used_if_all_roles_allow_it() {
+    let (private, policy) = (CLUSTER.replace("Public", "Private"), "['arn:aws:iam::aws:policy/AmazonSSMManagedInstanceCore']");
+    for (of_planes, is_used) in [(policy, true), ("[]", false)] {
+        let imported = imported(&format!("{private}  externalPolicies: {{node: {policy}, master: {of_planes}}}\n")).unwrap();
+        let (command, kind) = inspect(&imported, "/ssh/proxy_command");
+        assert_eq!((command.is_string(), kind), (is_used, None));
+    }
+}
+
+#[test]
+fn a_group_that_cannot_scale_keeps_its_spot_instances() {
+    let imported = imported(&format!("{CLUSTER}{}", group("m", "Master", "  maxPrice: '1'\n"))).unwrap();
+    assert_eq!(inspect(&imported, "/instance_group/0/spot"), (json!(true), DIFFERS));
+}
