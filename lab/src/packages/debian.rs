@@ -18,9 +18,9 @@ pub struct Selection {
     packages: &'static str,
 }
 
-/// A proxy, a registry, what a virtual IP needs, and a small package that nothing else needs.
+/// A proxy, a registry, a load balancer, what a virtual IP needs, and a small package that nothing else needs.
 pub const GENERAL: Selection =
-    Selection { name: "debian", suite: "bookworm", packages: "tinyproxy,docker-registry,keepalived,tree" };
+    Selection { name: "debian", suite: "bookworm", packages: "tinyproxy,docker-registry,haproxy,keepalived,tree" };
 /// What lets a machine stand in for a distribution with dnf.
 pub const OF_RPM: Selection = Selection {
     name: "debian-rpm",
