@@ -32,10 +32,14 @@ count_requests() {
 
 list_failed_requests() { tail -n "+$((counted + 1))" requests.log | awk '$2 != 200' | paste -sd,; }
 
-# Requires new answers, so a probe that has died cannot pass for one without failures.
 wait_for_workload() {
-  local first deadline=$((SECONDS + 300))
   kubectl rollout status deployment/steady --timeout 300s
+  wait_for_answers
+}
+
+# Requires new answers, so a probe that has died cannot pass for one without failures.
+wait_for_answers() {
+  local first deadline=$((SECONDS + 300))
   first=$(($(wc -l <requests.log) + 1))
   until [ "$(tail -n "+$first" requests.log | tail -n 10 | grep -c ' 200$')" = 10 ]; do
     [ $SECONDS -lt $deadline ] || fail "the workload does not answer: $(tail -n 3 requests.log probe.log)"
