@@ -16,8 +16,8 @@ use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
 
-/// Certificates of a kubelet that it cannot renew once they have ended: its client certificate, and one that it has signed itself.
-const KUBELET: [&str; 2] = ["kubelet-client-current.pem", "kubelet.crt"];
+/// Certificates of a kubelet that it cannot renew once they have ended: its client certificates, and one that it has signed itself.
+const KUBELET: [&str; 3] = ["kubelet-client-current.pem", "kubelet.conf", "kubelet.crt"];
 
 /// What a machine told.
 #[derive(Clone, Debug, Serialize)]
