@@ -1,0 +1,78 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# The steps that all three clusters take, and their probes.
+
+# Two clients that pause 0.2 s and never retry. One on the first node requests the workload's Service.
+# The other reads a Secret at the old endpoint, with a service-account token from before the adoption.
+# shellcheck disable=SC2016
+start_probes() {
+  local loop='while echo $(date +%T) $(curl -s -m 10 -o /dev/null -w "%{http_code}" "$@"); do sleep 0.2; done' endpoint
+  endpoint=$(sed -n 's/^ *server: //p' admin.conf)
+  sed -n 's/^ *certificate-authority-data: //p' admin.conf | base64 -d >ca.crt
+  touch requests.log api-requests.log
+  set -m
+  {
+    on "${nodes[0]}" "set -- http://$(cat service.txt)/; $loop" >>requests.log &
+    lab vpn -- sh -c "$loop" sh --noproxy '*' --cacert ca.crt --capath /nonexistent --oauth2-bearer "$(cat token)" \
+      "$endpoint/api/v1/namespaces/default/secrets/kept" >>api-requests.log
+  } 2>>probe.log </dev/null 3>&- &
+  probe=$!
+  set +m
+  wait_for_answers
+  reset_counts
+  api_counted=$(wc -l <api-requests.log)
+}
+
+# run_probed FUNCTION: requests between two steps count for the later one.
+run_probed() {
+  [ -n "$probe" ] || start_probes
+  counted=$((counted + ${requests:-0})) api_counted=$((api_counted + ${api_requests:-0}))
+  "$1"
+  wait_for_answers
+  count_requests
+  read -r api_requests failed_api_requests < <(tail -n "+$((api_counted + 1))" api-requests.log | awk '$2 != 200 { n++ } END { print NR, n + 0 }')
+}
+
+# The nodes' configuration, and the processes of Kubernetes. A kubelet without a valid certificate restarts by itself.
+describe_nodes() {
+  local node programs='etcd|kube-.*|coredns|containerd'
+  [ "$cluster" = expired ] || programs+='|kubelet'
+  for node in "${nodes[@]}"; do
+    on "$node" "find /etc/kubernetes /etc/containerd /etc/hosts /var/lib/kubelet/*.{yaml,env} -type f -exec cksum {} + | sort; pgrep -lx '$programs'" |
+      # These two exit when they lose their lease, which happens on a busy machine.
+      sed -E '/ kube-(controller|scheduler)$/d'
+  done
+}
+
+import_spec() {
+  describe_nodes >nodes.txt
+  kubewright import kubeadm "admin@$(find_address "${nodes[0]}")" --name "$cluster" >cluster.toml
+  describe_nodes | diff nodes.txt -
+}
+
+adopt_cluster() {
+  kubewright adopt -f cluster.toml
+  [ ! -e state ] || fail "the dry run wrote a state"
+  kubewright adopt -f cluster.toml --yes
+  describe_nodes | diff nodes.txt -
+  expect "the snapshots" "$(find state -name '*.db' | wc -l)" 1
+}
+
+update_cluster() {
+  kubewright update
+  kubewright update --yes
+  expect_healthy
+  expect_no_changes
+}
+
+expect_healthy() {
+  kubewright validate --wait 5m
+  expect_secret
+  kubectl logs daemonset/agent --tail 1
+  kubectl run privileged --image lab.local/toolbox:1 --privileged --dry-run=server
+  expect "the answer to the old token" "$(tail -n 1 api-requests.log | cut -d' ' -f2)" 200
+}
+
+expect_new_version() {
+  kubectl wait nodes --all --for "jsonpath={.status.nodeInfo.kubeletVersion}=v$new_version" --timeout 120s
+  [[ $(kubectl get --raw /version) == *"\"v$new_version\""* ]] || fail "the API server is not $new_version"
+}
