@@ -30,6 +30,7 @@ pub mod diagnostic;
 pub mod digest;
 pub mod inspect;
 pub mod kops;
+pub mod kubeadm;
 pub mod observe;
 pub mod observed;
 pub mod operation;

@@ -2,6 +2,7 @@
 
 mod hosts;
 mod keys;
+mod kubeadm;
 mod members;
 mod resumed;
 
@@ -44,6 +45,9 @@ struct Inner {
     /// By name.
     hosts: BTreeMap<String, hosts::Disk>,
     keys: keys::KeyFiles,
+    /// Answers to `Query::Kubeadm`, by address.
+    kubeadm: BTreeMap<String, String>,
+    queries: usize,
     works: Vec<(String, String)>,
     etcd_faults: Vec<(String, String, String)>,
     working: usize,
@@ -97,7 +101,7 @@ impl FakeNodes {
 
     /// Nodes of their own, which start equal.
     pub fn fork(&self) -> Self {
-        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, .. } = &*self.lock();
+        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, kubeadm, .. } = &*self.lock();
         let inner = Inner {
             tasks: tasks.clone(),
             faults: faults.clone(),
@@ -107,6 +111,7 @@ impl FakeNodes {
             etcd: etcd.clone(),
             hosts: hosts.clone(),
             keys: keys.clone(),
+            kubeadm: kubeadm.clone(),
             ..Inner::default()
         };
         Self { inner: Arc::new(Mutex::new(inner)), clock: self.clock.clone() }
@@ -235,6 +240,7 @@ impl Nodes for FakeNodes {
     /// Every control plane answers, and every machine that joined is a Ready node.
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         let mut inner = self.lock();
+        inner.queries += 1;
         if let Some(cause) = &inner.barred {
             return Err(NodeError { here: true, exit: None, ..made_up(slot, "ssh", cause) });
         }
@@ -295,6 +301,7 @@ impl Nodes for FakeNodes {
             }
             Query::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, new.as_ref()),
             Query::Keys => inner.keys.read(&fleet, &instance),
+            Query::Kubeadm => fleet.machines.get(slot).map(|machine| kubeadm::answer(&inner, machine)).unwrap_or_default(),
             Query::Reach(targets) => targets.into_iter().map(|target| target + " yes\n").collect(),
             Query::Version => {
                 let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();

@@ -244,6 +244,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;
     scripts += &render("queries/read-keys.sh.j2", json!({}))?;
+    scripts += &render("queries/kubeadm.sh.j2", json!({}))?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;

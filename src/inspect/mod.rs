@@ -13,6 +13,7 @@ mod etcd;
 mod etcd_space;
 mod etcd_status;
 pub mod etcdctl;
+pub mod kubeadm;
 mod look;
 mod manifests;
 mod news;
@@ -52,6 +53,8 @@ pub enum Query {
     Volumes,
     /// Whether a machine's static pods are those of their manifests: [`Manifests`].
     Manifests,
+    /// The files of a host that plain kubeadm has set up: [`kubeadm::KubeadmHost`].
+    Kubeadm,
     /// Pods of all namespaces.
     Pods,
     /// What a control plane sees beside those: [`Vitals`].

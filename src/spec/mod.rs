@@ -40,6 +40,7 @@ pub use problem::{Code, Problem, Problems, Severity};
 pub use schema::{schema, schema_text};
 pub use source::too_large;
 pub use typed::{Typed, place};
+pub(crate) use values::hosts::is_address;
 
 /// A spec is at most 1 MiB: 5,000 machines need less than 1 KiB, and more is a wrong file.
 pub const MAX_BYTES: u64 = 1 << 20;

@@ -11,6 +11,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("cluster", &["diagnostic"]),
     ("spec", &["cluster", "desired", "clean", "digest"]),
     ("kops", &["cluster", "spec", "clean", "diagnostic", "shell"]),
+    ("kubeadm", &["cluster", "spec", "inspect", "import", "clean", "diagnostic"]),
     ("desired", &["cluster", "digest"]),
     ("cost.rs", &["cluster", "desired"]),
     ("observed", &["desired"]),

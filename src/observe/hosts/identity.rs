@@ -33,7 +33,7 @@ pub(super) fn follow_moves(state: &mut State, wanted: &Wanted<'_>) {
 }
 
 /// The key of the spec counts, then the one that was pinned when the host was first seen, then what `ssh` trusts.
-pub(super) async fn with_keys(env: &Env, host: &Host, pinned: Option<&Host>, auth: &SshAuth) -> Host {
+pub(crate) async fn with_keys(env: &Env, host: &Host, pinned: Option<&Host>, auth: &SshAuth) -> Host {
     let fill = async |server: &SshServer, pinned: Option<&SshServer>, through: Option<&SshServer>| {
         let known = [Some(server), pinned].into_iter().flatten().map(|server| &server.host_keys).find(|keys| !keys.is_empty());
         let host_keys = match known {

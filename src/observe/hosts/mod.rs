@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 
+pub(super) use self::identity::with_keys;
 use self::judge::Asked;
 use crate::apply::{Addresses, NodeInputs, fleet_of};
 use crate::bootstrap::NodeError;
@@ -28,7 +29,7 @@ use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError};
 
 /// Logins at once: a bastion's sshd drops some from the tenth on (`MaxStartups`).
-const AT_ONCE: usize = 8;
+pub(super) const AT_ONCE: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct HostReport {

@@ -30,7 +30,7 @@ texts! {
     RegistryUrl, "a URL without a user, such as \"https://mirror.example.com:5000\"", is_url;
 }
 
-fn is_address(text: &str) -> bool {
+pub(crate) fn is_address(text: &str) -> bool {
     let has_letter = text.bytes().any(|byte| byte.is_ascii_alphabetic());
     text.parse::<Ipv4Addr>().is_ok() || (has_letter && is_dns_name(text))
 }
