@@ -37,6 +37,11 @@ pub struct Components {
     /// Kubelets serve with certificates of the cluster's authority, and API servers check them, although the spec says neither.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub signed_kubelets: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hardening_off: Vec<super::Hardening>,
+    /// Where kubeadm's images come from, if not from registry.k8s.io.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image_repository: Option<String>,
 }
 
 /// A static pod's settings, as kubeadm's `ClusterConfiguration` has them.

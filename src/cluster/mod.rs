@@ -15,6 +15,7 @@ pub mod components;
 pub mod dns;
 mod existing;
 mod features;
+mod hardening;
 pub mod hooks;
 mod hosts;
 pub mod image;
@@ -47,6 +48,7 @@ pub use existing::{Existing, Selector};
 pub use features::{
     Addon, Bucket, Destination, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule, TakeOver,
 };
+pub use hardening::Hardening;
 pub use hooks::{Content, Extras, Hook, HookAction, MachineFile, Script, When};
 pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};

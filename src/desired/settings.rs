@@ -60,6 +60,9 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         // It is about the machines to come.
         ignore_preflight_errors: _,
         signed_kubelets: _,
+        hardening_off,
+        // It cannot be changed.
+        image_repository: _,
     } = &cluster.components.spelt_out();
     let NodeSettings { runtime, kubelet: own, kubelet_args, containerd: _, patches: own_patches, ignore_preflight_errors: _ } =
         &group.settings;
@@ -77,6 +80,9 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
     fields(&mut said, "containerd", &cluster.containerd(group));
     said.extend(kubelet_args.iter().map(|(flag, value)| (format!("kubelet_args.{flag}"), value.clone())));
     for (table, target) in PATCHED.into_iter().filter(|(_, target)| runs(*target)) {
+        for part in hardening_off.iter().filter(|part| part.settings().iter().any(|(of, _)| *of == table)) {
+            said.insert(format!("{table}.hardening.{}", part.as_str()), "off".into());
+        }
         for (number, Patch { kind, text, .. }) in
             (1..).zip(patches.iter().chain(own_patches).filter(|patch| patch.target == target))
         {

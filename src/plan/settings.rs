@@ -182,6 +182,9 @@ const CAVEATS: [(&[&str], &str); 3] = [
         &[
             "kubelet.seccompDefault",
             "kubelet.podPidsLimit",
+            "kubelet.hardening.seccomp",
+            "kubelet.hardening.kubelet_limits",
+            "api_server.hardening.pod_security",
             "kubelet.resolvConf",
             "kubelet.topologyManagerPolicy",
             "api_server.extra_args.default-not-ready-toleration-seconds",

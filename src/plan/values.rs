@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::cluster::components::AUDIT_LOGS;
 use crate::cluster::policy::fields::FieldTypes;
 use crate::cluster::policy::names::unknown;
-use crate::cluster::{Cluster, HookAction, PatchTarget, Role};
+use crate::cluster::{Cluster, Hardening, HookAction, PatchTarget, Role};
 use crate::plan::builder::Builder;
 
 /// Files of the packages kubelet and kubeadm, which overwrite the spec's or are overwritten by them.
@@ -85,7 +85,8 @@ fn check_audit_log(cluster: &Cluster) -> Option<WrongValue> {
         return None;
     }
     let mounts = server.extra_volumes.iter().map(|volume| (volume.mount_path.as_str(), volume.read_only));
-    let above = [(AUDIT_LOGS, false)].into_iter().chain(mounts).filter(|(mount, _)| Path::new(path).starts_with(mount));
+    let own = cluster.components.has(Hardening::AuditLog).then_some((AUDIT_LOGS, false));
+    let above = own.into_iter().chain(mounts).filter(|(mount, _)| Path::new(path).starts_with(mount));
     let innermost = above.max_by_key(|(mount, _)| mount.len());
     innermost.is_none_or(|(_, read_only)| read_only).then(|| WrongValue {
         what: format!("audit-log-path {path:?} is on no writable mount of the API server, so no log would reach the machine"),

@@ -67,5 +67,6 @@ pub(crate) fn bundled(bundle: &Bundle, cluster: &Cluster, role: Role, held: &[&s
 }
 
 pub(crate) fn pull(place: Place<'_>) -> Result<String, String> {
-    body("pull", json!({"version": format!("v{}", place.cluster.kubernetes), "cri_socket": super::runtime::socket(place.group)}))
+    let (version, repository) = (format!("v{}", place.cluster.kubernetes), &place.cluster.components.image_repository);
+    body("pull", json!({"version": version, "repository": repository, "cri_socket": super::runtime::socket(place.group)}))
 }

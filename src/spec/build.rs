@@ -70,7 +70,8 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         group.settings.kubelet_args.extend(crate::cluster::ECR_FLAGS.map(|(flag, value)| (flag.to_owned(), value.to_owned())));
     }
     let mut components = components?;
-    components.signed_kubelets = can_sign_kubelets(&components, &groups);
+    components.signed_kubelets =
+        components.has(crate::cluster::Hardening::VerifyKubelets) && can_sign_kubelets(&components, &groups);
     Some(Cluster {
         name: value(&spec.name)?.0,
         kubernetes: value(&spec.kubernetes)?,

@@ -6,6 +6,7 @@
 mod additions;
 mod authentication;
 mod dns;
+mod hardening;
 mod releases;
 mod resources;
 mod roles;
@@ -14,6 +15,7 @@ mod scaling;
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
 pub(crate) use authentication::{BindingKeys, IamLoginKeys, LoginKeys, OidcKeys};
 pub(crate) use dns::DnsKeys;
+pub(crate) use hardening::HardeningKeys;
 pub(crate) use releases::ReleaseKeys;
 pub(crate) use resources::{QuantityKeys, ResourceKeys};
 pub(crate) use roles::{IamKeys, PodRoleKeys};
@@ -30,11 +32,11 @@ use super::values::components::{
     EnvName, FileName, Fingerprint, FlagName, FlagValue, FreeFields, MachinePath, PathType, PreflightCheck, VolumeName,
 };
 use super::values::features::{Domain, FeatureContainer, FlagValues};
-use super::values::hooks::{FilePath, PackageName, SnapshotPlace, SysctlName, SysctlValue};
+use super::values::hooks::{FilePath, LongText, PackageName, SnapshotPlace, SysctlName, SysctlValue};
 use super::values::hosts::{
     CommandText, HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts,
 };
-use super::values::images::{FeatureImage, ImageName};
+use super::values::images::{FeatureImage, ImageName, ImageRepository};
 use super::values::kube::{Days, LabelKey, LabelValue, Period};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
@@ -75,6 +77,8 @@ table! {
         node_ports: NodePortKeys = default({}) on Ec2;
         /// Where kubeadm, the kubelet and the other binaries come from.
         packages: PackageKeys = default({});
+        /// Parts of kubewright's hardening to turn off.
+        hardening: HardeningKeys = default({});
         /// Extra settings for kube-apiserver.
         api_server: ComponentKeys = default({});
         /// Extra settings for kube-controller-manager.
@@ -248,6 +252,8 @@ table! {
         cri_dockerd_url: MirrorUrl = optional;
         /// With `cri_dockerd_url`: the SHA-256 of that archive.
         cri_dockerd_sha256: Sha256 = optional;
+        /// With `apt`: where kubeadm's images come from, instead of registry.k8s.io. It cannot be changed later.
+        image_repository: ImageRepository = optional on Hosts;
         /// With `bundle`: the directory, relative to this file.
         bundle: PathText = optional;
         /// Extra packages for every machine, from its own repositories.
@@ -337,6 +343,8 @@ table! {
         /// Files that flags refer to: the name below the pod's `/etc/kubernetes/files`, and the local path. Their content is
         /// stored in the state.
         files: Map<FileName, PathText> = default({});
+        /// Like `files`, with the text itself instead of a path.
+        inline_files: Map<FileName, LongText> = default({});
     }
 }
 
@@ -400,7 +408,9 @@ table! {
         /// The patch type.
         kind: PatchKind = default("strategic");
         /// The patch, YAML or JSON; relative to this file.
-        file: PathText = required;
+        file: PathText = optional;
+        /// Instead of `file`: the patch itself.
+        content: LongText = optional;
     }
 }
 

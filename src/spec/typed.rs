@@ -80,7 +80,8 @@ impl Typed {
 
 fn files(patches: &Option<At<List<PatchKeys>>>) -> Vec<String> {
     let patches = patches.iter().flat_map(|patches| patches.value.values());
-    patches.filter_map(|patch| patch.file.as_ref()).map(|file| file.value.0.clone()).collect()
+    // A patch with `content` keeps its position, with an empty name.
+    patches.map(|patch| value(&patch.file).map(|file| file.0).unwrap_or_default()).collect()
 }
 
 /// Where a path leads that somebody has typed: `~` is the home folder of whoever runs the command, and other paths start at `folder`. `None`:

@@ -472,6 +472,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         ignore_preflight_errors: _,
         // No key of a spec.
         signed_kubelets: _,
+        hardening_off: _,
+        image_repository: _,
         dns: _,
     } = *components;
     let Network { cidr: _, pods: _, services: _, cni: _, kube_proxy: _, ports: _, topology: _, existing: _, underlay: _ } =

@@ -50,7 +50,10 @@ const ADDITIONS: &str = include_str!("additions.toml");
 const SCALING: &str = include_str!("scaling.toml");
 
 /// These exclude keys of `FULL`.
-const APART: [&str; 14] = [
+const APART: [&str; 17] = [
+    "patches.content",
+    "instance_group.patches.content",
+    "packages.image_repository",
     "packages.cri_o_mirror",
     "packages.cri_o_signing_key",
     "files.source",

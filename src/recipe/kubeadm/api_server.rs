@@ -6,6 +6,7 @@ use super::check::document;
 use super::model::HostPathMount;
 use super::{FOLDER, File};
 use crate::cluster::components::{ADMISSION_PLUGINS, AUDIT_LOGS};
+use crate::cluster::{Components, Hardening};
 use crate::pki::Keyring;
 use crate::secret::Secret;
 
@@ -28,11 +29,12 @@ pub(crate) const CIPHERS: [&str; 6] = [
 ///
 /// An exception: `anonymous-auth` stays on (1.2.1), because the kubelet's probes and kubeadm's discovery by token come without
 /// credentials; RBAC lets them see `/livez`, `/readyz`, `/healthz`, `/version` and `cluster-info` only.
-pub(crate) fn flags() -> Vec<(&'static str, String)> {
+pub(crate) fn flags(components: &Components) -> Vec<(&'static str, String)> {
+    let plugins = Vec::from_iter(ADMISSION_PLUGINS.into_iter().filter(|plugin| !components.omits(plugin)));
     let file = |name: &str| format!("{}/{name}", folder());
     vec![
         // 1.2.11, 1.2.12, 1.2.14; the last is kubeadm's own default.
-        ("enable-admission-plugins", ADMISSION_PLUGINS.join(",")),
+        ("enable-admission-plugins", plugins.join(",")),
         ("admission-control-config-file", file("admission.yaml")),
         // 1.2.16 to 1.2.19, 3.2.1
         ("audit-policy-file", file("audit-policy.yaml")),
@@ -53,7 +55,7 @@ pub(crate) fn flags() -> Vec<(&'static str, String)> {
 }
 
 /// What the API server's pod needs to see of the machine for [`flags`].
-pub(crate) fn volumes() -> Vec<HostPathMount> {
+pub(crate) fn volumes(components: &Components) -> Vec<HostPathMount> {
     let mount = |name: &str, path: &str, read_only| HostPathMount {
         name: format!("kubewright-{name}"),
         host_path: path.to_owned(),
@@ -61,7 +63,10 @@ pub(crate) fn volumes() -> Vec<HostPathMount> {
         read_only,
         path_type: "DirectoryOrCreate".into(),
     };
-    vec![mount("files", &folder(), true), mount("audit", AUDIT_LOGS, false)]
+    // A pod cannot have two mounts at one path.
+    let is_mounted = components.api_server.extra_volumes.iter().any(|volume| volume.mount_path == AUDIT_LOGS);
+    let audit = (components.has(Hardening::AuditLog) && !is_mounted).then(|| mount("audit", AUDIT_LOGS, false));
+    [mount("files", &folder(), true)].into_iter().chain(audit).collect()
 }
 
 /// The files that [`flags`] names.

@@ -69,7 +69,7 @@ fn documents(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>, cert_sans:
         document("kubeadm/cluster.yaml.j2", &cluster_configuration(place, api, cert_sans))?,
         document(
             "kubeadm/fields.yaml.j2",
-            &with_settings(&kubelet_configuration(), &place.cluster.components.spelt_out().kubelet)?,
+            &with_settings(&build_kubelet_fields(place.cluster)?, &place.cluster.components.spelt_out().kubelet)?,
         )?,
         document(
             "kubeadm/fields.yaml.j2",
@@ -194,6 +194,8 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
     let mut components = place.cluster.components.spelt_out();
     super::authentication::set_flag(place.cluster, &mut components.api_server.extra_args);
     components.api_server.extra_envs.extend(place.cluster.api_server_proxy());
+    let wanted =
+        |flags: Vec<(&'static str, String)>| Vec::from_iter(flags.into_iter().filter(|(name, _)| !components.omits(name)));
     ClusterConfiguration {
         api_version: api.as_str(),
         kind: "ClusterConfiguration",
@@ -202,6 +204,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
         // A node has the authority's certificate without its key, which kubeadm would take for an authority of somebody else's.
         certificates_dir: (place.group.role == Role::Node).then_some(NO_CERTIFICATES),
         control_plane_endpoint: control_plane_endpoint(place.cluster),
+        image_repository: components.image_repository.clone(),
         networking: Networking {
             pod_subnet: place.cluster.network.pods.to_string(),
             service_subnet: place.cluster.network.services.to_string(),
@@ -211,16 +214,21 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
         api_server: ApiServer {
             timeout: super::timeouts::control_plane(place.cluster),
             cert_sans,
-            component: Component::new(api, api_server::flags(), api_server::volumes(), &components.api_server),
+            component: Component::new(
+                api,
+                wanted(api_server::flags(&components)),
+                api_server::volumes(&components),
+                &components.api_server,
+            ),
         },
         // CIS 1.3.1, 1.3.2, 1.4.1.
         controller_manager: Component::new(
             api,
-            vec![off(), ("terminated-pod-gc-threshold", "1000".into())],
+            wanted(vec![off(), ("terminated-pod-gc-threshold", "1000".into())]),
             vec![],
             &components.controller_manager,
         ),
-        scheduler: Component::new(api, vec![off()], vec![], &components.scheduler),
+        scheduler: Component::new(api, wanted(vec![off()]), vec![], &components.scheduler),
         proxy: (api == KubeadmApi::V1Beta4 && !place.cluster.network.kube_proxy).then_some(Disabled { disabled: true }),
         etcd: match place.group.role.serves_api() && place.cluster.has_etcd_apart() {
             true => Some(Etcd::External {
@@ -232,6 +240,14 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
             false => Etcd::of(api, &components.etcd),
         },
     }
+}
+
+fn build_kubelet_fields(cluster: &Cluster) -> Result<Value, String> {
+    let mut value = serde_json::to_value(kubelet_configuration()).map_err(|error| error.to_string())?;
+    if let Some(fields) = value.as_object_mut() {
+        fields.retain(|name, _| !cluster.components.omits(name));
+    }
+    Ok(value)
 }
 
 fn kubelet_configuration() -> KubeletConfiguration {

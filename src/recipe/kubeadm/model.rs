@@ -98,6 +98,8 @@ pub struct ClusterConfiguration {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificates_dir: Option<&'static str>,
     pub control_plane_endpoint: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image_repository: Option<String>,
     pub networking: Networking,
     /// The kind of key in kubeadm's certificates, and in the authorities'; only v1beta4 has it.
     #[serde(skip_serializing_if = "Option::is_none")]

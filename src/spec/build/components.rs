@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{Surroundings, resolve, value};
-use crate::cluster::{Component, Components, Fields, HostPath, NodeSettings, Patch, RuntimeSources};
-use crate::spec::file::{ComponentKeys, GroupKeys, HostPathKeys, PackageKeys, PatchKeys, SpecFile};
+use crate::cluster::{Component, Components, Fields, Hardening, HostPath, NodeSettings, Patch, RuntimeSources};
+use crate::spec::file::{ComponentKeys, GroupKeys, HardeningKeys, HostPathKeys, PackageKeys, PatchKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{List, Map};
@@ -33,7 +33,34 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
         patches: patches?,
         ignore_preflight_errors: checks(&spec.ignore_preflight_errors)?,
         signed_kubelets: false,
+        hardening_off: list_turned_off(&spec.hardening.as_ref()?.value),
+        image_repository: read_image_repository(&spec.packages.as_ref()?.value, findings),
     })
+}
+
+fn list_turned_off(keys: &HardeningKeys) -> Vec<Hardening> {
+    let find_key = |part: Hardening| match part {
+        Hardening::AuditLog => &keys.audit_log,
+        Hardening::PodSecurity => &keys.pod_security,
+        Hardening::DenyExternalIps => &keys.deny_external_ips,
+        Hardening::StrongTls => &keys.strong_tls,
+        Hardening::DisableProfiling => &keys.disable_profiling,
+        Hardening::ShortTokens => &keys.short_tokens,
+        Hardening::CollectPods => &keys.collect_pods,
+        Hardening::Seccomp => &keys.seccomp,
+        Hardening::KubeletLimits => &keys.kubelet_limits,
+        Hardening::VerifyKubelets => &keys.verify_kubelets,
+    };
+    Hardening::ALL.into_iter().filter(|part| value(find_key(*part)) == Some(false)).collect()
+}
+
+fn read_image_repository(keys: &PackageKeys, findings: &mut Findings) -> Option<String> {
+    let repository = keys.image_repository.as_ref()?;
+    if keys.bundle.is_some() {
+        findings
+            .error(&repository.span, Fault::new(Code::Packages, "a bundle has the images of registry.k8s.io; remove this key"));
+    }
+    Some(repository.value.0.clone())
 }
 
 /// `None` if a problem was reported.
@@ -60,7 +87,19 @@ pub(super) fn runtime_sources(keys: &PackageKeys) -> RuntimeSources {
 fn component(keys: &Option<At<ComponentKeys>>, around: &Surroundings, findings: &mut Findings) -> Option<Component> {
     let keys = &keys.as_ref()?.value;
     let files = keys.files.iter().flat_map(|files| &files.value.0);
-    let files = files.filter_map(|(name, path)| Some((name.value.0.clone(), file(path, around, findings)?))).collect();
+    let mut files: BTreeMap<_, _> =
+        files.filter_map(|(name, path)| Some((name.value.0.clone(), file(path, around, findings)?))).collect();
+    for (name, text) in keys.inline_files.iter().flat_map(|files| &files.value.0) {
+        let reason = match files.insert(name.value.0.clone(), text.value.0.clone()) {
+            Some(_) => "`files` has the same name",
+            None if has_private_key(&text.value.0) => "it holds a private key",
+            None => continue,
+        };
+        findings.error(
+            &name.span,
+            Fault::new(Code::Component, format!("the file {} cannot be used: {reason}", quoted(&name.value.0))),
+        );
+    }
     let volume = |keys: &HostPathKeys| {
         let host_path = value(&keys.host_path)?.0;
         Some(HostPath {
@@ -105,17 +144,27 @@ fn patches(list: &Option<At<List<PatchKeys>>>, around: &Surroundings, findings: 
 }
 
 fn patch(keys: &PatchKeys, around: &Surroundings, findings: &mut Findings) -> Option<Patch> {
-    let at = keys.file.as_ref()?;
-    let path = resolve(&at.value, &at.span, around, findings)?;
-    let read = text(&path, LONGEST, around).and_then(|text| match yaml(&text)?.first() {
+    let (name, span, read) = match (&keys.file, &keys.content) {
+        (Some(at), None) => {
+            (quoted(&at.value.0), &at.span, text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around))
+        }
+        (None, Some(at)) => ("in `content`".into(), &at.span, Ok(at.value.0.clone())),
+        // A value of a wrong type has been reported.
+        (None, None) if findings.has_errors() => return None,
+        _ => {
+            findings.error(&keys.target.as_ref()?.span, Fault::new(Code::Component, "a patch needs either `file` or `content`"));
+            return None;
+        }
+    };
+    let read = read.and_then(|text| match yaml(&text)?.first() {
         Some(serde_json::Value::Object(_) | serde_json::Value::Array(_)) => Ok(text),
         _ => Err("it is neither a table nor a list".into()),
     });
     match read {
         Ok(text) => Some(Patch { target: value(&keys.target)?, kind: value(&keys.kind)?, text }),
         Err(reason) => {
-            let message = format!("the patch {} cannot be used: {reason}", quoted(&at.value.0));
-            findings.error(&at.span, Fault::new(Code::Component, message));
+            let message = format!("the patch {name} cannot be used: {reason}");
+            findings.error(span, Fault::new(Code::Component, message));
             None
         }
     }
@@ -123,12 +172,16 @@ fn patch(keys: &PatchKeys, around: &Surroundings, findings: &mut Findings) -> Op
 
 fn file(at: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Option<String> {
     let reason = match text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around) {
-        Ok(text) if text.contains("PRIVATE KEY-----") || text.contains("client-key-data") => "it holds a private key".into(),
+        Ok(text) if has_private_key(&text) => "it holds a private key".into(),
         Ok(text) => return Some(text),
         Err(reason) => reason,
     };
     findings.error(&at.span, Fault::new(Code::Component, format!("the file {} cannot be used: {reason}", quoted(&at.value.0))));
     None
+}
+
+fn has_private_key(text: &str) -> bool {
+    text.contains("PRIVATE KEY-----") || text.contains("client-key-data")
 }
 
 /// The documents of a file, as leniently as kubectl reads them.

@@ -34,3 +34,20 @@ impl Text for ImageName {
         }
     }
 }
+
+/// A registry, with or without a path.
+#[derive(Clone, Debug)]
+pub(crate) struct ImageRepository(pub String);
+
+impl Text for ImageRepository {
+    const WHAT: &'static str = "a registry with or without a path, such as \"registry.example.com/kubernetes\"";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        let mut parts = text.split('/');
+        let has_registry = parts.next().is_some_and(|registry| super::hosts::Socket::parse(registry).is_ok());
+        match has_registry && parts.all(|part| !part.is_empty() && super::is_of(part, "._-")) {
+            true => Ok(Self(text.to_owned())),
+            false => Err(super::not::<Self>(Code::Packages, text)),
+        }
+    }
+}
