@@ -2,6 +2,7 @@
 //!
 //! Names, lifetimes and usages are kubeadm's (`cmd/kubeadm/app/phases/certs`), so that kubeadm takes them for its own.
 
+mod adopted;
 mod ca_keys;
 mod keyring;
 mod own;
@@ -45,7 +46,7 @@ impl Pki {
     /// Every private key.
     pub fn secrets(&self) -> Vec<Secret> {
         let of_cas = [&self.signers].into_iter().chain(self.other()).flat_map(CaKeys::keys);
-        of_cas.chain(self.encryption.keys()).cloned().collect()
+        of_cas.cloned().chain(self.encryption.secrets()).collect()
     }
 
     pub fn generate(now: jiff::Timestamp) -> Result<Self, String> {

@@ -43,6 +43,8 @@ pub enum NodeTask {
     Configure,
     /// The same, with a new issuer accepted but not yet used. All API servers get this before the first one signs with it.
     AcceptIssuer,
+    /// The same, with a signed kubelet that is not verified yet. All machines get this before the first API server verifies.
+    SignKubelet,
     /// New certificates for all that kubeadm has signed on a control plane, and for a kubelet whose own has ended.
     Renew,
     /// The last part of that alone, which needs nobody else.
@@ -98,6 +100,12 @@ pub enum NodeTask {
     Refresh,
     /// Makes a host what it was before it was prepared.
     Reset,
+    /// Claims a host that plain kubeadm has set up.
+    Adopt,
+    /// Gives an adopted host all that its first [`Self::Configure`] relies on. Nothing restarts.
+    Migrate,
+    /// Removes kubewright's timers and records from a host, which stays in its cluster.
+    Unmanage,
 }
 
 /// Something that [`NodeTask::Maintain`] brings, and which roles get it.
@@ -132,7 +140,11 @@ pub enum Needs {
 }
 
 impl NodeTask {
-    pub const ALL: [Self; 46] = [
+    pub const ALL: [Self; 50] = [
+        Self::SignKubelet,
+        Self::Adopt,
+        Self::Migrate,
+        Self::Unmanage,
         Self::Login,
         Self::RotateCa,
         Self::PublishCa,
@@ -194,6 +206,7 @@ impl NodeTask {
             Self::Authorize => "authorize",
             Self::Configure => "configure",
             Self::AcceptIssuer => "accept-issuer",
+            Self::SignKubelet => "sign-kubelet",
             Self::Renew => "renew",
             Self::Identify => "identify",
             Self::Rekey => "rekey",
@@ -229,6 +242,9 @@ impl NodeTask {
             Self::ChangeRuntime => "change-runtime",
             Self::Refresh => "refresh",
             Self::Reset => "reset",
+            Self::Adopt => "adopt",
+            Self::Migrate => "migrate",
+            Self::Unmanage => "unmanage",
         }
     }
 
@@ -247,7 +263,8 @@ impl NodeTask {
             Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
         ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
             || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer | Self::RotateCa | Self::PublishCa)
-            || matches!(self, Self::ChangeRuntime | Self::Register | Self::Login)
+            || matches!(self, Self::ChangeRuntime | Self::Register | Self::Login | Self::Adopt | Self::Migrate | Self::Unmanage)
+            || self.configures()
             || self.applies_addons()
     }
 
@@ -255,7 +272,7 @@ impl NodeTask {
     pub fn needs(self, secrets: Needs) -> bool {
         match secrets {
             Needs::Registries | Needs::Customization | Needs::Leaving if self == Self::BootstrapData => true,
-            Needs::Registries => matches!(self, Self::Prepare | Self::Registries | Self::ChangeRuntime),
+            Needs::Registries => matches!(self, Self::Prepare | Self::Registries | Self::ChangeRuntime | Self::Migrate),
             Needs::Customization => matches!(self, Self::Prepare | Self::Customize) || self.ends_join(),
             Needs::Leaving => self == Self::BeforeLeave,
             Needs::Addons => self.applies_addons(),
@@ -304,16 +321,18 @@ impl NodeTask {
             Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
             Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
             Self::BootstrapData | Self::PublishCa | Self::ChangeRuntime | Self::Login => true,
+            Self::Adopt | Self::Migrate | Self::Unmanage => true,
             Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
             Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict | Self::Register => false,
             Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
             Self::Upgrade | Self::UpgradeFirst | Self::Refresh | Self::AcceptIssuer | Self::RotateCa => false,
+            Self::SignKubelet => false,
         }
     }
 
     /// Whether it restarts components with other settings.
     pub fn configures(self) -> bool {
-        matches!(self, Self::Configure | Self::AcceptIssuer)
+        matches!(self, Self::Configure | Self::AcceptIssuer | Self::SignKubelet)
     }
 
     /// Whether it sets up a machine that has joined for the runtime of its group, and would break one that has another.

@@ -18,7 +18,7 @@ use crate::desired::customization::{cilium_values, customized};
 use crate::desired::settings::{Told, registries, told};
 use crate::recipe::Fleet;
 use crate::recipe::bootstrap_revision;
-use crate::recorded::{Node, NodePhase, State};
+use crate::recorded::{Migration, Node, NodePhase, State};
 use crate::task::{NodeTask, upkeep};
 
 pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone: Option<String>) -> Result<Performed, Failure> {
@@ -74,7 +74,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         let edit = move |state: &mut State| {
             if let Some(node) = state.nodes.get_mut(&slot) {
                 match task {
-                    NodeTask::Configure | NodeTask::AcceptIssuer => node.settings = begun,
+                    NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::SignKubelet => node.settings = begun,
                     NodeTask::ChangeRuntime => node.settings = begun.map(|told| Told { lasting: String::new(), ..told }),
                     NodeTask::Registries => node.registries = Some(String::new()),
                     NodeTask::Login => node.authentication = Some(String::new()),
@@ -190,7 +190,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     let phase = NodePhase::after(task);
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
         || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
-        || matches!(task, NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Login)
+        || matches!(task, NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Login | NodeTask::Migrate)
         || task == NodeTask::Network;
     if phase.is_none() && !is_recorded {
         return Ok(Performed::Done(None));
@@ -231,6 +231,13 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
             }
             if task.maintains() {
                 node.upkeep = role.map_or(0, upkeep);
+            }
+            if task == NodeTask::Migrate {
+                node.migration = Some(Migration::Settings);
+                node.peers.planes.clone_from(&peers.planes);
+            }
+            if task == NodeTask::Configure {
+                node.migration = None;
             }
             let joins = task.joins();
             if joins || task.points() {

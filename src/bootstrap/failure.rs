@@ -50,8 +50,11 @@ impl Failure {
             NodeTask::Register => "the machine runs; its Node may still be missing or lack labels",
             NodeTask::Label => "the node keeps running with its old labels and taints",
             NodeTask::Authorize => "the machine still accepts the old key, unless a login with the new one has succeeded",
+            NodeTask::Adopt | NodeTask::Migrate | NodeTask::Unmanage => {
+                "the host keeps running; the same command continues with it"
+            }
             NodeTask::Maintain => "the machine keeps running unchanged",
-            NodeTask::Configure | NodeTask::AcceptIssuer => {
+            NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::SignKubelet => {
                 "it has the last settings that worked; later machines were not touched"
             }
             NodeTask::Renew => "what was renewed works, and the old certificates are in /var/lib/kubewright/certificates",

@@ -255,7 +255,7 @@ impl Nodes for FakeNodes {
         if inner.silent.contains(&instance) {
             return Err(NodeError { retryable: true, exit: None, ..made_up(slot, "ask", "no answer") });
         }
-        let joins = [NodeTask::Init, NodeTask::JoinControlPlane, NodeTask::JoinWorker];
+        let joins = [NodeTask::Init, NodeTask::JoinControlPlane, NodeTask::JoinWorker, NodeTask::Adopt];
         let did = |asked: &&Asked| asked.succeeded == Some(true);
         let joined = inner.tasks.iter().filter(|asked| joins.contains(&asked.task)).filter(did);
         let last = |instance: &str, tasks: &[NodeTask]| {
@@ -263,7 +263,7 @@ impl Nodes for FakeNodes {
             of.map(|asked| asked.task).next_back()
         };
         let version = |instance: &str| {
-            let upgrades = [NodeTask::Upgrade, NodeTask::UpgradeFirst];
+            let upgrades = [NodeTask::Adopt, NodeTask::Upgrade, NodeTask::UpgradeFirst];
             let moved = |asked: &&Asked| upgrades.contains(&asked.task) || asked.task.joins();
             let of = inner.tasks.iter().filter(did).filter(moved).filter(|asked| asked.instance == instance);
             of.filter_map(|asked| asked.kubernetes).next_back().map(|version| format!("v{version}")).unwrap_or_default()
@@ -279,7 +279,7 @@ impl Nodes for FakeNodes {
             .filter(|machine| last(&machine.instance, &[gone.as_slice(), &joins].concat()).is_none());
         let alone: Vec<Asked> = alone.map(|machine| Asked::of(NodeTask::JoinWorker, &machine.slot, &fleet)).collect();
         let nodes: Vec<_> = joined
-            .filter(|asked| last(&asked.instance, &[gone.as_slice(), &joins].concat()).is_some_and(NodeTask::joins))
+            .filter(|asked| last(&asked.instance, &[gone.as_slice(), &joins].concat()).is_some_and(|task| !gone.contains(&task)))
             .chain(&alone)
             .map(|asked| {
                 let ready = if inner.silent.contains(&asked.instance) { "Unknown" } else { "True" };
@@ -302,13 +302,14 @@ impl Nodes for FakeNodes {
             Query::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, new.as_ref()),
             Query::Keys => inner.keys.read(&fleet, &instance),
             Query::Kubeadm => fleet.machines.get(slot).map(|machine| kubeadm::answer(&inner, machine)).unwrap_or_default(),
+            Query::KubeadmKeys(_) => inner.keys.read_kubeadm(&fleet, &instance),
             Query::Reach(targets) => targets.into_iter().map(|target| target + " yes\n").collect(),
             Query::Version => {
                 let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();
                 serde_json::json!({ "gitVersion": version(&instance) }).to_string()
             }
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
-            Query::NodeLabels | Query::Manifests | Query::Refusals => String::new(),
+            Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
             Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),
             Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),
             Query::EtcdStatus if stopped => String::new(),

@@ -213,7 +213,8 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::RotateCa,
                 NodeTask::PublishCa,
             ])
-            .chain([NodeTask::ChangeRuntime, NodeTask::Registries, NodeTask::Login])
+            .chain([NodeTask::ChangeRuntime, NodeTask::Registries, NodeTask::Login, NodeTask::Adopt, NodeTask::Unmanage])
+            .chain(place.group.role.serves_api().then_some(NodeTask::Migrate))
             .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
             .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
     {
@@ -221,6 +222,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
             scripts += script(&step);
         }
     }
+    scripts += &crate::recipe::adoption::compare(place)?;
     for work in works(place.machine) {
         let (slot, machine) = (&place.machine.slot, place.machine);
         let machines = [(slot.clone(), machine.clone())].into();

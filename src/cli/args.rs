@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use crate::store::Location;
 pub use etcd::{DefragArgs, EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, RestoreArgs, SnapshotArgs};
 
+pub use adopt::{AdoptArgs, UnmanageArgs};
 pub use bundle::BundleCommand;
 pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Rotated};
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
@@ -22,6 +23,7 @@ pub use rolling::{RollingArgs, UpgradeArgs};
 pub use state::StateCommand;
 pub use words::{cluster_in, names_group};
 
+mod adopt;
 mod bundle;
 mod certs;
 mod change;
@@ -149,6 +151,8 @@ pub enum Command {
         after_help = "Example:\n  kubewright import kops kops.yaml > cluster.toml"
     )]
     Import(ImportCommand),
+    Adopt(AdoptArgs),
+    Unmanage(UnmanageArgs),
     Render(RenderArgs),
     Recover(RecoverArgs),
     /// Show and renew certificates, and rotate the CAs or the encryption key of Secrets

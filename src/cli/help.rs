@@ -5,7 +5,7 @@ use clap::{Command, CommandFactory};
 use crate::cli::args::Cli;
 
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Create and delete", &["create", "import", "export", "delete"]),
+    ("Create and delete", &["create", "import", "adopt", "export", "unmanage", "delete"]),
     ("Change", &["update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
     ("Inspect", &["get", "status", "validate", "history", "diff", "render"]),
     ("Troubleshoot", &["ssh", "logs", "proxy", "dump", "lock", "recover"]),

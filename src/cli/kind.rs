@@ -17,6 +17,8 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Start(_) => CommandKind::Start,
         Command::Bake(_) => CommandKind::Bake,
         Command::State(_) => CommandKind::MoveState,
+        Command::Adopt(_) => CommandKind::Adopt,
+        Command::Unmanage(_) => CommandKind::Unmanage,
         Command::Recover(_) => CommandKind::Recover,
         Command::Etcd(EtcdCommand::Snapshot(_)) => CommandKind::Snapshot,
         Command::Etcd(EtcdCommand::Defrag(_)) => CommandKind::Defrag,

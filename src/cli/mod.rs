@@ -185,6 +185,8 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Status(args) => boxed(|| command::status::run(session, args)).await,
         Command::Export(command) => boxed(|| command::export::run(session, command)).await,
         Command::Render(args) => boxed(|| command::render::run(session, args)).await,
+        Command::Adopt(args) => boxed(|| command::adopt::adopt(session, args)).await,
+        Command::Unmanage(args) => boxed(|| command::adopt::unmanage(session, args)).await,
         Command::Recover(args) => boxed(|| command::recover::run(session, args)).await,
         Command::Certs(command) => boxed(|| command::certs::run(session, command)).await,
         Command::Etcd(command) => boxed(|| command::etcd::run(session, command)).await,

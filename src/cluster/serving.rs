@@ -40,6 +40,15 @@ impl Components {
 impl Cluster {
     /// A cluster whose kubelets sign for themselves stays so: the change restarts every kubelet and API server, so its spec has to ask for it.
     pub fn follow(&mut self, before: &Self) {
-        self.components.signed_kubelets &= before.components.signed_kubelets;
+        self.components.signed_kubelets &=
+            before.components.signed_kubelets || !before.components.has(super::Hardening::VerifyKubelets);
+    }
+
+    /// The spec with which kubelets ask for their certificates, and API servers accept any.
+    pub fn without_verified_kubelets(&self) -> Self {
+        let mut other = self.clone();
+        other.components.signed_kubelets = false;
+        other.components.kubelet.insert(ASKS.into(), true.into());
+        other
     }
 }

@@ -9,6 +9,7 @@ mod budgets;
 pub mod cause;
 mod certificates;
 mod deprecated;
+mod differences;
 mod etcd;
 mod etcd_space;
 mod etcd_status;
@@ -26,6 +27,7 @@ mod volumes;
 pub use budgets::{Kept, kept};
 pub use certificates::certificates;
 pub use deprecated::{Api, Deprecated};
+pub use differences::Differences;
 pub use etcd::Etcd;
 pub use etcd_space::{Space, full_etcd, quota_of};
 pub use etcd_status::{Alarm, EtcdStatus, MemberStatus};
@@ -81,6 +83,12 @@ pub enum Query {
     Stamp(Option<String>),
     /// The key files of a control-plane node, for `recover`. The answer is a secret.
     Keys,
+    /// The same for `adopt`, with the EncryptionConfiguration at this path.
+    KubeadmKeys(Option<String>),
+    /// The settings that an adopted host has, and those that it would get: [`Differences`].
+    Differences,
+    /// The namespaces and Services that the admission rules of `[hardening]` would not admit again.
+    Admitted,
     /// The facts of a host, also where sudo is refused.
     Host,
     /// `/readyz` of the API at this URL, asked as the machine's kubelet.

@@ -93,6 +93,10 @@ pub struct SeenHost {
     pub behind: Vec<String>,
     /// What changes on it when it joins, beyond what every host gets.
     pub changes: Vec<String>,
+    /// Of an adopted host: the settings that its first update changes.
+    pub differences: Vec<crate::desired::settings::Difference>,
+    /// Of an adopted control-plane node: the API did not answer there.
+    pub is_api_silent: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

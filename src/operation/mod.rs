@@ -3,6 +3,7 @@
 //! `planning`, `request`, `saved`, `changed` and `login` are the parts of `update` that `rolling-update` and `upgrade` share.
 
 mod access;
+mod adopt;
 mod bake;
 mod bundle;
 mod certs;
@@ -27,11 +28,13 @@ mod rotate;
 mod rotate_ca;
 mod saved;
 mod status;
+mod unmanage;
 mod update;
 mod validate;
 mod volumes;
 
 pub use access::{Route, Routes, Wanted, log_command, routes};
+pub use adopt::{Adoption, apply_adoption, prepare_adoption};
 pub use bake::{Baked, apply_bake, prepare_bake};
 pub use bundle::{BundleRequest, create_bundle};
 pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, certs_status, renew_certs};
@@ -59,5 +62,6 @@ pub use rotate::{Rotation, apply_rotation, prepare_rotation};
 pub use rotate_ca::{CaRequest, CaRotation, apply_ca_rotation, prepare_ca_rotation};
 pub use saved::SavedPlan;
 pub use status::{GroupPhases, LockSummary, OpenIntent, Pending, Status, status};
+pub use unmanage::{Unmanaged, apply_unmanage, prepare_unmanage};
 pub use update::{Report, apply_update, prepare_update, prepare_update_with_news};
 pub use validate::{NodeRow, Validation, validate};

@@ -1,5 +1,6 @@
 //! Recover: a state for a cluster whose own is lost, damaged or older than the cluster, from the tags of what the account holds.
 
+mod hosts;
 mod keys;
 
 use std::collections::BTreeMap;
@@ -16,11 +17,9 @@ use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot, tags};
 use crate::inspect::{self, Etcd, News, Query};
 use crate::observe::account::observe;
-use crate::observe::hosts::gather_facts;
 use crate::observed::{Account, Instance, Observed, meant};
 use crate::operation::delete::by_tags;
 use crate::plan::images;
-use crate::recipe::steps::identity;
 use crate::recorded::{NodePhase, PinnedImage, Recorded, Run, State};
 use crate::run::keys::restore_pki;
 use crate::run::locked::LockedRun;
@@ -28,7 +27,6 @@ use crate::run::opened::Lockable;
 use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError, SpecFile};
 use crate::store::{ClusterStore, Earlier, Stamp, StoreError};
-use crate::task::upkeep;
 
 /// What would be, or was, recorded.
 pub struct Recovery {
@@ -204,7 +202,7 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
             (vec![], None, keys::find(env, opened, intact).await?)
         }
         (None, Platform::Hosts) => {
-            Box::pin(from_hosts(env, opened, &mut state)).await.map(|(stamp, keys)| (vec![], stamp, keys))?
+            Box::pin(hosts::from_hosts(env, opened, &mut state)).await.map(|(stamp, keys)| (vec![], stamp, keys))?
         }
         (None, Platform::Ec2(_)) => {
             let observed = settled(env, cloud.as_ref(), cluster).await?;
@@ -232,42 +230,6 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
         stamp,
         keys,
     })
-}
-
-/// Each host has the cluster's uid, and a journal that tells how far it came. One that says nothing counts as joined, so that it leaves as such.
-async fn from_hosts(env: &Env, opened: &Opened, state: &mut State) -> Result<(Option<Stamp>, Option<Keys>), OperationError> {
-    let cluster = state.model.clone();
-    let mut survey = gather_facts(env, Some(&cluster), false, state).await?;
-    let has_name = survey.facts.values().any(|said| said.facts.cluster.split(' ').next() == Some(cluster.name.as_str()));
-    let keys = if has_name { keys::find(env, opened, state).await? } else { None };
-    if let Some(keys) = &keys {
-        survey.identity = identity(&cluster, &keys.pki).map_err(OperationError::Failed)?;
-    }
-    let Some(ours) = survey.facts.values().find(|said| said.facts.cluster == survey.identity) else {
-        return Err(if survey.errors.is_empty() {
-            env.nowhere(&cluster.name).await?
-        } else {
-            OperationError::Refused(survey.errors)
-        });
-    };
-    state.uid = ours.said("uid").to_owned();
-    for (group, host) in cluster.hosts() {
-        let slot = Slot::of_host(&group.name, &host.name).to_string();
-        let Some(node) = state.nodes.get_mut(&slot) else { continue };
-        let did = |step: &str| {
-            survey
-                .facts
-                .get(&slot)
-                .is_none_or(|said| said.facts.cluster == survey.identity && said.facts.journal.contains_key(step))
-        };
-        // The step came with the fourth line of the upkeep.
-        let has = if did("defaults") { upkeep(group.role) } else { upkeep(group.role).min(3) };
-        if did("timers") {
-            (node.phase, node.marks, node.upkeep) = (NodePhase::Joined, Some(group.marks_of(&host.name)), has);
-        }
-    }
-    state.resources.values_mut().for_each(|record| record.complete = true);
-    Ok((survey.evidence().stamp, keys))
 }
 
 /// A listing by tag may lag behind: what counts is the second of two that agree, a settle window apart.

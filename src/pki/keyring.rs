@@ -5,7 +5,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
+use serde_json::{Value, json};
 
+use super::adopted::AdoptedEncryption;
 use crate::secret::Secret;
 
 /// The file of a cluster that has only its first key.
@@ -13,6 +15,8 @@ const FIRST: &str = "encryption.key";
 /// Takes its place at the first rotation, so that a kubewright without generations refuses the keys instead of handing out the first one. The phase is
 /// on the first line, then comes one key a line.
 const ALL: &str = "encryption.keys";
+/// The same of an adopted cluster, with its own configuration in the place of the first key.
+const ADOPTED: &str = "encryption.adopted";
 const AT_REST: &str = "done";
 
 /// A phase of a rotation. It is stored before the first API server gets it; API servers that are one phase apart read each other's Secrets.
@@ -45,11 +49,67 @@ pub struct Keyring {
     /// The oldest first; never empty.
     keys: Vec<Secret>,
     phase: Option<Phase>,
+    /// The first generation, if the cluster has brought it. The first of `keys` is then its text.
+    adopted: Option<AdoptedEncryption>,
 }
 
 impl Keyring {
     pub fn of(first: Secret) -> Self {
-        Self { keys: vec![first], phase: None }
+        Self { keys: vec![first], phase: None, adopted: None }
+    }
+
+    /// The ring of API servers that have this EncryptionConfiguration, or none.
+    pub fn adopt(file: Option<&Secret>) -> Result<Self, String> {
+        let adopted = AdoptedEncryption::parse(file)?;
+        Ok(Self { keys: vec![adopted.text().clone()], phase: None, adopted: Some(adopted) })
+    }
+
+    pub(super) fn is_adopted(&self) -> bool {
+        self.adopted.is_some()
+    }
+
+    /// Whether there is a key for Secrets.
+    pub fn encrypts(&self) -> bool {
+        self.keys.len() > 1 || self.adopted.as_ref().is_none_or(|adopted| adopted.writing_key().is_some())
+    }
+
+    pub(super) fn secrets(&self) -> Vec<Secret> {
+        self.keys.iter().cloned().chain(self.adopted.iter().flat_map(AdoptedEncryption::secrets)).collect()
+    }
+
+    /// etcd holds it before each Secret.
+    fn name(&self, generation: usize) -> String {
+        match &self.adopted {
+            None => format!("key{generation}"),
+            Some(adopted) if generation == 1 => {
+                adopted.writing_key().map_or_else(|| "none".into(), |name| crate::clean::line(&name))
+            }
+            Some(adopted) => format!("key{}", generation + adopted.last_number().saturating_sub(1)),
+        }
+    }
+
+    /// `resources` of an API server's EncryptionConfiguration. `identity` reads what was written before there was encryption.
+    pub fn rules(&self) -> Vec<Value> {
+        let identity = json!({"identity": {}});
+        let describe = |(name, key): (String, &Secret)| json!({"name": name, "secret": key.expose()});
+        let Some(adopted) = &self.adopted else {
+            let keys: Vec<Value> = self.in_use().into_iter().map(describe).collect();
+            return vec![json!({"resources": ["secrets"], "providers": [{"secretbox": {"keys": keys}}, identity]})];
+        };
+        if self.keys.len() == 1 {
+            return adopted.rules();
+        }
+        let mut providers = vec![];
+        for (name, key) in self.in_use() {
+            match key == adopted.text() {
+                true => providers.extend(adopted.providers()),
+                false => providers.push(json!({"secretbox": {"keys": [describe((name, key))]}})),
+            }
+        }
+        if !providers.contains(&identity) {
+            providers.push(identity);
+        }
+        [vec![json!({"resources": ["secrets"], "providers": providers})], adopted.other_rules()].concat()
     }
 
     pub(super) fn generate() -> Result<Self, String> {
@@ -67,7 +127,7 @@ impl Keyring {
 
     /// The name of the newest key.
     pub fn newest(&self) -> String {
-        name(self.keys.len())
+        self.name(self.keys.len())
     }
 
     /// The next phase; at rest, the first one of a new key.
@@ -76,17 +136,17 @@ impl Keyring {
         if self.phase.is_none() {
             keys.push(random_key()?);
         }
-        Ok(Self { keys, phase: Phase::ALL.into_iter().find(|phase| Some(*phase) > self.phase) })
+        Ok(Self { keys, phase: Phase::ALL.into_iter().find(|phase| Some(*phase) > self.phase), ..self.clone() })
     }
 
     /// What API servers that all start together need for Secrets of any age.
     pub fn for_restore(&self) -> Self {
-        Self { keys: self.keys.clone(), phase: (self.keys.len() > 1).then_some(Phase::Promote) }
+        Self { phase: (self.keys.len() > 1).then_some(Phase::Promote), ..self.clone() }
     }
 
     /// The keys of an API server with their names; it writes with the first.
     pub fn in_use(&self) -> Vec<(String, &Secret)> {
-        let mut all: Vec<_> = self.keys.iter().enumerate().rev().map(|(place, key)| (name(place + 1), key)).collect();
+        let mut all: Vec<_> = self.keys.iter().enumerate().rev().map(|(place, key)| (self.name(place + 1), key)).collect();
         match self.phase {
             Some(Phase::Add) => all.rotate_left(1),
             Some(Phase::Promote) => {}
@@ -111,40 +171,46 @@ impl Keyring {
         }
         let find_key = |generation: usize| seen.get(&generation).or(stored_key(generation)).cloned().map_or_else(random_key, Ok);
         let phase = if is_promoted { Phase::Promote } else { Phase::Add };
-        Ok(Self { keys: (1..=newest).map(find_key).collect::<Result<_, _>>()?, phase: (seen.len() > 1).then_some(phase) })
+        Ok(Self {
+            keys: (1..=newest).map(find_key).collect::<Result<_, _>>()?,
+            phase: (seen.len() > 1).then_some(phase),
+            adopted: None,
+        })
     }
 
     pub(super) fn to_file(&self) -> (&'static str, Secret) {
-        if let [first] = self.keys.as_slice() {
+        if let ([first], None) = (self.keys.as_slice(), &self.adopted) {
             return (FIRST, first.clone());
         }
         let lines =
             [self.phase.map_or(AT_REST, Phase::as_str)].into_iter().chain(self.keys.iter().map(|key| key.expose().trim()));
-        (ALL, Secret::new(lines.collect::<Vec<_>>().join("\n")))
+        (if self.is_adopted() { ADOPTED } else { ALL }, Secret::new(lines.collect::<Vec<_>>().join("\n")))
     }
 
     pub(super) fn from_files(mut read: impl FnMut(&str) -> Option<Secret>) -> Result<Self, String> {
-        let (file, ring) = match read(ALL) {
+        let (file, ring) = match [ALL, ADOPTED].into_iter().find_map(|file| Some((file, read(file)?))) {
             None => (FIRST, Self::of(read(FIRST).ok_or_else(|| format!("the secret {FIRST} is missing"))?)),
-            Some(text) => {
+            Some((file, text)) => {
                 let (word, keys) = text.expose().split_once('\n').unwrap_or_default();
                 let phase = Phase::ALL.into_iter().find(|phase| phase.as_str() == word);
-                if (phase.is_none() && word != AT_REST) || keys.lines().count() < 2 {
-                    return Err(format!("the secret {ALL} is damaged: it is not a phase and several keys"));
+                if (phase.is_none() && word != AT_REST) || keys.lines().count() < if file == ALL { 2 } else { 1 } {
+                    return Err(format!("the secret {file} is damaged: it is not a phase and several keys"));
                 }
-                (ALL, Self { keys: keys.lines().map(Secret::new).collect(), phase })
+                let keys: Vec<Secret> = keys.lines().map(Secret::new).collect();
+                let adopted = (file == ADOPTED).then(|| AdoptedEncryption::parse(keys.first())).transpose()?;
+                (file, Self { keys, phase, adopted })
             }
         };
-        match ring.keys.iter().all(|key| STANDARD.decode(key.expose().trim()).is_ok_and(|key| key.len() == 32)) {
+        match ring
+            .keys
+            .iter()
+            .skip(usize::from(ring.is_adopted()))
+            .all(|key| STANDARD.decode(key.expose().trim()).is_ok_and(|key| key.len() == 32))
+        {
             true => Ok(ring),
             false => Err(format!("the secret {file} is damaged: it is not 32 bytes in base64")),
         }
     }
-}
-
-/// etcd holds it before each Secret.
-fn name(generation: usize) -> String {
-    format!("key{generation}")
 }
 
 fn random_key() -> Result<Secret, String> {

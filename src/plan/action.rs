@@ -301,7 +301,12 @@ impl Action {
             (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize | NodeTask::Login, .. }, _) => {
                 "settings"
             }
-            (Work::Node { task: NodeTask::Customize | NodeTask::VirtualIp, .. }, _) => "settings",
+            (
+                Work::Node {
+                    task: NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Migrate | NodeTask::SignKubelet, ..
+                },
+                _,
+            ) => "settings",
             (Work::Node { task: NodeTask::JoinWorker | NodeTask::BootstrapData, .. }, _) => "join nodes",
             (Work::Node { task: NodeTask::Label | NodeTask::Register, .. }, _) => "labels",
             (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",

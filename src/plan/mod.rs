@@ -31,6 +31,7 @@ pub mod limited;
 mod logins;
 mod machines;
 mod members;
+pub mod migration;
 mod network;
 pub mod new_subnets;
 mod nodes;

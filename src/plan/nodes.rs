@@ -95,6 +95,7 @@ pub fn labels(builder: &mut Builder<'_>) {
         let moved = node.and_then(|node| node.moved_from.as_ref());
         details.extend(moved.map(|old| format!("~ label kubewright.io/instance-group: {old} -> {}", group.name)));
         details.extend(super::limited::describe_new_type(builder, machine));
+        details.extend(builder.migration(slot).map(|_| "+ labels of its role, instance group, slot and address".to_owned()));
         if !details.is_empty() {
             let mut label = task(NodeTask::Label, slot, after);
             label.after.extend(new_api.clone());
@@ -127,6 +128,13 @@ pub fn upkeep(builder: &mut Builder<'_>) {
             );
             let new = UPKEEP.iter().skip(has as usize).filter(|(_, is_for)| is_for(machine.role));
             maintain.details = new.map(|(text, _)| (*text).to_owned()).collect();
+            if builder.migration(slot).is_some() {
+                maintain.details = vec![
+                    "timers renew certificates and the keys of apt repositories, and note on the Node when it needs a reboot"
+                        .into(),
+                    "new pods may open 1048576 files, swap stays off at boot, and systemd-networkd keeps pod routes".into(),
+                ];
+            }
             builder.add(maintain);
         }
     }

@@ -26,6 +26,7 @@ pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, role: R
     for (slot, phase) in machines {
         let is_off = state.nodes.get(slot).is_some_and(|node| node.unpointed || node.peers != wanted);
         let is_due = match phase >= NodePhase::Serving {
+            true if role == Role::Node && builder.has(&task_id(NodeTask::Migrate, slot)) => changes,
             true => changes || is_off,
             // It joins while those that leave still serve.
             false => changes && role == Role::Node && (builder.has_serving_host() || builder.has_serving_instance()),

@@ -64,6 +64,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
     versions::check(builder);
     nodes::way_in(builder);
     customization::follow(builder);
+    super::migration::migrate_hosts(builder);
     super::registration::register_again(builder);
     members::follow(builder);
     let configured = settings::configure_control_plane(builder);

@@ -23,7 +23,7 @@ pub(super) fn register_again(builder: &mut Builder<'_>) {
         if seen.was_deleted(node) {
             action.details =
                 vec![format!("the Node {node} was deleted: it gets its labels and taints again, and its pods may restart")];
-        } else {
+        } else if record.migration.is_none() {
             action.details = lost.iter().map(|key| format!("+ label {key}, which was removed or changed by hand")).collect();
         }
         if !action.details.is_empty() {
@@ -37,7 +37,12 @@ pub(super) fn register_again(builder: &mut Builder<'_>) {
 pub(super) fn order_after(builder: &mut Builder<'_>) {
     let mut actions = std::mem::take(&mut builder.plan.actions);
     for action in &mut actions {
-        if let Work::Node { task: NodeTask::Label | NodeTask::Configure | NodeTask::AcceptIssuer, slot, .. } = &action.work {
+        if let Work::Node {
+            task: NodeTask::Label | NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::SignKubelet,
+            slot,
+            ..
+        } = &action.work
+        {
             action.after.extend(builder.planned(vec![task_id(NodeTask::Register, slot)]));
         }
     }

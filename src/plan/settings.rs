@@ -92,9 +92,27 @@ pub fn configure_control_plane(builder: &mut Builder<'_>) -> Vec<ActionId> {
         before = vec![accept.id.clone()];
         builder.add(accept);
     }
+    before = sign_kubelets(builder, before);
     for machine in planes {
         let id = add(builder, machine, of(machine), before);
         before = vec![id];
+    }
+    before
+}
+
+/// If API servers are about to verify kubelets, every kubelet gets its certificate first. Returns what they wait for.
+fn sign_kubelets(builder: &mut Builder<'_>, mut before: Vec<ActionId>) -> Vec<ActionId> {
+    if !builder.input.cluster.components.signed_kubelets || builder.applied_or_begun().components.asks_for_serving_certificates()
+    {
+        return before;
+    }
+    let (mut machines, _) = find_due(builder, Role::joins);
+    machines.sort_by_key(|machine| !machine.role.serves_api());
+    for machine in machines {
+        let mut sign = task(NodeTask::SignKubelet, &machine.name, before);
+        sign.reasons = vec!["every kubelet has a signed certificate before the first API server verifies it".into()];
+        before = vec![sign.id.clone()];
+        builder.add(sign);
     }
     before
 }
@@ -135,6 +153,9 @@ fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], aft
         action.details.push("as the spec says; an earlier run did not finish it".into());
     }
     action.disruptive = restarts(changes, builder.control_planes().len() == 1);
+    if builder.migration(&machine.name).is_some() {
+        super::migration::describe_settings(builder, &machine.name, machine.role, &mut action);
+    }
     let id = action.id.clone();
     builder.add(action);
     id

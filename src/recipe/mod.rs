@@ -1,6 +1,7 @@
 //! What a machine gets: steps, packages, files of kubeadm and the kubelet, a pod network. How that gets there is [`crate::bootstrap`]'s business.
 
 pub(crate) mod addons;
+pub(crate) mod adoption;
 mod archive;
 mod authentication;
 pub mod bundle;

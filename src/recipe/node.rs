@@ -10,7 +10,7 @@ use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, upgrade};
-use super::{authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use super::{adoption, authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
 use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::Pki;
@@ -84,6 +84,9 @@ Work::Init(body("init", values)?)
         NodeTask::Login => authentication::reload_file(&mut list, place)?,
         NodeTask::ChangeRuntime => hosts::change_runtime(&mut list, place, bundle)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
+        NodeTask::Adopt => adoption::adopt(&mut list, place, pki)?,
+        NodeTask::Migrate => adoption::migrate(&mut list, place)?,
+        NodeTask::Unmanage => adoption::unmanage(&mut list, place, pki)?,
         NodeTask::Reset => hosts::reset(&mut list, place, pki)?,
         NodeTask::InitEtcd | NodeTask::JoinEtcd => return Err("an etcd member needs the addresses of the others".into()),
         NodeTask::Renew => renew(&mut list, cluster, place.group.role)?,
@@ -95,6 +98,7 @@ Work::Init(body("init", values)?)
         NodeTask::Network => network(&mut list, cluster, bundle)?,
         NodeTask::Configure => configure(&mut list, place)?,
         NodeTask::AcceptIssuer => configure(&mut list, Place { cluster: &kubeadm::issuer::accepting(cluster), ..place })?,
+        NodeTask::SignKubelet => configure(&mut list, Place { cluster: &cluster.without_verified_kubelets(), ..place })?,
         NodeTask::Label => list.add("labels", MINUTE, Work::Elsewhere(labels(place, &place.machine.marks)?)),
         NodeTask::Register => register(&mut list, place)?,
         NodeTask::Forget => drain::forget(&mut list, place)?,

@@ -141,7 +141,9 @@ pub(crate) fn program(cluster: &Cluster, kubeconfig: &str) -> Result<String, Str
 
 /// Defines how components of a control-plane node are restarted.
 pub(crate) fn restart(cluster: &Cluster) -> Result<String, String> {
-    body("restart", json!({"has_balancer": cluster.api.load_balancer.is_some()}))
+    // An endpoint that no control-plane node holds may be the user's own load balancer.
+    let has_own = cluster.api.endpoint.as_ref().is_some_and(|endpoint| !endpoint.is_virtual && !endpoint.on_loopback);
+    body("restart", json!({"has_balancer": cluster.api.load_balancer.is_some() || has_own}))
 }
 
 /// A script that may ask etcd.
@@ -228,7 +230,10 @@ pub(crate) fn kubelet(place: Place<'_>, held: bool) -> Result<String, String> {
     let resolver =
         ![&place.cluster.components.kubelet, &place.group.settings.kubelet].iter().any(|of| of.contains_key("resolvConf"));
     let order = kubelet_order(place.group.settings.runtime);
-    let values = json!({"drop_in": KUBELET_DROP_IN, "order": order, "version": version, "held": held, "resolver": resolver});
+    let values = json!({
+        "drop_in": KUBELET_DROP_IN, "order": order, "version": version, "held": held, "resolver": resolver,
+        "is_host": place.machine.host.is_some(),
+    });
     body("kubelet", values)
 }
 

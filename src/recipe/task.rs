@@ -46,6 +46,9 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     if task.joins() && has_registries && group.role.joins() {
         registries::write(&mut list, "registries", cluster, None)?;
     }
+    if task == NodeTask::Adopt {
+        hosts::claim(&mut list, fleet, place, None)?;
+    }
     if task.ends_join() {
         customization::at(&mut list, place, When::AfterJoin)?;
     }

@@ -20,7 +20,8 @@ pub struct Origin {
 impl State {
     /// The revision that the cluster was created with, or 1 if that is not known. Earlier ones are of a deleted cluster of the same name.
     pub fn first_revision(&self) -> u32 {
-        let creation = self.history.first().filter(|origin| origin.command.split(' ').any(|word| word == "create"));
+        let creation =
+            self.history.first().filter(|origin| origin.command.split(' ').any(|word| word == "create" || word == "adopt"));
         creation.map_or(1, |origin| origin.revision)
     }
 

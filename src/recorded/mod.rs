@@ -1,10 +1,12 @@
 //! What the state store remembers: ids, intents, node progress. The envelope around it (format, checksum, write id) is the store's.
 
+mod adoption;
 mod history;
 mod hosts;
 mod logins;
 mod requests;
 
+pub use adoption::{Handover, Migration};
 pub use history::Origin;
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
@@ -93,6 +95,8 @@ pub struct State {
     /// Since when `stop` has parked the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub handover: Option<Handover>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -135,6 +139,7 @@ impl State {
             replacing: Replacing::new(),
             deleting: None,
             history: vec![],
+            handover: None,
             stopped: None,
         }
     }
@@ -233,6 +238,8 @@ pub struct Node {
     /// It was found by its tags, so it may have come further than `phase` says.
     #[serde(default, skip_serializing_if = "is_default")]
     pub adopted: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<Migration>,
 }
 
 /// When a run first saw an instance stopped. EC2 tells no time for one that has shut itself down.
@@ -274,6 +281,7 @@ impl Node {
             moved_from: None,
             seen_stopped: None,
             adopted: false,
+            migration: None,
         }
     }
 
@@ -339,12 +347,13 @@ impl NodePhase {
             NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
             NodeTask::ChangeRuntime | NodeTask::Register => None,
             NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
-            NodeTask::Login => None,
+            NodeTask::Login | NodeTask::Adopt | NodeTask::Migrate | NodeTask::Unmanage => None,
             NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp | NodeTask::BootstrapData => None,
             NodeTask::Drain => Some(Self::Leaving),
             NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,
             NodeTask::Configure
             | NodeTask::AcceptIssuer
+            | NodeTask::SignKubelet
             | NodeTask::Renew
             | NodeTask::Identify
             | NodeTask::Rekey

@@ -28,15 +28,21 @@ pub enum CommandKind {
     Delete,
     Recover,
     MoveState,
+    Adopt,
+    Unmanage,
 }
 
 /// What can be unfinished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Operation {
+    /// `adopt` or `unmanage`.
+    Handover,
     /// From before the first instance stops until the last one runs again.
     Stop,
     Restore,
+    /// From the end of `adopt` until the first update has given every host its settings.
+    Migration,
     CaRotation,
     KeyRotation,
     Upgrade,
@@ -56,40 +62,67 @@ pub enum Verdict {
 
 impl Operation {
     /// Of several that are unfinished, the first can always be continued.
-    pub const ALL: [Self; 7] =
-        [Self::Stop, Self::Restore, Self::CaRotation, Self::KeyRotation, Self::Upgrade, Self::RollingUpdate, Self::Update];
+    pub const ALL: [Self; 9] = [
+        Self::Handover,
+        Self::Stop,
+        Self::Restore,
+        Self::Migration,
+        Self::CaRotation,
+        Self::KeyRotation,
+        Self::Upgrade,
+        Self::RollingUpdate,
+        Self::Update,
+    ];
 
     /// No arm has a wildcard: a new command or operation needs a decision for every pair.
     pub fn judge(self, command: CommandKind) -> Verdict {
         use CommandKind::*;
         match self {
+            // Hosts without their records would count as reinstalled. `unmanage` also gives up an adoption.
+            Self::Handover => match command {
+                Adopt | Unmanage => Verdict::Continues,
+                Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Refused,
+                Renew | RotateCa | RotateKey | Delete => Verdict::Refused,
+                Read | Inspect | Recover | MoveState => Verdict::Runs,
+            },
+            // Components do not read kubewright's files yet. The update may need new certificates, or room in etcd.
+            Self::Migration => match command {
+                Update => Verdict::Continues,
+                Roll | Upgrade | Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
+                Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
+                Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
+            },
             // Stopped machines would count as dead.
             Self::Stop => match command {
                 Stop | Start => Verdict::Continues,
                 Update => Verdict::Limited,
                 Inspect | Roll | Upgrade | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Refused,
                 Renew | RotateCa | RotateKey => Verdict::Refused,
-                Read | Delete | Recover | MoveState => Verdict::Runs,
+                Read | Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Unmanage => Verdict::Refused,
             },
             // Members may hold different data. The restore may need another snapshot, or certificates that have expired.
             Self::Restore => match command {
                 Restore => Verdict::Continues,
                 Update => Verdict::Limited,
                 Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag | RotateCa | RotateKey => Verdict::Refused,
-                Read | Inspect | ImportSnapshot | Renew | Delete | Recover | MoveState => Verdict::Runs,
+                Read | Inspect | ImportSnapshot | Renew | Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Unmanage => Verdict::Refused,
             },
             // kubeadm upgrades with one CA only. All else goes on, since the rotation waits for days.
             Self::CaRotation => match command {
                 RotateCa => Verdict::Continues,
                 Upgrade => Verdict::Refused,
                 Read | Inspect | Update | Roll | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
-                Restore | Renew | RotateKey | Delete | Recover | MoveState => Verdict::Runs,
+                Restore | Renew | RotateKey | Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Unmanage => Verdict::Refused,
             },
             // Every phase is one in which all API servers read all Secrets.
             Self::KeyRotation => match command {
                 RotateKey => Verdict::Continues,
                 Read | Inspect | Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag => Verdict::Runs,
-                ImportSnapshot | Restore | Renew | RotateCa | Delete | Recover | MoveState => Verdict::Runs,
+                ImportSnapshot | Restore | Renew | RotateCa | Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Unmanage => Verdict::Refused,
             },
             // The spec has a version that not all machines have.
             Self::Upgrade => match command {
@@ -97,21 +130,23 @@ impl Operation {
                 Update => Verdict::Limited,
                 Roll | Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
                 Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
-                Delete | Recover | MoveState => Verdict::Runs,
+                Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Unmanage => Verdict::Refused,
             },
             // An update is how the spec is fixed that the roll has failed with.
             Self::RollingUpdate => match command {
                 Roll => Verdict::Continues,
                 Upgrade | Stop => Verdict::Refused,
                 Read | Inspect | Update | Start | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Runs,
-                Renew | RotateCa | RotateKey | Delete | Recover | MoveState => Verdict::Runs,
+                Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Unmanage => Verdict::Refused,
             },
             // Rolls, upgrades and `bake` refuse by themselves if their machines would lack what is pending.
             Self::Update => match command {
                 Update => Verdict::Continues,
                 Stop => Verdict::Refused,
                 Read | Inspect | Roll | Upgrade | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
-                Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState => Verdict::Runs,
+                Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
             },
         }
     }

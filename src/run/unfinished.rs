@@ -5,7 +5,7 @@ use serde::Serialize;
 use crate::diagnostic::Diagnostic;
 use crate::pki::CaPhase;
 use crate::plan::limited::Limit;
-use crate::recorded::{NodePhase, State};
+use crate::recorded::{Handover, NodePhase, State};
 use crate::run::keys::stored_pki;
 use crate::run::order::{CommandKind, Operation, Verdict};
 use crate::run::{Env, OperationError};
@@ -89,6 +89,13 @@ pub(crate) async fn find(
                 "a rotation of the encryption key is not finished".into(),
                 format!("kubewright certs rotate encryption-key {name} --yes"),
             )
+        }),
+        Operation::Handover => state.handover.map(|handover| match handover {
+            Handover::Adopt => (format!("the adoption of {name} is not finished"), "kubewright adopt -f FILE --yes".into()),
+            Handover::Unmanage => (format!("`unmanage` of {name} is not finished"), format!("kubewright unmanage {name} --yes")),
+        }),
+        Operation::Migration => (state.is_migrating() && state.handover.is_none()).then(|| {
+            (format!("{name} was adopted, and its first update is not finished"), format!("kubewright update {name} --yes"))
         }),
         Operation::Upgrade => describe_upgrade(state),
         Operation::RollingUpdate => describe_roll(state),

@@ -1,6 +1,7 @@
 //! Whole commands, in this process, in virtual time: what a user types, and what the account, the store and the nodes are after it.
 
 mod account;
+mod adoption;
 mod advice;
 mod answers;
 mod asked;

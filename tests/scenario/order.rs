@@ -61,7 +61,8 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/unfinished.md")).unwrap();
     let rows = page.lines().skip_while(|line| !line.starts_with("| command |")).take_while(|line| line.starts_with('|'));
     let rows: Vec<Vec<&str>> = rows.map(|row| row.trim_matches('|').split('|').map(str::trim).collect()).collect();
-    assert_eq!(rows[0].len() - 1, kubewright::run::Operation::ALL.len());
+    // The two operations that only hosts have are tested in `adoption`.
+    assert_eq!(rows[0].len() - 1, kubewright::run::Operation::ALL.len() - 2);
     for (column, operation) in rows[0].iter().enumerate().skip(1) {
         let (base, words) = interrupt(operation).await;
         for row in &rows[2..] {

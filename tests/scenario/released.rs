@@ -60,6 +60,8 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["get", "spec"], 0),
     (&["edit", "cluster"], 0),
     (&["history"], 0),
+    (&["adopt", "--help"], 0),
+    (&["unmanage", "--help"], 0),
     (&["diff"], 0),
     (&["rollback", "--to", "1"], 0),
     (&["scale", "unknown", "--count", "2"], 64),

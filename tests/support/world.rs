@@ -78,7 +78,8 @@ impl Nodes for Strict {
         // Of a machine that is gone others are asked.
         let of_gone = matches!(task, NodeTask::Forget | NodeTask::RemoveMember);
         assert!(of_gone || !machine.private_address.is_empty(), "{task:?} {slot} has no address");
-        if !matches!(task.as_str(), "prepare" | "init" | "maintain" | "renew" | "init-etcd" | "join-etcd" | "reset") {
+        if !matches!(task.as_str(), "prepare" | "init" | "maintain" | "renew" | "init-etcd" | "join-etcd" | "reset" | "unmanage")
+        {
             assert!(!fleet.ready_control_planes.is_empty(), "{task:?} {slot} without an API server");
         }
         let hangs = self.hangs();
@@ -123,7 +124,7 @@ impl Strict {
     fn mark(&self, task: NodeTask, machine: &kubewright::recipe::Machine, group: Marks) {
         let mut all = self.marks.lock().unwrap();
         match task {
-            NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::JoinWorker => {
+            NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::JoinWorker | NodeTask::Adopt => {
                 drop(all.insert(machine.instance.clone(), group))
             }
             NodeTask::Label => {

@@ -25,8 +25,11 @@ impl Disk {
         if matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) {
             self.0 += &format!("fact runtime {}\n", group.settings.runtime.as_str());
         }
+        if task == NodeTask::Adopt {
+            self.0 += "journal adopt - -\njournal join - -\n";
+        }
         match task {
-            NodeTask::Prepare | NodeTask::Refresh | NodeTask::Upgrade | NodeTask::UpgradeFirst => {
+            NodeTask::Adopt | NodeTask::Prepare | NodeTask::Refresh | NodeTask::Upgrade | NodeTask::UpgradeFirst => {
                 let [config, _] = containerd_sums(&fleet.cluster, &Default::default()).unwrap_or_default();
                 let owner = identity(&fleet.cluster, &fleet.pki).unwrap_or_default();
                 self.0 += &format!(
@@ -40,7 +43,8 @@ impl Disk {
                         .map(|step| format!("journal {} {} -\n", step.name, step.hash)),
                 );
             }
-            NodeTask::Reset => self.0.clear(),
+            NodeTask::Reset | NodeTask::Unmanage => self.0.clear(),
+            NodeTask::Maintain if self.0.contains("journal adopt") => self.0 += "journal timers - -\njournal defaults - -\n",
             NodeTask::Ready | NodeTask::JoinWorker | NodeTask::InitEtcd | NodeTask::JoinEtcd => {
                 self.0 += "journal join - -\njournal timers - -\njournal defaults - -\n"
             }

@@ -20,9 +20,16 @@ pub(super) struct KeyFiles(BTreeMap<String, Pki>);
 impl KeyFiles {
     pub fn write(&mut self, task: NodeTask, fleet: &Fleet, slot: &str) {
         let writes = matches!(task, NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Rekey | NodeTask::RotateCa);
-        if let Some(machine) = fleet.machines.get(slot).filter(|_| writes) {
+        if let Some(machine) = fleet.machines.get(slot).filter(|_| writes || task == NodeTask::Adopt) {
             self.0.insert(machine.instance.clone(), fleet.pki.clone());
         }
+    }
+
+    /// Plain kubeadm's keys are those that the first query comes with.
+    pub fn read_kubeadm(&mut self, fleet: &Fleet, instance: &str) -> String {
+        let pki = self.0.values().next().unwrap_or(&fleet.pki).clone();
+        self.0.entry(instance.into()).or_insert(pki);
+        self.read(fleet, instance)
     }
 
     pub fn read(&self, fleet: &Fleet, instance: &str) -> String {

@@ -20,6 +20,9 @@ pub(super) fn etcd(tasks: &[Asked], asked: &str, silent: &BTreeSet<String>, data
             (NodeTask::JoinEtcd, None) => members.push((number + 1, &done.instance)),
             (NodeTask::Init, None) if done.peers.etcd.is_empty() => members = vec![(number + 1, &done.instance)],
             (NodeTask::JoinControlPlane, None) if done.peers.etcd.is_empty() => members.push((number + 1, &done.instance)),
+            (NodeTask::Adopt, None) if done.ready_control_planes.contains(&done.slot) => {
+                members.push((number + 1, &done.instance))
+            }
             (NodeTask::RemoveMember, Some(at)) => drop(members.remove(at)),
             (NodeTask::MoveLeader, Some(_)) => {
                 let other = members.iter().rev().find(|(_, name)| *name != done.instance);
@@ -63,7 +66,9 @@ pub(super) fn etcd(tasks: &[Asked], asked: &str, silent: &BTreeSet<String>, data
 /// What the etcd of an instance runs: kubeadm's own, or the patch that it was given.
 fn etcd_of(tasks: &[Asked], instance: &str) -> String {
     let tag = |done: &Asked| match done.task {
-        task if task.joins() || matches!(task, NodeTask::Upgrade | NodeTask::UpgradeFirst) => Some(policy(done.kubernetes?).etcd),
+        task if task.joins() || matches!(task, NodeTask::Adopt | NodeTask::Upgrade | NodeTask::UpgradeFirst) => {
+            Some(policy(done.kubernetes?).etcd)
+        }
         NodeTask::PatchEtcd => Some(bridge(done.kubernetes?)?.tag),
         _ => None,
     };

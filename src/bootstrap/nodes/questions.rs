@@ -98,6 +98,12 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),
         Query::Keys => return render("queries/read-keys.sh.j2", serde_json::json!({})),
+        Query::KubeadmKeys(path) => return render("queries/read-keys.sh.j2", serde_json::json!({"encryption": path})),
+        Query::Admitted => return render("queries/admitted.sh.j2", serde_json::json!({})),
+        Query::Differences => {
+            let group = fleet.group_of(machine).ok_or("the spec lacks its instance group")?;
+            return crate::recipe::adoption::compare(crate::recipe::kubeadm::Place { cluster: &fleet.cluster, group, machine });
+        }
         Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),

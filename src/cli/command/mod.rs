@@ -1,5 +1,6 @@
 //! One thin file per command: arguments, one operation, one view, the exit code.
 
+pub mod adopt;
 pub mod bake;
 pub mod bundle;
 pub mod certs;

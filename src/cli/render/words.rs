@@ -72,6 +72,12 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Calls(calls), _) if matches!(calls[..], [Call::Pause(_)]) => {
             of("waiting for clients of", "waited for clients of", "waited for")
         }
+        (Work::Node { task: NodeTask::SignKubelet, .. }, _) => {
+            of("signing the kubelet of", "signed the kubelet of", "given a signed kubelet")
+        }
+        (Work::Node { task: NodeTask::Adopt, .. }, _) => of("adopting", "adopted", "adopted"),
+        (Work::Node { task: NodeTask::Migrate, .. }, _) => of("migrating", "migrated", "migrated"),
+        (Work::Node { task: NodeTask::Unmanage, .. }, _) => of("leaving", "left", "left to kubeadm"),
         (Work::Node { task: NodeTask::Maintain, .. }, _) => of("maintaining", "maintained", "maintained"),
         (Work::Node { task: NodeTask::Configure, .. }, _) => of("configuring", "configured", "given its settings"),
         (Work::Node { task: NodeTask::Renew | NodeTask::Identify, .. }, _) => of("renewing", "renewed", "given new certificates"),

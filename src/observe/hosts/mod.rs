@@ -1,5 +1,6 @@
 //! The survey: every host is asked what it is, before anything is planned. It is for hosts what the listings are for an account.
 
+mod adopted;
 mod clones;
 mod identity;
 mod judge;
@@ -10,6 +11,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 
 pub(super) use self::identity::with_keys;
+pub(crate) use self::adopted::compare_settings;
 use self::judge::Asked;
 use crate::apply::{Addresses, NodeInputs, fleet_of};
 use crate::bootstrap::NodeError;
@@ -29,7 +31,7 @@ use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError};
 
 /// Logins at once: a bastion's sshd drops some from the tenth on (`MaxStartups`).
-pub(super) const AT_ONCE: usize = 8;
+pub(crate) const AT_ONCE: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct HostReport {
@@ -140,6 +142,8 @@ pub(crate) async fn gather_facts(
     }
     if spec.is_some() {
         clones::find(&mut survey, cluster, state, &twice);
+        compare_settings(env, state, &inputs, &mut survey).await;
+        adopted::check_admission(env, state, &inputs, &mut survey).await;
         survey.warnings.extend(endpoint(env, cluster, state).await);
     }
     survey.observed.instances = account::hosts(state);
@@ -150,7 +154,7 @@ fn phase(state: &State, slot: &str) -> NodePhase {
     state.nodes.get(slot).map_or(NodePhase::Created, |node| node.phase)
 }
 
-async fn ask(env: &Env, state: &State, inputs: &NodeInputs) -> Answers {
+pub(crate) async fn ask(env: &Env, state: &State, inputs: &NodeInputs) -> Answers {
     let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
     let slots: Vec<String> = state.hosts.keys().filter(|slot| !Slot::is_former(slot)).cloned().collect();
     let asked = futures::stream::iter(slots).map(async |slot| {

@@ -9,6 +9,7 @@ mod save;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures::StreamExt;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -34,6 +35,7 @@ pub(in crate::operation) use before::{Next, saving_nodes};
 pub use defrag::{Defrag, DefragMember, apply_defrag, prepare_defrag};
 pub use import::etcd_import;
 pub use restore::{RestorePlan, RestoreReport, apply_restore, prepare_restore};
+pub(in crate::operation) use save::take_snapshot;
 pub use save::{SnapshotReport, etcd_snapshot};
 
 /// How etcd is.
@@ -121,6 +123,17 @@ impl LiveCluster {
             Err(error) => Event::ActionFailed { action, failure: Failure::Node(Box::new(error.clone())) },
         });
         done.map_err(|error| OperationError::Node(Box::new(error)))
+    }
+
+    /// The same on every machine, several at once. One that fails does not stop the others.
+    pub async fn run_on_all(&self, run: &LockedRun<'_>, task: NodeTask) -> Result<(), OperationError> {
+        let tasks = futures::stream::iter(self.fleet.machines.keys().cloned()).map(async |slot| {
+            if run.stop.is_cancelled() {
+                return Err(OperationError::Interrupted("the run was stopped; the same command continues it".into()));
+            }
+            self.run(run, task, &slot).await
+        });
+        tasks.buffer_unordered(crate::observe::hosts::AT_ONCE).collect::<Vec<_>>().await.into_iter().collect()
     }
 
     pub fn role(&self, slot: &str) -> Option<Role> {

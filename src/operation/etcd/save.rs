@@ -43,7 +43,7 @@ pub async fn etcd_snapshot(
     env.locked(&events, &stop, open, async |run, site| take_snapshot(&run, &site, keep, None).await).await
 }
 
-pub(super) async fn take_snapshot(
+pub(in crate::operation) async fn take_snapshot(
     run: &LockedRun<'_>,
     site: &LiveCluster,
     keep: Option<u32>,

@@ -140,20 +140,8 @@ fn audit_policy() -> Value {
     })
 }
 
-/// XSalsa20-Poly1305 with a key that etcd never sees; `identity` reads what was written before there was encryption.
 fn encryption(keys: &Keyring) -> Value {
-    let keys: Vec<Value> = keys.in_use().into_iter().map(|(name, key)| json!({"name": name, "secret": key.expose()})).collect();
-    json!({
-        "apiVersion": "apiserver.config.k8s.io/v1",
-        "kind": "EncryptionConfiguration",
-        "resources": [{
-            "resources": ["secrets"],
-            "providers": [
-                {"secretbox": {"keys": keys}},
-                {"identity": {}},
-            ],
-        }],
-    })
+    json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": keys.rules()})
 }
 
 #[cfg(test)]

@@ -1,0 +1,121 @@
+//! How the settings that an adopted host runs with differ from those that the spec would give it.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
+
+use crate::clean;
+use crate::desired::settings::{Difference, Said, differences};
+
+/// Keys that a change of settings keeps, or that have no effect on a machine that has joined.
+const IGNORED: [&str; 7] = [
+    "etcd.--initial-cluster",
+    "etcd.--initial-cluster-state",
+    "etcd.image",
+    "containerd.imports",
+    "kubelet.--register-with-taints",
+    "kubelet.--node-labels",
+    "kubelet.--bootstrap-kubeconfig",
+];
+
+/// Parts of keys whose values may be secrets.
+const SECRET: [&str; 7] = [".env", ".auth.", ".auths.", ".header", "password", "secret", "-token."];
+
+pub struct Differences {
+    /// Each key begins with its program, as in `kube-apiserver.--profiling`.
+    pub changes: Vec<Difference>,
+    /// The API did not answer, so kube-proxy was not compared.
+    pub is_api_silent: bool,
+}
+
+impl Differences {
+    pub fn parse(answer: &str) -> Result<Self, String> {
+        let (mut has, mut gets) = (Said::new(), Said::new());
+        for line in answer.lines() {
+            let (settings, name, encoded) = match Vec::from_iter(line.split(' '))[..] {
+                ["has", name, encoded] => (&mut has, name, encoded),
+                ["gets", name, encoded] => (&mut gets, name, encoded),
+                _ => continue,
+            };
+            add_component(settings, name, encoded)
+                .ok_or_else(|| format!("the settings of {} cannot be read", clean::line(name)))?;
+        }
+        let changes = differences(has, gets).into_iter().filter(|change| !IGNORED.contains(&change.key.as_str()));
+        Ok(Self { changes: changes.map(redact).collect(), is_api_silent: answer.lines().any(|line| line == "silent api") })
+    }
+}
+
+fn add_component(settings: &mut Said, name: &str, encoded: &str) -> Option<()> {
+    let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok().filter(|text| !text.is_empty())?;
+    match name {
+        "certificate" => settings.extend(text.lines().map(|san| (format!("certificate.{san}"), "a name of the API".into()))),
+        "kubelet-command" => add_command(settings, "kubelet", text.lines()),
+        "containerd" => add_fields(settings, name, &toml::from_str(&text).ok()?),
+        "kubelet" | "kube-proxy" => add_fields(settings, name, &parse_yaml(&text)?),
+        _ => add_pod(settings, name, parse_yaml(&text)?)?,
+    }
+    Some(())
+}
+
+/// As leniently as the kubelet does.
+fn parse_yaml(text: &str) -> Option<Value> {
+    let options = serde_saphyr::options! { duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins, with_snippet: false, };
+    serde_saphyr::from_str_with_options(text, options).ok()
+}
+
+fn add_pod(settings: &mut Said, name: &str, mut pod: Value) -> Option<()> {
+    let containers = pod.pointer_mut("/spec/containers")?.as_array_mut()?;
+    let position = containers.iter().position(|container| container.get("name").is_some_and(|own| own == name))?;
+    let mut container = containers.remove(position);
+    let words = ["command", "args"].map(|field| container.get_mut(field).map(Value::take).unwrap_or_default());
+    add_command(settings, name, words.iter().filter_map(Value::as_array).flatten().filter_map(Value::as_str));
+    add_fields(settings, name, &container);
+    add_fields(settings, name, &pod);
+    Some(())
+}
+
+/// The values of a repeated flag are joined.
+fn add_command<'a>(settings: &mut Said, name: &str, words: impl Iterator<Item = &'a str>) {
+    let mut words = words.peekable();
+    let mut flags: BTreeMap<&str, Vec<&str>> = [("program", Vec::from_iter(words.next()))].into();
+    while let Some(word) = words.next() {
+        let apart = || (word, words.next_if(|next| !next.starts_with('-')).unwrap_or("true"));
+        let (flag, value) = word.split_once('=').unwrap_or_else(apart);
+        flags.entry(flag).or_default().push(value);
+    }
+    for (flag, mut values) in flags {
+        values.dedup();
+        settings.insert(format!("{name}.{flag}"), values.join(","));
+    }
+}
+
+/// Lists of named things, such as volumes, are compared by name. An empty value is the same as none.
+fn add_fields(settings: &mut Said, key: &str, value: &Value) {
+    let name_of = |item: &Value| item.get("name")?.as_str().map(str::to_owned);
+    match value {
+        Value::Null => {}
+        Value::String(text) if text.is_empty() => {}
+        Value::String(text) => drop(settings.insert(key.into(), text.clone())),
+        Value::Object(fields) => fields.iter().for_each(|(field, value)| add_fields(settings, &format!("{key}.{field}"), value)),
+        Value::Array(items) if items.iter().all(|item| name_of(item).is_some()) => {
+            for item in items {
+                let key = format!("{key}.{}", name_of(item).unwrap_or_default());
+                add_fields(settings, &key, item);
+                settings.remove(&format!("{key}.name"));
+            }
+        }
+        other => drop(settings.insert(key.into(), other.to_string())),
+    }
+}
+
+fn redact(change: Difference) -> Difference {
+    let key = change.key.to_lowercase() + ".";
+    let is_secret = SECRET.iter().any(|part| key.contains(part));
+    let show = |value: String| match is_secret || value.contains("://") && value.contains('@') {
+        true => "(not shown)".to_owned(),
+        false => clean::line(&value),
+    };
+    Difference { key: clean::line(&change.key), was: change.was.map(show), is: change.is.map(show) }
+}

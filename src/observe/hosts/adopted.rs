@@ -1,0 +1,72 @@
+//! What the first update changes on adopted hosts, and what more hardening would refuse of the running workloads.
+
+use std::sync::Arc;
+
+use futures::StreamExt;
+
+use super::{AT_ONCE, HostReport};
+use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::clean;
+use crate::cloud::none::NoAccount;
+use crate::cluster::Hardening;
+use crate::diagnostic::Diagnostic;
+use crate::inspect::{Differences, Query};
+use crate::recorded::State;
+use crate::run::Env;
+use crate::shell::word;
+
+/// Asks each host that still has the settings that it was adopted with.
+pub(crate) async fn compare_settings(env: &Env, state: &State, inputs: &NodeInputs, report: &mut HostReport) {
+    if !state.is_migrating() {
+        return;
+    }
+    let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
+    let is_dead = |slot: &str| report.observed.hosts.get(slot).is_some_and(|seen| seen.dead.is_some());
+    let due = state.nodes.iter().filter(|(slot, node)| node.migration.is_some() && !is_dead(slot));
+    let slots: Vec<String> = due.map(|(slot, _)| slot.clone()).collect();
+    let asked = futures::stream::iter(slots).map(async |slot| {
+        let answer = nodes.ask(Query::Differences, &slot, Arc::clone(&fleet)).await;
+        (slot, answer.map_err(|error| error.cause).and_then(|text| Differences::parse(&text)))
+    });
+    for (slot, answer) in asked.buffered(AT_ONCE).collect::<Vec<_>>().await {
+        match answer {
+            Ok(Differences { changes, is_api_silent }) => {
+                let seen = report.observed.hosts.entry(slot).or_default();
+                (seen.differences, seen.is_api_silent) = (changes, is_api_silent);
+            }
+            Err(why) => {
+                let what = format!("host {slot}: its settings cannot be compared with the spec: {why}");
+                report.errors.push(Diagnostic::new(what).next("fix that, then run the same command again"));
+            }
+        }
+    }
+}
+
+/// Running pods outlive a new admission rule, and are lost at the next drain. So the rule waits until it admits them.
+pub(super) async fn check_admission(env: &Env, state: &State, inputs: &NodeInputs, report: &mut HostReport) {
+    let was_off = |rule| state.is_migrating() || state.applied_model.as_ref().is_some_and(|model| !model.components.has(rule));
+    let is_new = |rule| inputs.cluster.components.has(rule) && was_off(rule);
+    let (checks_pods, checks_services) = (is_new(Hardening::PodSecurity), is_new(Hardening::DenyExternalIps));
+    if !checks_pods && !checks_services {
+        return;
+    }
+    let fleet = Arc::new(fleet_of(state, inputs, &Addresses::new()));
+    let Some(slot) = fleet.ready_control_planes.iter().find(|slot| report.facts.contains_key(*slot)) else { return };
+    let answer = match env.nodes(Arc::new(NoAccount)).ask(Query::Admitted, slot, Arc::clone(&fleet)).await {
+        Ok(answer) => answer,
+        Err(error) => {
+            let what = format!("it is unknown whether the new rules of [hardening] admit the running workloads: {}", error.cause);
+            return report.errors.push(Diagnostic::new(what).next("fix that, then run the same command again"));
+        }
+    };
+    let list = |kind: &str| Vec::from_iter(answer.lines().filter_map(|line| line.strip_prefix(kind)).map(clean::line));
+    for namespace in list("namespace ").iter().filter(|_| checks_pods) {
+        let what = format!("hardening.pod_security would refuse pods of the namespace {namespace} when they are created again");
+        let next =
+            format!("exempt it:  kubectl label namespace {} pod-security.kubernetes.io/enforce=privileged", word(namespace));
+        report.errors.push(Diagnostic::new(what).next(next));
+    }
+    for service in list("service ").iter().filter(|_| checks_services) {
+        report.warnings.push(format!("the Service {service} keeps its externalIPs, but cannot be created with them again"));
+    }
+}

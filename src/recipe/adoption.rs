@@ -1,0 +1,63 @@
+//! Steps of a host that plain kubeadm has set up, and of one that is left to plain kubeadm.
+
+use serde_json::json;
+
+use super::kubeadm::{self, Place};
+use super::runtime::containerd::containerd_configs;
+use super::steps::{List, MINUTE, Work, body, endpoint, etcd, files, identity, own_name};
+use super::system::system;
+use super::{peers, registries};
+use crate::pki::Pki;
+
+/// Writes only files that nothing reads yet.
+pub(super) fn adopt(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), String> {
+    let Place { cluster, group, .. } = place;
+    // A host that lacks one of these would be drained for it.
+    let done: Vec<_> = system(cluster, group)?.into_iter().map(|step| json!({"name": step.name, "hash": step.hash})).collect();
+    let values = json!({"done": done, "runtime": group.settings.runtime.as_str(), "identity": identity(cluster, pki)?});
+    list.add("adopt", 10 * MINUTE, Work::Now(etcd("adopt", values)?));
+    if group.role.serves_api() {
+        list.add("api-server", MINUTE, Work::Now(files(None, kubeadm::api_server_files(&pki.encryption)?)?));
+    }
+    Ok(())
+}
+
+/// All that the host's new settings rely on. Nothing restarts.
+pub(super) fn migrate(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    let Place { cluster, group, machine } = place;
+    list.add("hosts", MINUTE, Work::Now(body("hosts", json!({"lines": own_name(machine)}))?));
+    list.0.extend(system(cluster, group)?.into_iter().filter(|step| ["kernel", "unit-order"].contains(&step.name.as_str())));
+    if group.role.serves_api() {
+        let values = json!({"name": cluster.api_internal_name(), "lines": endpoint(cluster, machine)});
+        list.add("endpoint", MINUTE, Work::Now(body("endpoint", values)?));
+    } else {
+        peers::planes(list, place, false)?;
+    }
+    // Mirrors may stand in the config.toml that is about to be replaced.
+    if !cluster.registries.is_empty() {
+        registries::write(list, "mirrors", cluster, None)?;
+    }
+    let values = json!({
+        "config": kubeadm::machine_file(place)?, "control_plane": group.role.serves_api(), "own": kubeadm::own_server(machine),
+        "server": format!("https://{}", kubeadm::control_plane_endpoint(cluster)), "socket": super::runtime::socket(group),
+    });
+    list.add("migrate", 10 * MINUTE, Work::Now(body("migrate", values)?));
+    Ok(())
+}
+
+pub(super) fn unmanage(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), String> {
+    list.add("unmanage", 15 * MINUTE, Work::Reset(body("unmanage", json!({"identity": identity(place.cluster, pki)?}))?));
+    Ok(())
+}
+
+/// The script of [`crate::inspect::Query::Differences`].
+pub(crate) fn compare(place: Place<'_>) -> Result<String, String> {
+    let Place { cluster, group, .. } = place;
+    let patches = kubeadm::patch_files(place)?;
+    let patches: Vec<_> = patches.iter().map(|file| json!({"path": file.path, "text": file.text.expose()})).collect();
+    let values = json!({
+        "config": kubeadm::machine_file(place)?, "patches": patches, "control_plane": group.role.serves_api(),
+        "runtime": group.settings.runtime.as_str(), "configs": containerd_configs(cluster, &cluster.containerd(group))?,
+    });
+    body("differences", values)
+}

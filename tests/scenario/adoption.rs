@@ -1,0 +1,184 @@
+//! `adopt`, the first update, and `unmanage`.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use kubewright::inspect::Query;
+use kubewright::store::memory::Fault;
+use kubewright::task::NodeTask;
+
+use crate::scenario::order::run;
+use crate::scenario::upgrade_kills::forked;
+use crate::support::racks::rack;
+use crate::support::sweep::sample;
+use crate::support::world::{NAME, World};
+
+const KEYS: &str = "network = { cni = 'none', pods = '10.244.0.0/16', services = '10.96.0.0/12' }\n\
+                    hardening = { pod_security = false, deny_external_ips = false, verify_kubelets = false }";
+
+fn spec(planes: &[u8], nodes: &[u8]) -> String {
+    rack(KEYS, &[], planes, nodes).replace("1.34.2", "1.34.3")
+}
+
+/// A plain cluster, and the command that adopts it.
+fn install() -> (World, String) {
+    let world = World::new();
+    world.nodes.inner.install_kubeadm(&[("h1", "10.1.0.1")], &[("h4", "10.1.0.4"), ("h5", "10.1.0.5")]);
+    let command = format!("adopt -f {}", world.spec(&spec(&[1], &[4, 5])));
+    (world, command)
+}
+
+async fn apply(world: &World, line: &str) {
+    let _ = run(world, &format!("{line} --yes")).await.expect(0);
+}
+
+fn differ(world: &World, component: &str, has: &str, gets: &str) {
+    let answer = format!("has {component} {}\ngets {component} {}\n", STANDARD.encode(has), STANDARD.encode(gets));
+    world.nodes.inner.answer(Query::Differences, "planes.h1", Ok(&answer));
+}
+
+fn api_server(flag: &str, more: &str) -> String {
+    format!("spec:\n  containers:\n  - name: kube-apiserver\n    command: [kube-apiserver, '{flag}']\n    {more}\n")
+}
+
+fn tasks_since(world: &World, start: usize) -> Vec<NodeTask> {
+    world.nodes.inner.tasks().into_iter().skip(start).map(|(task, _)| task).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_adopted_cluster_is_an_ordinary_one_after_its_first_update() {
+    let (world, adopt) = install();
+    differ(&world, "kube-apiserver", &api_server("--v=4", "env: [{name: KEY, value: hunter2}]"), &api_server("--v=2", ""));
+    let changes = ["~ kube-apiserver.--v: 4 -> 2", "- kube-apiserver.env.KEY"];
+    let _ = run(&world, &adopt).await.expect(0).says(&changes).silent_about("hunter2");
+    assert!(world.dump().await.is_empty() && world.nodes.calls() == 0);
+
+    apply(&world, &adopt).await;
+    assert_eq!(tasks_since(&world, 0), [NodeTask::Adopt; 3]);
+    let _ = run(&world, "etcd list -o json").await.expect(0).says(&["adopted"]);
+    let _ = run(&world, &format!("delete cluster {NAME} --yes")).await.says(&["is protected"]);
+    for early in ["upgrade --to 1.34.9", "rolling-update", "certs rotate ca", "certs rotate encryption-key"] {
+        let _ = run(&world, early).await.expect(5).says(&["its first update is not finished"]);
+    }
+
+    let _ = run(&world, "update --yes").await.expect(0).says(&changes);
+    let tasks = tasks_since(&world, 3);
+    assert_eq!(tasks[..3], [NodeTask::Migrate; 3]);
+    assert!(tasks[3..].iter().all(|task| [NodeTask::Configure, NodeTask::Label, NodeTask::Maintain].contains(task)), "{tasks:?}");
+    for command in [
+        "update --detailed-exitcode",
+        "validate",
+        "export kubeconfig",
+        "certs rotate encryption-key --yes",
+        "etcd restore latest --yes",
+        &format!("update -f {} --yes", world.spec(&spec(&[1, 2, 3], &[4]))),
+        "upgrade --to 1.34.9 --yes",
+        "certs rotate ca --yes",
+        &format!("delete cluster {NAME} --yes"),
+    ] {
+        let _ = run(&world, command).await.expect(0);
+    }
+    assert!(world.nodes.inner.claimed().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spec_that_contradicts_the_cluster_changes_nothing() {
+    let issuers = ["a", "b"].map(|name| api_server(&format!("--service-account-issuer={name}"), ""));
+    for (component, has, gets, why) in [
+        ("kube-apiserver", issuers[0].as_str(), issuers[1].as_str(), "tokens would be rejected"),
+        ("certificate", "kubernetes\nold.example.com", "kubernetes", "api.sans"),
+        ("containerd", "root = '/data'", "root = '/var/lib/containerd'", "would lose its containers"),
+        ("kubelet", "cpuManagerPolicy: static", "maxPods: 110", "would not start"),
+        ("kubelet-command", "kubelet\n--root-dir\n/data", "kubelet", "would not start"),
+        ("etcd", "", "", "cannot be compared"),
+    ] {
+        let (world, adopt) = install();
+        differ(&world, component, has, gets);
+        let _ = run(&world, &format!("{adopt} --yes")).await.expect(5).says(&[why]);
+        assert!(world.dump().await.is_empty() && world.nodes.calls() == 0);
+    }
+    let (world, _) = install();
+    let _ = run(&world, &format!("adopt -f {} --yes", world.spec(&spec(&[1], &[4])))).await.expect(5).says(&["h5"]);
+}
+
+/// Kills the command before and after each write to the store and each task, repeats it, and compares with a run that was not killed.
+async fn sweep(calm: &World, line: &str) {
+    let (base, stored) = (forked(calm), calm.dump().await);
+    let (writes, calls) = (calm.memory().writes(), calm.nodes.calls());
+    apply(calm, line).await;
+    let writes = (1..=calm.memory().writes() - writes).map(|write| (Some(write), None));
+    let points = writes.chain((0..calm.nodes.calls() - calls).map(|call| (None, Some(call))));
+    for ((write, call), done) in sample(points.flat_map(|point| [(point, false), (point, true)])) {
+        let world = forked(&base);
+        world.restore(&stored).await;
+        *world.nodes.hang.lock().unwrap() = call.map(|call| (call, done));
+        if let Some(write) = write {
+            world.memory().fault(world.memory().writes() + write, Fault::Hang { done });
+        }
+        let point = format!("{line}: write {write:?}, call {call:?}, done {done}");
+        assert!(tokio::time::timeout(Duration::from_secs(5), apply(&world, line)).await.is_err(), "{point}");
+        let _ = run(&world, &format!("lock break {NAME} --yes")).await;
+        if world.state_if_any().is_some_and(|state| state.handover.is_some()) {
+            let _ = run(&world, "update --yes").await.expect(5).says(&["is not finished"]);
+        }
+        let again = run(&world, &format!("{line} --yes")).await;
+        assert_eq!(summarize(&world).await, summarize(calm).await, "{point}\n{again}");
+    }
+}
+
+async fn summarize(world: &World) -> String {
+    let has_keys = world.dump().await.keys().any(|key| key.contains("/secrets/"));
+    let has_snapshot = run(world, "etcd list -o json").await.out.contains("adopted");
+    let state = world.state_if_any().map(|state| (state.is_migrating(), state.handover, state.hosts));
+    let plan = run(world, "update --detailed-exitcode").await.code;
+    format!("{has_keys} {has_snapshot} {state:?} {plan} {:?}", world.nodes.inner.claimed())
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_command_continues_after_a_kill_at_any_point() {
+    let (world, adopt) = install();
+    for line in [&adopt, "update", &format!("unmanage {NAME}")] {
+        sweep(&world, line).await;
+    }
+    assert!(world.state_if_any().is_none() && world.nodes.inner.claimed().is_empty());
+    apply(&world, &adopt).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_store_is_recovered_before_and_after_the_first_update() {
+    let (world, adopt) = install();
+    for (line, is_migrating) in [(adopt.as_str(), true), ("update", false)] {
+        apply(&world, line).await;
+        let lost = forked(&world);
+        apply(&lost, &adopt.replacen("adopt", "recover", 1)).await;
+        assert_eq!(lost.state().is_migrating(), is_migrating);
+        apply(&lost, "update").await;
+        assert!(!tasks_since(&lost, 0).into_iter().any(NodeTask::joins));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn hardening_waits_for_kubelets_and_for_privileged_pods() {
+    let world = World::of(&spec(&[1], &[4])).await;
+    let start = world.nodes.inner.tasks().len();
+    apply(&world, "update --set hardening.verify_kubelets=true").await;
+    assert_eq!(tasks_since(&world, start), [[NodeTask::SignKubelet; 2], [NodeTask::Configure; 2]].concat());
+    let _ = run(&world, "update --detailed-exitcode").await.expect(0);
+
+    world.nodes.inner.answer(Query::Admitted, "planes.h1", Ok("namespace storage\nservice shop/web\n"));
+    let _ = run(&world, "update --set hardening.pod_security=true --yes").await.expect(5).says(&["label namespace storage"]);
+    let _ = run(&world, "update --set hardening.deny_external_ips=true").await.expect(0).says(&["shop/web"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_created_cluster_is_left_running_and_a_dead_host_needs_consent() {
+    let (world, unmanage) = (World::of(&rack("", &[], &[1], &[4])).await, format!("unmanage {NAME}"));
+    let (stored, start) = (world.dump().await, world.nodes.inner.tasks().len());
+    let _ = run(&world, &unmanage).await.expect(0).says(&["serving certificates"]);
+    world.nodes.inner.silence("h4");
+    let _ = run(&world, &format!("{unmanage} --yes")).await.expect(5).says(&["--abandon"]);
+    assert!(world.dump().await == stored);
+    apply(&world, &format!("{unmanage} --abandon")).await;
+    assert_eq!(tasks_since(&world, start), [NodeTask::Unmanage]);
+}
