@@ -90,7 +90,7 @@ pub(super) fn migrate_hosts(builder: &mut Builder<'_>) {
         let files = if role.serves_api() { "the API's certificate, admin.conf" } else { "kubelet.conf" };
         let details = vec![
             format!("{files} and /etc/hosts get the name {name}"),
-            "kernel modules, forwarding and inotify's limits are set; KUBELET_EXTRA_ARGS gives way to the spec".to_owned(),
+            "crictl is installed if it is missing; kernel modules, forwarding and inotify's limits are set; KUBELET_EXTRA_ARGS gives way to the spec".to_owned(),
         ];
         let mut added = vec![];
         for machine in builder.desired.machines.iter().filter(|machine| machine.role == role) {

@@ -25,6 +25,7 @@ pub(super) fn adopt(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), 
 /// All that the host's new settings rely on. Nothing restarts.
 pub(super) fn migrate(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let Place { cluster, group, machine } = place;
+    install_crictl(list, place)?;
     list.add("hosts", MINUTE, Work::Now(body("hosts", json!({"lines": own_name(machine)}))?));
     list.0.extend(system(cluster, group)?.into_iter().filter(|step| ["kernel", "unit-order"].contains(&step.name.as_str())));
     if group.role.serves_api() {
@@ -39,9 +40,18 @@ pub(super) fn migrate(list: &mut List, place: Place<'_>) -> Result<(), String> {
     }
     let values = json!({
         "config": kubeadm::machine_file(place)?, "control_plane": group.role.serves_api(), "own": kubeadm::own_server(machine),
-        "server": format!("https://{}", kubeadm::control_plane_endpoint(cluster)), "socket": super::runtime::socket(group),
+        "server": format!("https://{}", kubeadm::control_plane_endpoint(cluster)),
     });
     list.add("migrate", 10 * MINUTE, Work::Now(body("migrate", values)?));
+    Ok(())
+}
+
+/// Restarts of the control plane need it.
+pub(super) fn install_crictl(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    let apt = place.cluster.has_apt();
+    let repository = if apt { super::packages::apt_packages(place.cluster, &[])? } else { String::new() };
+    let own = body("crictl", json!({"apt": apt, "socket": super::runtime::socket(place.group)}))?;
+    list.add("crictl", 15 * MINUTE, Work::Unit(repository.replacen("main()", "install_from_spec()", 1) + &own));
     Ok(())
 }
 

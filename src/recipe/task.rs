@@ -16,6 +16,8 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         (Machines::Hosts(_), NodeTask::Prepare | NodeTask::Fetch | NodeTask::ChangeRuntime) => {
             hosts::claim(&mut list, fleet, place, bundle)?
         }
+        // An adopted cluster with expired certificates is renewed before its first update.
+        (Machines::Hosts(_), NodeTask::Renew) if group.role.serves_api() => super::adoption::install_crictl(&mut list, place)?,
         // The reset of an earlier version does not know what this one adds.
         (Machines::Hosts(_), NodeTask::Maintain | NodeTask::Customize) => hosts::claim(&mut list, fleet, place, None)?,
         (Machines::Hosts(_), NodeTask::VirtualIp) if place.machine.virtual_ip.is_some() => {

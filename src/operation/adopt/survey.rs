@@ -126,7 +126,7 @@ async fn check_hosts(env: &Env, state: &mut State, inputs: &NodeInputs) -> Resul
             Ok(link) => known.host.private_address = Some(link.address.clone()),
             Err(what) => own.push(Diagnostic::new(what).next("name one of these as its `private_address`")),
         }
-        if known.role.serves_api() && said.said("lacks").contains("crictl") {
+        if known.role.serves_api() && !inputs.cluster.has_apt() && said.said("lacks").contains("crictl") {
             own.push(Diagnostic::new("it has no crictl, which watches restarts").next("install the package cri-tools there"));
         }
         if said.facts.swap > 0 && ["", "none"].contains(&said.facts.container.as_str()) {
