@@ -154,7 +154,7 @@ mod tests {
     fn every_minor_knows_the_flags_that_are_always_set() {
         let mut cluster = crate::desired::fixture::cluster();
         let own = |names: &[(&str, String)]| names.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-        cluster.components.api_server.extra_args = own(&flags());
+        cluster.components.api_server.extra_args = own(&flags(&Default::default()));
         let others = [("profiling", "false".to_owned()), ("terminated-pod-gc-threshold", "1000".to_owned())];
         cluster.components.controller_manager.extra_args = own(&others);
         cluster.components.scheduler.extra_args = own(&others[..1]);
