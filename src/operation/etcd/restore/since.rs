@@ -14,7 +14,9 @@ impl Restoring<'_> {
     pub(super) async fn settings(&self) {
         let state = &self.site.state;
         let is_later = |slot: &&String| state.nodes.get(*slot).is_some_and(|node| node.told_at > Some(self.snapshot.taken));
-        let Some(slot) = self.site.planes().iter().find(is_later).filter(|_| state.revision > 1) else { return };
+        // Adopted hosts have had other settings than those of their first revision.
+        let may_differ = state.revision > 1 || !state.hosts.is_empty();
+        let Some(slot) = self.site.planes().iter().find(is_later).filter(|_| may_differ) else { return };
         let done = match state.applied == state.revision {
             true => self.site.run(self.locked, NodeTask::Configure, slot).await.map_err(|error| error.to_string()),
             false => Err("the last update is not finished".into()),
