@@ -124,7 +124,9 @@ pub fn configure_workers(builder: &mut Builder<'_>, mut before: Vec<ActionId>) {
     before.extend(builder.find_new_api());
     let mut groups: BTreeMap<&str, Vec<ActionId>> = BTreeMap::new();
     for machine in workers {
-        let told = groups.entry(&machine.group).or_default();
+        // The groups of an import say nothing about where replicas run, so adopted hosts count as one group.
+        let group = if builder.migration(&machine.name).is_some() { "" } else { &machine.group };
+        let told = groups.entry(group).or_default();
         let after = match told.len().checked_sub(room(builder, machine)) {
             // The first is alone; those that there is room for wait for it.
             None | Some(0) => told.first().map_or_else(|| before.clone(), |first| vec![first.clone()]),
