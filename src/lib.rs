@@ -28,6 +28,7 @@ pub mod cost;
 pub mod desired;
 pub mod diagnostic;
 pub mod digest;
+pub mod import;
 pub mod inspect;
 pub mod kops;
 pub mod kubeadm;

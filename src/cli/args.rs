@@ -14,7 +14,8 @@ pub use certs::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, 
 pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
 pub use export::{
-    CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, KubeconfigArgs, LoginMethod, TerraformArgs,
+    CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, ImportKubeadmArgs, KubeconfigArgs, LoginMethod,
+    TerraformArgs,
 };
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
@@ -144,7 +145,7 @@ pub enum Command {
         after_help = "Example:\n  kubewright export kubeconfig demo.k8s.example.com"
     )]
     Export(ExportCommand),
-    /// Print a spec from the files of another tool
+    /// Print a spec from kops's files, or from a running kubeadm cluster
     #[command(
         subcommand,
         arg_required_else_help = true,

@@ -192,7 +192,7 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Etcd(command) => boxed(|| command::etcd::run(session, command)).await,
         Command::State(command) => boxed(|| command::state::run(session, command)).await,
         Command::Lock(command) => boxed(|| command::lock::run(session, command)).await,
-        Command::Import(command) => command::import::run(session, command),
+        Command::Import(command) => boxed(|| command::import::run(session, command)).await,
         Command::Bundle(command) => command::bundle::run(session, command),
         Command::Schema { of } => command::version::schema(session, of),
         Command::Completion { names: true, words, .. } => boxed(|| command::completion::names(session, &words)).await,

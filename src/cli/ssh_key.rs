@@ -32,6 +32,17 @@ impl Key {
         keys.find(|key| key.private.is_some() || has_agent(session))
     }
 
+    /// If ~/.ssh/config may choose the keys, the spec names no private one. Then the agent and each `IdentityFile` are tried.
+    pub fn for_hosts(session: &Session<'_>) -> Option<Self> {
+        let config = read(session, "~/.ssh/config").unwrap_or_default();
+        let settings = || config.lines().filter_map(|line| line.trim().split_once([' ', '\t', '=']));
+        let chooses_keys = settings().any(|(name, _)| ["identityfile", "include"].contains(&name.to_ascii_lowercase().as_str()));
+        let identities = settings().filter(|(name, _)| name.eq_ignore_ascii_case("identityfile"));
+        let others = identities.map(|(_, path)| path.trim_matches([' ', '\t', '=', '"'])).chain(["~/.ssh/id_ecdsa"]);
+        let key = Self::found(session).or_else(|| others.map(Self::of).find(|key| read(session, &key.public).is_some()))?;
+        Some(Self { private: key.private.filter(|_| !chooses_keys), ..key })
+    }
+
     /// With the private key that lies beside this public one, unless it has a passphrase and there is an agent.
     pub fn beside(session: &Session<'_>, public: String) -> Self {
         let is_usable = |text: String| {

@@ -42,6 +42,9 @@ pub struct Components {
     /// Where kubeadm's images come from, if not from registry.k8s.io.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_repository: Option<String>,
+    /// The controller manager and kube-proxy are not told the pods' range.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub without_node_cidrs: bool,
 }
 
 /// A static pod's settings, as kubeadm's `ClusterConfiguration` has them.

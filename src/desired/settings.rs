@@ -61,8 +61,9 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         ignore_preflight_errors: _,
         signed_kubelets: _,
         hardening_off,
-        // It cannot be changed.
+        // These cannot be changed.
         image_repository: _,
+        without_node_cidrs: _,
     } = &cluster.components.spelt_out();
     let NodeSettings { runtime, kubelet: own, kubelet_args, containerd: _, patches: own_patches, ignore_preflight_errors: _ } =
         &group.settings;

@@ -19,48 +19,18 @@ mod scaling;
 mod unread;
 mod yaml;
 
-use std::path::{Path, PathBuf};
-
-use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::clean;
 use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
-use crate::spec::{self, Draft, Severity, SpecFiles};
+use crate::spec::{self, Draft};
 use yaml::Node;
 
+pub use crate::import::{Imported, Kind, Note};
 pub use cluster::{always_on, version};
 pub use edits::apply_edits;
 pub use images::image;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Kind {
-    /// The spec does not load until this is changed.
-    Invalid,
-    /// The new cluster does not do what the field asks for.
-    Missing,
-    /// Its job is still done, in another way.
-    Differs,
-}
-
-/// Something that the user has to know of an import.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Note {
-    pub kind: Kind,
-    /// The YAML file and the line; none where it is about the whole cluster. For [`Kind::Invalid`] the line is that of the spec.
-    pub file: Option<String>,
-    pub line: Option<u64>,
-    pub field: String,
-    pub text: String,
-}
-
-#[derive(Debug, Serialize)]
-pub struct Imported {
-    pub spec: String,
-    pub notes: Vec<Note>,
-}
 
 /// What an import takes from whoever runs it.
 pub struct Options {
@@ -100,6 +70,7 @@ impl Import {
             kind,
             file: Some(file.into()),
             line: Some(line),
+            hosts: vec![],
             field: clean::line(field),
             text: clean::line(text),
         });
@@ -110,7 +81,7 @@ impl Import {
     }
 
     fn note_general(&mut self, kind: Kind, subject: &str, text: &str) {
-        self.notes.push(Note { kind, file: None, line: None, field: subject.into(), text: text.into() });
+        self.notes.push(Note::new(kind, subject, text));
     }
 
     fn version(&self) -> Option<KubernetesVersion> {
@@ -203,7 +174,8 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     scaling::carry_over(&mut import, *cluster, &named);
     carry_over_settings(&mut import, *cluster);
     unread::report(&mut import, *cluster, &groups);
-    Ok(import.finish())
+    import.draft.header = vec!["Imported from kops. This is a second cluster: kops's machines cannot be taken over.".into()];
+    Ok(Imported::check(&import.draft, import.notes))
 }
 
 /// What runs on the machines. The draft has its network, groups and files by now.
@@ -214,34 +186,4 @@ fn carry_over_settings(import: &mut Import, cluster: Object<'_>) {
     kubelet::carry_over(import, cluster);
     pod_roles::carry_over(import, cluster);
     addons::carry_over(import, cluster);
-}
-
-impl Import {
-    fn finish(mut self) -> Imported {
-        self.draft.header = vec!["Imported from kops. This is a second cluster: kops's machines cannot be taken over.".into()];
-        let spec = self.draft.text();
-        let problems =
-            spec::load(Path::new("spec"), spec.as_bytes(), Path::new("/"), &AnyKey).err().map(|problems| problems.list);
-        for problem in problems.into_iter().flatten().filter(|problem| problem.severity == Severity::Error) {
-            let text = problem.help.iter().fold(problem.message, |message, help| format!("{message}; {help}"));
-            let line = problem.place.map(|place| place.line as u64);
-            self.notes.push(Note { kind: Kind::Invalid, file: None, line, field: "spec".into(), text });
-        }
-        self.notes.sort_by_key(|note| (note.kind, note.file.is_none(), note.file.clone(), note.line));
-        self.notes.dedup();
-        Imported { spec, notes: self.notes }
-    }
-}
-
-/// The SSH key is the only file that an imported spec names, and its content is not the import's business.
-struct AnyKey;
-
-impl SpecFiles for AnyKey {
-    fn read(&self, _: &Path) -> Result<Vec<u8>, String> {
-        Ok(b"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f".into())
-    }
-
-    fn home(&self) -> Option<PathBuf> {
-        Some("/".into())
-    }
 }

@@ -19,6 +19,8 @@ pub fn compare_with_spec(found: &KubeadmCluster, spec: &Cluster) -> Vec<Diagnost
     };
     compare("kubernetes", &spec.kubernetes.to_string(), found.version().map(|version| version.to_string()));
     compare("network.pods", &spec.network.pods.to_string(), found.pod_range().map(|range| range.to_string()));
+    let has_node_cidrs = !spec.components.without_node_cidrs;
+    compare("network.node_cidrs", &has_node_cidrs.to_string(), Some(found.pod_range().is_some().to_string()));
     compare("network.services", &spec.network.services.to_string(), found.service_range().map(|range| range.to_string()));
     compare("network.kube_proxy", &spec.network.kube_proxy.to_string(), found.has_kube_proxy().map(|has| has.to_string()));
     for (group, host) in spec.hosts() {

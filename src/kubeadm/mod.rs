@@ -1,7 +1,20 @@
 //! A cluster that plain kubeadm has made, as its hosts report it: whether it can be adopted, and its spec.
 
 mod comparison;
+mod containerd;
+mod defaults;
+mod description;
+mod groups;
+mod hardening;
+mod hosts;
+mod kubelet;
+mod notes;
+mod objects;
+mod pod_patch;
 mod refusals;
+mod secrets;
+mod settings;
+mod static_pods;
 
 use std::collections::BTreeMap;
 
@@ -11,6 +24,7 @@ use crate::cluster::{Host, KubernetesVersion};
 use crate::inspect::kubeadm::{API_SERVER, KubeadmHost, items, text};
 
 pub use comparison::compare_with_spec;
+pub use description::{Options, describe};
 pub use refusals::list_refusals;
 
 #[derive(Clone)]

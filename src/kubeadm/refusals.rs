@@ -1,6 +1,6 @@
 //! What cannot be adopted, and why.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{KubeadmCluster, KubeadmMachine, join_names};
 use crate::clean;
@@ -115,9 +115,9 @@ fn check_control_plane(machine: &KubeadmMachine) -> Vec<Diagnostic> {
             all.push(refuse(what, "the kubelet may run either of them", "move it out of that directory"));
         }
     }
-    if host.fact("kubectl_path").is_empty() || !host.has_path("/etc/kubernetes/admin.conf") {
-        let what = "kubectl or /etc/kubernetes/admin.conf is missing";
-        all.push(refuse(what, "kubewright uses both on each control-plane node", "install or restore it"));
+    if !host.has_path("/etc/kubernetes/admin.conf") {
+        let what = "/etc/kubernetes/admin.conf is missing";
+        all.push(refuse(what, "kubewright uses it on each control-plane node", "copy it from another one"));
     }
     all
 }
@@ -197,6 +197,17 @@ fn check_kubelet(host: &KubeadmHost) -> Vec<Diagnostic> {
         let why = "kubewright knows containerd, CRI-O and cri-dockerd, each at its default socket";
         all.push(refuse("the container runtime is not known", why, "change the node to one of them"));
     }
+    if !["/usr/bin/kubelet", "/bin/kubelet", "/usr/sbin/kubelet"].contains(&host.fact("kubelet_path")) {
+        let what = format!("the kubelet is {:?}, not /usr/bin/kubelet", host.fact("kubelet_path"));
+        all.push(refuse(
+            what,
+            "an upgrade would not replace it",
+            "move kubelet, kubeadm and kubectl to /usr/bin, and correct the kubelet's unit",
+        ));
+    }
+    if host.fact("kubectl_path").is_empty() {
+        all.push(refuse("kubectl is missing", "kubewright uses it on every node", "install it in the kubelet's version"));
+    }
     if host.kubelet_version().is_none() {
         let what = format!("`kubelet --version` reports {:?}", host.fact("kubelet_version"));
         all.push(refuse(what, "only releases of upstream Kubernetes can be adopted", "install the community's packages"));
@@ -237,6 +248,14 @@ fn check_agreement(cluster: &KubeadmCluster) -> Vec<Diagnostic> {
             let sides = Vec::from_iter(groups.values().map(|hosts| join_names(hosts)));
             all.push(refuse(what, &format!("these differ: {}", sides.join("; ")), next));
         }
+    }
+    let mut names = BTreeSet::new();
+    if let Some(twice) = cluster.machines.iter().find(|machine| !names.insert(&machine.name)) {
+        all.push(refuse(
+            format!("two of the hosts are the Node {}", twice.name),
+            "two addresses lead to one machine",
+            "name it once",
+        ));
     }
     let is_deleted = |name: &&String| cluster.nodes.as_ref().is_some_and(|nodes| !nodes.contains_key(*name));
     let deleted = Vec::from_iter(cluster.machines.iter().map(|machine| &machine.name).filter(is_deleted));

@@ -148,6 +148,9 @@ const FIXED: [(&str, &str, &str); 5] = [
 /// Settings of components that differ and cannot be told to machines that live, with what to do instead.
 fn refuse_settings(builder: &mut Builder<'_>, was: &Components) {
     let is = &*builder.input.cluster.components;
+    if is.without_node_cidrs != was.without_node_cidrs {
+        builder.error("network.node_cidrs cannot be changed", "revert it");
+    }
     if is.image_repository != was.image_repository {
         builder
             .error("packages.image_repository cannot be changed", "revert it, and give that registry a mirror in [[registries]]");

@@ -11,11 +11,15 @@ use crate::clean;
 
 /// The column of comments.
 const COLUMN: usize = 36;
+/// The longest value that is not wrapped.
+const WIDTH: usize = 80;
 
 #[derive(Clone, Debug, Default)]
 pub struct Draft {
     /// Comment lines at the top.
     pub header: Vec<String>,
+    /// Long tables, lists and texts take several lines.
+    pub wraps: bool,
     tree: Map<String, Value>,
     comments: BTreeMap<&'static str, &'static str>,
 }
@@ -77,11 +81,29 @@ impl Draft {
     }
 
     fn line(&self, text: &mut String, table: &str, name: &str, value: &Value) {
-        let line = format!("{} = {}", inline_key(name), inline(value));
+        let key = inline_key(name);
+        let line = if self.wraps { wrap(&key, value) } else { format!("{key} = {}", inline(value)) };
         match self.comments.get(format!("{table}{name}").as_str()) {
             Some(comment) => writeln!(text, "{line:COLUMN$} # {comment}").ok(),
             None => writeln!(text, "{line}").ok(),
         };
+    }
+}
+
+fn wrap(key: &str, value: &Value) -> String {
+    let short = inline(value);
+    let is_literal =
+        |text: &str| !text.contains("'''") && text.chars().all(|c| c == '\n' || !(c.is_control() || clean::is_unfit(c)));
+    match value {
+        Value::String(text) if text.ends_with('\n') && is_literal(text) => format!("{key} = '''\n{text}'''"),
+        Value::Object(fields) if short.len() > WIDTH => {
+            let present = fields.iter().filter(|(_, field)| !field.is_null());
+            Vec::from_iter(present.map(|(name, field)| wrap(&format!("{key}.{}", inline_key(name)), field))).join("\n")
+        }
+        Value::Array(items) if short.len() > WIDTH => {
+            format!("{key} = [\n  {},\n]", Vec::from_iter(items.iter().map(inline)).join(",\n  "))
+        }
+        _ => format!("{key} = {short}"),
     }
 }
 
@@ -112,6 +134,10 @@ fn inline_key(name: &str) -> String {
 
 /// A JSON string is a TOML string. Characters that steer a terminal are escaped too, since the spec may be printed.
 fn string(text: &str) -> String {
+    let is_json = text.starts_with("{\"") || text.starts_with("[{\"");
+    if is_json && !text.contains(|c: char| c == '\'' || c.is_control() || clean::is_unfit(c)) {
+        return format!("'{text}'");
+    }
     let escaped = |c: char| if clean::is_unfit(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() };
     Value::from(text).to_string().chars().map(escaped).collect()
 }

@@ -146,6 +146,8 @@ table! {
         cidr: Cidr = default("10.20.0.0/16") on Ec2;
         /// Pod CIDR, /8 to /24. Each node takes a /24 of it.
         pods: Cidr = default("192.168.0.0/16");
+        /// With false, Nodes get no part of `pods`, as without kubeadm's `--pod-network-cidr`. It needs `cni = "none"`.
+        node_cidrs: bool = default(true) on Hosts;
         /// Service CIDR, /12 to /24.
         services: Cidr = default("10.96.0.0/12");
         /// The CNI. With `none` you install one yourself, and nodes stay NotReady until then.

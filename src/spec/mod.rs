@@ -37,10 +37,12 @@ pub use excerpt::group_lines;
 pub use group_edits::{add_group, remove_group};
 pub use place::Place;
 pub use problem::{Code, Problem, Problems, Severity};
+pub(crate) use rules::components::why_reserved;
 pub use schema::{schema, schema_text};
 pub use source::too_large;
 pub use typed::{Typed, place};
 pub(crate) use values::hosts::is_address;
+pub(crate) use values::kube::is_reserved as is_reserved_label;
 
 /// A spec is at most 1 MiB: 5,000 machines need less than 1 KiB, and more is a wrong file.
 pub const MAX_BYTES: u64 = 1 << 20;

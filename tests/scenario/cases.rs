@@ -474,6 +474,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         signed_kubelets: _,
         hardening_off: _,
         image_repository: _,
+        without_node_cidrs: _,
         dns: _,
     } = *components;
     let Network { cidr: _, pods: _, services: _, cni: _, kube_proxy: _, ports: _, topology: _, existing: _, underlay: _ } =

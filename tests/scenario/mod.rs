@@ -29,6 +29,7 @@ mod full_etcd;
 mod groups;
 mod hooks;
 mod hosts;
+mod import_kubeadm;
 mod ingress;
 mod inside;
 mod joins;

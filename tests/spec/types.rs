@@ -17,6 +17,7 @@ kubernetes = "1.34.2"
 [network]
 interface = "wg0"
 mtu = 1420
+node_cidrs = true
 after = ["wg-quick@wg0.service"]
 [api]
 endpoint = "10.9.9.9"

@@ -18,6 +18,25 @@ pub enum ImportCommand {
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },
+    Kubeadm(ImportKubeadmArgs),
+}
+
+/// Print the spec of a running kubeadm cluster, for `adopt`
+///
+/// It reads every node over SSH, and changes nothing. Settings that are not carried over, and hardening that is off, are named on
+/// stderr. Logins and host keys come from ~/.ssh/config and ~/.ssh/known_hosts.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright import kubeadm admin@192.168.1.11 --name prod > prod.toml")]
+pub struct ImportKubeadmArgs {
+    /// A control-plane node, as `[USER@]ADDRESS[:PORT]`; then any nodes that need another address or login
+    #[arg(value_name = "HOST", required = true)]
+    pub hosts: Vec<String>,
+    /// The SSH jump host of all nodes, as `[USER@]ADDRESS[:PORT]`
+    #[arg(long, value_name = "HOST")]
+    pub bastion: Option<String>,
+    /// The SSH public key; by default the one beside --ssh-key, or a usual one in ~/.ssh
+    #[arg(long, value_name = "FILE")]
+    pub ssh_public_key: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]

@@ -1,19 +1,28 @@
-//! `import kops`.
+//! `import kops`, and how the result of any import is shown.
+
+use std::path::PathBuf;
 
 use crate::cli::args::{ImportCommand, Output};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files;
 use crate::cli::ssh_key::Key;
 use crate::cli::text::{Ink, Page, ink};
-use crate::kops::{self, Kind, Note, Options};
+use crate::import::{Imported, Kind, Note};
+use crate::kops::{self, Options};
 use crate::report::exit;
 use crate::store::Location;
 
 /// Lines that are named for one field; the rest is counted.
 const LINES: usize = 3;
 
-pub fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal> {
-    let ImportCommand::Kops { files } = command;
+pub async fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal> {
+    match command {
+        ImportCommand::Kops { files } => import_kops(session, &files),
+        ImportCommand::Kubeadm(args) => super::import_kubeadm::run(session, args).await,
+    }
+}
+
+fn import_kops(session: &Session<'_>, files: &[PathBuf]) -> Result<u8, Refusal> {
     let read =
         files.iter().map(|path| Ok((path.display().to_string(), String::from_utf8_lossy(&spec_files::read(path)?).into_owned())));
     let files = read.collect::<Result<Vec<_>, _>>().map_err(Refusal::Spec)?;
@@ -30,12 +39,16 @@ pub fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal>
             return Ok(exit::BAD_SPEC);
         }
     };
+    show(session, &imported, "kubewright create cluster -f FILE")
+}
+
+pub(super) fn show(session: &Session<'_>, imported: &Imported, next: &str) -> Result<u8, Refusal> {
     if matches!(session.global.output, Output::Json | Output::Yaml) {
-        return session.show(&imported, || session.ui.page()).map(|()| exit::DONE);
+        return session.show(imported, || session.ui.page()).map(|()| exit::DONE);
     }
     session.ui.data(&imported.spec);
     session.ui.status(&page(session, &imported.notes));
-    session.next("Save the spec to a file. Then:", "kubewright create cluster -f FILE", None);
+    session.next("Save the spec to a file. Then:", next, None);
     Ok(exit::DONE)
 }
 
@@ -45,7 +58,7 @@ fn page(session: &Session<'_>, notes: &[Note]) -> Page {
     for note in notes {
         let place =
             note.line.map(|line| note.file.as_ref().map_or_else(|| format!("line {line}"), |file| format!("{file}:{line}")));
-        alike.entry((note.kind, &note.field, &note.text)).or_default().extend(place);
+        alike.entry((note.kind, &note.field, &note.text)).or_default().extend(place.into_iter().chain(note.hosts.clone()));
     }
     let (mut page, mut last) = (session.ui.page(), None);
     for ((kind, field, text), mut places) in alike {
@@ -54,6 +67,7 @@ fn page(session: &Session<'_>, notes: &[Note]) -> Page {
                 Kind::Invalid => ink(Ink::Bad, "To change before the spec loads:"),
                 Kind::Missing => ink(Ink::Warn, "Missing in kubewright:"),
                 Kind::Differs => ink(Ink::Strong, "Different in kubewright:"),
+                Kind::Hardening => ink(Ink::Strong, "Hardening that is off; turn it on after the first update:"),
             }]);
         }
         if places.len() > LINES && session.global.verbose == 0 {

@@ -19,6 +19,7 @@ mod group;
 pub mod history;
 mod iam_policy;
 pub mod import;
+mod import_kubeadm;
 mod interrupt;
 pub mod lock;
 mod login;

@@ -64,7 +64,8 @@ pub(crate) fn volumes(components: &Components) -> Vec<HostPathMount> {
         path_type: "DirectoryOrCreate".into(),
     };
     // A pod cannot have two mounts at one path.
-    let is_mounted = components.api_server.extra_volumes.iter().any(|volume| volume.mount_path == AUDIT_LOGS);
+    let is_mounted =
+        components.api_server.extra_volumes.iter().any(|volume| volume.mount_path.trim_end_matches('/') == AUDIT_LOGS);
     let audit = (components.has(Hardening::AuditLog) && !is_mounted).then(|| mount("audit", AUDIT_LOGS, false));
     [mount("files", &folder(), true)].into_iter().chain(audit).collect()
 }

@@ -206,7 +206,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
         control_plane_endpoint: control_plane_endpoint(place.cluster),
         image_repository: components.image_repository.clone(),
         networking: Networking {
-            pod_subnet: place.cluster.network.pods.to_string(),
+            pod_subnet: show_pod_range(place.cluster),
             service_subnet: place.cluster.network.services.to_string(),
             dns_domain: "cluster.local",
         },
@@ -242,6 +242,10 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
     }
 }
 
+fn show_pod_range(cluster: &Cluster) -> String {
+    if cluster.components.without_node_cidrs { String::new() } else { cluster.network.pods.to_string() }
+}
+
 fn build_kubelet_fields(cluster: &Cluster) -> Result<Value, String> {
     let mut value = serde_json::to_value(kubelet_configuration()).map_err(|error| error.to_string())?;
     if let Some(fields) = value.as_object_mut() {
@@ -275,7 +279,7 @@ fn kube_proxy_configuration(cluster: &Cluster) -> KubeProxyConfiguration {
     KubeProxyConfiguration {
         api_version: "kubeproxy.config.k8s.io/v1alpha1",
         kind: "KubeProxyConfiguration",
-        cluster_cidr: cluster.network.pods.to_string(),
+        cluster_cidr: show_pod_range(cluster),
         mode: "iptables",
         metrics_bind_address: "127.0.0.1:10249",
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{Surroundings, resolve, value};
-use crate::cluster::{Component, Components, Fields, Hardening, HostPath, NodeSettings, Patch, RuntimeSources};
-use crate::spec::file::{ComponentKeys, GroupKeys, HardeningKeys, HostPathKeys, PackageKeys, PatchKeys, SpecFile};
+use crate::cluster::{Cni, Component, Components, Fields, Hardening, HostPath, NodeSettings, Patch, RuntimeSources};
+use crate::spec::file::{ComponentKeys, GroupKeys, HardeningKeys, HostPathKeys, NetworkKeys, PackageKeys, PatchKeys, SpecFile};
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{List, Map};
@@ -33,6 +33,7 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
         patches: patches?,
         ignore_preflight_errors: checks(&spec.ignore_preflight_errors)?,
         signed_kubelets: false,
+        without_node_cidrs: lacks_node_cidrs(&spec.network.as_ref()?.value, findings),
         hardening_off: list_turned_off(&spec.hardening.as_ref()?.value),
         image_repository: read_image_repository(&spec.packages.as_ref()?.value, findings),
     })
@@ -52,6 +53,14 @@ fn list_turned_off(keys: &HardeningKeys) -> Vec<Hardening> {
         Hardening::VerifyKubelets => &keys.verify_kubelets,
     };
     Hardening::ALL.into_iter().filter(|part| value(find_key(*part)) == Some(false)).collect()
+}
+
+fn lacks_node_cidrs(keys: &NetworkKeys, findings: &mut Findings) -> bool {
+    let Some(key) = keys.node_cidrs.as_ref().filter(|key| !key.value) else { return false };
+    if value(&keys.cni).is_some_and(|cni| cni != Cni::None) {
+        findings.error(&key.span, Fault::new(Code::Component, "node_cidrs = false needs cni = \"none\""));
+    }
+    true
 }
 
 fn read_image_repository(keys: &PackageKeys, findings: &mut Findings) -> Option<String> {

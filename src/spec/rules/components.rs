@@ -58,6 +58,11 @@ const KEPT_FIELDS: &[(&str, &str, &str)] = &[
     ("kube_proxy", "clusterCIDR", "set network.pods"),
 ];
 
+/// Why a spec cannot set this flag or field.
+pub(crate) fn why_reserved(component: &str, name: &str) -> Option<&'static str> {
+    KEPT_FLAGS.iter().chain(KEPT_FIELDS).find(|(of, kept, _)| (*of, *kept) == (component, name)).map(|(.., why)| *why)
+}
+
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     let version = spec.kubernetes.as_ref().map(|at| at.value);
     let components: [(&str, Option<&ComponentKeys>); 3] = [

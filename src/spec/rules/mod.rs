@@ -7,7 +7,7 @@ use super::table::Ground;
 mod access;
 mod authentication;
 mod charts;
-mod components;
+pub(super) mod components;
 mod dns;
 mod existing;
 mod features;

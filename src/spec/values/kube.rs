@@ -74,7 +74,7 @@ const RESERVED_LABELS: [&str; 13] = [
 ];
 
 /// A label that something else sets, or one of ours.
-fn is_reserved(key: &str) -> bool {
+pub(crate) fn is_reserved(key: &str) -> bool {
     let prefix = key.split_once('/').map_or("", |(prefix, _)| prefix);
     RESERVED_LABELS.contains(&key) || prefix == "kubewright.io" || prefix.ends_with(".kubewright.io")
 }

@@ -134,6 +134,7 @@ pub const OTHERS: &[&str] = &[
      network.utility_subnets = ['tag:tier=public']",
     "network.interface = 'eth0'",
     "network.mtu = 1400",
+    "network.node_cidrs = false; network.cni = 'none'",
     "network.after = ['wg-quick@wg0.service']",
     "api.dns_zone = 'example.com'",
     "api.sans = ['k8s.corp.example.com']",
