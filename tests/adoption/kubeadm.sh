@@ -95,7 +95,7 @@ start_workloads() {
   kubectl create secret generic kept --from-literal word=before
   kubectl rollout status deployment/steady daemonset/agent --timeout 300s
   kubectl --namespace kube-system rollout status deployment/coredns --timeout 300s
-  kubectl create token agent --duration 24h >token
+  kubectl create token agent --duration 24h >token.txt
   kubectl get service steady --output 'jsonpath={.spec.clusterIP}' >service.txt
   list_containers >containers.txt
   expect "the workloads' containers" "$(wc -l <containers.txt)" $((2 * ${#nodes[@]} + 2))

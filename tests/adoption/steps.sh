@@ -12,7 +12,7 @@ start_probes() {
   set -m
   {
     on "${nodes[0]}" "set -- http://$(cat service.txt)/; $loop" >>requests.log &
-    lab vpn -- sh -c "$loop" sh --noproxy '*' --cacert ca.crt --capath /nonexistent --oauth2-bearer "$(cat token)" \
+    lab vpn -- sh -c "$loop" sh --noproxy '*' --cacert ca.crt --capath /nonexistent --oauth2-bearer "$(cat token.txt)" \
       "$endpoint/api/v1/namespaces/default/secrets/kept" >>api-requests.log
   } 2>>probe.log </dev/null 3>&- &
   probe=$!
