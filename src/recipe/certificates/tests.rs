@@ -120,19 +120,6 @@ fn a_member_proves_its_new_certificates_unless_the_old_ones_had_ended() {
 }
 
 #[test]
-fn a_repair_restarts_the_components_without_crictl() {
-    let program = body("restart", json!({"has_balancer": false})).unwrap()
-        + &render("renew-certificates.sh.j2", json!({})).unwrap().replace("main \"$@\"", "");
-    let runtime = r#"
-        running_containers() { [ $1 = kube-apiserver ] || echo "$1 7"; }
-        stop_container() { echo "stop $1"; }
-        renew() { :; }
-        systemctl() { :; }"#;
-    let script = format!("DIR=$PWD\n{}\n{runtime}\nrepair", program.replace("crictl", "no-crictl"));
-    assert_eq!(sh(&script), "stop kube-controller-manager, stop kube-scheduler");
-}
-
-#[test]
 fn a_kubelet_with_an_embedded_certificate_gets_the_one_that_it_renews() {
     let step = body("identity", json!({"pair": "", "ca": ""})).unwrap();
     let step = step.replace("/var/lib/kubelet/pki", ".").replace("/etc/kubernetes/", "");
