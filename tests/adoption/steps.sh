@@ -37,7 +37,7 @@ describe_nodes() {
   local node programs='etcd|kube-.*|coredns|containerd'
   [ "$cluster" = expired ] || programs+='|kubelet'
   for node in "${nodes[@]}"; do
-    on "$node" "find /etc/kubernetes /etc/containerd /etc/hosts /var/lib/kubelet/*.{yaml,env} -type f -exec cksum {} + | sort; pgrep -lx '$programs'" |
+    on "$node" "find /etc/kubernetes /etc/containerd /etc/hosts /var/lib/kubelet/*.{yaml,env} -name kubewright -prune -o -type f -exec cksum {} + | sort; pgrep -lx '$programs'" |
       # These two exit when they lose their lease, which happens on a busy machine.
       sed -E '/ kube-(controller|scheduler)$/d'
   done
@@ -54,7 +54,8 @@ adopt_cluster() {
   [ ! -e state ] || fail "the dry run wrote a state"
   kubewright adopt -f cluster.toml --yes
   describe_nodes | diff nodes.txt -
-  expect "the snapshots" "$(find state -name '*.db' | wc -l)" 1
+  # With expired certificates, etcd gives its snapshot at the first update.
+  [ "$cluster" = expired ] || expect "the snapshots" "$(find state -name '*.db' | wc -l)" 1
 }
 
 update_cluster() {
