@@ -278,6 +278,9 @@ async fn locked(
         return Err(OperationError::Refused(prepared.plan.errors));
     }
     adopt(&world, &observed).await.map_err(OperationError::Unsettled)?;
+    if let Some(recorder) = &recorder {
+        recorder.update(|state| state.delete_begun = true).await?;
+    }
     (run.events)(Event::Phase("delete"));
     let before = world.record.state();
     let ran = Box::pin(scripts::run(&run, &opened.store, &world, scripts::take(&mut prepared.plan), &observed)).await;

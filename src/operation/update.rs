@@ -201,6 +201,7 @@ async fn register(
             state.record_federation(federation);
 
             state.last_run = Some(begun);
+            state.delete_begun = false;
         })
         .await?;
     if request.spec.is_some() {

@@ -97,6 +97,9 @@ pub struct State {
     pub stopped: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handover: Option<Handover>,
+    /// `delete cluster` has begun, and no update has followed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub delete_begun: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -141,6 +144,7 @@ impl State {
             history: vec![],
             handover: None,
             stopped: None,
+            delete_begun: false,
         }
     }
 }

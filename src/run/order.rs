@@ -38,6 +38,7 @@ pub enum CommandKind {
 pub enum Operation {
     /// `adopt` or `unmanage`.
     Handover,
+    Deletion,
     /// From before the first instance stops until the last one runs again.
     Stop,
     Restore,
@@ -62,8 +63,9 @@ pub enum Verdict {
 
 impl Operation {
     /// Of several that are unfinished, the first can always be continued.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Handover,
+        Self::Deletion,
         Self::Stop,
         Self::Restore,
         Self::Migration,
@@ -91,6 +93,13 @@ impl Operation {
                 Roll | Upgrade | Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
                 Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
                 Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
+            },
+            // Whoever has interrupted a mistaken delete may need any command to save the cluster.
+            Self::Deletion => match command {
+                Delete => Verdict::Continues,
+                Read | Inspect | Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag => Verdict::Runs,
+                ImportSnapshot | Restore | Renew | RotateCa | RotateKey | Recover | MoveState => Verdict::Runs,
+                Adopt | Unmanage => Verdict::Runs,
             },
             // Stopped machines would count as dead.
             Self::Stop => match command {

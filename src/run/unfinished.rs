@@ -67,6 +67,11 @@ pub(crate) async fn find(
     let name = &state.cluster;
     let mut members = None;
     let found = match operation {
+        // The advice is the dry run, because the delete may have been interrupted on purpose.
+        Operation::Deletion => state.delete_begun.then(|| {
+            let what = format!("the deletion of {name} is not finished; an update would create again what is gone");
+            (what, format!("kubewright delete cluster {name}"))
+        }),
         Operation::Stop => state.stopped.map(|since| {
             (
                 format!("{name} has been stopped since {}", since.strftime("%F %H:%M UTC")),

@@ -1,5 +1,6 @@
 //! Every command during every unfinished operation, by the table that the manual prints.
 
+use kubewright::cloud::fake::Fault;
 use kubewright::task::NodeTask;
 
 use crate::scenario::upgrade_kills::forked;
@@ -17,6 +18,7 @@ async fn interrupt(operation: &str) -> (World, &'static str) {
     let world = World::of(SMALL).await;
     let _ = run(&world, "etcd snapshot").await.expect(0);
     let (fault, command, words) = match operation {
+        "deletion" => (None, &*format!("delete cluster {NAME}"), "the deletion of"),
         "stopped" => (None, "stop", "has been stopped"),
         "restore" => (None, "etcd restore latest", "a restore of etcd is not finished"),
         "CA rotation" => (None, "certs rotate ca", "a rotation of the CAs is not finished"),
@@ -34,7 +36,11 @@ async fn interrupt(operation: &str) -> (World, &'static str) {
     if operation == "restore" {
         world.nodes.inner.fail_etcd("etcd-stop", PLANE, "it broke");
     }
+    if operation == "deletion" {
+        world.cloud.fail_with(|call| call.change.as_ref().map(|_| Fault::refused("AccessDenied", "denied by the test")));
+    }
     let _ = run(&world, &format!("{command} --yes")).await;
+    world.cloud.fail_with(|_| None);
     (world, words)
 }
 
@@ -83,6 +89,10 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
         let status = run(&base, "status").await.expect(0).says(&["unfinished", words]);
         let next = status.err.lines().flat_map(kubewright::cli::advice::commands).next_back().unwrap();
         let _ = run(&base, next.trim_start_matches("kubewright ")).await.expect(0);
+        if *operation == "deletion" {
+            let _ = run(&base, "status").await.says(&[words]);
+            let _ = run(&base, "update --yes").await.expect(0);
+        }
         let _ = run(&base, "status").await.silent_about(words);
     }
 }
