@@ -17,6 +17,7 @@ use kubewright::cloud::fake::{Delays, FakeCloud, Fault, Options};
 use kubewright::inspect::Query;
 use kubewright::recipe::Fleet;
 use kubewright::run::{Env, OperationError};
+use kubewright::store::memory::MemoryObjects;
 use kubewright::store::{Condition, Location, Objects};
 use kubewright::task::NodeTask;
 
@@ -91,13 +92,16 @@ pub struct Rig {
     pub world: World,
     pub without: Without,
     runs: AtomicU64,
+    /// The store at `s3://elsewhere`.
+    elsewhere: Arc<MemoryObjects>,
 }
 
 impl Rig {
     pub async fn at(start: &Start) -> Self {
         let world = World { cloud: start.cloud.fork(), nodes: start.nodes.fork(), ..World::new() };
         world.restore(&start.stored).await;
-        Self { world, without: Without::Nothing, runs: AtomicU64::new(start.runs) }
+        let elsewhere = Arc::new(MemoryObjects::in_bucket(world.clock.clone(), "elsewhere"));
+        Self { world, elsewhere, without: Without::Nothing, runs: AtomicU64::new(start.runs) }
     }
 
     /// Whose objects' names end so are gone from the store.
@@ -196,6 +200,9 @@ pub struct Process<'a> {
 impl Outside for Process<'_> {
     async fn env(&self, location: &Location, command: &str) -> Result<Env, OperationError> {
         let mut env = self.rig.world.env(location, command).await?;
+        if matches!(location, Location::S3 { bucket, .. } if bucket == "elsewhere") {
+            env.objects = self.rig.elsewhere.clone();
+        }
         env.objects = Arc::new(GatedObjects { inner: env.objects, gate: Arc::clone(&self.gate), without: self.rig.without });
         let cloud = self.cloud.clone();
         env.connect = Arc::new(move |_| {

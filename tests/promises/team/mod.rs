@@ -21,6 +21,7 @@ type Stored = BTreeMap<String, Vec<u8>>;
 
 struct Team {
     rig: Rig,
+    is_on_hosts: bool,
     /// The second operator's copy of the store, and whether the cluster has changed since.
     copy: Option<(Stored, bool)>,
     /// AWS has no capacity for the types that the cluster began with.
@@ -35,7 +36,15 @@ struct Team {
 
 impl Team {
     async fn at(start: &Start) -> Self {
-        Self { rig: Rig::at(start).await, copy: None, lacks_capacity: false, denied: None, is_warned: false, last: None }
+        Self {
+            rig: Rig::at(start).await,
+            is_on_hosts: false,
+            copy: None,
+            lacks_capacity: false,
+            denied: None,
+            is_warned: false,
+            last: None,
+        }
     }
 }
 

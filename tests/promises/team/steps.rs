@@ -10,6 +10,7 @@ use super::{Checked, Stored, Team};
 use crate::promises::gate::{At, Script};
 use crate::promises::rig::Ended;
 use crate::support::beside::{scaled, with_pod_roles, zoneless};
+use crate::support::racks::rack;
 use crate::support::world::{LARGE, NAME, Ran, SMALL};
 
 const ETCD: &str =
@@ -20,6 +21,7 @@ fn spec_of(cluster: &str) -> String {
         "small" => SMALL.into(),
         "large" => LARGE.into(),
         "scaled" => with_pod_roles(&scaled(1, 3), &["one"]),
+        "hosts" => rack("", &[], &[1, 2, 3], &[4, 5]),
         "zoneless" => zoneless(SMALL),
         "external-etcd" => format!("{SMALL}\n{ETCD}"),
         other => panic!("no cluster is called {other}"),
@@ -37,12 +39,14 @@ impl Team {
         let (argument, command) = rest.split_once(' ').unwrap_or_default();
         match (verb, rest) {
             ("create", cluster) => {
+                self.is_on_hosts = cluster == "hosts";
                 let file = self.rig.world.spec(&spec_of(cluster));
                 let ran = self.run(&format!("create cluster -f {file} --yes"), Script::default()).await?;
                 ran.filter(|ran| ran.code != 0).map_or(Ok(()), |ran| Err(format!("no cluster\n{ran}")))?;
             }
             ("copy", _) => self.copy = Some((self.rig.world.dump().await, false)),
             ("colleague", command) => self.run_with_copy(command).await?,
+            ("move", percent) => self.move_state_and_back(percent.parse().unwrap()).await?,
             ("no", "capacity") => self.lacks_capacity = true,
             ("terminate", role) => self.terminate_one(role),
             ("follow", "advice") => self.follow_advice().await?,
@@ -146,6 +150,22 @@ impl Team {
         }
     }
 
+    /// The first move is killed. While the state is away, its old place must change nothing.
+    async fn move_state_and_back(&mut self, percent: usize) -> Checked {
+        let away = format!("state move {NAME} --to s3://elsewhere --yes");
+        let back = format!("state move {NAME} --state s3://elsewhere --to s3://home --yes");
+        let script = self.plan_kill(&away, percent).await;
+        self.run(&away, script).await?;
+        for (command, succeeds) in [(away, true), (format!("update {NAME} --yes"), false), (back, true)] {
+            let ran = self.run(&command, Script::default()).await?.expect("nothing kills it");
+            if (ran.code == 0) != succeeds {
+                return Err(format!("a move does not leave the state in exactly one place\n{ran}"));
+            }
+        }
+        self.copy.iter_mut().for_each(|(_, is_old)| *is_old = true);
+        Ok(())
+    }
+
     async fn swap_store(&self, other: &Stored) -> Stored {
         let own = self.rig.world.dump().await;
         self.rig.lose(&[""]).await;
@@ -177,8 +197,14 @@ impl Team {
 
     pub async fn delete_without_state(&self, empty: &[String]) -> Checked {
         tokio::time::sleep(Duration::from_secs(600)).await;
-        self.rig.lose(&[""]).await;
-        self.run(&format!("delete cluster {NAME} --yes"), Script::default()).await?;
+        // No account lists hosts, so only their state can delete them.
+        if !self.is_on_hosts {
+            self.rig.lose(&[""]).await;
+        }
+        let ran = self.run(&format!("delete cluster {NAME} --yes"), Script::default()).await?.expect("nothing kills it");
+        if self.is_on_hosts && ran.code != 0 {
+            return Err(format!("the hosts are not released\n{ran}"));
+        }
         // Baked images are the user's.
         let is_left = |line: &String| !empty.contains(line) && !line.starts_with("image") && !line.contains(" shutting-down ");
         let left = Vec::from_iter(self.rig.world.account().into_iter().filter(is_left));

@@ -9,6 +9,7 @@ pub const KEPT: &[&str] = &[
     "create small; copy; update --set instance_group.control-plane.count=3 --yes; colleague update --yes",
     "create small; certs rotate encryption-key --yes",
     "create scaled",
+    "create hosts; copy; kill 50 rolling-update --all --yes; move 50; colleague update --yes",
     "create large; kill 47 update --set kubelet.maxPods=60 --yes; terminate control-plane",
     "create small; kill 70 upgrade --to 1.34.9 --yes; terminate node",
     "create small; kill 70 upgrade --to 1.34.9 --yes; terminate control-plane",
@@ -18,7 +19,7 @@ pub const KEPT: &[&str] = &[
     "create scaled; kill 77 rolling-update --all --yes; rollback --yes; terminate control-plane",
 ];
 
-const CLUSTERS: &[&str] = &["small", "small", "large", "scaled", "zoneless", "external-etcd"];
+const CLUSTERS: &[&str] = &["small", "small", "large", "scaled", "zoneless", "external-etcd", "hosts"];
 
 /// Words in capitals are filled in when the command runs.
 const COMMANDS: &[&str] = &[
@@ -67,11 +68,12 @@ pub fn draw_story(seed: u64) -> String {
     let mut steps = vec![format!("create {}", pick(0, "cluster", CLUSTERS)), "etcd snapshot".into(), "copy".into()];
     for step in 0..6 {
         let command = pick(step, "command", COMMANDS);
-        steps.push(match below(step, "kind", 12) {
+        steps.push(match below(step, "kind", 13) {
             0..3 => command.to_owned(),
             3..7 => format!("kill {} {command}", below(step, "percent", 100)),
             7 => format!("deny {} {command}", pick(step, "action", DENIED)),
             8 => format!("colleague {command}"),
+            9 => format!("move {}", below(step, "percent", 100)),
             _ => pick(step, "event", EVENTS).to_owned(),
         });
     }
