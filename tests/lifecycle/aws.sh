@@ -4,6 +4,7 @@
 [[ $* =~ ^--aws\ ([a-z0-9][a-z0-9.-]*[a-z])\.?(\ --yes)?$ ]] || fail "name a public hosted zone:  ./test lifecycle --aws k8s.example.com"
 zone=${BASH_REMATCH[1]} confirmed=${BASH_REMATCH[2]}
 command -v kubectl >/dev/null || fail "this test needs kubectl on the PATH"
+command -v aws >/dev/null || fail "this test needs the AWS CLI on the PATH"
 
 # The name is new in each run, so that the final delete cannot hit another cluster.
 name=life-$(od -An -N4 -tx1 /dev/urandom | tr -d ' ').$zone

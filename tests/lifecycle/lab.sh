@@ -6,6 +6,7 @@ old_version=1.33.4 new_version=1.34.3
 bundle=$KUBEWRIGHT_LAB_DIR/bundle
 
 kubewright() { lab exec -- kubewright "$@"; }
+aws() { lab exec -- aws "$@"; }
 kubectl() { lab exec -- "$bundle/operator/kubectl" --kubeconfig "$KUBECONFIG" "$@"; }
 read_repository() { lab status --output json | python3 -c 'import json, sys; print(json.load(sys.stdin)["packages"][sys.argv[1]])' "$1"; }
 

@@ -46,6 +46,30 @@ add_auto_scaling() {
   expect_no_changes
 }
 
+# The Auto Scaling group has given the API server its authentication file, so nothing restarts.
+grant_and_revoke_login() {
+  local arn answer
+  arn=$(aws sts get-caller-identity --query Arn --output text | sed -E 's|:sts:|:iam:|; s|assumed-role/([^/]*)/.*|role/\1|')
+  kubewright update --set "login.iam=[{arn='$arn',groups=['readers']}]" --set "login.bindings=[{group='readers',cluster_role='view'}]" --yes
+  kubewright export kubeconfig --login iam --kubeconfig colleague
+  kubectl --kubeconfig colleague get deployment steady
+  expect "the right to read Secrets" "$(kubectl --kubeconfig colleague auth can-i get secrets)" no
+  kubewright update --unset login.iam --yes
+  answer=$(kubectl --kubeconfig colleague get --raw /api 2>&1) || true
+  [[ $answer == *"must be logged in"* ]] || fail "the removed login was to be refused: $answer"
+}
+
+expect_dns_settings() {
+  local fields='{.spec.replicas} {.spec.template.spec.containers[0].resources.limits.memory}'
+  expect "CoreDNS's replicas and memory" "$(kubectl --namespace kube-system get deployment coredns --output "jsonpath=$fields")" "3 300Mi"
+  kubectl --namespace kube-system get configmap coredns --output 'jsonpath={.data.Corefile}' | grep -F 192.0.2.53
+}
+
+change_dns() {
+  kubewright update --set dns.replicas=3 --set dns.resources.limits.memory=300Mi --set 'dns.forward={"corp.example.com"=["192.0.2.53"]}' --yes
+  expect_dns_settings
+}
+
 take_snapshot() {
   kubewright etcd snapshot
   kubectl delete secret kept
@@ -73,6 +97,7 @@ upgrade_cluster() {
   kubelets=$(kubectl get nodes --output 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
   expect "the kubelets" "$kubelets" "v$new_version v$new_version"
   [[ $(kubectl get --raw /version) == *"\"v$new_version\""* ]] || fail "the API server is not $new_version"
+  expect_dns_settings
   expect_secret
   expect_no_changes
 }
