@@ -72,8 +72,8 @@ async fn the_cluster_has_every_kind_and_recover_finds_each() {
     let (world, _) = create_everything().await;
     let state = world.state();
     let mut kinds = BTreeSet::from_iter(state.resources.keys().map(|resource| first_word(&format!("{resource:?}"))));
-    // Never recorded. `workloads` has what Kubernetes leaves, and the default group goes with the VPC.
-    kinds.extend(["Leftover".into(), "DefaultSecurityGroup".into()]);
+    // Never recorded. `workloads` and `ingress` have what Kubernetes leaves, and the default group goes with the VPC.
+    kinds.extend(["Leftover".into(), "ExternalRecords".into(), "DefaultSecurityGroup".into()]);
     assert_eq!(kinds, read_variants(include_str!("../../src/desired/id.rs"), "ResourceId"));
     let roles = BTreeSet::from_iter(state.model.groups.iter().map(|group| format!("{:?}", group.role)));
     assert_eq!(roles, read_variants(include_str!("../../src/cluster/role.rs"), "Role"));
