@@ -2,6 +2,7 @@
 
 use crate::lab::company::with_debian;
 use crate::lab::hosts::{applied, done};
+use crate::lab::live::LONG;
 use crate::lab::minors::{apply_flannel, from_apt};
 use crate::lab::rack::rack;
 use crate::lab::scaling::{aws, eventually, of_node, plane, ready, replaced};
@@ -70,7 +71,8 @@ pub fn live(lab: &Lab) {
     worker.sh(&format!("iptables -D OUTPUT -p tcp --dport 3128 -j REJECT; sed -i 's/^{new} /{} /' /etc/hosts", old.private));
     eventually("the address from EC2", || read_addresses(&worker) == new);
     assert_eq!(read_addresses(&of_node(lab, &replaced(&cluster))), new);
-    cluster.ok(&["validate", "--wait", "3m"]);
+    // The Node of the killed machine is deleted after five minutes, and holds its pods until then.
+    cluster.run_within(&["validate", "--wait", "9m"], LONG).expect(0);
     cluster.ok(&["update", "--detailed-exitcode"]);
     gate.sh("grep -q 'POST http://203.0.113.20:4566' /srv/proxy.log && grep -q 'CONNECT .*tokens.lab.internal' /srv/proxy.log");
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
