@@ -100,6 +100,10 @@ fn customized(text: &str) -> String {
     format!("api = {{ endpoint = '10.1.0.100', virtual_ip = true }}\nproxy.url = 'http://{text}:3128'\n{}", scripts(text))
 }
 
+fn admitting(user: &str) -> String {
+    with(&format!("login.iam = [{{ arn = 'arn:aws:iam::123456789012:user/{user}', groups = ['a'] }}]"))
+}
+
 fn hosts() -> String {
     rack("", &[5], &[1, 2], &[4])
 }
@@ -108,7 +112,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 64] = [
+pub const LIVES: [Life; 65] = [
     Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
     Life {
         name: "scale-scaled",
@@ -162,6 +166,13 @@ pub const LIVES: [Life; 64] = [
         verb: "update",
     },
     Life { name: "create-subnets-tenant", before: None, after: || Some(own_subnets(PRIVATE)), hand: Hand::Keeps, verb: "create" },
+    Life {
+        name: "change-login",
+        before: Some(|| admitting("alice")),
+        after: || Some(admitting("bob")),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
     Life { name: "stop", before: Some(|| SMALL.into()), after: || None, hand: Hand::Keeps, verb: "stop" },
     Life {
         name: "start",
