@@ -209,10 +209,8 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
                 NodeTask::Identify,
                 NodeTask::Register,
                 NodeTask::Rekey,
-                NodeTask::Encrypt,
-                NodeTask::RotateCa,
-                NodeTask::PublishCa,
             ])
+            .chain([NodeTask::Encrypt, NodeTask::RotateCa, NodeTask::PublishCa])
             .chain([NodeTask::ChangeRuntime, NodeTask::Registries, NodeTask::Login, NodeTask::Adopt, NodeTask::Unmanage])
             .chain(place.group.role.serves_api().then_some(NodeTask::Migrate))
             .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])

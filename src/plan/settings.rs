@@ -81,7 +81,10 @@ pub fn configure_control_plane(builder: &mut Builder<'_>) -> Vec<ActionId> {
         let mut save = task(NodeTask::Snapshot, &first.name, before.clone());
         save.reasons = vec!["etcd's settings change".into()];
         before.push(save.id.clone());
-        builder.add(save);
+        // The first update of an adopted cluster begins with one.
+        if !builder.has(&save.id) {
+            builder.add(save);
+        }
     }
     if builder.input.cluster.iam.issuer.is_some() && !planes.is_empty() {
         before.extend(super::pod_roles::issuer_ready(builder));

@@ -73,7 +73,11 @@ pub fn of_kill(at: At) -> String {
 }
 
 /// Places that no command of these lives reaches, and why.
-const UNREACHED: [(&str, &str); 10] = [
+const UNREACHED: [(&str, &str); 14] = [
+    ("node:adopt", "killed at every task and every write: tests/scenario/adoption.rs"),
+    ("node:migrate", "the same"),
+    ("node:unmanage", "the same"),
+    ("node:sign-kubelet", "the same"),
     ("node:register", "only where a Node was deleted by hand: tests/scenario/inside.rs"),
     ("iam:ListRoles", "only without a state: P5, P6 and tests/scenario/kinds.rs"),
     ("iam:ListOpenIDConnectProviders", "the same"),

@@ -138,7 +138,7 @@ async fn summarize(world: &World) -> String {
 #[tokio::test(start_paused = true)]
 async fn each_command_continues_after_a_kill_at_any_point() {
     let (world, adopt) = install();
-    for line in [&adopt, "update", &format!("unmanage {NAME}")] {
+    for line in [&adopt, "update", "update --set hardening.verify_kubelets=true", &format!("unmanage {NAME}")] {
         sweep(&world, line).await;
     }
     assert!(world.state_if_any().is_none() && world.nodes.inner.claimed().is_empty());
@@ -181,4 +181,16 @@ async fn a_created_cluster_is_left_running_and_a_dead_host_needs_consent() {
     assert!(world.dump().await == stored);
     apply(&world, &format!("{unmanage} --abandon")).await;
     assert_eq!(tasks_since(&world, start), [NodeTask::Unmanage]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_update_may_add_hosts_and_settings_and_needs_every_host() {
+    let (world, adopt) = install();
+    apply(&world, &adopt).await;
+    let _ = run(&world, &format!("update -f {}", world.spec(&spec(&[1], &[4])))).await.expect(5).says(&["cannot leave"]);
+    world.nodes.inner.silence("h5");
+    let _ = run(&world, "update").await.expect(5).says(&["needs every host"]);
+    let grown = spec(&[1, 2, 3], &[4, 6]) + "[etcd.extra_args]\nheartbeat-interval = '200'\n";
+    apply(&world, &format!("update -f {}", world.spec(&grown))).await;
+    let _ = run(&world, "update --detailed-exitcode").await.expect(0);
 }
