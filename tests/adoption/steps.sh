@@ -55,7 +55,7 @@ adopt_cluster() {
   kubewright adopt -f cluster.toml --yes
   describe_nodes | diff nodes.txt -
   # With expired certificates, etcd gives its snapshot at the first update.
-  [ "$cluster" = expired ] || expect "the snapshots" "$(find state -name '*.db' | wc -l)" 1
+  [ "$cluster" = expired ] || expect "the snapshots" "$(find state -name '*.db.0001' | wc -l)" 1
 }
 
 update_cluster() {
