@@ -50,8 +50,10 @@ import_spec() {
 }
 
 adopt_cluster() {
+  local stored
+  stored=$(find . -path "./state/*" -ls)
   kubewright adopt -f cluster.toml
-  [ ! -e state ] || fail "the dry run wrote a state"
+  expect "the state after the dry run" "$(find . -path "./state/*" -ls)" "$stored"
   kubewright adopt -f cluster.toml --yes
   describe_nodes | diff nodes.txt -
   # With expired certificates, etcd gives its snapshot at the first update.
