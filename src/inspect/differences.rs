@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::clean;
 use crate::desired::settings::{Difference, Said, differences};
+use crate::kubeadm::has_secret;
 
 /// Keys that a change of settings keeps, or that have no effect on a machine that has joined.
 const IGNORED: [&str; 7] = [
@@ -113,7 +114,9 @@ fn add_fields(settings: &mut Said, key: &str, value: &Value) {
 fn redact(change: Difference) -> Difference {
     let key = change.key.to_lowercase() + ".";
     let is_secret = SECRET.iter().any(|part| key.contains(part));
-    let show = |value: String| match is_secret || value.contains("://") && value.contains('@') {
+    // Lists are JSON by now.
+    let holds_secret = |value: &str| has_secret(&change.key, &serde_json::from_str(value).unwrap_or_else(|_| value.into()));
+    let show = |value: String| match is_secret || holds_secret(&value) {
         true => "(not shown)".to_owned(),
         false => clean::line(&value),
     };

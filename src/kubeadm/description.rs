@@ -10,6 +10,9 @@ use crate::import::{Imported, Kind};
 use crate::inspect::kubeadm::{CONTROLLER_MANAGER, items, text};
 use crate::spec::Draft;
 
+/// The field of the note that says that the API does not answer.
+pub const SILENT_API: &str = "the API";
+
 /// What the spec takes from whoever imports.
 #[derive(Default)]
 pub struct Options {
@@ -55,7 +58,7 @@ fn note_silent_api(cluster: &KubeadmCluster, notes: &mut Notes) {
     }
     let text = "it does not answer, so the spec comes from the disks, without labels, taints and kubeadm's ConfigMaps; check \
         run_workloads, and that no host is missing; if certificates have expired, run `certs renew` after adopt";
-    notes.add(Kind::Missing, "", "the API", text);
+    notes.add(Kind::Missing, "", SILENT_API, text);
     for (name, addresses) in cluster.list_unread() {
         let text = format!(
             "etcd's file has it at {}, where it cannot be read; unless it was deleted, import again and name it too",

@@ -12,6 +12,9 @@ use crate::spec::why_reserved;
 
 pub(super) fn carry_over(cluster: &KubeadmCluster, member: &mut Member<'_>, notes: &mut Notes) {
     let (host, read) = (&member.machine.name, &member.machine.read);
+    if cluster.find_node_address(host, "InternalIP").is_some_and(|address| address != member.address) {
+        notes.add(Kind::Differs, host, "InternalIP", "the first update changes it to the address that the API server advertises");
+    }
     let mut flags = read.kubelet_flags();
     for (name, value) in read.stored_kubelet_flags() {
         if flags.get(&name) != Some(&value) && !value.contains('$') {

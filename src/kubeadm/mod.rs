@@ -24,8 +24,9 @@ use crate::cluster::{Host, KubernetesVersion};
 use crate::inspect::kubeadm::{API_SERVER, KubeadmHost, items, text};
 
 pub use comparison::compare_with_spec;
-pub use description::{Options, describe};
+pub use description::{Options, SILENT_API, describe};
 pub use refusals::list_refusals;
+pub use secrets::has_secret;
 
 #[derive(Clone)]
 pub struct KubeadmMachine {

@@ -56,7 +56,7 @@ fn carry_kube_proxy(cluster: &KubeadmCluster, draft: &mut Draft, notes: &mut Not
     });
     draft.set("kube_proxy", fields.tree());
     if is_edited(&cluster.object("kube-proxy-pods")["items"][0], POD_TEMPLATE) {
-        notes.add(Kind::Missing, "", "DaemonSet kube-proxy", "its pod template was edited, and kubeadm overwrites that");
+        notes.add(Kind::Missing, "", "DaemonSet kube-proxy", "its pod template was edited, and an upgrade overwrites that");
     }
 }
 

@@ -148,6 +148,13 @@ fn check_flags(machine: &KubeadmMachine) -> Vec<Diagnostic> {
             all.push(refuse(what, "upgrades, renewals and restores rely on kubeadm's default", "change it to the default first"));
         }
     }
+    if host.flag(API_SERVER, "bind-address").is_some_and(|address| !["0.0.0.0", "::"].contains(&address.as_str())) {
+        all.push(refuse(
+            "the API server listens on one address only",
+            "kubewright also asks it at 127.0.0.1",
+            "remove --bind-address from its manifest",
+        ));
+    }
     if host.version(API_SERVER).is_none() {
         all.push(refuse(
             "the API server's image has no release as its tag",

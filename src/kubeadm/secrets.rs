@@ -10,7 +10,7 @@ const PARTS: [&str; 7] = ["password", "passwd", "passphrase", "secret", "token",
 const ENDINGS: [&str; 11] = ["auth", "authorization", "cookie", "pass", "pw", "pwd", "pin", "dsn", "apikey", "header", "headers"];
 
 /// `name` is that of a flag or a variable, or a path with dots.
-pub(super) fn has_secret(name: &str, value: &Value) -> bool {
+pub fn has_secret(name: &str, value: &Value) -> bool {
     match value {
         Value::Object(fields) => fields.iter().any(|(key, field)| {
             let variable = fields.get("name").and_then(Value::as_str).filter(|_| key == "value");

@@ -89,10 +89,12 @@ impl Edits {
                 continue;
             }
             self.refer_to_host(machine, pod, &name, &value, notes);
+            let listens_on_own_address =
+                (name == "bind-address" || name.starts_with("listen-")) && value.contains(&member.address);
             match why_reserved(pod.name, &name) {
                 // kubewright reads this one from the manifest to tell whether etcd is external.
                 Some(reason) if name == "etcd-servers" => notes.add_reserved(&machine.name, &field, reason),
-                None if is_first && !value.contains(&member.address) => self.table.set(&["extra_args", &name], json),
+                None if is_first && !listens_on_own_address => self.table.set(&["extra_args", &name], json),
                 _ => {
                     let text = "a patch of this host's group sets it; check that before you add a host to the group";
                     notes.add(Kind::Differs, &machine.name, &field, text);

@@ -10,8 +10,9 @@ use crate::cloud::none::NoAccount;
 use crate::cluster::{Cluster, InstanceGroup, Marks, Taint};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
+use crate::import::Kind;
 use crate::inspect::Query;
-use crate::kubeadm::{KubeadmCluster, compare_with_spec, list_refusals};
+use crate::kubeadm::{KubeadmCluster, Options, SILENT_API, compare_with_spec, describe, list_refusals};
 use crate::observe::hosts::{HostReport, ask, compare_settings};
 use crate::observe::kubeadm::read_hosts;
 use crate::pki::Pki;
@@ -65,6 +66,7 @@ pub(super) async fn survey_cluster(
 
     let is_api_silent = seen.values().any(|host| host.is_api_silent);
     warnings.extend(is_api_silent.then(|| "the API does not answer, so check yourself that the spec has every Node".into()));
+    warnings.extend(list_missing(&found));
     let adoption = Adoption {
         cluster: cluster.name.clone(),
         state: store.location(),
@@ -75,6 +77,15 @@ pub(super) async fn survey_cluster(
         ..Adoption::default()
     };
     Ok(Survey { state, pki, adoption })
+}
+
+/// Whoever adopts may not have seen the notes of the import.
+fn list_missing(found: &KubeadmCluster) -> Option<String> {
+    let notes = describe(found, &Options::default()).notes;
+    let missing = notes.into_iter().filter(|note| note.kind == Kind::Missing && note.field != SILENT_API);
+    let fields = Vec::from_iter(missing.map(|note| note.field));
+    (!fields.is_empty())
+        .then(|| format!("`import kubeadm` does not carry these over, and says what to do: {}", fields.join(", ")))
 }
 
 fn refuse_any(problems: Vec<Diagnostic>) -> Result<(), OperationError> {
