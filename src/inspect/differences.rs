@@ -43,6 +43,10 @@ impl Differences {
             add_component(settings, name, encoded)
                 .ok_or_else(|| format!("the settings of {} cannot be read", clean::line(name)))?;
         }
+        // containerd prints the options of a runtime only if its file names them, as `containerd config default` does.
+        for settings in [&mut has, &mut gets] {
+            settings.retain(|key, value| !key.contains(".runc.options.") || !["0", "false"].contains(&value.as_str()));
+        }
         let changes = differences(has, gets).into_iter().filter(|change| !IGNORED.contains(&change.key.as_str()));
         Ok(Self { changes: changes.map(redact).collect(), is_api_silent: answer.lines().any(|line| line == "silent api") })
     }
@@ -120,5 +124,9 @@ fn redact(change: Difference) -> Difference {
         true => "(not shown)".to_owned(),
         false => clean::line(&value),
     };
-    Difference { key: clean::line(&change.key), was: change.was.map(show), is: change.is.map(show) }
+    Difference {
+        key: clean::line(&change.key.replace(".plugins.io.containerd.grpc.v1.", ".")),
+        was: change.was.map(show),
+        is: change.is.map(show),
+    }
 }

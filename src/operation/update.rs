@@ -146,7 +146,7 @@ async fn locked(
         on_hosts: prepared.plan.on_hosts,
         continuation: prepared.continuation.clone(),
         unreset: prepared.plan.kept.clone(),
-        waits_for_network: prepared.cluster.network.cni == Cni::None,
+        waits_for_network: prepared.cluster.network.cni == Cni::None && !state.was_adopted,
         phases: phases(&outcome),
         outcome,
         rolled,

@@ -99,7 +99,9 @@ pub fn labels(builder: &mut Builder<'_>) {
         if !details.is_empty() {
             let mut label = task(NodeTask::Label, slot, after);
             label.after.extend(new_api.clone());
-            label.reasons = vec![format!("labels or taints of instance group {} changed", group.name)];
+            if builder.migration(slot).is_none() {
+                label.reasons = vec![format!("labels or taints of instance group {} changed", group.name)];
+            }
             label.disruptive = evicts(have, &want).then(|| "pods that do not tolerate the taint are evicted".to_owned());
             label.details = details;
             builder.add(label);

@@ -17,13 +17,17 @@ pub(super) fn register_again(builder: &mut Builder<'_>) {
         }
         let (Some(record), Some(group)) = (builder.input.recorded.nodes.get(slot), builder.group(machine)) else { continue };
         let node = node_name(&record.instance);
+        // An adopted Node has never had kubewright's labels.
+        if record.migration.is_some() {
+            continue;
+        }
         let given = record.given(builder.input.previous, &machine.group).unwrap_or_default();
         let lost = seen.lost_labels(node, group, &given.labels);
         let mut action = task(NodeTask::Register, slot, vec![]);
         if seen.was_deleted(node) {
             action.details =
                 vec![format!("the Node {node} was deleted: it gets its labels and taints again, and its pods may restart")];
-        } else if record.migration.is_none() {
+        } else {
             action.details = lost.iter().map(|key| format!("+ label {key}, which was removed or changed by hand")).collect();
         }
         if !action.details.is_empty() {

@@ -97,6 +97,9 @@ pub struct State {
     pub stopped: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handover: Option<Handover>,
+    /// It ran before kubewright knew it, with a pod network of its own.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub was_adopted: bool,
     /// `delete cluster` has begun, and no update has followed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub delete_begun: bool,
@@ -143,6 +146,7 @@ impl State {
             deleting: None,
             history: vec![],
             handover: None,
+            was_adopted: false,
             stopped: None,
             delete_begun: false,
         }

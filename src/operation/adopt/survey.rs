@@ -104,6 +104,7 @@ fn record_hosts(state: &mut State, cluster: &Cluster, found: &KubeadmCluster) {
     state.resources.values_mut().for_each(|record| record.complete = true);
     state.applied_model = Some(cluster.clone());
     state.handover = Some(Handover::Adopt);
+    state.was_adopted = true;
 }
 
 /// The labels and taints of the spec that the Node is known to have. Its others stay the user's.

@@ -31,6 +31,7 @@ pub(super) async fn from_hosts(
             OperationError::Refused(survey.errors)
         });
     };
+    state.was_adopted = survey.facts.values().any(|said| said.facts.journal.contains_key("adopt"));
     state.uid = ours.said("uid").to_owned();
     for (group, host) in cluster.hosts() {
         let slot = Slot::of_host(&group.name, &host.name).to_string();
