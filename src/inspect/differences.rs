@@ -6,9 +6,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use super::secrets::has_secret;
 use crate::clean;
 use crate::desired::settings::{Difference, Said, differences};
-use crate::kubeadm::has_secret;
 
 /// Keys that a change of settings keeps, or that have no effect on a machine that has joined.
 const IGNORED: [&str; 7] = [

@@ -21,6 +21,7 @@ mod news;
 mod node_labels;
 mod old_ca;
 mod refusals;
+pub mod secrets;
 mod vitals;
 mod volumes;
 

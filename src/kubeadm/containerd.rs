@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::notes::{Notes, ONLY_THERE};
-use super::secrets::is_secret;
 use super::settings::{Settings, is_listed};
 use super::{KubeadmCluster, KubeadmMachine};
 use crate::cluster::Runtime;
 use crate::import::Kind;
-use crate::inspect::kubeadm::text;
+use crate::inspect::kubeadm::{KubeadmHost, items, text};
+use crate::inspect::secrets::is_secret;
 
 const CONFIG: &str = "/etc/containerd/config.toml";
+const DROP_INS: &str = "/etc/containerd/conf.d/";
 const REGISTRIES: &str = "/etc/containerd/certs.d/";
 const CRI_PLUGINS: [&str; 3] =
     ["plugins.io.containerd.grpc.v1.cri.", "plugins.io.containerd.cri.v1.images.", "plugins.io.containerd.cri.v1.runtime."];
@@ -61,6 +62,16 @@ pub(super) fn read_settings(machine: &KubeadmMachine, notes: &mut Notes) -> Sett
         }
     }
     settings
+}
+
+/// That is containerd's default. False if it is not known, because another file may choose the driver.
+pub(super) fn uses_cgroupfs(host: &KubeadmHost) -> bool {
+    let Some(config) = host.file(CONFIG).and_then(|content| toml::from_str::<Value>(content).ok()) else { return false };
+    let has_other_files =
+        host.fact("paths").contains(DROP_INS) || items(&config["imports"]).iter().any(|path| !text(path).starts_with(DROP_INS));
+    let mut drivers = Settings::of(&config);
+    drivers.retain(|name, value| name.ends_with(".SystemdCgroup") && value == true);
+    host.runtime() == Some(Runtime::Containerd) && !has_other_files && drivers.0.is_empty()
 }
 
 /// A distribution may build containerd with another directory of CNI plugins than kubewright's file names.

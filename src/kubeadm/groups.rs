@@ -57,7 +57,8 @@ impl<'a> Member<'a> {
         let mut taints = read_taints(cluster, self.machine, notes);
         let is_reserved = match cluster.nodes {
             Some(_) => taints.iter().any(|taint| taint == CONTROL_PLANE_TAINT),
-            None => cluster.control_planes().count() < cluster.machines.len(),
+            // Without workers the taint must have been removed.
+            None => cluster.control_planes().count() < cluster.machines.len() || !cluster.list_unread().is_empty(),
         };
         taints.retain(|taint| taint != CONTROL_PLANE_TAINT || !read.is_control_plane());
         json!({
@@ -151,7 +152,12 @@ fn read_labels(cluster: &KubeadmCluster, machine: &KubeadmMachine, group: &Value
     labels.retain(|key, value| {
         if key == Marks::EXCLUDED && machine.read.is_control_plane() {
             if group["run_workloads"] == true {
-                notes.add(Kind::Differs, host, key, "run_workloads removes this label, so load balancers may then use the node");
+                notes.add(
+                    Kind::Differs,
+                    host,
+                    key,
+                    "this label stays on the Node; new hosts of a group with run_workloads do not get it",
+                );
             }
             return false;
         }

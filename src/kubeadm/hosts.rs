@@ -1,12 +1,12 @@
 //! Where programs and images come from, and what else the hosts have beside kubeadm's files.
 
 use super::notes::{Notes, ONLY_THERE};
-use super::secrets::is_secret;
 use super::{KubeadmCluster, KubeadmMachine};
 use crate::cluster::Runtime;
 use crate::cluster::policy::REPOSITORY_KEY;
 use crate::import::Kind;
 use crate::inspect::kubeadm::{API_SERVER, COMPONENTS, KUBELET_DROP_INS, KubeadmHost, MANIFESTS, text};
+use crate::inspect::secrets::is_secret;
 use crate::spec::Draft;
 
 const COMMUNITY: &str = "https://pkgs.k8s.io";

@@ -12,7 +12,6 @@ mod notes;
 mod objects;
 mod pod_patch;
 mod refusals;
-mod secrets;
 mod settings;
 mod static_pods;
 
@@ -26,7 +25,6 @@ use crate::inspect::kubeadm::{API_SERVER, KubeadmHost, items, text};
 pub use comparison::compare_with_spec;
 pub use description::{Options, SILENT_API, describe};
 pub use refusals::list_refusals;
-pub use secrets::has_secret;
 
 #[derive(Clone)]
 pub struct KubeadmMachine {

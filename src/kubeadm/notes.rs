@@ -3,9 +3,9 @@
 use indexmap::IndexMap;
 use serde_json::Value;
 
-use super::secrets::has_secret;
 use crate::clean;
 use crate::import::{Kind, Note};
+use crate::inspect::secrets::has_secret;
 
 pub(super) const ONLY_THERE: &str = "it stays on the host; put it on each new host before that joins";
 

@@ -22,7 +22,8 @@ pub(super) fn build_pod_patch(
     let is_own_volume =
         |name: &str| table["extra_volumes"][name].is_null() && !dropped_volumes.iter().any(|dropped| dropped == name);
 
-    let address = machine.read.flag(API_SERVER, "advertise-address").unwrap_or_default();
+    // Only the API server is probed at the node's address by default.
+    let address = machine.read.flag(pod.name, "advertise-address").unwrap_or_default();
     let mut main = subtract_container_defaults(container, pod, &address);
     main.retain(&mut admit);
     main.set(&["env"], select(&container["env"], |name, item| table["extra_envs"][name].is_null() && admit(name, item)));

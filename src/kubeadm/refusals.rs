@@ -191,10 +191,10 @@ fn check_kubelet(host: &KubeadmHost) -> Vec<Diagnostic> {
         let next = format!("move its settings to {KUBELET_CONFIG}");
         all.push(refuse(format!("the kubelet reads {path}"), "kubeadm does not write that file", &next));
     }
-    if host.kubelet_setting("cgroup-driver", "cgroupDriver") != "systemd" {
+    if host.kubelet_setting("cgroup-driver", "cgroupDriver") != "systemd" || super::containerd::uses_cgroupfs(host) {
         let why = "kubewright uses the systemd driver, and a change restarts every pod";
         let next = "drain each node, and change its kubelet and its container runtime to the systemd driver";
-        all.push(refuse("the kubelet uses the cgroupfs driver", why, next));
+        all.push(refuse("the kubelet or containerd uses the cgroupfs driver", why, next));
     }
     let domain = host.kubelet_setting("cluster-domain", "clusterDomain");
     if domain != "cluster.local" {

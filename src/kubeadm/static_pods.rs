@@ -9,11 +9,11 @@ use super::defaults::{self, STATIC_PODS, StaticPod};
 use super::groups::Member;
 use super::notes::{Notes, ONLY_THERE};
 use super::pod_patch::build_pod_patch;
-use super::secrets::{has_secret, is_secret};
 use super::settings::{Settings, is_listed};
 use super::{KubeadmCluster, KubeadmMachine};
 use crate::import::Kind;
 use crate::inspect::kubeadm::{API_SERVER, items, parse_yaml, text};
+use crate::inspect::secrets::{has_secret, is_secret};
 use crate::spec::{Draft, why_reserved};
 
 /// How one manifest differs from kubeadm's.

@@ -157,3 +157,25 @@ async fn labels_taints_and_differences_make_groups() {
     assert_eq!(found, json!([{"disk": "ssd"}, ["gpu:NoSchedule"], {"maxPods": 50}, "a"]));
     assert!(notes.contains("[worker-2] other hosts differ in maxPods") && notes.contains("io/region [worker-2]"), "{notes}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_printed_spec_is_adopted_and_contradictions_are_refused() {
+    let desk = Desk::new();
+    let nodes = &desk.world.nodes.inner;
+    nodes.install_kubeadm(&[("h1", "10.1.0.1")], &[("h2", "10.1.0.2")]);
+    nodes.edit_kubeadm("10.1.0.1", |answer| answer.replace("|    - --allow-privileged=true\n", ""));
+    let spec = desk.run("import kubeadm 10.1.0.1").await.expect(0).out;
+    let adopt = async |text: &str| desk.run(&format!("adopt -f {} --yes", desk.world.spec(text))).await;
+    for (from, to, reason) in [
+        ("1.34.3", "1.34.2", "set it to 1.34.3"),
+        ("10.244.", "10.245.", "network.pods"),
+        ("h2", "h9", "set it to h2"),
+        ("none", "flannel", "stays yours"),
+    ] {
+        let _ = adopt(&spec.replace(from, to)).await.expect(5).says(&[reason]);
+    }
+    let _ = adopt(&spec).await.expect(0).says(&["does not carry these over", "--allow-privileged"]);
+    for command in ["update --yes", "update --detailed-exitcode", "update --set hardening.seccomp=true --yes"] {
+        let _ = desk.run(command).await.expect(0);
+    }
+}

@@ -21,6 +21,7 @@ async fn one_host_is_enough_for_a_refusal() {
         ("cgroupDriver: systemd", "cgroupDriver: cgroupfs", "cgroupfs"),
         ("clusterDomain: cluster.local", "clusterDomain: corp", "DNS domain"),
         ("allow-privileged=true", "bind-address=192.168.2.12", "one address only"),
+        ("SystemdCgroup = true", "SystemdCgroup = false", "cgroupfs"),
         ("secure-port=6443", "secure-port=8443", "--secure-port"),
         (" path: /var/lib/etcd", " path: /var/lib/restored", "/var/lib/restored"),
         ("10.96.0.0/12", "10.96.0.0/12,fd00::/108", "dual stack"),

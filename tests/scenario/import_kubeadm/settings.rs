@@ -53,9 +53,10 @@ fn a_change_of_any_value_shows_in_the_spec_a_note_or_a_refusal() {
         sources.push((format!("file {path}"), parse_yaml(text).unwrap()));
     }
     sources.push((format!("file {CONTAINERD}"), toml::from_str(host.file(CONTAINERD).unwrap()).unwrap()));
+    let step = if crate::support::size::is_sampled() { 7 } else { 1 };
     let (before, mut lost, mut tried) = (show_import(&recording), vec![], 0);
     for (header, tree) in sources {
-        for pointer in list_places("", &tree) {
+        for pointer in list_places("", &tree).into_iter().step_by(step) {
             let mut changed = tree.clone();
             let value = changed.pointer_mut(&pointer).unwrap();
             let place = format!("{header} {pointer} {}", value.as_str().unwrap_or_default());
@@ -68,7 +69,7 @@ fn a_change_of_any_value_shows_in_the_spec_a_note_or_a_refusal() {
             tried += 1;
         }
     }
-    assert!(lost.is_empty() && tried > 500, "of {tried}: {lost:#?}");
+    assert!(lost.is_empty() && tried * step > 500, "of {tried}: {lost:#?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -110,7 +111,8 @@ async fn secrets_are_named_and_never_shown() {
         site.set(
             host,
             &format!("file {CONTAINERD}"),
-            "[plugins.'io.containerd.grpc.v1.cri'.registry.configs.'a.io'.auth]\npassword = 'hunter2'",
+            "[plugins.'io.containerd.grpc.v1.cri']\ncontainerd.runtimes.runc.options.SystemdCgroup = true\n\
+             registry.configs.'a.io'.auth.password = 'hunter2'",
         );
         site.set(
             host,
@@ -167,4 +169,22 @@ async fn kubeadm_keeps_another_registry_and_gets_no_pod_range_that_it_lacked() {
     site.replace(0, "|    - --cluster-cidr=10.244.0.0/16\n", "");
     let files = render(&site, &site.import().await.text).await;
     assert!(files.contains(r#"imageRepository: "mirror.example.com/k8s""#) && !files.contains("10.244."), "{files}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn runtimes_and_mirrors_of_containerd_keep_their_meaning() {
+    let site = Site::of(EXPIRED);
+    let config = "version = 2\n[plugins.'io.containerd.grpc.v1.cri']\ncontainerd.runtimes.runc.options.SystemdCgroup = true\n\
+        containerd.runtimes.runsc.runtime_type = 'io.containerd.runsc.v1'\nregistry.mirrors.'quay.io'.endpoint = ['https://q']";
+    site.set(0, &format!("file {CONTAINERD}"), config);
+    site.set(0, "file /etc/containerd/certs.d/docker.io/hosts.toml", "[host.'https://z']\n[host.'https://a']");
+    site.set(0, "file /etc/containerd/certs.d/own.io/hosts.toml", "[host.'https://b']\nskip_verify = true");
+    let Import { spec, notes, .. } = site.import().await;
+    let expected = json!({
+            "containerd": {"runtimes": {"runsc": {"runtime_type": "io.containerd.runsc.v1"}}},
+            "registry": {"config_path": "", "mirrors": {"quay.io": {"endpoint": ["https://q"]}}},
+    });
+    assert_eq!(spec["containerd"]["plugins"]["io.containerd.grpc.v1.cri"], expected);
+    assert_eq!(spec["registries"], json!([{"name": "docker.io", "mirrors": ["https://z", "https://a"]}]));
+    assert!(notes.contains("own.io/hosts.toml [solo]"), "{notes}");
 }

@@ -1,4 +1,4 @@
-//! Tells values that may be secrets, and must stay out of a spec. Notes never show a value.
+//! Tells which values of a host's settings may be secrets, and must stay out of specs and plans.
 
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ pub fn has_secret(name: &str, value: &Value) -> bool {
     }
 }
 
-pub(super) fn is_secret(name: &str, text: &str) -> bool {
+pub fn is_secret(name: &str, text: &str) -> bool {
     if text.contains("PRIVATE KEY-----") || is_named_secret(name, text) {
         return true;
     }
