@@ -62,7 +62,7 @@ async fn an_adopted_cluster_is_an_ordinary_one_after_its_first_update() {
         let _ = run(&world, early).await.expect(5).says(&["its first update is not finished"]);
     }
 
-    world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok("h1 {}\nh4 {}\nh5 {}\n"));
+    world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok("h1 {}\nh4 {}\nh5 {}\nlisted\n"));
     let _ = run(&world, "update --yes").await.expect(0).says(&changes).silent_about("NotReady");
     world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok(""));
     let tasks = tasks_since(&world, 3);
