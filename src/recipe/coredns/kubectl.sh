@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # A `kube` for the tests of CoreDNS's scripts. Each field of the cluster is a file in the current directory.
 set -eu
 export FACTOR=1
