@@ -226,9 +226,14 @@ mod tests {
                          api_ready() { n=$((n + 1)); echo \"ask $n\"; [ $n = 3 ]; }\nkubeadm() { echo kubeadm \"$1\"; }\n";
             let body =
                 body.replace("crictl stop --timeout 20 \"$id\" >/dev/null", "crictl stop").replace("  prune_backups\n", "");
-            let output = Command::new("sh").args(["-c", &format!("set -eu\n{tools}{body}\nmain\n")]).output().unwrap();
+            let silenced = "exec 3>&1\nFACTOR=1\nxargs() { echo \"$2 $3\" >&3; }\nkube() { echo \"$1 $3\" >&3; }\n";
+            let output = Command::new("sh").args(["-c", &format!("set -eu\n{silenced}{tools}{body}\nmain\n")]).output().unwrap();
             let said = String::from_utf8(output.stdout).unwrap();
-            let parts = if (count, role) == (3, Role::ControlPlane) { "crictl stop\nask 1\nask 2\nask 3\n" } else { "" };
+            let parts = if (count, role) == (3, Role::ControlPlane) {
+                "crictl stop\ncrictl rm\nask 1\nask 2\nask 3\nwait --for=condition=Ready\n"
+            } else {
+                ""
+            };
             assert_eq!(said, format!("{parts}kubeadm upgrade\n"), "{count} {role:?}");
         }
     }
