@@ -139,6 +139,7 @@ fn every_command_is_among_those_that_are_tried() {
     // It reads neither a store nor an account.
     all.remove("bundle create");
     all.remove("import kops");
+    all.remove("import kubeadm");
     all.remove("export terraform");
     // It prints a key; `plugin` tries it on these clusters.
     all.remove("export credential");
