@@ -28,7 +28,7 @@ build_cluster() {
   for node in "${nodes[@]}"; do
     prepare_node "$node"
     tar -C "$root/tests/adoption/company" -c . | on "$node" "
-      cd /root; tar -x --no-overwrite-dir
+      cd /srv; tar -x --no-overwrite-dir
       install -D -m 600 audit-policy.yaml /etc/kubernetes/audit-policy.yaml
       install -D -m 600 encryption.yaml /etc/kubernetes/enc/enc.yaml
       sed -i 's|SECRET|$secret|' /etc/kubernetes/enc/enc.yaml
@@ -36,7 +36,7 @@ build_cluster() {
       sed -i 's| config_path = \"\"| config_path = \"/etc/containerd/certs.d\"|' /etc/containerd/config.toml
       systemctl restart containerd"
   done
-  on cp-1 "sed -i s/CERTIFICATE_KEY/$certificate_key/ /root/kubeadm.yaml; kubeadm init --config /root/kubeadm.yaml --upload-certs"
+  on cp-1 "sed -i s/CERTIFICATE_KEY/$certificate_key/ /srv/kubeadm.yaml; kubeadm init --config /srv/kubeadm.yaml --upload-certs"
   copy_kubeconfig
   join_node cp-2 --control-plane --certificate-key "$certificate_key"
   join_node cp-3 --control-plane --certificate-key "$certificate_key"

@@ -32,7 +32,7 @@ grow_control_plane() {
 lose_first_api_server() {
   local other worker address
   other=--server=https://$(find_address master-2):6443
-  on master "mv /etc/kubernetes/manifests/{kube-apiserver,etcd}.yaml /root/"
+  on master "mv /etc/kubernetes/manifests/{kube-apiserver,etcd}.yaml /srv/"
   retry 120 on master "! pgrep -x 'kube-apiserver|etcd'"
   retry 60 kubectl "$other" expose deployment steady --name second --port 8080
   address=$(kubectl "$other" get service second --output 'jsonpath={.spec.clusterIP}')
@@ -41,7 +41,7 @@ lose_first_api_server() {
   done
   kubectl "$other" wait pods worker-1 worker-2 --for 'jsonpath={.status.phase}=Succeeded' --timeout 180s
   kubectl "$other" delete service/second pod/worker-1 pod/worker-2
-  on master "mv /root/{kube-apiserver,etcd}.yaml /etc/kubernetes/manifests/"
+  on master "mv /srv/{kube-apiserver,etcd}.yaml /etc/kubernetes/manifests/"
   expect_healthy
 }
 
