@@ -3,17 +3,15 @@
 
 # Two clients that pause 0.2 s and never retry. One on the first node requests the workload's Service.
 # The other reads a Secret at the old endpoint, with a service-account token from before the adoption.
-# shellcheck disable=SC2016
 start_probes() {
-  local loop='while echo $(date +%T) $(curl -s -m 10 -o /dev/null -w "%{http_code}" "$@"); do sleep 0.2; done' endpoint
+  local client=$root/tests/adoption/probe.py endpoint
   endpoint=$(sed -n 's/^ *server: //p' admin.conf)
   sed -n 's/^ *certificate-authority-data: //p' admin.conf | base64 -d >ca.crt
   touch requests.log api-requests.log
   set -m
   {
-    on "${nodes[0]}" "set -- http://$(cat service.txt)/; $loop" >>requests.log &
-    lab vpn -- sh -c "$loop" sh --noproxy '*' --cacert ca.crt --capath /nonexistent --oauth2-bearer "$(cat token.txt)" \
-      "$endpoint/api/v1/namespaces/default/secrets/kept" >>api-requests.log
+    on "${nodes[0]}" "python3 - http://$(cat service.txt)/" <"$client" >>requests.log &
+    lab vpn -- python3 "$client" "$endpoint/api/v1/namespaces/default/secrets/kept" ca.crt token.txt >>api-requests.log
   } 2>>probe.log </dev/null 3>&- &
   probe=$!
   set +m
