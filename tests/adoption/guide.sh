@@ -6,7 +6,8 @@ nodes=(master worker-1 worker-2)
 hosts=("${nodes[@]}" master-2 master-3)
 steps=(
   start_hosts:unprobed build_cluster:unprobed import_spec:keeps adopt_cluster:keeps update_cluster:keeps
-  grow_control_plane:keeps lose_first_api_server:keeps upgrade_by_a_minor:serves restore_etcd:interrupts run_conformance:unprobed
+  grow_control_plane:keeps lose_first_api_server:keeps provide_upgrade:unprobed
+  upgrade_by_a_minor:serves restore_etcd:interrupts run_conformance:unprobed
 )
 
 build_cluster() {
@@ -45,8 +46,9 @@ lose_first_api_server() {
   expect_healthy
 }
 
+provide_upgrade() { publish_new_version master master-2 master-3; }
+
 upgrade_by_a_minor() {
-  publish_new_version master master-2 master-3
   kubewright upgrade --to "$new_version" --yes
   expect_healthy
   expect_new_version
