@@ -28,7 +28,7 @@ pub fn describe(cluster: &KubeadmCluster, options: &Options) -> Imported {
     let (mut draft, mut notes) = (Draft::default(), Notes::default());
     let own_name = || cluster.flag(CONTROLLER_MANAGER, "cluster-name").map(|name| name.to_ascii_lowercase().replace('_', "-"));
     let name = options.name.clone().or_else(own_name).unwrap_or_else(|| "kubernetes".into());
-    draft.header = vec!["Imported from a running kubeadm cluster, for `kubewright adopt`.".into()];
+    draft.header = vec!["Imported from a running kubeadm cluster, for `kubewright adopt -f FILE`.".into()];
     draft.wraps = true;
     draft.set("schema", 1);
     draft.set("name", name.as_str());
