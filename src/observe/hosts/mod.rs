@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 
-pub(super) use self::identity::with_keys;
 pub(crate) use self::adopted::compare_settings;
+pub(super) use self::identity::with_keys;
 use self::judge::Asked;
 use crate::apply::{Addresses, NodeInputs, fleet_of};
 use crate::bootstrap::NodeError;
