@@ -237,7 +237,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    for query in ["manifests", "node-labels", "refusals"] {
+    for query in ["admitted", "manifests", "node-labels", "refusals"] {
         scripts += &steps::body(query, json!({}))?;
     }
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
