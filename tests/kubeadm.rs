@@ -111,7 +111,7 @@ fn the_real_kubeadm_refuses_what_it_does_not_know() {
 
 /// Minors differ in how they print it.
 fn gives_the_settings_step_the_config_map_of_kube_proxy(version: &str) {
-    let step = include_str!("../templates/lib/settings-cluster.sh.j2");
+    let step = include_str!("../templates/lib/settings-cluster.sh.j2").replace("{% include", "# include");
     let script = format!("{step}\nNEW=$PWD ADMIN=/dev/null CLUSTER=init.yaml\nsystem() {{ cat >map; }}\nproxy_settings");
     let (folder, minor) = (tempfile::tempdir().unwrap(), version.rsplit_once('.').unwrap().0);
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/bootstrap/golden/{minor}/minimal.yaml"));
