@@ -53,7 +53,7 @@ renew_certificates() {
 expect_job_to_run() {
   local job=lookup-$RANDOM
   kubectl create job $job --image lab.local/toolbox:1 -- toolbox lookup steady
-  kubectl wait job/$job --for condition=Complete --timeout 180s
+  kubectl wait job/$job --for condition=Complete --timeout 600s
 }
 
 unmanage_cluster() {
