@@ -16,7 +16,7 @@ use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
 
-/// Certificates of a kubelet that it cannot renew once they have ended: its client certificates, and one that it has signed itself.
+/// Certificates of a kubelet that it cannot renew once they have expired: its client certificates, and one that it has signed itself.
 const KUBELET: [&str; 3] = ["kubelet-client-current.pem", "kubelet.conf", "kubelet.crt"];
 
 /// What a machine told.
