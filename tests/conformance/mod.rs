@@ -10,7 +10,7 @@ pub mod suite;
 use std::io::Write;
 use std::process::ExitCode;
 
-use libtest_mimic::{Arguments, Failed, Trial};
+use libtest_mimic::{Arguments, Trial};
 use report::Part;
 use site::Site;
 
@@ -24,23 +24,22 @@ const ALL: &str = r"\[Conformance\]";
 const NETWORK: &str = r"\[sig-network\].*\[Conformance\]";
 
 pub fn run() -> ExitCode {
-    let trial = Trial::test("kubernetes_own_tests_pass", kubernetes_own_tests_pass);
-    let of_reports = Trial::test("a_report_is_told_as_it_is", || {
+    let mut trials = vec![Trial::test("a_report_is_told_as_it_is", || {
         report::a_report_is_told_as_it_is();
         Ok(())
-    });
-    libtest_mimic::run(&Arguments::from_args(), vec![trial, of_reports]).exit_code()
-}
-
-/// `./test all` can spare the time for one kind of machines; `./test conformance` takes both.
-fn kubernetes_own_tests_pass() -> Result<(), Failed> {
-    let on_hosts = |runtime: &str| lab::run(|lab| judge(&format!("hosts with {runtime}"), &Site::on_hosts(lab, runtime)));
-    let on_ec2 = |()| lab::run(|lab| judge("EC2", &Site::on_ec2(lab)));
-    match (std::env::var("KUBEWRIGHT_RUNTIME"), std::env::var_os("KUBEWRIGHT_REAL")) {
-        (Ok(runtime), _) => on_hosts(&runtime),
-        (_, Some(_)) => on_hosts("containerd").and_then(on_ec2),
-        _ => on_ec2(()),
+    })];
+    // A runtime is chosen for hosts only.
+    let runtime = std::env::var("KUBEWRIGHT_RUNTIME").ok();
+    if runtime.is_none() {
+        trials.push(Trial::test("kubernetes_own_tests_pass_on_ec2", || lab::run(|lab| judge("EC2", &Site::on_ec2(lab)))));
     }
+    let runtime = runtime.unwrap_or_else(|| "containerd".to_owned());
+    trials.push(Trial::test("kubernetes_own_tests_pass_on_hosts", move || {
+        lab::run(|lab| judge(&format!("hosts with {runtime}"), &Site::on_hosts(lab, &runtime)))
+    }));
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads = Some(1);
+    libtest_mimic::run(&arguments, trials).exit_code()
 }
 
 fn judge(machines: &str, site: &Site<'_>) {
