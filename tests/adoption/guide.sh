@@ -11,6 +11,9 @@ steps=(
 )
 
 build_cluster() {
+  # Building these later would starve the cluster.
+  lab conformance
+  lab etcd 3.5.32-0
   init_with_flags
   join_node worker-1
   join_node worker-2

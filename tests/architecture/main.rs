@@ -6,6 +6,7 @@ mod dependencies;
 mod documents;
 mod files;
 mod layers;
+mod results;
 mod vocabulary;
 mod words;
 
