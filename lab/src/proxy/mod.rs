@@ -39,7 +39,8 @@ pub struct Proxy {
     pub faults: Faults,
     tokens: Tokens,
     /// moto checks If-Match and writes in two steps: two writers of one key could both win, as never on S3.
-    s3_writes: tokio::sync::Mutex<()>,
+    /// A write also closes the old object under its readers.
+    s3: tokio::sync::RwLock<()>,
 }
 
 /// The connection is cut instead of an answer.
@@ -56,12 +57,7 @@ impl std::error::Error for Cut {}
 
 impl Proxy {
     pub fn new(lab: &Lab) -> Result<Self> {
-        Ok(Self {
-            log: Log::new(&lab.calls())?,
-            faults: Faults::default(),
-            tokens: Tokens::default(),
-            s3_writes: Default::default(),
-        })
+        Ok(Self { log: Log::new(&lab.calls())?, faults: Faults::default(), tokens: Tokens::default(), s3: Default::default() })
     }
 
     /// Drops what it remembers of an account that is no more.
@@ -220,8 +216,9 @@ async fn carried_out(hub: &Arc<Hub>, name: &Name, call: &mut Call, parts: &Parts
         return Ok(errors::error("ec2", 412, "DryRunOperation", "Request would have succeeded, but DryRun flag is set."));
     }
     let _whole = match (name.service.as_str(), name.change) {
-        ("s3", true) => Some(hub.proxy.s3_writes.lock().await),
-        _ => None,
+        ("s3", true) => (Some(hub.proxy.s3.write().await), None),
+        ("s3", false) => (None, Some(hub.proxy.s3.read().await)),
+        _ => (None, None),
     };
     let Some(place) = hub.proxy.tokens.place(name) else { return ask_moto(hub, name, call, parts, body).await };
     let mut kept = place.lock().await;
