@@ -187,6 +187,8 @@ fn unreachable_endpoint(text: &str) -> Option<String> {
         });
         return Some(match address {
             Some(address) => format!("{address} cannot be reached: {why}"),
+            // Go says this of any timeout, also of a slow container runtime.
+            None if line.contains("context deadline exceeded") => continue,
             None => format!("an address cannot be reached: {why}"),
         });
     }
@@ -196,6 +198,12 @@ fn unreachable_endpoint(text: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_timeout_without_an_address_is_not_blamed_on_the_network() {
+        let line = "stopping the container: rpc error: code = DeadlineExceeded desc = context deadline exceeded".to_owned();
+        assert_eq!(of(std::slice::from_ref(&line), &[]), Some(line));
+    }
 
     #[test]
     fn every_known_symptom_is_recognised() {
