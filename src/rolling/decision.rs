@@ -105,7 +105,7 @@ impl Work {
             Self::Join => "its node to be Ready",
             Self::Clear => "it to be cleaned up",
             Self::Publish | Self::Withdraw => "the records of the API",
-            Self::Snapshot => "the etcd snapshot before its removal",
+            Self::Snapshot => "an etcd snapshot",
             Self::MoveLeader { .. } => "another etcd leader",
             Self::Cordon | Self::Uncordon => "its Node to be marked",
             Self::Drain { .. } => "its pods to be evicted",

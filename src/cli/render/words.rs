@@ -112,7 +112,9 @@ pub fn tense(action: &Action) -> Tense {
         (Work::Node { task: NodeTask::RemoveMember, .. }, _) => {
             of("removing member of", "removed member of", "removed from etcd")
         }
-        (Work::Node { task: NodeTask::Fetch, .. }, _) => of("sending the bundle to", "sent the bundle to", "given the bundle"),
+        (Work::Node { task: NodeTask::Fetch, .. }, _) => {
+            of("fetching packages for", "fetched packages for", "given its packages")
+        }
         (Work::Node { task: NodeTask::PatchEtcd, .. }, _) => of("patching etcd of", "patched etcd of", "given a newer etcd"),
         (Work::Node { task: NodeTask::Upgrade | NodeTask::UpgradeFirst, .. }, _) => of("upgrading", "upgraded", "upgraded"),
         (Work::Node { task: NodeTask::Point | NodeTask::Divert, .. }, _) => {
