@@ -60,8 +60,8 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["get", "spec"], 0),
     (&["edit", "cluster"], 0),
     (&["history"], 0),
-    (&["adopt", "--help"], 0),
-    (&["unmanage", "--help"], 0),
+    // That spec is not one of hosts.
+    (&["adopt", "-f", "SPEC", "--yes"], 5),
     (&["diff"], 0),
     (&["rollback", "--to", "1"], 0),
     (&["scale", "unknown", "--count", "2"], 64),
@@ -143,10 +143,23 @@ fn every_command_is_among_those_that_are_tried() {
     all.remove("export terraform");
     // It prints a key; `plugin` tries it on these clusters.
     all.remove("export credential");
-    // Their exit codes depend on the platform; `power` tries them on these clusters.
-    all.retain(|name| !["stop", "start"].contains(&name.as_str()));
+    // Their exit codes depend on the platform; `power` and the next test try them on these clusters.
+    all.retain(|name| !["stop", "start", "unmanage"].contains(&name.as_str()));
     all.retain(|name| !COMMANDS.iter().any(|(args, _)| format!("{} ", args.join(" ")).starts_with(&format!("{name} "))));
     assert!(all.is_empty(), "not tried on clusters of released versions: {all:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_those_on_hosts_are_left_to_kubeadm() {
+    for of in CLUSTERS {
+        let world = released(of).await;
+        let (before, is_on_hosts) = (world.dump().await, of.ends_with("/hosts"));
+        let code = if is_on_hosts { 0 } else { 5 };
+        let _ = world.run(&["unmanage", NAME]).await.expect(code);
+        assert!(world.dump().await == before, "{of}: the dry run wrote");
+        let _ = world.run(&["unmanage", NAME, "--yes"]).await.expect(code);
+        assert_eq!(world.run(&["get", "clusters"]).await.expect(0).out.contains(NAME), !is_on_hosts, "{of}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
