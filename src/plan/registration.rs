@@ -25,8 +25,9 @@ pub(super) fn register_again(builder: &mut Builder<'_>) {
         let lost = seen.lost_labels(node, group, &given.labels);
         let mut action = task(NodeTask::Register, slot, vec![]);
         if seen.was_deleted(node) {
-            action.details =
-                vec![format!("the Node {node} was deleted: it gets its labels and taints again, and its pods may restart")];
+            action.details = vec![format!(
+                "the Node {node} was deleted or lost all its labels: it gets them and its taints again; pods may restart"
+            )];
         } else {
             action.details = lost.iter().map(|key| format!("+ label {key}, which was removed or changed by hand")).collect();
         }
