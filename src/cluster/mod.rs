@@ -54,7 +54,7 @@ pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};
 pub use image::{Image, ImageAlias};
 pub use login::{Login, SshKey, without_comment};
 pub use marks::{Marks, NodeLabels, Taint, TaintEffect};
-pub use network::{Cni, Nat, Network, Topology};
+pub use network::{Cni, Ipv6Ranges, Nat, Network, Topology};
 pub use peers::{Peers, Registry, VirtualIp};
 pub use platform::{Aws, Launch, Machines, Platform, Tuning, Volume};
 pub use policy::{KubeadmApi, Policy, policy};
@@ -284,6 +284,7 @@ impl Cluster {
             platform: Platform::Ec2(Aws::default()),
             network: Network {
                 underlay: Default::default(),
+                ipv6: None,
                 kube_proxy: true,
                 cidr: nothing,
                 pods: nothing,

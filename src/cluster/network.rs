@@ -1,6 +1,6 @@
 //! Addresses, the pod network and the topology.
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
 use super::{Existing, Ports, Underlay, is_default};
@@ -10,6 +10,9 @@ pub struct Network {
     pub cidr: Ipv4Net,
     pub pods: Ipv4Net,
     pub services: Ipv4Net,
+    /// `None`: pods and Services have only IPv4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<Box<Ipv6Ranges>>,
     pub cni: Cni,
     /// False: the pod network implements Services.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
@@ -23,6 +26,30 @@ pub struct Network {
     pub existing: Option<Box<Existing>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub underlay: Box<Underlay>,
+}
+
+/// The second ranges of a dual-stack cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ipv6Ranges {
+    pub pods: Ipv6Net,
+    pub services: Ipv6Net,
+}
+
+impl Network {
+    pub fn is_dual_stack(&self) -> bool {
+        self.ipv6.is_some()
+    }
+
+    /// IPv4 comes first, which makes it the primary family.
+    pub fn pod_ranges(&self) -> Vec<String> {
+        let ipv6 = self.ipv6.iter().map(|ranges| ranges.pods.to_string());
+        [self.pods.to_string()].into_iter().chain(ipv6).collect()
+    }
+
+    pub fn service_ranges(&self) -> Vec<String> {
+        let ipv6 = self.ipv6.iter().map(|ranges| ranges.services.to_string());
+        [self.services.to_string()].into_iter().chain(ipv6).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +84,15 @@ fn yes() -> bool {
 }
 
 impl Cni {
+    /// The smallest MTU between machines that leaves pods the 1280 bytes of IPv6. VXLAN takes 50 over IPv4, and 70 over IPv6.
+    pub fn least_ipv6_mtu(self) -> u32 {
+        match self {
+            Self::Calico | Self::Flannel => 1350,
+            Self::Cilium => 1330,
+            Self::None => 1280,
+        }
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Calico => "calico",

@@ -21,6 +21,7 @@ pub fn cluster() -> Cluster {
         platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: zones.clone() }),
         network: Network {
             underlay: Default::default(),
+            ipv6: None,
             kube_proxy: true,
             cidr: "10.20.0.0/16".parse().unwrap(),
             pods: "192.168.0.0/16".parse().unwrap(),

@@ -45,7 +45,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         proxy: _,
         cilium: _,
     } = previous;
-    let crate::cluster::Network { cidr, pods, services, cni, kube_proxy, ports: _, topology, existing, underlay } = network;
+    let crate::cluster::Network { cidr, pods, services, ipv6, cni, kube_proxy, ports: _, topology, existing, underlay } = network;
     let kind = |topology: &crate::cluster::Topology| match topology {
         crate::cluster::Topology::Public => "public",
         crate::cluster::Topology::Private { .. } => "private",
@@ -69,7 +69,11 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         other => other.clone(),
     };
     let mtu = |mtu: Option<u32>| mtu.map_or_else(|| "nothing".to_owned(), |mtu| mtu.to_string());
-    let fixed: [(&str, String, String); 12] = [
+    let ranges = |ipv6: Option<&crate::cluster::Ipv6Ranges>| match ipv6 {
+        Some(ranges) => format!("{} and {}", ranges.pods, ranges.services),
+        None => "nothing".to_owned(),
+    };
+    let fixed: [(&str, String, String); 13] = [
         ("the role that runs etcd", previous.etcd_role().as_str().into(), cluster.etcd_role().as_str().into()),
         ("network.mtu", mtu(underlay.mtu), mtu(cluster.network.underlay.mtu)),
         ("network.vpc", whose(existing), whose(&cluster.network.existing)),
@@ -78,6 +82,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         ("network.cidr", text(cidr), text(&cluster.network.cidr)),
         ("network.pods", text(pods), text(&cluster.network.pods)),
         ("network.services", text(services), text(&cluster.network.services)),
+        ("network.ipv6", ranges(ipv6.as_deref()), ranges(cluster.network.ipv6.as_deref())),
         ("network.cni", cni.as_str().into(), cluster.network.cni.as_str().into()),
         ("network.kube_proxy", kube_proxy.to_string(), cluster.network.kube_proxy.to_string()),
         ("network.topology", kind(topology).into(), kind(&cluster.network.topology).into()),
@@ -137,12 +142,13 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
 }
 
 /// Flags that no component of a live cluster may get otherwise, and why.
-const FIXED: [(&str, &str, &str); 5] = [
+const FIXED: [(&str, &str, &str); 6] = [
     ("api_server", "encryption-provider-config", "API servers could not read the Secrets that are stored"),
     ("api_server", "etcd-prefix", "API servers would not find the stored objects"),
     ("api_server", "service-account-issuer", "all existing service-account tokens would be rejected"),
     ("controller_manager", "node-cidr-mask-size", "the pod CIDRs of old and new nodes would overlap"),
     ("controller_manager", "node-cidr-mask-size-ipv4", "the pod CIDRs of old and new nodes would overlap"),
+    ("controller_manager", "node-cidr-mask-size-ipv6", "the pod CIDRs of old and new nodes would overlap"),
 ];
 
 /// Settings of components that differ and cannot be told to machines that live, with what to do instead.

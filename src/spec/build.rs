@@ -26,8 +26,8 @@ use super::values::net::{Cidr, Zone};
 use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
-    Api, Aws, Cluster, Components, Existing, InstanceGroup, Launch, Machines, Nat, Network, NodeSettings, Packages, Platform,
-    ProxyCommand, Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
+    Api, Aws, Cluster, Components, Existing, InstanceGroup, Ipv6Ranges, Launch, Machines, Nat, Network, NodeSettings, Packages,
+    Platform, ProxyCommand, Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
 };
 
 /// What a spec is read in.
@@ -83,6 +83,10 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
             cidr: value(&network.cidr)?.0,
             pods: value(&network.pods)?.0,
             services: value(&network.services)?.0,
+            ipv6: match &network.ipv6 {
+                Some(at) => Some(Box::new(Ipv6Ranges { pods: value(&at.value.pods)?.0, services: value(&at.value.services)?.0 })),
+                None => None,
+            },
             cni: value(&network.cni)?,
             kube_proxy: value(&network.kube_proxy)?,
             ports: network.ports.as_ref()?.value.values().copied().collect(),

@@ -7,6 +7,7 @@ mod additions;
 mod authentication;
 mod dns;
 mod hardening;
+mod ipv6;
 mod releases;
 mod resources;
 mod roles;
@@ -16,6 +17,7 @@ pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKey
 pub(crate) use authentication::{BindingKeys, IamLoginKeys, LoginKeys, OidcKeys};
 pub(crate) use dns::DnsKeys;
 pub(crate) use hardening::HardeningKeys;
+pub(crate) use ipv6::Ipv6Keys;
 pub(crate) use releases::ReleaseKeys;
 pub(crate) use resources::{QuantityKeys, ResourceKeys};
 pub(crate) use roles::{IamKeys, PodRoleKeys};
@@ -150,6 +152,8 @@ table! {
         node_cidrs: bool = default(true) on Hosts;
         /// Service CIDR, /12 to /24.
         services: Cidr = default("10.96.0.0/12");
+        /// Dual-stack: pods and Services get IPv6 addresses too. Only for a new cluster, and not with Calico.
+        ipv6: Ipv6Keys = optional;
         /// The CNI. With `none` you install one yourself, and nodes stay NotReady until then.
         cni: Cni = default("calico");
         /// With false, kube-proxy is not installed, and Cilium or your own CNI implements Services. Only for a new cluster.

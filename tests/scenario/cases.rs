@@ -477,8 +477,18 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         without_node_cidrs: _,
         dns: _,
     } = *components;
-    let Network { cidr: _, pods: _, services: _, cni: _, kube_proxy: _, ports: _, topology: _, existing: _, underlay: _ } =
-        network;
+    let Network {
+        cidr: _,
+        pods: _,
+        services: _,
+        ipv6: _,
+        cni: _,
+        kube_proxy: _,
+        ports: _,
+        topology: _,
+        existing: _,
+        underlay: _,
+    } = network;
     // `balancer.rs` changes the last.
     let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _ } = api;
     let Ssh {

@@ -60,6 +60,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: vec!["us-east-1a".into()] }),
         network: Network {
             underlay: Default::default(),
+            ipv6: None,
             kube_proxy: true,
             existing: Default::default(),
             cidr: "10.20.0.0/16".parse().unwrap(),

@@ -14,6 +14,7 @@ mod features;
 mod groups;
 mod hooks;
 mod hosts;
+mod ipv6;
 mod kube_proxy;
 mod login;
 mod network;
@@ -27,6 +28,7 @@ mod zones;
 pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     zones::check(spec, findings);
     network::check(spec, findings);
+    ipv6::check(spec, findings);
     kube_proxy::check(spec, findings);
     match findings.ground {
         Ground::Ec2 => access::check(spec, findings),

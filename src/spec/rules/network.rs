@@ -118,14 +118,8 @@ fn unusable(cidr: Ipv4Net) -> bool {
 
 /// The controller manager gives each node a /24; without one, a pod network that asks for it has no addresses.
 fn pod_room(spec: &SpecFile, network: &NetworkKeys, findings: &mut Findings) {
-    let (Some(pods), Some(groups)) = (&network.pods, &spec.instance_group) else { return };
-    let machines: u64 = groups
-        .value
-        .values()
-        .filter(|keys| keys.role.as_ref().is_some_and(|role| role.value.joins()))
-        .filter_map(|keys| keys.size())
-        .map(|count| u64::from(count.value))
-        .sum();
+    let Some(pods) = &network.pods else { return };
+    let machines = count_nodes(spec);
     let prefix = pods.value.0.prefix_len();
     let room = 1_u64 << 24_u8.saturating_sub(prefix);
     if machines > room && prefix <= 24 {
@@ -133,4 +127,10 @@ fn pod_room(spec: &SpecFile, network: &NetworkKeys, findings: &mut Findings) {
         let message = format!("pods {} hold a /24 for {room} machines; the spec has {machines}", pods.value.0);
         findings.warning(&pods.span, Fault::new(Code::PodRoom, message).help(format!("a /{enough} or wider has room for all")));
     }
+}
+
+pub(super) fn count_nodes(spec: &SpecFile) -> u64 {
+    let groups = spec.instance_group.iter().flat_map(|groups| groups.value.values());
+    let joining = groups.filter(|keys| keys.role.as_ref().is_some_and(|role| role.value.joins()));
+    joining.filter_map(|keys| keys.size()).map(|count| u64::from(count.value)).sum()
 }

@@ -1,6 +1,6 @@
 //! Regions, zones, networks, addresses of mirrors.
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 
 use super::names::is_dns_name;
 use crate::spec::problem::{Code, Fault, quoted};
@@ -26,8 +26,8 @@ impl Text for Cidr {
                     _ => fault.help(format!("write \"{text}/32\" for this one address")),
                 });
             }
-            if text.parse::<ipnet::Ipv6Net>().is_ok() || text.parse::<std::net::Ipv6Addr>().is_ok() {
-                return Err(fault(format!("{} is IPv6; only IPv4 is supported so far", quoted(text))));
+            if text.parse::<Ipv6Net>().is_ok() || text.parse::<std::net::Ipv6Addr>().is_ok() {
+                return Err(fault(format!("{} is IPv6; this key takes IPv4 (see [network.ipv6])", quoted(text))));
             }
             return Err(fault(format!("{} is not a CIDR", quoted(text)))
                 .help("four numbers from 0 to 255 and a prefix, such as \"10.20.0.0/16\""));
@@ -36,6 +36,24 @@ impl Text for Cidr {
             return Err(
                 fault(format!("{text} is an address inside a network, not a network")).help(format!("write \"{}\"", net.trunc()))
             );
+        }
+        Ok(Self(net))
+    }
+}
+
+/// An IPv6 network without host bits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Cidr6(pub Ipv6Net);
+
+impl Text for Cidr6 {
+    const WHAT: &'static str = "an IPv6 CIDR, such as \"fd00:10:244::/48\"";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        let Ok(net) = text.parse::<Ipv6Net>() else {
+            return Err(Fault::new(Code::Cidr, format!("{} is not {}", quoted(text), Self::WHAT)));
+        };
+        if net.trunc() != net {
+            return Err(Fault::new(Code::Cidr, format!("{text} is an address inside the network \"{}\"", net.trunc())));
         }
         Ok(Self(net))
     }
