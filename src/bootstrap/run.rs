@@ -432,7 +432,11 @@ fn refused(problems: &[Diagnostic]) -> Result<(), Failure> {
 /// Steps that the journal calls done, but whose work somebody undid since: the runtime, containerd's configuration, images.
 fn spoilt(facts: &Facts, steps: &[Step], place: Place<'_>, bundle: Option<&Bundle>) -> Result<BTreeSet<&'static str>, String> {
     let (runtime, mut again) = (place.group.settings.runtime, BTreeSet::new());
-    let sums = crate::recipe::runtime::containerd::containerd_sums(place.cluster, &place.cluster.containerd(place.group))?;
+    let sums = crate::recipe::runtime::containerd::containerd_sums(
+        place.cluster,
+        &place.cluster.containerd(place.group),
+        place.group.settings.gpu,
+    )?;
     if facts.runtime != runtime {
         again.extend(["container-runtime", "packages", "images", "cri", "kubelet"]);
     } else if runtime == Runtime::Containerd && !facts.containerd_config.is_empty() && !sums.contains(&facts.containerd_config) {

@@ -120,6 +120,8 @@ words! {
 pub struct NodeSettings {
     #[serde(skip_serializing_if = "super::is_default")]
     pub runtime: super::Runtime,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gpu: Option<super::Gpu>,
     /// Laid over the cluster's [`Components::kubelet`], field by field.
     pub kubelet: Fields,
     /// Flags of the kubelet, without their dashes.

@@ -15,6 +15,7 @@ pub mod components;
 pub mod dns;
 mod existing;
 mod features;
+pub mod gpu;
 mod hardening;
 pub mod hooks;
 mod hosts;
@@ -48,6 +49,7 @@ pub use existing::{Existing, Selector};
 pub use features::{
     Addon, Bucket, Destination, ECR_CONFIG, ECR_DIRECTORY, ECR_FLAGS, Features, Iam, Manifest, Schedule, TakeOver,
 };
+pub use gpu::Gpu;
 pub use hardening::Hardening;
 pub use hooks::{Content, Extras, Hook, HookAction, MachineFile, Script, When};
 pub use hosts::{API_PORT, Endpoint, Explicit, Host, SshServer, Underlay};

@@ -255,6 +255,10 @@ projects! {
     "its release; from 0.23 on it needs Go 1.27, which the lab does not have",
     [pin(29, "v0.21.0")];
 
+    NVIDIA_DEVICE_PLUGIN = "nvcr.io/nvidia/k8s-device-plugin", GoModule("github.com/NVIDIA/k8s-device-plugin"),
+    "deployments/static/nvidia-device-plugin.yml in its Go module",
+    [pin(29, "v0.20.2")];
+
     LOCAL_PATH = "docker.io/rancher/local-path-provisioner", GoModule("github.com/rancher/local-path-provisioner"),
     "its release",
     [pin(29, "v0.0.37")];

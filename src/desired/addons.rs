@@ -12,6 +12,7 @@ mod built_in;
 mod cloud_controller;
 mod cluster_autoscaler;
 pub mod external_dns;
+mod gpu;
 pub mod load_balancer_controller;
 mod local_volumes;
 mod metrics_server;
@@ -35,6 +36,7 @@ pub const BUILT_IN: &[BuiltIn] = &[
     cluster_autoscaler::ADDON,
     external_dns::ADDON,
     load_balancer_controller::ADDON,
+    gpu::ADDON,
 ];
 
 /// The add-ons that create AWS resources, which `delete cluster` looks for.

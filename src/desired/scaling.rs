@@ -135,7 +135,7 @@ pub fn bootstrap_digest(cluster: &Cluster) -> Option<String> {
 }
 
 /// By these cluster-autoscaler finds a group, and knows the Node that an empty group would bring.
-pub fn autoscaler_tags(cluster: &Cluster, group: &InstanceGroup) -> BTreeMap<String, String> {
+pub fn autoscaler_tags(cluster: &Cluster, group: &InstanceGroup, gpus: Option<u32>) -> BTreeMap<String, String> {
     let own = [(tags::GROUP.to_owned(), group.name.clone()), ("node-role.kubernetes.io/node".into(), String::new())];
     let labels = group.labels.clone().into_iter().chain(own).map(|(key, value)| (format!("node-template/label/{key}"), value));
     let taints = group
@@ -148,7 +148,9 @@ pub fn autoscaler_tags(cluster: &Cluster, group: &InstanceGroup) -> BTreeMap<Str
         (cluster.name.clone(), "owned".into()),
         ("node-template/resources/ephemeral-storage".into(), format!("{size}Gi")),
     ];
-    labels.chain(taints).chain(general).map(|(key, value)| (format!("{AUTOSCALER}{key}"), value)).collect()
+    let gpus = group.settings.gpu.zip(gpus);
+    let gpus = gpus.map(|(gpu, count)| (format!("node-template/resources/{}", gpu.resource()), count.to_string()));
+    labels.chain(taints).chain(general).chain(gpus).map(|(key, value)| (format!("{AUTOSCALER}{key}"), value)).collect()
 }
 
 /// What machines of a role ask of AWS for the groups.

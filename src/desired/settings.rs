@@ -65,8 +65,15 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         image_repository: _,
         without_node_cidrs: _,
     } = &cluster.components.spelt_out();
-    let NodeSettings { runtime, kubelet: own, kubelet_args, containerd: _, patches: own_patches, ignore_preflight_errors: _ } =
-        &group.settings;
+    let NodeSettings {
+        runtime,
+        gpu,
+        kubelet: own,
+        kubelet_args,
+        containerd: _,
+        patches: own_patches,
+        ignore_preflight_errors: _,
+    } = &group.settings;
     let serves = group.role.serves_api();
     let runs = |target| match target {
         PatchTarget::Kubelet => group.role.joins(),
@@ -78,6 +85,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
     lay_over(&mut both, own);
     fields(&mut said, "kubelet", &both);
     said.extend((*runtime != Runtime::default()).then(|| ("runtime".to_owned(), runtime.as_str().to_owned())));
+    said.extend(gpu.map(|gpu| ("gpu".to_owned(), gpu.as_str().to_owned())));
     fields(&mut said, "containerd", &cluster.containerd(group));
     said.extend(kubelet_args.iter().map(|(flag, value)| (format!("kubelet_args.{flag}"), value.clone())));
     for (table, target) in PATCHED.into_iter().filter(|(_, target)| runs(*target)) {

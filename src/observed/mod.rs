@@ -375,6 +375,8 @@ pub struct MachineType {
     pub architectures: Vec<String>,
     pub vcpus: u32,
     pub memory_mib: u64,
+    #[serde(default)]
+    pub nvidia_gpus: u32,
     /// Zones of the region that offer it.
     pub zones: Vec<String>,
     /// Accounts on AWS's free plan may run it, where AWS says so or not.

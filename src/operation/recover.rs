@@ -298,6 +298,7 @@ async fn pinned(
             name: image.name.clone(),
             architecture: image.architecture.clone(),
             root_device: image.root_device.clone(),
+            gpus: None,
         })
     };
     Ok(used.into_iter().filter_map(|(key, id)| Some((key, pin(&id)?))).collect())

@@ -5,7 +5,7 @@ pub mod newer;
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{Cluster, Image, ImageAlias, Launch};
+use crate::cluster::{Cluster, Image, ImageAlias, InstanceGroup, Launch};
 use crate::desired::{Audience, ResourceId};
 use crate::observed;
 use crate::plan::builder::Builder;
@@ -33,8 +33,11 @@ pub struct CatalogueQuery {
 pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQuery> {
     let known_zone = |zone: &String| recorded.resources.contains_key(&ResourceId::Subnet(Audience::Machines, zone.clone()));
     let zones_are_new = !cluster.zones().iter().all(known_zone);
-    let launches = cluster.launches_by_type().map(|(_, launch)| launch);
-    let unknown: Vec<Launch> = launches.filter(|launch| zones_are_new || !recorded.images.contains_key(&key(launch))).collect();
+    let is_known = |group: &InstanceGroup, launch: &Launch| {
+        recorded.images.get(&key(launch)).is_some_and(|pinned| group.settings.gpu.is_none() || pinned.gpus.is_some())
+    };
+    let launches = cluster.launches_by_type().filter(|(group, launch)| zones_are_new || !is_known(group, launch));
+    let unknown: Vec<Launch> = launches.map(|(_, launch)| launch).collect();
     if unknown.is_empty() {
         return None;
     }
@@ -112,12 +115,14 @@ pub fn resolve(builder: &mut Builder<'_>) {
                     name: image.name.clone(),
                     architecture: image.architecture.clone(),
                     root_device: image.root_device.clone(),
+                    gpus: None,
                 };
                 builder.plan.images.insert(key(launch), pinned);
             }
             Err((what, next)) => builder.error(format!("instance group {}: {what}", group.name), next),
         }
     }
+    super::gpu::pin_counts(builder, catalogue);
     fit::new_account(builder, catalogue);
 }
 

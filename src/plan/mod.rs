@@ -21,6 +21,7 @@ pub mod external_records;
 pub mod failed_launches;
 mod firewall;
 pub mod found;
+mod gpu;
 pub mod hosts;
 mod idle;
 pub mod images;

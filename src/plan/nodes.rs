@@ -82,7 +82,7 @@ pub fn labels(builder: &mut Builder<'_>) {
     for machine in &builder.desired.machines {
         let slot = &machine.name;
         let after = match builder.phase(machine) {
-            _ if builder.is_dead(slot) => continue,
+            _ if builder.is_dead(slot) || super::gpu::awaits_roll(builder, machine) => continue,
             NodePhase::Joined if machine.role.joins() => vec![task_id(NodeTask::Configure, slot)],
             NodePhase::Serving => vec![task_id(NodeTask::Ready, slot)],
             _ => continue,

@@ -62,6 +62,7 @@ fn on_hosts(builder: &mut Builder<'_>) {
 fn kubernetes(builder: &mut Builder<'_>) -> bool {
     values::refuse_wrong(builder);
     versions::check(builder);
+    super::gpu::check_changes(builder);
     nodes::way_in(builder);
     customization::follow(builder);
     super::migration::migrate_hosts(builder);

@@ -41,6 +41,7 @@ pub fn follows(builder: &Builder<'_>, machine: &Machine) -> Follows {
     match node.settings.as_ref().or_else(|| before.as_ref().filter(|_| was_made_for(group))) {
         // Its group is newer than the applied spec.
         None if before.is_none() => Follows::Already,
+        have if have != Some(want) && super::gpu::needs_new_instance(builder, machine) => Follows::Anew,
         None if was_made_for(builder.group(machine)) => Follows::Live,
         Some(have) if have == want && machine.role.serves_api() && has_other_role(builder) => Follows::Live,
         Some(have) if have == want => Follows::Already,
@@ -197,7 +198,7 @@ fn program(change: &Difference) -> Option<&'static str> {
         "kubelet" | "kubelet_args" => "the kubelet",
         "kube_proxy" => "kube-proxy",
         "dns" if change.key.starts_with("dns.resources.") || change.key.starts_with("dns.forward.") => "CoreDNS",
-        "containerd" => "containerd",
+        "containerd" | "gpu" => "containerd",
         _ => return None,
     })
 }
@@ -240,7 +241,7 @@ fn line(change: &Difference) -> String {
 /// New machines get the settings that the control planes have handed in, so all of those have to take a change.
 fn refuse_left_out(builder: &mut Builder<'_>) {
     let (cluster, applied) = (builder.input.cluster, builder.applied_or_begun());
-    let is_handed_in = |change: &Difference| !is_lasting(&change.key) && change.component() != "containerd";
+    let is_handed_in = |change: &Difference| !is_lasting(&change.key) && !["containerd", "gpu"].contains(&change.component());
     let changes = |group| differences(said(applied, group), said(cluster, group));
     if !cluster.groups_of(Role::ControlPlane).flat_map(changes).any(|change| is_handed_in(&change)) {
         return;

@@ -110,11 +110,12 @@ pub(crate) fn unbundled(cluster: &Cluster) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Addon, Bucket, Chart, Features, Proxy, Schedule, Values};
+    use crate::cluster::{Addon, Bucket, Chart, Features, Gpu, Proxy, Schedule, Values};
 
     #[test]
     fn every_feature_of_every_minor_is_objects_that_run_its_images_and_hold_any_value_as_it_is() {
         let mut cluster = crate::desired::fixture::cluster();
+        cluster.groups[1].settings.gpu = Some(Gpu::Nvidia);
         let odd = "a\": {b}\n---\n";
         let bucket = Some(Bucket { name: odd.into(), prefix: String::new(), kms_key: None });
         cluster.schedule = Some(Schedule { every: 300, bucket, to: None });
@@ -207,6 +208,7 @@ mod tests {
     #[test]
     fn every_container_takes_flags_and_resources_and_every_controller_a_token() {
         let mut cluster = crate::desired::fixture::cluster();
+        cluster.groups[1].settings.gpu = Some(Gpu::Nvidia);
         cluster.iam.issuer = Some(crate::cluster::pod_roles::Issuer("issuer.example".into()));
         let features = json!({
             "cloud_controller": true, "volumes": true, "volume_snapshots": true, "metrics_server": true, "local_volumes": "/srv",
@@ -234,6 +236,7 @@ mod tests {
     #[test]
     fn the_spec_can_replace_every_image_and_that_changes_one_add_on() {
         let mut cluster = crate::desired::fixture::cluster();
+        cluster.groups[1].settings.gpu = Some(Gpu::Nvidia);
         let features = &mut cluster.features;
         (features.cloud_controller, features.volumes, features.volume_snapshots, features.metrics_server) =
             (true, true, true, true);

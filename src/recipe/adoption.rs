@@ -67,7 +67,8 @@ pub(crate) fn compare(place: Place<'_>) -> Result<String, String> {
     let patches: Vec<_> = patches.iter().map(|file| json!({"path": file.path, "text": file.text.expose()})).collect();
     let values = json!({
         "config": kubeadm::machine_file(place)?, "patches": patches, "control_plane": group.role.serves_api(),
-        "runtime": group.settings.runtime.as_str(), "configs": containerd_configs(cluster, &cluster.containerd(group))?,
+        "runtime": group.settings.runtime.as_str(),
+        "configs": containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)?,
     });
     body("differences", values)
 }

@@ -18,6 +18,7 @@ mod drain_tests;
 mod ecr;
 #[cfg(test)]
 mod etcd_tests;
+mod gpu;
 mod helm;
 pub(crate) mod hosts;
 pub mod kubeadm;

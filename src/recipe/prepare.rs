@@ -45,7 +45,9 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     if !patches.is_empty() {
         list.add("patches", MINUTE, Work::Now(files(Some(&format!("{FOLDER}/patches")), patches)?));
     }
-    super::customization::before_join(list, place)
+    super::customization::before_join(list, place)?;
+    // The spec's packages and scripts may have installed the driver.
+    super::gpu::check_driver(list, place.group)
 }
 
 /// What follows the container runtime.

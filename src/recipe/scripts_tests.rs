@@ -167,7 +167,7 @@ fn settings_of_containerd_are_merged_into_the_version_of_the_file_that_they_are_
     let cases = [("io.containerd.grpc.v1.cri", 2), ("io.containerd.cri.v1.images", 3), ("io.containerd.gc.v1.scheduler", 2)];
     for (plugin, version) in cases {
         let settings = json!({"plugins": {plugin: {"own": 1}}}).as_object().unwrap().clone();
-        for text in super::runtime::containerd::containerd_configs(&cluster, &settings).unwrap() {
+        for text in super::runtime::containerd::containerd_configs(&cluster, &settings, None).unwrap() {
             let read: serde_json::Value = toml::from_str(&text).unwrap();
             assert_eq!((&read["version"], &read["plugins"][plugin]["own"]), (&json!(version), &json!(1)));
             assert!(text.contains("SystemdCgroup = true") && text.contains("/opt/cni/bin"), "{text}");

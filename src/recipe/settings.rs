@@ -14,6 +14,10 @@ use super::{Bundle, cni, members};
 use crate::cluster::{Cluster, Cni, Role, Runtime};
 
 pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    // Only once: a driver that waits for a reboot must not hold up other settings, or that reboot.
+    if !place.machine.marks.has_gpu() {
+        super::gpu::check_driver(list, place.group)?;
+    }
     let control_plane = place.group.role.serves_api();
     let mut read = kubeadm::patch_files(place)?;
     read.extend(kubeadm::component_files(place.cluster).into_iter().filter(|_| control_plane));

@@ -111,6 +111,9 @@ pub struct PinnedImage {
     pub name: String,
     pub architecture: String,
     pub root_device: String,
+    /// The NVIDIA GPUs of the machine type that it is pinned for. Only groups with `gpu` ask for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpus: Option<u32>,
 }
 
 impl State {

@@ -170,7 +170,7 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
         None => Machines::Hosts(hosts.collect::<Option<_>>()?),
     };
     let rolling = &keys.rolling_update.as_ref()?.value;
-    Some(InstanceGroup {
+    let mut group = InstanceGroup {
         name: value(&keys.name)?.0,
         role,
         machines,
@@ -187,7 +187,9 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
         },
         settings,
         extras: hooks::extras(&keys.extra_packages, &keys.sysctls),
-    })
+    };
+    group.add_gpu_marks();
+    Some(group)
 }
 
 fn scaling(keys: &GroupKeys, machine_types: &[String]) -> Option<Scaling> {

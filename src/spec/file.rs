@@ -44,11 +44,11 @@ use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, Ta
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
 use super::values::net::{Cidr, MirrorUrl, Region, Zone};
 use super::values::words::{Reach, SchemaVersion, Source};
-use crate::cluster::Runtime;
 use crate::cluster::{
     Amount, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, Scheme, SshAddress,
     Taint, UpgradeBy,
 };
+use crate::cluster::{Gpu, Runtime};
 
 table! {
     /// A Kubernetes cluster.
@@ -324,6 +324,8 @@ table! {
         kubelet_args: Map<FlagName, FlagValue> = default({});
         /// The container runtime; `docker` is Docker Engine with cri-dockerd. A live group changes it by a rolling update.
         runtime: Runtime = default("containerd");
+        /// Lets pods use the GPUs of these machines, which need NVIDIA's driver and container toolkit.
+        gpu: Gpu = optional;
         /// Fields of containerd's config.toml for this group; they override the cluster's.
         containerd: FreeFields = default({});
         /// Extra packages for this group, in addition to `packages.extra`.

@@ -20,6 +20,8 @@ pub async fn limits(cloud: &dyn Cloud, uid: &str, image: &Image, set: Set<'_>) -
     let owned = script.owned();
     let types = cloud.machine_types(&["t3.micro".to_owned(), "t3.medium".to_owned()]).await;
     script.show("what types tell", types, |kind: &MachineType| format!("{} {} {:?}", kind.name, kind.vcpus, kind.free_plan));
+    let types = cloud.machine_types(&["g4dn.12xlarge", "g4dn.xlarge", "t3.medium"].map(String::from)).await;
+    script.show("the GPUs of types", types, |kind: &MachineType| format!("{} {}", kind.name, kind.nvidia_gpus));
     let vpc = script.make("vpc", Change::CreateVpc { cidr: "10.88.0.0/16".parse().unwrap(), tags: owned.clone() }).await;
     let mut subnets = Vec::new();
     for cidr in ["10.88.0.0/28", "10.88.1.0/24"] {

@@ -19,6 +19,7 @@ mod dead;
 mod debian;
 mod defaults;
 mod etcd;
+mod gpu;
 mod hardening;
 mod hooks;
 mod hosts;
@@ -118,6 +119,7 @@ const REAL: &[(&str, Test)] = &[
     ("auto_scaling_groups_and_pod_roles_follow_a_new_ca", scaling::follows_a_new_ca),
     ("a_cluster_is_restored_also_after_all_its_control_planes_were_lost", etcd::restores),
     ("a_roll_replaces_every_machine_while_api_and_workload_answer_also_when_killed_in_each_phase", rolling::rolls),
+    ("a_gpu_host_joins_only_with_a_driver_and_runs_pods_through_the_handler", gpu::on_a_host),
     ("machines_of_debian_13_and_with_containerd_2_become_a_cluster", debian::thirteen),
     ("machines_with_sudo_rs_and_the_rust_coreutils_are_created_renewed_and_restored", debian::rust_programs),
     ("a_control_plane_and_a_worker_that_nobody_reaches_are_replaced_by_one_update", dead::replaced),

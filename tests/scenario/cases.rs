@@ -532,8 +532,15 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             // `spot.rs` changes this.
             spot: _,
         } = *launch;
-        let NodeSettings { runtime: _, kubelet: _, kubelet_args: _, containerd: _, patches: _, ignore_preflight_errors: _ } =
-            settings;
+        let NodeSettings {
+            runtime: _,
+            gpu: _,
+            kubelet: _,
+            kubelet_args: _,
+            containerd: _,
+            patches: _,
+            ignore_preflight_errors: _,
+        } = settings;
         let Volume { size_gib: _, kind: _, tuning: _ } = volume;
         let RollingUpdate { max_surge: _, max_unavailable: _, drain_timeout: _, on_drain_timeout: _, upgrade: _ } =
             rolling_update;

@@ -26,6 +26,7 @@ mod existing;
 mod faults;
 mod flags;
 mod full_etcd;
+mod gpu;
 mod groups;
 mod hooks;
 mod hosts;

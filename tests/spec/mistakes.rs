@@ -73,6 +73,8 @@ pub fn errors() -> Vec<Case> {
     let long_label = "x".repeat(64);
     let many_tags: String = (0..41).map(|n| format!("t{n} = ''\n")).collect();
     vec![
+        nodes(Component, "gpu = 'nvidia'", "`gpu` needs containerd").and(NODES, "name = \"nodes\"\nruntime = 'cri-o'\n"),
+        case(Component, NODES, "name = \"other\"\nrole = 'etcd'\ncount = 1\nmachine_type = 't3.large'\ngpu = 'nvidia'\n[[instance_group]]\nname = \"nodes\"\n", "`gpu` is for workers", "gpu"),
         nodes(Component, "containerd.oom_score = 1", "does not read the settings of containerd").and(NODES, "name = \"nodes\"\nruntime = 'cri-o'\n"),
         case(Component, NODES, "name = \"other\"\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\nimage = 'debian-12'\nruntime = 'docker'\n[[instance_group]]\nname = \"nodes\"\n", "on Debian 13 only", "runtime"),
         case(Component, NODES, "name = \"other\"\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\nimage = 'rocky-9'\nruntime = 'cri-o'\n[[instance_group]]\nname = \"nodes\"\n", "on Debian or Ubuntu only", "runtime"),

@@ -109,6 +109,7 @@ pub fn state() -> State {
         name: "debian-13 \"trixie\" \\ \u{1f} \u{e9}\t\n".into(),
         architecture: "x86_64".into(),
         root_device: "/dev/xvda".into(),
+        gpus: None,
     };
     let mut state = State::new(Cluster::unknown("demo"), "0123456789abcdef0123456789abcdef", "123456789012", "aws");
     state.region = "us-east-1".into();

@@ -265,7 +265,7 @@ impl HostFacts {
         let Facts { journal, containerd_config, container, swap, .. } = &self.facts;
         // Other settings of the spec need no drain.
         let is_written = !containerd_config.is_empty() && self.said("containerd_written") == containerd_config;
-        let is_edited = !is_written && !containerd_sums(cluster, &Default::default())?.contains(containerd_config);
+        let is_edited = !is_written && !containerd_sums(cluster, &Default::default(), None)?.contains(containerd_config);
         let is_undone = |step: &str| match step {
             "container-runtime" => is_edited && group.settings.runtime == Runtime::Containerd,
             "swap" => *swap > 0 && matches!(container.as_str(), "" | "none"),

@@ -14,7 +14,7 @@ pub fn script(cluster: &Cluster, group: &InstanceGroup, other_host: Option<&str>
         Packages::Bundle(_) => (Default::default(), "yes"),
     };
     let (source, port) = way_out(cluster).map_or((source, port), |proxy| (proxy.host.clone(), proxy.port.to_string()));
-    let configs = other_host.map(|_| containerd_configs(cluster, &cluster.containerd(group))).transpose()?;
+    let configs = other_host.map(|_| containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)).transpose()?;
     let host = other_host
         .map(|other| json!({"other": other, "after": cluster.network.underlay.after, "virtual_ip": cluster.virtual_ip()}));
     let values = json!({

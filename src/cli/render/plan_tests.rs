@@ -39,6 +39,7 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
         vcpus: 0,
         memory_mib: 4096,
         zones: cluster.zones().to_vec(),
+        nvidia_gpus: 0,
         free_plan: None,
         hypervisor: None,
     };

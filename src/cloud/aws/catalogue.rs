@@ -92,10 +92,18 @@ fn machine_type(kind: &sdk::InstanceTypeInfo, zones: &BTreeMap<&str, Vec<String>
             .and_then(|memory| memory.size_in_mib())
             .and_then(|mib| u64::try_from(mib).ok())
             .unwrap_or(0),
+        nvidia_gpus: count_nvidia_gpus(kind),
         zones: zones.get(name).cloned().unwrap_or_default(),
         free_plan: kind.free_tier_eligible(),
         hypervisor: kind.hypervisor().map(|hypervisor| hypervisor.as_str().to_owned()),
     })
+}
+
+/// A fraction of a GPU is one device to the driver, whatever its count.
+fn count_nvidia_gpus(kind: &sdk::InstanceTypeInfo) -> u32 {
+    let gpus = kind.gpu_info().map(|info| info.gpus()).unwrap_or_default();
+    let of_nvidia = gpus.iter().filter(|gpu| gpu.manufacturer().is_some_and(|maker| maker.eq_ignore_ascii_case("nvidia")));
+    of_nvidia.map(|gpu| gpu.count().unwrap_or(1).max(1).unsigned_abs()).fold(0, u32::saturating_add)
 }
 
 fn image(image: &sdk::Image) -> Option<Image> {

@@ -16,6 +16,8 @@ const MACHINE_TYPES: &[(&str, u32, u64, &str)] = &[
     ("m5.large", 2, 8192, "x86_64"),
     ("m6i.large", 2, 8192, "x86_64"),
     ("c5.large", 2, 4096, "x86_64"),
+    ("g4dn.xlarge", 4, 16_384, "x86_64"),
+    ("g4dn.12xlarge", 48, 196_608, "x86_64"),
     ("t4g.nano", 2, 512, "arm64"),
     ("t4g.micro", 2, 1024, "arm64"),
     ("t4g.small", 2, 2048, "arm64"),
@@ -24,6 +26,8 @@ const MACHINE_TYPES: &[(&str, u32, u64, &str)] = &[
     ("t4g.xlarge", 4, 16_384, "arm64"),
     ("t4g.2xlarge", 8, 32_768, "arm64"),
 ];
+
+const NVIDIA_GPUS: [(&str, u32); 2] = [("g4dn.xlarge", 1), ("g4dn.12xlarge", 4)];
 
 /// Those that accounts on AWS's free plan may run (Free Tier documentation, "EC2").
 const FREE_PLAN: [&str; 4] = ["t3.micro", "t3.small", "t4g.micro", "t4g.small"];
@@ -43,6 +47,7 @@ pub(super) fn of(region: &str) -> Catalogue {
             architectures: vec![(*architecture).to_owned()],
             vcpus: *vcpus,
             memory_mib: *memory_mib,
+            nvidia_gpus: NVIDIA_GPUS.iter().find(|(of, _)| of == name).map_or(0, |(_, count)| *count),
             zones: offered.clone(),
             free_plan: Some(FREE_PLAN.contains(name)),
             hypervisor: Some(if name.starts_with("t2.") { "xen" } else { "nitro" }.to_owned()),

@@ -36,6 +36,6 @@ type Pins = BTreeMap<String, PinnedImage>;
 
 /// Names of the images that something else was pinned to before.
 pub(super) fn moved(before: &Pins, now: &Pins) -> Vec<String> {
-    let moved = now.iter().filter(|(key, image)| before.get(*key).is_some_and(|old| old != *image));
+    let moved = now.iter().filter(|(key, image)| before.get(*key).is_some_and(|old| old.id != image.id));
     moved.map(|(_, image)| image.name.clone()).collect::<BTreeSet<_>>().into_iter().collect()
 }

@@ -11,7 +11,7 @@ pub mod strays;
 mod template;
 
 use crate::change::{Asg, Change, GroupRequest, Ref, Tags};
-use crate::cluster::{Cluster, Federation, InstanceGroup, Launch, Role, Scaling};
+use crate::cluster::{Federation, InstanceGroup, Launch, Role, Scaling};
 use crate::desired::scaling::{LAUNCH, REBALANCE, autoscaler_tags, bootstrap_digest, name, role_arn};
 use crate::desired::{Audience, ResourceId, tags};
 use crate::observed::ScalingGroup;
@@ -234,14 +234,15 @@ pub fn await_serving(cluster: &str, group: &str, missing: u32) -> Action {
 /// The tags of a group, but for its name.
 pub(super) fn group_tags(builder: &Builder<'_>, group: &InstanceGroup) -> Tags {
     let mut all = builder.shared_tags(&[(tags::GROUP, &group.name)]);
-    all.extend(fitting_autoscaler_tags(builder.input.cluster, group).0);
+    all.extend(fitting_autoscaler_tags(builder, group).0);
     all
 }
 
 /// Those that AWS takes beside the others, and whether these are all.
-fn fitting_autoscaler_tags(cluster: &Cluster, group: &InstanceGroup) -> (Tags, bool) {
+fn fitting_autoscaler_tags(builder: &Builder<'_>, group: &InstanceGroup) -> (Tags, bool) {
+    let (cluster, gpus) = (builder.input.cluster, super::gpu::count_gpus(builder, group));
     // AWS takes 50 tags. Six are kubewright's.
-    let (all, room) = (autoscaler_tags(cluster, group), 44_usize.saturating_sub(cluster.tags.len()));
+    let (all, room) = (autoscaler_tags(cluster, group, gpus), 44_usize.saturating_sub(cluster.tags.len()));
     let mut fitting: Vec<_> = all.clone().into_iter().filter(|(key, _)| key.chars().count() <= 128).collect();
     fitting.sort_by_key(|(key, _)| key.contains("/node-template/"));
     fitting.truncate(room);

@@ -32,7 +32,7 @@ pub(super) fn check(builder: &mut Builder<'_>) {
                 "use one group for each architecture",
             ),
             (
-                cluster.features.cluster_autoscaler && !super::fitting_autoscaler_tags(cluster, group).1,
+                cluster.features.cluster_autoscaler && !super::fitting_autoscaler_tags(builder, group).1,
                 "its labels and taints do not fit into the 50 tags by which cluster-autoscaler knows them",
                 "use fewer tags, labels or taints, and keys of at most 82 characters",
             ),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Mirrored, OPEN_FILES, Setup, file};
 use crate::cluster::components::lay_over;
-use crate::cluster::{Cluster, Fields, InstanceGroup, policy};
+use crate::cluster::{Cluster, Fields, Gpu, InstanceGroup, policy};
 use crate::digest::sha256;
 use crate::recipe::kubeadm::{File, Place};
 use crate::recipe::steps::body;
@@ -31,8 +31,8 @@ fn mirrors(registries: &[Mirrored<'_>]) -> Result<Vec<File>, String> {
 }
 
 /// `/etc/containerd/config.toml` for containerd 1.x and 2.x, with these settings of the spec.
-pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields) -> Result<[String; 2], String> {
-    let values = json!({"pause": policy(cluster.kubernetes).sandbox_image()});
+pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields, gpu: Option<Gpu>) -> Result<[String; 2], String> {
+    let values = json!({"pause": policy(cluster.kubernetes).sandbox_image(), "gpu_runtime": gpu.map(Gpu::runtime_path)});
     let [v2, v3] = [render("containerd/v2.toml.j2", &values)?, render("containerd/v3.toml.j2", &values)?];
     if settings.is_empty() {
         return Ok([v2, v3]);
@@ -48,10 +48,11 @@ pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields) -> Result
 }
 
 fn values(cluster: &Cluster, group: &InstanceGroup) -> Result<Value, String> {
-    let settings = cluster.containerd(group);
+    let (settings, gpu) = (cluster.containerd(group), group.settings.gpu);
+    let has_settings = !settings.is_empty() || gpu.is_some();
     let (major, minor, _) = policy(cluster.kubernetes).containerd_minimum;
     Ok(json!({
-        "configs": containerd_configs(cluster, &settings)?, "has_settings": !settings.is_empty(), "minimum": [major, minor],
+        "configs": containerd_configs(cluster, &settings, gpu)?, "has_settings": has_settings, "minimum": [major, minor],
     }))
 }
 
@@ -61,8 +62,8 @@ pub(crate) fn containerd_settings(cluster: &Cluster, group: &InstanceGroup) -> R
 }
 
 /// Checksums of the configurations that containerd may have.
-pub(crate) fn containerd_sums(cluster: &Cluster, settings: &Fields) -> Result<[String; 2], String> {
-    Ok(containerd_configs(cluster, settings)?.map(sha256))
+pub(crate) fn containerd_sums(cluster: &Cluster, settings: &Fields, gpu: Option<Gpu>) -> Result<[String; 2], String> {
+    Ok(containerd_configs(cluster, settings, gpu)?.map(sha256))
 }
 
 /// The drop-in of containerd's unit.

@@ -113,7 +113,8 @@ fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
 fn baked(steps: &[Step]) -> Vec<String> {
     let is_late = |place: usize| steps.iter().take(place).any(|step| step.name == "packages");
     let held = steps.iter().enumerate().filter(|(place, step)| !step.name.contains(':') || !is_late(*place));
-    held.map(|(_, step)| step.name.clone()).collect()
+    // Each machine checks its own GPUs.
+    held.map(|(_, step)| step.name.clone()).filter(|name| name != super::gpu::STEP).collect()
 }
 
 /// Pulls the images without which no worker is Ready.

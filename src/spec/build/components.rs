@@ -77,6 +77,7 @@ pub(super) fn of_group(keys: &GroupKeys, around: &Surroundings, findings: &mut F
     let patches = patches(&keys.patches, around, findings);
     Some(NodeSettings {
         runtime: value(&keys.runtime)?,
+        gpu: value(&keys.gpu),
         kubelet: fields(&keys.kubelet)?,
         kubelet_args: args(&keys.kubelet_args)?,
         containerd: fields(&keys.containerd)?,

@@ -11,6 +11,7 @@ pub(super) mod components;
 mod dns;
 mod existing;
 mod features;
+mod gpu;
 mod groups;
 mod hooks;
 mod hosts;
@@ -42,6 +43,7 @@ pub(crate) fn check(spec: &SpecFile, findings: &mut Findings) {
     components::check(spec, findings);
     dns::check(spec, findings);
     runtime::check(spec, findings);
+    gpu::check(spec, findings);
     existing::check(spec, findings);
     features::check(spec, findings);
     charts::check(spec, findings);

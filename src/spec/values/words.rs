@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::cluster::{Cni, DrainEnd, HostKeys, Nat, Role, Runtime, Scheme, SshAddress, UpgradeBy, When};
+use crate::cluster::{Cni, DrainEnd, Gpu, HostKeys, Nat, Role, Runtime, Scheme, SshAddress, UpgradeBy, When};
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{Read, Text};
 
@@ -49,6 +49,7 @@ words! {
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
     When, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-leave" = When::BeforeLeave;
     Runtime, "\"containerd\", \"cri-o\" or \"docker\"": "containerd" = Runtime::Containerd, "cri-o" = Runtime::CriO, "docker" = Runtime::Docker;
+    Gpu, "\"nvidia\"": "nvidia" = Gpu::Nvidia;
     Source, "\"apt\" or \"bundle\"": "apt" = Source::Apt, "bundle" = Source::Bundle;
     Role, "\"control-plane\", \"node\", \"etcd\" or \"bastion\"": "control-plane" = Role::ControlPlane, "node" = Role::Node, "etcd" = Role::Etcd, "bastion" = Role::Bastion;
 }
