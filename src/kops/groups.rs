@@ -34,6 +34,9 @@ pub(super) fn carry_over<'a>(
         cluster::reach_without_bastion(import);
     }
     runtime(import, cluster, &mut groups);
+    for (keys, group) in groups.iter_mut().zip(&named) {
+        super::gpu::carry_over(import, cluster, group, keys);
+    }
     import.draft.set("instance_group", groups);
     named
 }

@@ -7,6 +7,7 @@ mod cluster;
 mod components;
 mod edits;
 mod etcd;
+mod gpu;
 mod groups;
 mod images;
 mod kubelet;

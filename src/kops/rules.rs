@@ -214,11 +214,7 @@ pub(super) const MACHINES: &[Rule] = &[
     ("", "warmPool", missing("there are no warm pools; `bake` shortens the start of a machine")),
     ("rollingUpdate.", "maxSurge maxUnavailable", differs("only workers take this; other machines are replaced one at a time")),
     ("rollingUpdate.", "drainAndTerminate", missing("a rolling update always drains and terminates")),
-    (
-        "containerd.",
-        "nvidiaGPU",
-        missing("GPU drivers are not built in; install them by [[scripts]], or use an AMI that has them"),
-    ),
+    ("containerd.", "nvidiaGPU", missing("`gpu` is for workers with NVIDIA GPUs, and installs no driver and no DCGM exporter")),
     ("containerd.", "version runc.version", differs("containerd and runc are the distribution's")),
     ("containerd.", "*", missing("containerd is the distribution's; [containerd] sets fields of its config.toml")),
     ("kubelet.", "anonymousAuth=false authenticationTokenWebhook=true authorizationMode=Webhook", DROPPED),

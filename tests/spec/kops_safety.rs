@@ -118,3 +118,19 @@ fn a_group_that_cannot_scale_keeps_its_spot_instances() {
     let imported = imported(&format!("{CLUSTER}{}", group("m", "Master", "  maxPrice: '1'\n"))).unwrap();
     assert_eq!(inspect(&imported, "/instance_group/0/spot"), (json!(true), DIFFERS));
 }
+
+#[test]
+fn only_workers_with_nvidia_gpus_get_the_key_and_their_driver_is_called_missing() {
+    let on = "containerd: {nvidiaGPU: {enabled: true}}";
+    for (of_cluster, of_group, machine_type, has_gpu, kind) in [
+        (on, "", "g4dn.xlarge", true, MISSING),
+        ("", on, "p5.48xlarge", true, MISSING),
+        (on, "", "g4ad.xlarge", false, MISSING),
+        ("", on, "m5.large", false, MISSING),
+        ("", "", "g4dn.xlarge", false, None),
+    ] {
+        let imported = with(of_cluster, &format!("machineType: {machine_type}\n  {of_group}"));
+        assert_eq!(inspect(&imported, "/instance_group/1/gpu"), (json!(has_gpu.then_some("nvidia")), kind), "{machine_type}");
+        assert_eq!(imported.spec.contains("kops.k8s.io/gpu"), has_gpu);
+    }
+}
