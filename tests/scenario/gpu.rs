@@ -77,3 +77,21 @@ async fn the_autoscaler_knows_the_node_of_an_empty_group() {
         let _ = world.settled().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_instance_that_failed_the_check_makes_way_for_another_image() {
+    let (world, spec) = (World::new(), edit(SMALL, "t3.large", "g4dn.xlarge") + GPU);
+    let slot = "nodes-us-east-1a-1";
+    world.nodes.inner.fail_at(NodeTask::Prepare, slot, "gpu", "no driver");
+    let _ = world.run(&["create", "cluster", "-f", &world.spec(&spec), "--yes"]).await.expect(7);
+    let failed = world.instance(slot);
+    world.nodes.inner.fail_at(NodeTask::Prepare, slot, "gpu", "no driver");
+    let spec = Spec::parse(&spec).edited("@nodes.image = 'ubuntu-24.04'").unwrap().text();
+    let _ = world.run(&["update", "-f", &world.spec(&spec), "--yes"]).await.expect(7);
+    let before = list_tasks(&world).len();
+    let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+    let _ = updated(&world, &spec).await;
+    assert_eq!(list_tasks(&world)[before..].iter().filter(|task| **task == NodeTask::Prepare).count(), 1);
+    assert!(world.state().nodes.values().all(|node| node.instance != failed));
+    let _ = world.settled().await;
+}
