@@ -134,7 +134,8 @@ fn hostile_machines(group: &str) -> Vec<Machine> {
         change(|machine, text| machine.peers.etcd = vec![text]),
         change(|machine, text| machine.peers.loopback = Some(text)),
         change(|machine, text| {
-            machine.virtual_ip = Some(VirtualIp { address: text.clone(), holders: [text, "a".into()].into() })
+            machine.virtual_ip =
+                Some(VirtualIp { address: text.clone(), ignores_events: true, holders: [text, "a".into()].into() })
         }),
     ]
     .concat()
@@ -240,6 +241,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     for query in ["admitted", "manifests", "node-labels", "refusals"] {
         scripts += &steps::body(query, json!({}))?;
     }
+    scripts += &crate::recipe::events_etcd::render_query(Some(&pki.signers))?;
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;

@@ -22,6 +22,8 @@ pub struct Components {
     pub scheduler: Component,
     /// etcd takes no volumes.
     pub etcd: Component,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events_etcd: Option<super::events_etcd::EventsEtcd>,
     /// Fields of `KubeletConfiguration` (kubelet.config.k8s.io/v1beta1), for every machine.
     pub kubelet: Fields,
     /// Fields of `KubeProxyConfiguration` (kubeproxy.config.k8s.io/v1alpha1).

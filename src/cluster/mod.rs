@@ -13,6 +13,7 @@ pub mod authentication;
 mod charts;
 pub mod components;
 pub mod dns;
+pub mod events_etcd;
 mod existing;
 mod features;
 pub mod gpu;

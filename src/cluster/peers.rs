@@ -29,4 +29,7 @@ pub struct VirtualIp {
     pub address: String,
     /// The private addresses of all that may hold it.
     pub holders: std::collections::BTreeSet<String>,
+    /// Its health check leaves out the etcd for Events, which fails for all nodes at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_events: bool,
 }

@@ -43,6 +43,7 @@ impl Cluster {
         // It calls etcd, kubelets and pods by their addresses, in whatever subnet.
         let mut direct = vec!["0.0.0.0/0".to_owned()];
         direct.extend(self.no_proxy());
+        direct.extend(self.components.events_etcd.iter().flat_map(|etcd| etcd.hosts()).map(str::to_owned));
         direct.extend(self.components.api_server.extra_envs.get("NO_PROXY").cloned());
         vec![("HTTPS_PROXY".into(), format!("http://{}:{}", proxy.host, proxy.port)), ("NO_PROXY".into(), direct.join(","))]
     }

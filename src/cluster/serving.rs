@@ -22,9 +22,12 @@ pub fn can_sign_kubelets(components: &Components, groups: &[InstanceGroup]) -> b
 }
 
 impl Components {
-    /// With the two settings that [`Self::signed_kubelets`] stands for.
+    /// With the settings that [`Self::signed_kubelets`] and [`Self::events_etcd`] stand for.
     pub fn spelt_out(&self) -> Self {
         let mut whole = self.clone();
+        if let Some(etcd) = &self.events_etcd {
+            etcd.set_flags(&mut whole.api_server.extra_args);
+        }
         if self.signed_kubelets {
             whole.kubelet.insert(ASKS.into(), true.into());
             whole.api_server.extra_args.entry(VERIFIES.into()).or_insert_with(|| CA_FILE.into());

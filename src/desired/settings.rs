@@ -60,6 +60,8 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         // It is about the machines to come.
         ignore_preflight_errors: _,
         signed_kubelets: _,
+        // It is among the API server's flags.
+        events_etcd: _,
         hardening_off,
         // These cannot be changed.
         image_repository: _,

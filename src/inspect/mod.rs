@@ -14,6 +14,7 @@ mod etcd;
 mod etcd_space;
 mod etcd_status;
 pub mod etcdctl;
+mod events_etcd;
 pub mod kubeadm;
 mod look;
 mod manifests;
@@ -33,6 +34,7 @@ pub use etcd::Etcd;
 pub use etcd_space::{Space, full_etcd, quota_of};
 pub use etcd_status::{Alarm, EtcdStatus, MemberStatus};
 pub use etcdctl::Member;
+pub use events_etcd::EventsHealth;
 pub use look::{CLOCK_LIMIT, CRASHES, Look};
 pub use manifests::Manifests;
 pub use news::News;
@@ -47,6 +49,10 @@ pub use volumes::{DISPOSABLE, LocalVolume, local_volumes};
 pub enum Query {
     /// `get --raw /readyz`, of that machine's own API server.
     Readyz,
+    /// Tries the etcd for Events, with the API server's certificate or with one of the newest etcd CA.
+    EventsEtcd {
+        with_new_ca: bool,
+    },
     Nodes,
     /// The names and labels of the Nodes, and nothing else of them: [`node_labels()`].
     NodeLabels,

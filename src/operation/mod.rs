@@ -12,6 +12,7 @@ mod delete;
 pub mod discover;
 mod dump;
 mod etcd;
+mod events_etcd;
 mod history;
 mod launch;
 mod login;

@@ -133,6 +133,7 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
     let waits_for = if is_past { OldCa::default() } else { followers(site, pki.generation()).await? };
     if request.finish && !is_past {
         Box::pin(refuse_unfollowed(env, site, request, &waits_for)).await?;
+        super::events_etcd::refuse_old_trust(site).await?;
     }
     let last = if request.finish || is_past { CaPhase::Retire } else { CaPhase::Wait };
     let is_due = |phase: &CaPhase| pki.ca_phase().is_some_and(|first| first <= *phase) && *phase <= last;

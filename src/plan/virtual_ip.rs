@@ -15,7 +15,11 @@ pub(super) fn follow(builder: &mut Builder<'_>, last: &mut Vec<ActionId>) {
     let planes = || state.hosts.iter().filter(|(_, known)| known.role.serves_api());
     let holders =
         planes().filter(|(slot, _)| builder.is_wanted(slot)).filter_map(|(_, known)| known.host.private_address.clone());
-    let wanted = cluster.virtual_ip().map(|address| VirtualIp { address: address.into(), holders: holders.collect() });
+    let wanted = cluster.virtual_ip().map(|address| VirtualIp {
+        address: address.into(),
+        ignores_events: cluster.components.events_etcd.is_some(),
+        holders: holders.collect(),
+    });
     let mut due: Vec<(bool, bool, &String)> = vec![];
     for (slot, _) in planes().filter(|(slot, _)| !builder.is_dead(slot)) {
         let (has, stays) = (state.nodes.get(slot).and_then(|node| node.virtual_ip.as_ref()), builder.is_wanted(slot));

@@ -19,6 +19,7 @@ mod ecr;
 #[cfg(test)]
 mod etcd_tests;
 mod gpu;
+pub(crate) mod events_etcd;
 mod helm;
 pub(crate) mod hosts;
 pub mod kubeadm;

@@ -10,6 +10,7 @@ use crate::task::NodeTask;
 pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
     let Place { cluster, group, .. } = place;
     let mut list = List(vec![]);
+    super::events_etcd::add_check(&mut list, task, place)?;
     let has_registries = !cluster.registries.is_empty() && group.role.has_kubelet();
     match (&group.machines, task) {
         // A later bundle may bring further programs.

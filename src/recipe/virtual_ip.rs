@@ -23,7 +23,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>) -> Result<(), String> {
         "address": wanted.address, "own": own, "priority": 250_usize.saturating_sub(rank * PRIORITY_STEP).max(1),
         "peers": wanted.holders.iter().filter(|holder| *holder != own).collect::<Vec<_>>(),
         "router": wanted.address.parse().map_or(1, |address: Ipv4Addr| address.octets()[3].max(1)),
-        "units": place.cluster.network.underlay.after.join(" "),
+        "units": place.cluster.network.underlay.after.join(" "), "ignores_events": wanted.ignores_events,
     });
     // The certificates' timer of an earlier version restarts an API server without giving the address away.
     timers(list, place.cluster, place.group.role)?;

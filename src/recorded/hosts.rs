@@ -89,7 +89,11 @@ impl State {
     pub fn virtual_ip(&self, cluster: &Cluster) -> Option<VirtualIp> {
         let address = cluster.virtual_ip()?.to_owned();
         let staying = self.served(cluster, Role::ControlPlane).filter(|(_, node, _)| node.phase != NodePhase::Leaving);
-        Some(VirtualIp { address, holders: staying.filter_map(|(.., record)| record.private_address.clone()).collect() })
+        Some(VirtualIp {
+            address,
+            ignores_events: cluster.components.events_etcd.is_some(),
+            holders: staying.filter_map(|(.., record)| record.private_address.clone()).collect(),
+        })
     }
 
     /// Whom a machine of this role is to be pointed at now.

@@ -161,6 +161,7 @@ pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<Strin
         files.extend(paths.into_iter().filter_map(|(name, path)| Some((path, component.files.get(&name)?.clone()))));
     }
     files.extend(typed.proxy_ca.zip(model.proxy.as_ref().and_then(|proxy| proxy.ca.clone())));
+    files.extend(typed.events_ca.zip(model.components.events_etcd.as_ref().map(|etcd| etcd.ca.clone())));
     files.extend(typed.cilium_values.zip(model.cilium.file.clone()));
     for hook in &model.hooks {
         let (name, text) = match &hook.action {

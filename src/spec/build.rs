@@ -7,6 +7,7 @@ mod authentication;
 mod charts;
 mod components;
 mod dns;
+mod events_etcd;
 mod features;
 mod hooks;
 mod hosts;

@@ -6,6 +6,7 @@
 mod additions;
 mod authentication;
 mod dns;
+mod events_etcd;
 mod hardening;
 mod ipv6;
 mod releases;
@@ -16,6 +17,7 @@ mod scaling;
 pub(crate) use additions::{AddonKeys, CiliumKeys, FileKeys, ProxyKeys, ScriptKeys};
 pub(crate) use authentication::{BindingKeys, IamLoginKeys, LoginKeys, OidcKeys};
 pub(crate) use dns::DnsKeys;
+pub(crate) use events_etcd::EventsEtcdKeys;
 pub(crate) use hardening::HardeningKeys;
 pub(crate) use ipv6::Ipv6Keys;
 pub(crate) use releases::ReleaseKeys;
@@ -378,6 +380,8 @@ table! {
         snapshot_region: FileName = optional on Hosts;
         /// With a bucket: environment variable that holds `ACCESS_KEY_ID:SECRET_ACCESS_KEY`.
         snapshot_credentials_env: EnvName = optional on Hosts;
+        /// An etcd that you run, which holds the Events.
+        events: EventsEtcdKeys = optional;
     }
 }
 

@@ -37,6 +37,7 @@ pub struct Typed {
     /// The sources of files by their paths, and those of scripts by their names.
     pub hooks: BTreeMap<String, String>,
     pub proxy_ca: Option<String>,
+    pub events_ca: Option<String>,
 }
 
 impl Typed {
@@ -72,6 +73,7 @@ impl Typed {
             values: addons().filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.values_file)?.0))).collect(),
             cilium_values: spec.cilium.as_ref().and_then(|keys| value(&keys.value.values_file)).map(|path| path.0),
             hooks: own_files.chain(scripts.filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.file)?.0)))).collect(),
+            events_ca: spec.etcd.as_ref().and_then(|keys| value(&keys.value.events.as_ref()?.value.ca)).map(|path| path.0),
             proxy_ca: spec.proxy.as_ref().and_then(|keys| value(&keys.value.ca)).map(|path| path.0),
             group_patches: groups.filter_map(|keys| Some((keys.name.as_ref()?.value.0.clone(), files(&keys.patches)))).collect(),
         })

@@ -475,6 +475,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         hardening_off: _,
         image_repository: _,
         without_node_cidrs: _,
+        events_etcd: _,
         dns: _,
     } = *components;
     let Network {

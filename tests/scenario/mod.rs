@@ -22,6 +22,7 @@ mod drift;
 mod dump;
 mod edits;
 mod etcd;
+mod events_etcd;
 mod existing;
 mod faults;
 mod flags;

@@ -3,6 +3,7 @@
 mod additions;
 mod chaos;
 mod disk;
+mod events_etcd;
 mod examples;
 mod hosts;
 mod kops;

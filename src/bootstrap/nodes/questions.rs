@@ -94,6 +94,9 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::NodeLabels => return render("queries/node-labels.sh.j2", serde_json::json!({})),
         Query::Kubeadm => return render("queries/kubeadm.sh.j2", serde_json::json!({})),
+        Query::EventsEtcd { with_new_ca } => {
+            return crate::recipe::events_etcd::render_query(with_new_ca.then(|| fleet.pki.newest()));
+        }
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),

@@ -158,6 +158,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     if validation.is_unknown {
         return Ok(validation);
     }
+    super::events_etcd::validate(&mut validation, &state, site.nodes.as_ref(), &site.fleet).await;
     site.scaling(&mut validation).await?;
     let before = validation.problems.len();
     if network {

@@ -17,7 +17,11 @@ pub(crate) fn folder() -> String {
 
 pub(crate) fn has_any(place: Place<'_>) -> bool {
     let of_spec = !place.cluster.components.patches.is_empty() || !place.group.settings.patches.is_empty();
-    of_spec || has_fields(place.group) || of_rotation(place).is_some() || patches_follow_version(place)
+    of_spec
+        || has_fields(place.group)
+        || of_rotation(place).is_some()
+        || of_events(place).is_some()
+        || patches_follow_version(place)
 }
 
 /// Whether an upgrade has to write the patches again.
@@ -53,6 +57,16 @@ fn of_rotation(place: Place<'_>) -> Option<Patch> {
     })
 }
 
+/// From 1.34 on `/livez` fails without the etcd for Events. The kubelet would then stop an API server that cannot start again.
+fn of_events(place: Place<'_>) -> Option<Patch> {
+    let path = "/spec/containers/0/livenessProbe/httpGet/path";
+    (place.cluster.components.events_etcd.is_some() && place.group.role.serves_api()).then(|| Patch {
+        target: PatchTarget::ApiServer,
+        kind: PatchKind::Json,
+        text: serde_json::json!([{"op": "replace", "path": path, "value": "/livez?exclude=etcd-override-0"}]).to_string(),
+    })
+}
+
 fn of_issuer(place: Place<'_>) -> Option<Patch> {
     super::issuer::patch(place.cluster, true).filter(|_| place.group.role.serves_api())
 }
@@ -68,7 +82,9 @@ pub fn patch_files(place: Place<'_>) -> Result<Vec<File>, String> {
         mode: "0600",
         text: Secret::new(text),
     };
-    let cluster = place.cluster.components.patches.iter();
+    // A patch of the spec may replace the probe afterwards.
+    let events = of_events(place);
+    let cluster = events.iter().chain(&place.cluster.components.patches);
     let (issuer, rotation, docker) = (of_issuer(place), of_rotation(place), of_docker(place));
     let own = place.group.settings.patches.iter().chain(&issuer).chain(&rotation).chain(&docker);
     let mut files: Vec<File> = cluster

@@ -29,7 +29,7 @@ pub(super) fn build_login(
 
 fn build_provider(keys: &OidcKeys, around: &Surroundings, findings: &mut Findings) -> Option<Oidc> {
     let ca = match &keys.ca {
-        Some(path) => Some(read_ca(path, around, findings)?),
+        Some(path) => Some(read_ca(path, Code::Login, around, findings)?),
         None => None,
     };
     let required = keys.required_claims.as_ref()?.value.0.iter();
@@ -48,11 +48,11 @@ fn build_provider(keys: &OidcKeys, around: &Surroundings, findings: &mut Finding
 }
 
 /// An API server does not start with a damaged certificate.
-fn read_ca(path: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Option<String> {
-    let text = certificates(path, Code::Login, around, findings)?;
+pub(super) fn read_ca(path: &At<PathText>, code: Code, around: &Surroundings, findings: &mut Findings) -> Option<String> {
+    let text = certificates(path, code, around, findings)?;
     let blocks: Vec<_> = Pem::iter_from_buffer(text.as_bytes()).collect::<Result<_, _>>().unwrap_or_default();
     if blocks.is_empty() || blocks.iter().any(|block| block.parse_x509().is_err()) {
-        findings.error(&path.span, Fault::new(Code::Login, format!("a certificate in {} is damaged", quoted(&path.value.0))));
+        findings.error(&path.span, Fault::new(code, format!("a certificate in {} is damaged", quoted(&path.value.0))));
         return None;
     }
     Some(text)

@@ -20,11 +20,13 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
     let patches = patches(&spec.patches, around, findings);
     let [api_server, controller_manager, scheduler] =
         [&spec.api_server, &spec.controller_manager, &spec.scheduler].map(|keys| component(keys, around, findings));
+    let events_etcd = super::events_etcd::build_events_etcd(spec, around, findings);
     let etcd = &spec.etcd.as_ref()?.value;
     Some(Components {
         api_server: api_server?,
         controller_manager: controller_manager?,
         scheduler: scheduler?,
+        events_etcd,
         etcd: Component { extra_args: args(&etcd.extra_args)?, extra_envs: envs(&etcd.extra_envs)?, ..Component::default() },
         kubelet: fields(&spec.kubelet)?,
         kube_proxy: fields(&spec.kube_proxy)?,

@@ -30,6 +30,16 @@ texts! {
     RegistryUrl, "a URL without a user, such as \"https://mirror.example.com:5000\"", is_url;
 }
 
+texts! {
+    Code::Component;
+    EtcdUrl, "an https URL with a port, such as \"https://10.0.0.9:2379\"", is_etcd_url;
+}
+
+fn is_etcd_url(text: &str) -> bool {
+    let Some((host, port)) = text.strip_prefix("https://").and_then(|rest| rest.split_once(':')) else { return false };
+    is_address(host) && host != "0.0.0.0" && !port.starts_with(['+', '0']) && port.parse::<u16>().is_ok()
+}
+
 pub(crate) fn is_address(text: &str) -> bool {
     let has_letter = text.bytes().any(|byte| byte.is_ascii_alphabetic());
     text.parse::<Ipv4Addr>().is_ok() || (has_letter && is_dns_name(text))

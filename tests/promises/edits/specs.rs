@@ -164,6 +164,7 @@ pub const OTHERS: &[&str] = &[
     "scheduler = { extra_args.v = '4', extra_envs.GOGC = '50', files.'a.yaml' = 'patch.yaml', extra_volumes = [VOLUME] }",
     "etcd = { extra_args.log-level = 'warn', extra_envs.GOGC = '50' }",
     "etcd.snapshots_kept = 3",
+    "etcd.events = { endpoints = ['https://events.example.com:2379'], ca = 'ca.crt' }",
     "etcd.snapshots_kept_for = '30d'",
     "etcd.snapshot_every = '1h'",
     "kubelet.maxPods = 60",
