@@ -14,7 +14,8 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, state_is_buck
         match store.take("name", Node::text).filter(|name| name != "main") {
             Some(name) => {
                 store.mark();
-                let text = format!("`{name}` and its settings are left out: one etcd holds all data");
+                let other = if name == "events" { ", unless [etcd.events] names one that you run" } else { "" };
+                let text = format!("`{name}` and its settings are left out: one etcd holds all data{other}");
                 import.note_at(Kind::Differs, cluster.file, store.line, "etcdClusters", &text);
             }
             None => take_main(import, store, state_is_bucket),
