@@ -20,6 +20,7 @@ mod debian;
 mod defaults;
 mod etcd;
 mod gpu;
+mod events_etcd;
 mod hardening;
 mod hooks;
 mod hosts;
@@ -99,6 +100,8 @@ const REAL: &[(&str, Test)] = &[
     ("hosts_with_dnf_and_firewalld_join_keep_their_versions_and_are_reset", rpm::hosts),
     ("a_company_cluster_behind_a_proxy_is_created_changed_rolled_and_deleted", company::behind_a_proxy),
     ("a_virtual_ip_follows_a_roll_a_host_that_leaves_and_a_loss_of_power", virtual_ip::follows),
+    ("an_etcd_for_events_is_refused_set_and_removed_while_it_is_dead", events_etcd::is_set_and_removed),
+    ("an_etcd_for_events_follows_new_cas_and_a_restore", events_etcd::follows_cas_and_a_restore),
     ("one_machine_runs_workloads_and_a_restore_keeps_the_taints_of_its_snapshot", hosts::one_machine),
     ("auto_scaling_groups_heal_scale_and_roll_without_a_failed_request", scaling::live),
     ("a_group_without_a_zone_behind_a_proxy_with_its_own_profile_follows_the_control_plane", scaling_beside::live),
