@@ -18,8 +18,8 @@ mod drain_tests;
 mod ecr;
 #[cfg(test)]
 mod etcd_tests;
-mod gpu;
 pub(crate) mod events_etcd;
+mod gpu;
 mod helm;
 pub(crate) mod hosts;
 pub mod kubeadm;

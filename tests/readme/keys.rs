@@ -160,6 +160,7 @@ pub fn examples() -> Result<(), String> {
 fn loads(text: &str) -> Result<(), String> {
     let place = tempfile::tempdir().map_err(|error| error.to_string())?;
     furnish(place.path());
+    std::fs::write(place.path().join("company-ca.crt"), include_str!("../spec/ca.crt")).map_err(|error| error.to_string())?;
     let api_server = "apiVersion: v1\nkind: Pod\nmetadata:\n  annotations:\n    example.com/patched: \"yes\"\n";
     for (name, text) in [("spec.toml", text), ("api-server.yaml", api_server), ("kubelet.yaml", "registryPullQPS: 10\n")] {
         std::fs::write(place.path().join(name), text).map_err(|error| error.to_string())?;
