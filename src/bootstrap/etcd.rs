@@ -54,6 +54,8 @@ pub enum EtcdWork {
     Node { node: String, control_plane: bool },
     /// Gives the Node of the machine in that slot the labels of its group, and those taints that it is not known to have had.
     Labels { of: String },
+    /// Gives a Node the label with the IPv6 address that its machine has named.
+    LabelIpv6 { node: String, address: String },
 }
 
 /// What the data of a member is made from.
@@ -91,14 +93,19 @@ impl EtcdWork {
             Self::Tidy { .. } => "etcd-tidy",
             Self::Register => "etcd-register",
             Self::Node { .. } => "etcd-node",
-            Self::Labels { .. } => "etcd-labels",
+            Self::Labels { .. } | Self::LabelIpv6 { .. } => "etcd-labels",
         }
     }
 
     fn limit(&self) -> Duration {
         match self {
             Self::Read { .. } | Self::Drop { .. } | Self::Swap { .. } | Self::Register => 2 * MINUTE,
-            Self::Write { .. } | Self::Stop | Self::Tidy { .. } | Self::Node { .. } | Self::Labels { .. } => 6 * MINUTE,
+            Self::Write { .. }
+            | Self::Stop
+            | Self::Tidy { .. }
+            | Self::Node { .. }
+            | Self::Labels { .. }
+            | Self::LabelIpv6 { .. } => 6 * MINUTE,
             Self::Save { .. } | Self::Stage(_) | Self::Start => 20 * MINUTE,
             Self::Compact { .. } | Self::Defrag | Self::Disarm => 20 * MINUTE,
         }
@@ -110,7 +117,7 @@ impl EtcdWork {
             Self::Compact { .. } | Self::Defrag | Self::Disarm => "etcd has all its objects; later members were not touched",
             Self::Write { .. } | Self::Stage(_) => "etcd is unchanged; the restored data is not in place yet",
             Self::Stop | Self::Swap { .. } | Self::Start => "control-plane nodes are stopped; the same command continues",
-            Self::Tidy { .. } | Self::Register | Self::Node { .. } | Self::Labels { .. } => {
+            Self::Tidy { .. } | Self::Register | Self::Node { .. } | Self::Labels { .. } | Self::LabelIpv6 { .. } => {
                 "etcd is restored; the same command continues"
             }
         }
@@ -156,6 +163,7 @@ impl EtcdWork {
             Self::Tidy { live } => script(json!({"live": format!(" {} ", live.join(" "))})),
             Self::Register => script(json!({})),
             Self::Node { node, control_plane } => script(json!({"node": node, "control_plane": control_plane})),
+            Self::LabelIpv6 { node, address } => crate::recipe::ipv6::render_label(node, address),
             Self::Labels { of } => {
                 let machine = fleet.machines.get(of).ok_or(format!("there is no machine in slot {of}"))?;
                 let group = fleet.group_of(machine).ok_or(format!("no instance group `{}`", machine.group))?;

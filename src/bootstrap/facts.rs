@@ -1,6 +1,7 @@
 //! What a machine is, before anything on it is changed.
 
 mod host;
+mod ipv6;
 mod judge;
 mod programs;
 mod runtime;

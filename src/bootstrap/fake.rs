@@ -297,9 +297,13 @@ impl Nodes for FakeNodes {
                 fleet.machines.get(slot).map(|machine| hosts::facts(inner.hosts.get(&instance), machine)).unwrap_or_default()
             }
             Query::Probes(probes) => {
-                (1..).zip(probes).map(|(n, (name, _))| format!("Pod {name} 10.0.0.{n}\nService {name} 10.0.1.{n}\n")).collect()
+                let list = |n, name| {
+                    format!("Pod {name} 10.0.0.{n} fd00::{n}\nService {name} 10.0.1.{n}\nService {name}-ipv6 fd01::{n}\n")
+                };
+                (1..).zip(probes).map(|(n, (name, _))| list(n, name)).collect()
             }
             Query::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, new.as_ref()),
+            Query::Ipv6Address => "fd00:1::1".into(),
             Query::Keys => inner.keys.read(&fleet, &instance),
             Query::Kubeadm => fleet.machines.get(slot).map(|machine| kubeadm::answer(&inner, machine)).unwrap_or_default(),
             Query::KubeadmKeys(_) => inner.keys.read_kubeadm(&fleet, &instance),

@@ -121,7 +121,11 @@ impl FakeEtcd {
                 }
                 self.stopped.remove(slot);
             }
-            EtcdWork::Tidy { .. } | EtcdWork::Register | EtcdWork::Node { .. } | EtcdWork::Labels { .. } => {}
+            EtcdWork::Tidy { .. }
+            | EtcdWork::Register
+            | EtcdWork::Node { .. }
+            | EtcdWork::Labels { .. }
+            | EtcdWork::LabelIpv6 { .. } => {}
         }
         Ok(vec![])
     }

@@ -180,7 +180,7 @@ fn works(machine: &Machine) -> Vec<EtcdWork> {
 
 fn script(step: &steps::Step) -> &str {
     match &step.work {
-        steps::Work::Registered { .. } | steps::Work::Identity | steps::Work::Login(_) => "",
+        steps::Work::Registered { .. } | steps::Work::Identity | steps::Work::LabelIpv6 | steps::Work::Login(_) => "",
         steps::Work::Upload { body, .. } => body,
         steps::Work::Now(body)
         | steps::Work::Unit(body)

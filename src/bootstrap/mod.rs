@@ -11,6 +11,7 @@ mod fake_etcd;
 mod host;
 #[cfg(test)]
 mod hostile;
+mod ipv6;
 mod join;
 #[cfg(test)]
 mod labels_tests;

@@ -248,6 +248,7 @@ impl<'a> Run<'a> {
                 let script = identity(self.place, self.pki, self.clock.now()).map_err(Failure::plain)?;
                 self.short(&[(step, script.expose())], (0, 1)).await
             }
+            Work::LabelIpv6 => self.label_ipv6(step).await,
             Work::Login(key) => Ok(self.own_line()?.prove(key).await?),
             Work::Reboot(body) => self.reboot(step, body).await,
             Work::Reset(body) => self.reset(step, body).await,
@@ -260,7 +261,7 @@ impl<'a> Run<'a> {
     }
 
     /// Records a step that was done from elsewhere.
-    async fn mark(&mut self, step: &Step) -> Result<(), Failure> {
+    pub(super) async fn mark(&mut self, step: &Step) -> Result<(), Failure> {
         self.short(&[(step, "main() { :; }\n")], (0, 1)).await
     }
 
@@ -332,8 +333,19 @@ impl<'a> Run<'a> {
     /// Telling lines of the node's logs; nothing if they cannot be had.
     pub(super) async fn logs(&self, line: &Line, step: &Step) -> Vec<String> {
         // These have nothing to do with the kubelet or the runtime, whose old messages would mislead.
-        let is_apart =
-            ["claim", "cloud-init", "hostname", "hosts", "time", "defaults", "kernel", "swap", "packages", "authorized-keys"];
+        let is_apart = [
+            "claim",
+            "cloud-init",
+            "hostname",
+            "hosts",
+            "ipv6",
+            "time",
+            "defaults",
+            "kernel",
+            "swap",
+            "packages",
+            "authorized-keys",
+        ];
         let is_own = step.name.contains(':') || ["proxy", "sysctls", "cleanup", "extra-packages"].contains(&step.name.as_str());
         let Ok(script) = self.question("diagnose", json!({"logs": !is_own && !is_apart.contains(&step.name.as_str())})) else {
             return Vec::new();

@@ -42,6 +42,7 @@ impl Cluster {
         let Some(proxy) = proxy.filter(|_| self.api_server_lacks_proxy()) else { return vec![] };
         // It calls etcd, kubelets and pods by their addresses, in whatever subnet.
         let mut direct = vec!["0.0.0.0/0".to_owned()];
+        direct.extend(self.network.is_dual_stack().then(|| "::/0".to_owned()));
         direct.extend(self.no_proxy());
         direct.extend(self.components.events_etcd.iter().flat_map(|etcd| etcd.hosts()).map(str::to_owned));
         direct.extend(self.components.api_server.extra_envs.get("NO_PROXY").cloned());
@@ -59,7 +60,9 @@ impl Cluster {
         let fixed = ["localhost", "127.0.0.1", "127.0.0.0/8", "169.254.169.254", ".svc", ".cluster.local"].map(str::to_owned);
         let api =
             [self.api_name(), self.api_internal_name()].into_iter().chain(self.api.endpoint.iter().map(|at| at.address.clone()));
+        let ipv6 =
+            network.ipv6.iter().flat_map(|ranges| ["::1".to_owned(), ranges.pods.to_string(), ranges.services.to_string()]);
         let own = self.proxy.iter().flat_map(|proxy| proxy.no_proxy.clone());
-        fixed.into_iter().chain(ranges.map(|range| range.to_string())).chain(api).chain(own).collect()
+        fixed.into_iter().chain(ranges.map(|range| range.to_string())).chain(ipv6).chain(api).chain(own).collect()
     }
 }

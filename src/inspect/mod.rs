@@ -102,6 +102,8 @@ pub enum Query {
     Endpoint(String),
     /// Starts a pod and a service of this name on each of these Nodes, in the place of earlier ones; answers `KIND NAME ADDRESS`.
     Probes(Vec<(String, String)>),
+    /// The IPv6 address that the machine has noted for its Node.
+    Ipv6Address,
     /// Which of these addresses and names the machine's probe reaches.
     Reach(Vec<String>),
     /// The files of a support archive, each after a line of [`DUMP_MARK`] and its name.

@@ -11,6 +11,9 @@ use crate::inspect::kubeadm::{API_SERVER, CONTROLLER_MANAGER, items};
 /// `found` was read from the hosts of `spec`.
 pub fn compare_with_spec(found: &KubeadmCluster, spec: &Cluster) -> Vec<Diagnostic> {
     let mut all = vec![];
+    if spec.network.is_dual_stack() {
+        all.push(Diagnostic::new("network.ipv6 is only for a new cluster").next("remove it from the spec"));
+    }
     let mut compare = |key: &str, written: &str, actual: Option<String>| {
         if let Some(actual) = actual.filter(|actual| actual != written).map(|actual| clean::line(&actual)) {
             let what = format!("{key} is {written} in the spec, but {actual} in the cluster");

@@ -165,7 +165,7 @@ fn check_flags(machine: &KubeadmMachine) -> Vec<Diagnostic> {
     let ranges =
         [(API_SERVER, "service-cluster-ip-range"), (API_SERVER, "advertise-address"), (CONTROLLER_MANAGER, "cluster-cidr")];
     if ranges.iter().filter_map(|(component, flag)| host.flag(component, flag)).any(|range| range.contains(':')) {
-        all.push(refuse("the cluster uses IPv6 or dual stack", "kubewright supports only IPv4", MOVE));
+        all.push(refuse("the cluster uses IPv6 or dual stack", "kubewright adopts only IPv4 clusters", MOVE));
     }
     all
 }

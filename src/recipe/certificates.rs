@@ -47,6 +47,7 @@ pub(crate) fn identity(place: Place<'_>, pki: &Pki, now: Timestamp) -> Result<Se
 /// Approves the first serving certificate of a kubelet that asks for one.
 pub(super) fn serving(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let Place { cluster, machine, .. } = place;
+    super::ipv6::label_node(list, place);
     if cluster.components.asks_for_serving_certificates() && can_sign_kubelets(&cluster.components, &cluster.groups) {
         let values = json!({"node": machine.node, "label": format!("{ADDRESS}={}", machine.private_address)});
         list.add("serving", 2 * MINUTE, Work::Elsewhere(approver()? + &body("serving", values)?));

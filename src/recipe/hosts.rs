@@ -19,7 +19,7 @@ const PATHS: &str = "/etc/kubernetes /etc/cni /etc/crictl.yaml /etc/containerd/c
     /etc/systemd/system/kubelet.service.d /etc/systemd/system/containerd.service.d/20-kubewright.conf \
     /etc/apt/sources.list.d/kubernetes.list /etc/apt/keyrings/kubernetes.gpg /opt/cni /opt/containerd /usr/local/lib/kubewright /usr/libexec/kubernetes \
     /var/lib/kubelet /var/lib/etcd /var/lib/cni /var/lib/calico /var/log/pods /var/log/containers /var/log/kubernetes /var/log/calico \
-    /run/flannel /run/calico /run/nodeagent /run/cilium /.kube";
+    /run/flannel /run/calico /run/nodeagent /run/cilium /.kube /etc/sysctl.d/99-kubewright-ipv6.conf";
 
 /// What steps, the kubelet, kube-proxy, Calico and Cilium set.
 const SYSCTLS: &str = "net.ipv4.ip_forward net.ipv4.conf.all.route_localnet net.bridge.bridge-nf-call-iptables \
@@ -71,6 +71,7 @@ pub(super) fn change_runtime(list: &mut List, place: Place<'_>, bundle: Option<&
 pub(super) fn refresh(list: &mut List, place: Place<'_>) -> Result<(), String> {
     super::virtual_ip::hand_over(list, place)?;
     list.0.extend(system(place.cluster, place.group)?);
+    super::ipv6::prepare_machine(list, place)?;
     list.add("checkpoints", MINUTE, Work::Now(body("checkpoints", json!({}))?));
     configure(list, place)?;
     list.add("reboot", 20 * MINUTE, Work::Reboot(body("reboot", json!({}))?));

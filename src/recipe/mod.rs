@@ -22,6 +22,7 @@ pub(crate) mod events_etcd;
 mod gpu;
 mod helm;
 pub(crate) mod hosts;
+pub(crate) mod ipv6;
 pub mod kubeadm;
 mod logins;
 mod members;

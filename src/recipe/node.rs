@@ -150,6 +150,7 @@ fn register(list: &mut List, place: Place<'_>) -> Result<(), String> {
     let taints: Vec<String> = group.taints.iter().chain(&reserved).map(taint_argument).collect();
     let values = json!({"node": machine.node, "taints": taints, "excluded": reserved.map_or("", |_| Marks::EXCLUDED)});
     list.add("first-taints", MINUTE, Work::Elsewhere(body("first-taints", values)?));
+    super::ipv6::label_node(list, place);
     let without_labels = Marks { labels: Default::default(), ..machine.marks.clone() };
     list.add("labels", MINUTE, Work::Elsewhere(labels(place, &without_labels)?));
     Ok(())

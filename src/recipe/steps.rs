@@ -60,6 +60,8 @@ pub(crate) enum Work {
     Login(String),
     /// Another client certificate for the kubelet, where its own has ended.
     Identity,
+    /// Reads the machine's IPv6 address, which a control-plane node then writes into a label of its Node.
+    LabelIpv6,
     /// Repeated, over as many connections as it takes, until it prints nothing.
     Reboot(String),
     /// Takes the journal away, too; prints what is left.
@@ -92,6 +94,7 @@ impl List {
             | Work::Drain(body) => digest(body),
             Work::Upload { body, .. } => digest(body),
             Work::Identity => digest("identity"),
+            Work::LabelIpv6 => digest("ipv6-label"),
             Work::Registered { ready, version: None } => digest(&format!("ready {ready}")),
             Work::Registered { ready, version: Some(version) } => digest(&format!("ready {ready} {version}")),
         };

@@ -28,7 +28,8 @@ pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> 
 
 /// Defines `approve`.
 pub(super) fn approver() -> Result<String, String> {
-    body("approve", json!({"address_path": format!("jsonpath={{.metadata.labels.{}}}", ADDRESS.replace('.', "\\."))}))
+    let labels = [ADDRESS, super::ipv6::LABEL].map(|label| format!("{{.metadata.labels.{}}}", label.replace('.', "\\.")));
+    body("approve", json!({"address_path": format!("jsonpath={}", labels.join(","))}))
 }
 
 pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: Role) -> Result<(), String> {

@@ -22,6 +22,7 @@ from kube import Api, Refused
 
 # No kubelet may set labels of this prefix.
 ADDRESS = "node-restriction.kubernetes.io/kubewright-address"
+IPV6 = "node-restriction.kubernetes.io/kubewright-ipv6"
 SCALED = "node-restriction.kubernetes.io/kubewright-scaled"
 ZONE = "topology.kubernetes.io/zone"
 CAPACITY_TYPE = "kubewright.io/capacity-type"
@@ -40,6 +41,7 @@ EXTENSION_REQUEST = bytes.fromhex("06092a864886f70d01090e")
 class Instance:
     state: str
     address: str
+    ipv6: str
     zone: str
     machine_type: str
     capacity_type: str
@@ -55,6 +57,7 @@ def instances(region: str, ids: list[str]) -> dict[str, Instance]:
             found[item.findtext("{*}instanceId", "")] = Instance(
                 item.findtext("{*}instanceState/{*}name", ""),
                 item.findtext("{*}privateIpAddress", ""),
+                item.findtext(".//{*}ipv6Address", ""),
                 item.findtext("{*}placement/{*}availabilityZone", ""),
                 item.findtext("{*}instanceType", ""),
                 "spot" if item.findtext("{*}instanceLifecycle") == "spot" else "on-demand",
@@ -76,7 +79,7 @@ def split(data: bytes) -> tuple[bytes, bytes]:
     return data[start:end], data[end:]
 
 
-def is_own(request: str, node: str, address: str) -> bool:
+def is_own(request: str, node: str, addresses: str) -> bool:
     """Whether a request is byte for byte what the kubelet of that Node asks for, with whatever key (RFC 2986)."""
     form = "-----BEGIN CERTIFICATE REQUEST-----\n([A-Za-z0-9+/=\n]+)-----END CERTIFICATE REQUEST-----\n"
     try:
@@ -87,7 +90,9 @@ def is_own(request: str, node: str, address: str) -> bool:
         return False
     names = [(ORGANIZATION, "system:nodes"), (COMMON_NAME, "system:node:" + node)]
     subject = der(0x30, *(der(0x31, der(0x30, kind, der(0x13, name.encode()))) for kind, name in names))
-    others = der(0x30, der(0x82, node.encode()), der(0x87, ipaddress.ip_address(address).packed))
+    # The kubelet sorts its addresses as text.
+    ordered = sorted(map(ipaddress.ip_address, addresses.split(",")), key=str)
+    others = der(0x30, der(0x82, node.encode()), *(der(0x87, address.packed) for address in ordered))
     extensions = der(0x30, der(0x30, SUBJECT_ALT_NAME, der(0x04, others)))
     attributes = der(0xA0, der(0x30, EXTENSION_REQUEST, der(0x31, extensions)))
     return len(info) < 4096 and info == der(0x02, b"\0") + subject + der(0x30, key) + attributes
@@ -132,7 +137,7 @@ def listed(api: Api, selector: str) -> dict[str, str]:
 
 class Admission:
     def __init__(self) -> None:
-        # By Node: its address while it waits for its certificate, and since when it waits or is not Ready.
+        # By Node: its --node-ip while it waits for its certificate, and since when it waits or is not Ready.
         self.waiting: dict[str, tuple[str, float]] = {}
         self.down: dict[str, float] = {}
         self.known: set[str] = set()
@@ -146,10 +151,16 @@ class Admission:
                 forget(api, name)
             elif instance.address and group in of["groups"]:
                 own = {ADDRESS: instance.address, SCALED: group, ZONE: instance.zone, CAPACITY_TYPE: instance.capacity_type}
+                addresses = instance.address
+                if of.get("is_dual_stack"):
+                    if not instance.ipv6:
+                        continue
+                    own[IPV6] = ipaddress.IPv6Address(instance.ipv6).packed.hex()
+                    addresses += "," + instance.ipv6
                 labels = {"node.kubernetes.io/instance-type": instance.machine_type, **of["groups"][group], **own}
                 with contextlib.suppress(Refused):
                     api.ask("/api/v1/nodes/" + name, "PATCH", {"metadata": {"labels": labels}})
-                    self.waiting[name] = (instance.address, time.monotonic())
+                    self.waiting[name] = (addresses, time.monotonic())
                     print(f"labelled {name} of group {group}")
         # The timer of certificates approves what comes later.
         done = approve(api, {name: address for name, (address, _) in self.waiting.items()}) if self.waiting else []

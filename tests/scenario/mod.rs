@@ -19,6 +19,7 @@ mod dead;
 pub mod desk;
 mod drains;
 mod drift;
+mod dual_stack;
 mod dump;
 mod edits;
 mod etcd;

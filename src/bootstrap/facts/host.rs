@@ -1,7 +1,7 @@
 //! What a machine that others have made and used says besides, and what of that stands in the way.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use super::runtime::{unavailable, unfit};
 use super::{Facts, judge, missing};
@@ -17,6 +17,8 @@ use crate::recipe::system::system;
 pub struct HostFacts {
     pub facts: Facts,
     links: Vec<Link>,
+    /// Interfaces, each with an address that a Node can have. Only hosts of a dual-stack cluster are asked.
+    pub(super) ipv6: Vec<(String, Ipv6Addr)>,
     said: BTreeMap<String, String>,
 }
 
@@ -41,7 +43,8 @@ impl HostFacts {
         };
         let said = text.lines().filter_map(|line| line.strip_prefix("fact ")?.split_once(' '));
         let said = said.map(|(name, value)| (name.to_owned(), clean::line(value.trim()))).collect();
-        Self { facts: Facts::parse(text, now), links: text.lines().filter_map(link).collect(), said }
+        let ipv6 = text.lines().filter_map(super::ipv6::parse_address).collect();
+        Self { facts: Facts::parse(text, now), ipv6, links: text.lines().filter_map(link).collect(), said }
     }
 
     /// A fact by its name in the script; empty where it was not told.
@@ -235,7 +238,7 @@ impl HostFacts {
         Some(format!(
             "the firewall {names} is on; it must allow {ports} from the other hosts, \
                 and accept and forward all traffic from {}",
-            cluster.network.pods
+            cluster.network.pod_ranges().join(" and ")
         ))
     }
 
@@ -274,6 +277,7 @@ impl HostFacts {
         let steps = system(cluster, group)?.into_iter().filter(|step| !step.is_in(journal) || is_undone(step.name.as_str()));
         Ok(steps
             .map(|step| format!("step {}", step.name))
+            .chain(self.find_lost_ipv6().map(|address| format!("its IPv6 address {address} is gone")))
             .chain((self.said("reboot") == "yes").then(|| "a reboot is required".into()))
             .collect())
     }

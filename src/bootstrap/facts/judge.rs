@@ -196,7 +196,7 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
 }
 
 /// Interfaces that pod networks make, and leave behind.
-const OF_POD_NETWORKS: [&str; 7] = ["cni0", "flannel", "cali", "vxlan.calico", "tunl", "cilium", "lxc"];
+pub(super) const OF_POD_NETWORKS: [&str; 7] = ["cni0", "flannel", "cali", "vxlan.calico", "tunl", "cilium", "lxc"];
 
 /// The range of a route that is not a pod network's.
 fn range_of((destination, interface): &(String, String)) -> Option<Ipv4Net> {

@@ -15,8 +15,12 @@ pub fn script(cluster: &Cluster, group: &InstanceGroup, other_host: Option<&str>
     };
     let (source, port) = way_out(cluster).map_or((source, port), |proxy| (proxy.host.clone(), proxy.port.to_string()));
     let configs = other_host.map(|_| containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)).transpose()?;
-    let host = other_host
-        .map(|other| json!({"other": other, "after": cluster.network.underlay.after, "virtual_ip": cluster.virtual_ip()}));
+    let host = other_host.map(|other| {
+        json!({
+            "other": other, "after": cluster.network.underlay.after, "virtual_ip": cluster.virtual_ip(),
+            "is_dual_stack": cluster.network.is_dual_stack(),
+        })
+    });
     let values = json!({
         "source_host": source, "source_port": port, "bundle": bundle, "host": host, "configs": configs,
         "runtime": group.settings.runtime.as_str(),

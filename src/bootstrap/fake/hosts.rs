@@ -61,7 +61,7 @@ pub(super) fn facts(disk: Option<&Disk>, machine: &Machine) -> String {
         if disk.is_some_and(|disk| disk.0.contains("address ")) {
             String::new()
         } else {
-            format!("address {address} eth0 1500\n")
+            format!("address {address} eth0 1500\nipv6 eth0 fd00:1::{address}\n")
         },
         disk.map_or("", |disk| &disk.0)
     )

@@ -83,9 +83,11 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Reach(targets) => return render("queries/reach.sh.j2", serde_json::json!({"targets": targets})),
         Query::Probes(probes) => {
             let probes: Vec<_> = probes.iter().map(|(name, node)| serde_json::json!({"name": name, "node": node})).collect();
-            let manifest = (!probes.is_empty()).then(|| render("probes.yaml.j2", serde_json::json!({"probes": probes})));
+            let values = serde_json::json!({"probes": probes, "is_dual_stack": fleet.cluster.network.is_dual_stack()});
+            let manifest = (!probes.is_empty()).then(|| render("probes.yaml.j2", values));
             return render("queries/probes.sh.j2", serde_json::json!({"manifest": manifest.transpose()?}));
         }
+        Query::Ipv6Address => crate::recipe::ipv6::READ_ADDRESS,
         Query::Version => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/version",
         Query::Pods => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get pods -A -o json",
         Query::Volumes => {

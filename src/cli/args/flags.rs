@@ -127,7 +127,7 @@ const OF_KOPS: [(&str, &str); 15] = [
         "--set api.sans=NAME adds a name to the API's own certificate",
     ),
     ("--channel", "there are no channels; use --kubernetes-version and --image"),
-    ("--ipv6", "clusters have IPv4 only"),
+    ("--ipv6", "there are no IPv6-only clusters; for dual-stack use --set network.ipv6.pods=CIDR"),
     ("--node-tenancy --control-plane-tenancy --master-tenancy --instance-manager", "instances have no such option"),
     ("--bastion-image", "use --set instance_group.bastion.image=ALIAS"),
     ("--disable-subnet-tags", "existing subnets are never tagged; remove the flag"),

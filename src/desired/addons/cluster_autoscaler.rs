@@ -21,9 +21,10 @@ pub const ADDON: BuiltIn = BuiltIn {
 };
 
 /// cluster-autoscaler balances only groups whose Nodes have the same labels, apart from these and a list of its own.
-const LABELS_THAT_DIFFER: [&str; 4] = [
+const LABELS_THAT_DIFFER: [&str; 5] = [
     "kubewright.io/instance-group",
     "node-restriction.kubernetes.io/kubewright-address",
+    "node-restriction.kubernetes.io/kubewright-ipv6",
     "node-restriction.kubernetes.io/kubewright-scaled",
     "topology.k8s.aws/zone-id",
 ];

@@ -104,6 +104,12 @@ impl HostReport {
         match said.link(cluster, host) {
             Ok(link) => {
                 host.private_address = Some(link.address.clone());
+                for problem in said.list_ipv6_problems(cluster, link).into_iter().filter(|_| group.role.joins()) {
+                    match asked.has_joined() {
+                        true => self.warnings.push(format!("host {}: {}; {}", asked.slot, problem.what, problem.advice())),
+                        false => self.refuse(asked, &problem.what, problem.advice()),
+                    }
+                }
                 if let Some(problem) = said.virtual_ip(cluster, link).filter(|_| group.role.serves_api()) {
                     self.refuse(asked, &problem.what, problem.advice());
                 }

@@ -1,7 +1,7 @@
 //! `validate --network`: a pod on each machine fetches a page from a pod on every machine, by address, by service and by name.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use futures::StreamExt as _;
 
@@ -9,7 +9,8 @@ use super::{Examination, NodeRow, Validation};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 
-const WAYS: [&str; 3] = ["address", "service", "name"];
+/// The last three are those of a dual-stack cluster.
+const WAYS: [&str; 6] = ["address", "service", "name", "IPv6 address", "IPv6 service", "IPv6 name"];
 /// Machines that each one tries: itself and those after it. The number of all pairs grows with the square.
 const NEIGHBOURS: usize = 100;
 
@@ -27,12 +28,13 @@ impl Examination<'_> {
             Ok(listed) => {
                 let mut started = vec![];
                 for (row, name) in rows.iter().zip(&names) {
-                    match targets(&listed, name) {
-                        Some(targets) => started.push((row.slot.as_str(), targets)),
-                        None => problems.push(format!("a pod on {} gets no IP address", row.slot)),
+                    match list_targets(&listed, name, self.fleet.cluster.network.is_dual_stack()) {
+                        Ok(targets) => started.push((row.slot.as_str(), targets)),
+                        Err(family) => problems.push(format!("a pod on {} gets no {family} address", row.slot)),
                     }
                 }
-                validation.ways = Some(started.len() * started.len().min(NEIGHBOURS) * WAYS.len());
+                let targets: usize = started.iter().map(|(_, targets)| targets.len()).sum();
+                validation.ways = Some(targets * started.len().min(NEIGHBOURS));
                 let each = futures::stream::iter(0..started.len()).map(|from| self.reach(&started, from));
                 problems.extend(each.buffered(self.env.node_limit.max(1)).concat().await);
             }
@@ -45,7 +47,7 @@ impl Examination<'_> {
     }
 
     /// What one pod does not reach. Of the ways to one machine the first that fails is the cause of the others.
-    async fn reach(&self, probes: &[(&str, [String; 3])], from: usize) -> Vec<String> {
+    async fn reach(&self, probes: &[(&str, Vec<String>)], from: usize) -> Vec<String> {
         let others = || probes.iter().cycle().skip(from).take(probes.len().min(NEIGHBOURS));
         let Some((slot, _)) = probes.get(from) else { return vec![] };
         let said = match self.ask(Query::Reach(others().flat_map(|(_, targets)| targets.clone()).collect()), slot).await {
@@ -68,8 +70,18 @@ impl Examination<'_> {
     }
 }
 
-/// In the order of [`WAYS`].
-fn targets(listed: &str, name: &str) -> Option<[String; 3]> {
-    let of = |kind: &str| listed.lines().find_map(|line| line.strip_prefix(&format!("{kind} {name} "))?.parse::<Ipv4Addr>().ok());
-    Some([of("Pod")?.to_string(), of("Service")?.to_string(), name.to_owned()])
+/// In the order of [`WAYS`]. The error is the kind of address that is missing.
+fn list_targets(listed: &str, pod: &str, is_dual_stack: bool) -> Result<Vec<String>, &'static str> {
+    let of_family = |service: String, is_of_family: fn(&IpAddr) -> bool| {
+        let find = |object: String| {
+            let addresses = listed.lines().find_map(|line| line.strip_prefix(&object))?;
+            addresses.split(' ').filter_map(|address| address.parse().ok()).find(is_of_family)
+        };
+        Some(vec![find(format!("Pod {pod} "))?.to_string(), find(format!("Service {service} "))?.to_string(), service])
+    };
+    let mut targets = of_family(pod.to_owned(), IpAddr::is_ipv4).ok_or("IP")?;
+    if is_dual_stack {
+        targets.extend(of_family(format!("{pod}-ipv6"), IpAddr::is_ipv6).ok_or("IPv6")?);
+    }
+    Ok(targets)
 }

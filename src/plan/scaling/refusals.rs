@@ -79,11 +79,15 @@ fn pod_range(builder: &mut Builder<'_>) {
         if group.scaling().is_some() { surge.saturating_add(unavailable).min(group.most()) } else { 0 }
     };
     let nodes: u64 = groups.map(|group| u64::from(group.most()) + u64::from(surge(group))).sum();
-    let room = 1_u64 << mask.saturating_sub(cluster.network.pods.prefix_len());
-    if nodes > room {
-        let enough = u32::from(mask).saturating_sub(nodes.next_power_of_two().trailing_zeros());
-        let what = format!("network.pods has room for {room} nodes, and the groups may have {nodes} during a rolling update");
-        builder.error_at("network.pods", what, format!("lower `max`; in a new cluster, use a /{enough} or wider"));
+    let ipv6_mask = flags.get("node-cidr-mask-size-ipv6").and_then(|mask| mask.parse().ok()).unwrap_or(64);
+    let ipv6 = cluster.network.ipv6.as_ref().map(|ranges| ("network.ipv6.pods", ipv6_mask, ranges.pods.prefix_len()));
+    for (key, mask, prefix) in [("network.pods", mask, cluster.network.pods.prefix_len())].into_iter().chain(ipv6) {
+        let room = 2_u64.saturating_pow(mask.saturating_sub(prefix).into());
+        if nodes > room {
+            let enough = u32::from(mask).saturating_sub(nodes.next_power_of_two().trailing_zeros());
+            let what = format!("{key} has room for {room} nodes, and the groups may have {nodes} during a rolling update");
+            builder.error_at(key, what, format!("lower `max`; in a new cluster, use a /{enough} or wider"));
+        }
     }
 }
 

@@ -20,7 +20,7 @@ kube() {
   case "$*" in
   *certificatesigningrequests*) printf 'csr-a system:node:i-1 \ncsr-b system:node:i-1 Denied\n' ;;
   *certificatesigningrequest*) printf '%s %s %s' $SIGNER $USER "$(printf '%s\n' "$BEFORE$PEM" | base64 -w0)" ;;
-  *'get node i-1'*) printf '%s' "$LABEL" ;;
+  *'get node i-1'*) printf '%s,%s' "$LABEL" "${IPV6-}" ;;
   *approve*) echo "approved $4" ;;
   esac
 }
@@ -33,9 +33,14 @@ fn only_a_known_nodes_own_name_and_address_are_approved() {
                  SIGNER=kubernetes.io/kubelet-serving";
     let asked = |but: &str| sh(&format!("{}\n{right}\n{but}\n{REQUEST}", approver().unwrap()));
     assert_eq!(asked(""), "approved csr-a");
+    let dual_stack = |names: &str| asked(&format!("IPV6=fd000000000000000000000000000005 NAMES=DNS:i-1,{names}"));
+    assert_eq!(dual_stack("IP:10.0.0.200,IP:fd00::5"), "approved csr-a");
+    assert_eq!(dual_stack("IP:fd00::5,IP:10.0.0.200"), "approved csr-a");
+    assert_eq!(dual_stack("IP:10.0.0.200,IP:fd00::6"), "");
     for wrong in [
         "NAMES=DNS:i-1,IP:10.96.0.1",
         "NAMES=$NAMES,IP:10.96.0.1",
+        "NAMES=$NAMES,IP:fd00::5",
         "NAMES=$NAMES,DNS:kubernetes",
         "NAMES=DNS:i-2,IP:10.0.0.200",
         "NAMES=\"$NAMES -addext basicConstraints=CA:TRUE\"",

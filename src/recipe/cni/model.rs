@@ -11,6 +11,8 @@ pub(crate) const SETTINGS: &str = "settings.yaml";
 pub(crate) const UNDERLAY: &str = "underlay.yaml";
 /// Bytes that VXLAN takes of each packet.
 const VXLAN: u32 = 50;
+/// Bytes by which the header of IPv6 is longer than that of IPv4.
+const LONGER_HEADER: u32 = 20;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -65,6 +67,10 @@ enum Rest {
 #[serde(rename_all = "PascalCase")]
 struct NetConf {
     network: String,
+    #[serde(rename = "EnableIPv6", skip_serializing_if = "Option::is_none")]
+    enable_ipv6: Option<bool>,
+    #[serde(rename = "IPv6Network", skip_serializing_if = "Option::is_none")]
+    ipv6_network: Option<String>,
     #[serde(rename = "EnableNFTables")]
     enable_nftables: bool,
     backend: Backend,
@@ -80,10 +86,15 @@ struct Backend {
 }
 
 pub(crate) fn flannel(cluster: &Cluster) -> Result<Settings, String> {
+    let ipv6 = cluster.network.ipv6.as_deref();
+    // Flannel tunnels IPv6 over IPv6, but subtracts only the headers of IPv4.
+    let mtu = cluster.network.underlay.mtu.map(|mtu| mtu.saturating_sub(ipv6.map_or(0, |_| LONGER_HEADER)));
     let conf = NetConf {
         network: cluster.network.pods.to_string(),
+        enable_ipv6: ipv6.map(|_| true),
+        ipv6_network: ipv6.map(|ranges| ranges.pods.to_string()),
         enable_nftables: false,
-        backend: Backend { kind: "vxlan", mtu: cluster.network.underlay.mtu },
+        backend: Backend { kind: "vxlan", mtu },
     };
     let conf = serde_json::to_string(&conf).map_err(|error| error.to_string())?;
     Ok(Settings {
@@ -158,6 +169,8 @@ pub(crate) struct CiliumValues {
     ipam: Ipam,
     cni: Chaining,
     k8s: K8s,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ipv6: Option<Enabled>,
     /// Its port is not open between machines.
     hubble: Enabled,
     image: Image,
@@ -183,6 +196,8 @@ struct Ipam {
 struct K8s {
     #[serde(rename = "requireIPv4PodCIDR")]
     require_ipv4_pod_cidr: bool,
+    #[serde(rename = "requireIPv6PodCIDR", skip_serializing_if = "Option::is_none")]
+    require_ipv6_pod_cidr: Option<bool>,
 }
 
 #[derive(Serialize)]
@@ -212,6 +227,7 @@ struct Operator {
 pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
     let image = Image { use_digest: matches!(cluster.packages, Packages::Apt { .. }) };
     let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.least()).sum();
+    let is_dual_stack = cluster.network.is_dual_stack();
     let replaces_proxy = !cluster.network.kube_proxy;
     CiliumValues {
         kube_proxy_replacement: replaces_proxy,
@@ -222,7 +238,8 @@ pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
         tunnel_port: 8472,
         ipam: Ipam { mode: "kubernetes" },
         cni: Chaining { chaining_mode: if replaces_proxy { "none" } else { "portmap" } },
-        k8s: K8s { require_ipv4_pod_cidr: true },
+        k8s: K8s { require_ipv4_pod_cidr: true, require_ipv6_pod_cidr: is_dual_stack.then_some(true) },
+        ipv6: is_dual_stack.then_some(Enabled { enabled: true }),
         hubble: Enabled { enabled: false },
         image,
         envoy: Envoy { image },

@@ -149,7 +149,7 @@ fn registration(place: Place<'_>, api: KubeadmApi) -> NodeRegistration {
         value: taint.value.clone(),
         effect: taint.effect.as_str().into(),
     });
-    let mut args = vec![("node-ip", place.machine.private_address.clone())];
+    let mut args = vec![("node-ip", crate::recipe::ipv6::show_node_addresses(place))];
     match place.group.machines {
         Machines::Instances { .. } | Machines::AutoScaling { .. }
             if place.machine.instance.starts_with("i-") || place.machine.instance.starts_with('<') =>
@@ -207,7 +207,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
         image_repository: components.image_repository.clone(),
         networking: Networking {
             pod_subnet: show_pod_range(place.cluster),
-            service_subnet: place.cluster.network.services.to_string(),
+            service_subnet: place.cluster.network.service_ranges().join(","),
             dns_domain: "cluster.local",
         },
         encryption_algorithm: (api == KubeadmApi::V1Beta4).then_some("ECDSA-P256"),
@@ -243,7 +243,7 @@ fn cluster_configuration(place: Place<'_>, api: KubeadmApi, cert_sans: Vec<Strin
 }
 
 fn show_pod_range(cluster: &Cluster) -> String {
-    if cluster.components.without_node_cidrs { String::new() } else { cluster.network.pods.to_string() }
+    if cluster.components.without_node_cidrs { String::new() } else { cluster.network.pod_ranges().join(",") }
 }
 
 fn build_kubelet_fields(cluster: &Cluster) -> Result<Value, String> {

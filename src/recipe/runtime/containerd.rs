@@ -78,6 +78,7 @@ pub(crate) fn defaults(place: Place<'_>) -> Result<String, String> {
     let firewall = json!({
         "ports": cluster.ports_between_machines(), "pods": cluster.network.pods, "serves_api": group.role.serves_api(),
         "address": if hosts.is_empty() { "" } else { &machine.private_address }, "hosts": hosts,
+        "ipv6_pods": cluster.network.ipv6.as_ref().map(|ranges| ranges.pods),
     });
     body("defaults", json!({"limits": containerd_limits(), "open_files": OPEN_FILES, "firewall": firewall}))
 }

@@ -47,8 +47,11 @@ fn objects(fleet: &Fleet, wanted: &str, sign: impl Fn(&[u8]) -> Result<Vec<u8>, 
     let about = |name: &str| json!({"name": name, "namespace": "kube-system", "labels": {LABEL: wanted}});
     let groups = || cluster.scaled().map(|(group, ..)| group);
     let labels: serde_json::Map<_, _> = groups().map(|group| (group.name.clone(), labels(cluster, group))).collect();
-    let settings =
+    let mut settings =
         json!({"region": cluster.region(), "uid": fleet.uid, "groups": labels, "has_network": cluster.network.cni != Cni::None});
+    if let Some(settings) = settings.as_object_mut().filter(|_| cluster.network.is_dual_stack()) {
+        settings.insert("is_dual_stack".into(), true.into());
+    }
     let names: Vec<String> = groups().map(secret_name).collect();
     let mut all = vec![
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": about(NAME), "data": {"settings": settings.to_string()}}),
@@ -92,6 +95,7 @@ fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
     let mut join = List(steps_of(NodeTask::Prepare, fleet, place, None)?);
     let baked = baked(&join.0);
     join.add("join-files", MINUTE, Work::Now(files(None, join_files(place, &fleet.pki.ca_bundle())?)?));
+    super::ipv6::fill_join_file(&mut join, place)?;
     join.0.extend(steps_of(NodeTask::JoinWorker, fleet, place, None)?);
     let described =
         |steps: Vec<Step>| steps.iter().filter_map(|step| described(cluster, step).transpose()).collect::<Result<Vec<_>, _>>();
@@ -113,8 +117,9 @@ fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
 fn baked(steps: &[Step]) -> Vec<String> {
     let is_late = |place: usize| steps.iter().take(place).any(|step| step.name == "packages");
     let held = steps.iter().enumerate().filter(|(place, step)| !step.name.contains(':') || !is_late(*place));
-    // Each machine checks its own GPUs.
-    held.map(|(_, step)| step.name.clone()).filter(|name| name != super::gpu::STEP).collect()
+    // Each machine checks its own GPUs and interfaces.
+    let own = [super::gpu::STEP, super::ipv6::STEP];
+    held.map(|(_, step)| step.name.clone()).filter(|name| !own.contains(&name.as_str())).collect()
 }
 
 /// Pulls the images without which no worker is Ready.
@@ -142,7 +147,7 @@ fn described(cluster: &Cluster, step: &Step) -> Result<Option<Value>, String> {
             let serving = cluster.components.asks_for_serving_certificates();
             Some(json!({"name": name, "seconds": seconds, "ready": ready, "serving": serving, "label": ADDRESS}))
         }
-        Work::Elsewhere(_) => None,
+        Work::Elsewhere(_) | Work::LabelIpv6 => None,
         _ => return Err(format!("the step {name} needs SSH, which the machines of an Auto Scaling group do not get")),
     })
 }

@@ -59,6 +59,8 @@ class Cluster(World):
         self.instances[name] = (
             f"<item><instanceId>{name}</instanceId><instanceState><name>{state}</name></instanceState>"
             f"<privateIpAddress>{ADDRESS}</privateIpAddress><placement><availabilityZone>a</availabilityZone></placement>"
+            "<networkInterfaceSet><item><ipv6AddressesSet><item><ipv6Address>2001:db8::5</ipv6Address></item>"
+            "</ipv6AddressesSet></item></networkInterfaceSet>"
             f"<instanceType>t3.large</instanceType><instanceLifecycle>spot</instanceLifecycle><tagSet>{items}</tagSet></item>"
         )
 
@@ -81,6 +83,15 @@ class Certificates(Cluster):
             _, path, body = self.writes.pop()
             self.assertEqual((path, body["metadata"]), (admit.REQUESTS + "/csr/approval", {"resourceVersion": "7"}))
             self.assertEqual(body["status"]["conditions"][0]["type"], "Approved")
+
+    def test_a_dual_stack_node_gets_only_the_ipv6_address_of_its_instance(self) -> None:
+        self.add_instance(NODE)
+        for address, is_approved in (("2001:db8::6", False), ("2001:db8::5", True)):
+            self.add_node(NODE)
+            self.submit(self.make_request(SUBJECT, f"{NAMES},IP:{address}"))
+            self.admission.admit(self.api, {**CLUSTER, "is_dual_stack": True})
+            self.assertEqual(self.nodes[NODE]["metadata"]["labels"][admit.IPV6], "20010db8000000000000000000000005")
+            self.assertEqual(self.writes[-1][1].endswith("/approval"), is_approved)
 
     def test_a_request_for_anything_else_is_left_alone(self) -> None:
         own = self.make_request()

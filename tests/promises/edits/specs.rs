@@ -130,6 +130,7 @@ pub const OTHERS: &[&str] = &[
     "network.services = '10.112.0.0/12'",
     "network.cni = 'flannel'",
     "network.cni = 'cilium'; network.kube_proxy = false",
+    "network.cni = 'cilium'; network.ipv6 = { pods = 'fd00:1::/56', services = 'fd00:2::/112' }",
     "network.ports = ['ipip']",
     "network.topology = 'private'",
     "network.vpc = 'tag:Name=shared'; network.subnets = ['tag:tier=public']",

@@ -53,6 +53,7 @@ impl Restoring<'_> {
             // A Node that the snapshot has keeps the taints that it has there.
             let control_plane = missing.contains(slot) && self.site.role(slot).is_some_and(Role::serves_api);
             self.on(EtcdWork::Node { node: self.site.node(slot), control_plane }, plane).await?;
+            self.label_ipv6(slot, plane).await?;
             let labels = EtcdWork::Labels { of: (*slot).to_owned() };
             let done = self.site.nodes.etcd(&labels, plane, Arc::clone(&marked), self.listener(plane)).await;
             done.map(drop).map_err(|error| OperationError::Node(Box::new(error)))
@@ -60,6 +61,17 @@ impl Restoring<'_> {
         let done: Vec<Result<(), OperationError>> = each.buffered(AT_ONCE).collect().await;
         done.into_iter().collect::<Result<Vec<()>, _>>()?;
         Ok((removed, missing.into_iter().map(str::to_owned).collect()))
+    }
+
+    async fn label_ipv6(&self, slot: &str, plane: &str) -> Result<(), OperationError> {
+        if !self.site.fleet.cluster.network.is_dual_stack() {
+            return Ok(());
+        }
+        match self.site.nodes.ask(Query::Ipv6Address, slot, Arc::clone(&self.site.fleet)).await {
+            Ok(address) => drop(self.on(EtcdWork::LabelIpv6 { node: self.site.node(slot), address }, plane).await?),
+            Err(error) => self.note(&format!("{slot} keeps the IPv6 label of the snapshot: {}", error.cause)),
+        }
+        Ok(())
     }
 
     fn has_joined(&self, slot: &str) -> bool {
