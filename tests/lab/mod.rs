@@ -18,6 +18,7 @@ mod daily;
 mod dead;
 mod debian;
 mod defaults;
+mod dual_stack;
 mod etcd;
 mod events_etcd;
 mod gpu;
@@ -130,6 +131,8 @@ const REAL: &[(&str, Test)] = &[
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
     ("what_is_wrong_is_named_and_mended_by_the_next_run", broken::faults),
     ("cilium_carries_packets_enforces_policies_and_goes_with_the_reset", cilium::on_hosts),
+    ("dual_stack_hosts_with_flannel_are_rolled_and_reset", dual_stack::with_flannel),
+    ("dual_stack_hosts_with_cilium_are_rolled_and_reset", dual_stack::with_cilium),
     ("without_kube_proxy_services_survive_a_roll_of_the_control_plane", services::roll_without_a_zone),
     ("without_kube_proxy_a_host_follows_dns_settings_a_restore_and_a_new_ca", services::live_on_a_host),
     ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),
