@@ -101,7 +101,7 @@ pub(super) const CLUSTER: &[Rule] = &[
     ("subnets.", "cidr", differs("new subnets are parts of network.cidr that kubewright chooses")),
     ("subnets.", "egress", missing("new private subnets get NAT gateways with new public addresses; or name existing subnets")),
     ("subnets.", "id", missing("an existing subnet needs its zone, and the Cluster's networkID")),
-    ("", "nonMasqueradeCIDR subnets.ipv6CIDR", missing("there is no IPv6")),
+    ("", "nonMasqueradeCIDR subnets.ipv6CIDR", missing("there are no IPv6-only clusters")),
     (
         "",
         "additionalNetworkCIDRs subnets.additionalRoutes subnets.publicIP",
