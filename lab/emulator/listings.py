@@ -60,6 +60,7 @@ def _instance(backend, account, region, found):
         "mac": interface.mac_address if interface else None,
         "vpc": subnet.vpc_id if subnet else None,
         "subnet": subnet.id if subnet else None,
+        "ipv6": next((address for nic in found.nics.values() for address in nic.ipv6_addresses), None),
         "subnet_cidr": subnet.cidr_block if subnet else None,
         "groups": sorted(groups),
         "public_key": key.public_key if key else None,

@@ -272,6 +272,7 @@ mod tests {
             vpc: Some(vpc.into()),
             subnet: None,
             subnet_cidr: Some("10.20.0.0/20".into()),
+            ipv6: None,
             groups: vec!["sg-1".into()],
             public_key: None,
             user_data: None,

@@ -1,6 +1,6 @@
 //! What the emulator holds, as the nodes, the firewall and the DNS server need it.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +46,8 @@ pub struct Instance {
     pub vpc: Option<String>,
     pub subnet: Option<String>,
     pub subnet_cidr: Option<String>,
+    /// The machine has it, but the hub routes no IPv6.
+    pub ipv6: Option<Ipv6Addr>,
     pub groups: Vec<String>,
     pub public_key: Option<String>,
     pub user_data: Option<String>,

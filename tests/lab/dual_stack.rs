@@ -1,4 +1,4 @@
-//! Two hosts whose pods and Services have both families.
+//! Clusters whose pods and Services have both families.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,9 +7,10 @@ use crate::conformance::suite;
 use crate::lab::cilium::build_bundle;
 use crate::lab::hosts::{applied, done, two_hosts};
 use crate::lab::rack::{assert_as_before, inventory, rack};
+use crate::lab::scaling::{aws, example};
 use crate::support::cluster::Cluster;
 use crate::support::lab::{Lab, until};
-use crate::support::machine::{Machine, machine};
+use crate::support::machine::{Machine, machine, machines};
 
 pub fn with_flannel(lab: &Lab) {
     run_life_cycle(lab, "flannel", &lab.folder.join("bundle"));
@@ -17,6 +18,24 @@ pub fn with_flannel(lab: &Lab) {
 
 pub fn with_cilium(lab: &Lab) {
     run_life_cycle(lab, "cilium", &build_bundle(lab));
+}
+
+/// A counted instance and one of an Auto Scaling group. The lab routes no IPv6 between them, so they have no pod network.
+pub fn on_instances(lab: &Lab) {
+    let cluster = Cluster::real(lab, "elastic", false);
+    applied(&cluster, "create", &example(&cluster).set("[network]", "cni", "'none'\nipv6 = {}"), &[]);
+    cluster.kubeconfig();
+    let all = machines(lab);
+    assert_eq!(all.len(), 2);
+    for Machine { instance, private, .. } in &all {
+        let query = "--query=Reservations[].Instances[].NetworkInterfaces[].Ipv6Addresses[].Ipv6Address";
+        let ipv6 = aws(lab, &["ec2", "describe-instances", "--instance-ids", instance, query]);
+        let addresses = cluster.kubectl(&["get", "node", instance, "-o", "jsonpath={.status.addresses[*].address}"]);
+        assert_eq!(addresses, format!("{private} {ipv6} {instance}"));
+        assert_eq!(cluster.kubectl(&["get", "--raw", &format!("/api/v1/nodes/{instance}/proxy/healthz")]), "ok");
+    }
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
+    crate::lab::pod_roles::remove_buckets(lab);
 }
 
 fn run_life_cycle(lab: &Lab, cni: &str, bundle: &Path) {

@@ -133,6 +133,7 @@ const REAL: &[(&str, Test)] = &[
     ("cilium_carries_packets_enforces_policies_and_goes_with_the_reset", cilium::on_hosts),
     ("dual_stack_hosts_with_flannel_are_rolled_and_reset", dual_stack::with_flannel),
     ("dual_stack_hosts_with_cilium_are_rolled_and_reset", dual_stack::with_cilium),
+    ("dual_stack_instances_join_with_the_addresses_that_ec2_lists", dual_stack::on_instances),
     ("without_kube_proxy_services_survive_a_roll_of_the_control_plane", services::roll_without_a_zone),
     ("without_kube_proxy_a_host_follows_dns_settings_a_restore_and_a_new_ca", services::live_on_a_host),
     ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),

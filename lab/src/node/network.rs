@@ -81,6 +81,9 @@ pub fn up(file: &Path, instance: &Instance) -> Result<()> {
              route add default via {router} dev eth0\n"
         ),
     )?;
+    if let Some(address) = instance.ipv6 {
+        run::output("nsenter", &[&format!("--net={file}"), "ip", "addr", "add", &address.to_string(), "dev", "eth0"])?;
+    }
     Ok(())
 }
 
