@@ -28,6 +28,12 @@ def moto(module: str) -> Any:
     return import_module(f"moto.{module}")
 
 
+def around(kind: type, patch: Callable[..., Any]) -> None:
+    """Puts a function in the place of the method of its name, which it is given first."""
+    original = getattr(kind, patch.__name__)
+    setattr(kind, patch.__name__, lambda *args, **kwargs: patch(original, *args, **kwargs))
+
+
 def page(name: str, rows: Sequence[Fields], token: str | None, size: int) -> Fields:
     if token and not token.isdigit():
         raise Refused("InvalidNextToken", f"The token '{token}' is invalid.")

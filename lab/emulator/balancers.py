@@ -11,11 +11,11 @@ import subprocess
 import threading
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 
+from actions import around
 from listings import ACCOUNT, regions
 from moto.ec2.models import ec2_backends
 from moto.elb.models import ELBBackend, elb_backends
 from moto.elbv2.models import ELBv2Backend
-from volumes import around
 
 # Seconds by which interfaces outlive their balancer.
 LINGER = 8

@@ -44,6 +44,7 @@ def _delete_subnet(original):
 def _delete_vpc(original):
     def wrapped(self, vpc_id):
         gateways = [g for g in self.internet_gateways.values() if g.vpc and g.vpc.id == vpc_id]
+        gateways += [g for g in self.egress_only_internet_gateways.values() if g.vpc_id == vpc_id]
         groups = [g for g in self.groups.get(vpc_id, {}).values() if g.name != "default"]
         if gateways or groups or any(i.vpc_id == vpc_id for i in _interfaces(self)):
             raise DependencyViolationError(f"The vpc '{vpc_id}' has dependencies and cannot be deleted.")

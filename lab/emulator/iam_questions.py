@@ -17,6 +17,7 @@ EC2_ID = re.compile(r"([a-z]+)-[0-9a-f]{8,17}")
 # By the prefix of an id: the type in an ARN, and the method by which moto finds it or raises an error.
 EC2_TYPES: dict[str, tuple[str, Callable[[Any, str], object] | None]] = {
     "ami": ("image", None),
+    "eigw": ("egress-only-internet-gateway", lambda ec2, one: ec2.egress_only_internet_gateways.get(one)),
     "eipalloc": ("elastic-ip", lambda ec2, one: ec2.address_by_allocation([one])),
     "eni": ("network-interface", lambda ec2, one: ec2.get_network_interface(one)),
     "i": ("instance", lambda ec2, one: ec2.get_instance(one)),
@@ -33,6 +34,7 @@ EC2_TYPES: dict[str, tuple[str, Callable[[Any, str], object] | None]] = {
 # What these create is authorized with or without tags.
 EC2_CREATES = {
     "AllocateAddress": ["elastic-ip"],
+    "CreateEgressOnlyInternetGateway": ["egress-only-internet-gateway"],
     "CreateImage": ["image", "snapshot"],
     "CreateInternetGateway": ["internet-gateway"],
     "CreateLaunchTemplate": ["launch-template"],

@@ -107,7 +107,8 @@ def world(of=None):
 
 
 def _target(route):
-    return next((t.id for t in (route.gateway, route.nat_gateway, route.instance, route.interface) if t is not None), "local")
+    targets = (route.gateway, route.egress_only_igw, route.nat_gateway, route.instance, route.interface)
+    return next((t.id for t in targets if t is not None), "local")
 
 
 def _ec2(backend):
@@ -122,6 +123,8 @@ def _ec2(backend):
                 yield "subnet", subnet.id, f"{subnet.cidr_block} {subnet.availability_zone}"
     for found in backend.internet_gateways.values():
         yield "internet-gateway", found.id, found.vpc.id if found.vpc else "detached"
+    for found in backend.egress_only_internet_gateways.values():
+        yield "egress-only-gateway", found.id, found.vpc_id
     for found in backend.nat_gateways.values():
         if found.state != "deleted":
             yield "nat-gateway", found.id, f"{found.subnet_id} {found.state}"
@@ -129,7 +132,7 @@ def _ec2(backend):
         yield "address", found.allocation_id, f"{found.public_ip} {found.association_id or 'free'}"
     for found in backend.route_tables.values():
         if found.vpc_id in own:
-            routes = [f"{r.destination_cidr_block}>{_target(r)}" for r in list(found._routes.values())]
+            routes = [f"{r.destination_cidr_block or r.destination_ipv6_cidr_block}>{_target(r)}" for r in list(found.routes)]
             yield "route-table", found.id, f"{found.vpc_id} {' '.join(sorted(routes))}"
     for vpc_id, by_id in backend.groups.items():
         for group in by_id.values():

@@ -21,6 +21,7 @@ import dependencies
 import fleets
 import iam_audit
 import instances
+import ipv6
 import launch_templates
 import limits
 import listings
@@ -108,6 +109,7 @@ if __name__ == "__main__":
         patch.install()
     for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, fleets, outbound_tokens, pod_roles):
         patch.install()
+    ipv6.install()
     own_images.install(listings.ACCOUNT)
     scaling.install(tell_supervisor)
     application = functools.partial(iam_audit.serve, Lab())

@@ -16,10 +16,10 @@ from collections.abc import Callable
 from socketserver import ThreadingTCPServer
 
 import balancers
+from actions import around
 from listings import ACCOUNT, regions
 from moto.elbv2 import models
 from moto.elbv2.exceptions import DuplicateLoadBalancerName, ELBClientError
-from volumes import around
 
 # Seconds until a new target is checked, and for which one that was taken out still gets new connections. AWS takes minutes for both.
 REGISTERING, LATE = 8, 60

@@ -8,6 +8,7 @@ import stat
 import subprocess
 from pathlib import Path
 
+from actions import around
 from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import EC2Backend
 
@@ -90,12 +91,6 @@ def delete_volume(original, backend, volume_id):
     answer = original(backend, volume_id)
     (FOLDER / volume_id).unlink(missing_ok=True)
     return answer
-
-
-def around(kind, patch):
-    """Puts a function in the place of the method of its name, which it is given first."""
-    original = getattr(kind, patch.__name__)
-    setattr(kind, patch.__name__, lambda *args, **kwargs: patch(original, *args, **kwargs))
 
 
 def install():

@@ -11,11 +11,12 @@ use super::name::Name;
 use crate::http::Answer;
 use crate::node::lock;
 
-const ACTIONS: [&str; 8] = [
+const ACTIONS: [&str; 9] = [
     "RunInstances",
     "CreateFleet",
     "CreateNatGateway",
     "CreateRouteTable",
+    "CreateEgressOnlyInternetGateway",
     "CreateVolume",
     "CreateNetworkInterface",
     "CreateLaunchTemplate",
