@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -14,12 +14,14 @@ use crate::desired::{Leftover, Rule};
 
 mod elb;
 mod iam;
+mod ipv6;
 mod records;
 mod reference;
 mod scaling;
 
 pub use elb::Elb;
 pub use iam::Iam;
+pub use ipv6::Ipv6;
 pub use records::{RecordChange, RecordVerb};
 pub use reference::Ref;
 pub use scaling::{Asg, GroupRequest, TemplateRequest};
@@ -34,6 +36,8 @@ pub struct RunInstance {
     pub subnet: Ref,
     pub security_groups: Vec<Ref>,
     pub public_address: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ipv6_address: bool,
     pub key_name: String,
     /// Plain text; the call encodes it in base64. Never a secret.
     pub user_data: String,
@@ -59,6 +63,9 @@ pub enum Change {
     CreateVpc {
         #[schemars(with = "String")]
         cidr: Ipv4Net,
+        /// With a /56 of Amazon's.
+        #[serde(default, skip_serializing_if = "is_default")]
+        ipv6: bool,
         tags: Tags,
     },
     /// `attribute`: `enableDnsSupport` or `enableDnsHostnames`.
@@ -74,6 +81,9 @@ pub enum Change {
         vpc: Ref,
         #[schemars(with = "String")]
         cidr: Ipv4Net,
+        /// Its /64.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        ipv6: Option<Ref>,
         zone: String,
         tags: Tags,
     },
@@ -117,18 +127,18 @@ pub enum Change {
     DeleteRouteTable {
         table: Ref,
     },
-    /// `target`: an internet gateway or a NAT gateway, told apart by `nat`.
+    /// `target`: an internet gateway or a NAT gateway, told apart by `nat`. An egress-only gateway is known by its id.
     CreateRoute {
         table: Ref,
         #[schemars(with = "String")]
-        destination: Ipv4Net,
+        destination: IpNet,
         target: Ref,
         nat: bool,
     },
     ReplaceRoute {
         table: Ref,
         #[schemars(with = "String")]
-        destination: Ipv4Net,
+        destination: IpNet,
         target: Ref,
         nat: bool,
     },
@@ -218,6 +228,9 @@ pub enum Change {
         instance: Ref,
         profile: String,
     },
+    Ipv6 {
+        edit: Ipv6,
+    },
     Elb {
         edit: Elb,
     },
@@ -289,6 +302,7 @@ impl Change {
             Self::ChangeRecords { .. } => "ChangeResourceRecordSets",
             Self::Iam { edit, .. } => edit.action(),
             Self::Elb { edit } => edit.action(),
+            Self::Ipv6 { edit } => edit.action(),
             Self::Asg { edit, .. } => edit.action(),
             Self::PublicObject { text: Some(_), .. } => "PutObject",
             Self::PublicObject { text: None, .. } => "DeleteObject",
@@ -318,11 +332,11 @@ impl Change {
             | Self::DeleteKeyPair { .. } => vec![],
             Self::ModifyVpcAttribute { vpc, .. }
             | Self::DeleteVpc { vpc }
-            | Self::CreateSubnet { vpc, .. }
             | Self::CreateRouteTable { vpc, .. }
             | Self::CreateSecurityGroup { vpc, .. }
             | Self::AssociateZone { vpc, .. }
             | Self::DisassociateZone { vpc, .. } => vec![vpc],
+            Self::CreateSubnet { vpc, ipv6, .. } => std::iter::once(vpc).chain(ipv6).collect(),
             Self::DeleteSubnet { subnet } => vec![subnet],
             Self::AttachInternetGateway { gateway, vpc } | Self::DetachInternetGateway { gateway, vpc } => vec![gateway, vpc],
             Self::DeleteInternetGateway { gateway } | Self::DeleteNatGateway { gateway } => vec![gateway],
@@ -350,6 +364,7 @@ impl Change {
             }
             Self::PublicObject { text, .. } => text.iter_mut().collect(),
             Self::Elb { edit } => edit.refs_mut(),
+            Self::Ipv6 { edit } => edit.refs_mut(),
             Self::Asg { edit, .. } => edit.refs_mut(),
         }
     }

@@ -120,7 +120,10 @@ fn names_young(world: &World, change: &Change, error: &CloudError) -> bool {
 
 /// Whether a policy allows this change because of tags, and one of its objects is young.
 fn rests_on_a_new_tag(world: &World, change: &Change) -> bool {
-    let by_tag = matches!(calls::of(change).grant, Grant::Owned | Grant::Tagging | Grant::Apart(Part::Machines | Part::Api));
+    let by_tag = matches!(
+        calls::of(change).grant,
+        Grant::Owned | Grant::Tagging | Grant::Apart(Part::Machines | Part::Api | Part::MakeIpv6 | Part::Ipv6)
+    );
     if let (Change::Asg { name, .. }, Grant::Apart(Part::Scaling)) = (change, calls::of(change).grant) {
         return is_young(world, name);
     }

@@ -85,6 +85,7 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
         watch: Default::default(),
         effective: Default::default(),
         balancer: Default::default(),
+        ipv6_range: Default::default(),
         spot: observed.instances.iter().map(|instance| (instance.id.clone(), instance.spot)).collect(),
         addresses: RwLock::new(addresses(observed, &world)),
         world: Arc::clone(&world),

@@ -1,6 +1,6 @@
 //! What a change does to an object, which decides how a lost answer is treated.
 
-use crate::change::{Asg, Change, Elb, Iam};
+use crate::change::{Asg, Change, Elb, Iam, Ipv6};
 use crate::desired::tags;
 
 /// Which way a change goes, as far as failures are concerned.
@@ -29,7 +29,12 @@ pub(super) fn nature(change: &Change) -> Nature {
             Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) | Elb::DeleteListener(_) | Elb::Deregister { .. } => Nature::Delete,
             _ => Nature::Set,
         },
-        Change::Asg { edit, .. } => match edit {
+        Change::Ipv6 { edit } => match edit {
+Ipv6::CreateGateway { .. } => Nature::CreateWithToken,
+Ipv6::DeleteGateway(_) => Nature::Delete,
+Ipv6::AssignAddresses(_) => Nature::Set,
+},
+Change::Asg { edit, .. } => match edit {
             Asg::CreateTemplate { .. } | Asg::Create { .. } => Nature::Create,
             Asg::DeleteTemplate(_) | Asg::Delete | Asg::Detach { .. } => Nature::Delete,
             _ => Nature::Set,
@@ -97,7 +102,9 @@ pub fn is_create(change: &Change) -> bool {
 /// Puts the attempt into a create: as client token, where the call has one, and as tag.
 pub fn stamp(change: &mut Change, attempt: &str) {
     match change {
-        Change::CreateNatGateway { token, tags, .. } | Change::CreateRouteTable { token, tags, .. } => {
+        Change::CreateNatGateway { token, tags, .. }
+        | Change::CreateRouteTable { token, tags, .. }
+        | Change::Ipv6 { edit: Ipv6::CreateGateway { token, tags, .. } } => {
             attempt.clone_into(token);
             tags.insert(tags::ATTEMPT.into(), attempt.into());
         }

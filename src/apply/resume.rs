@@ -2,9 +2,9 @@
 
 use crate::apply::call;
 use crate::apply::event::{Event, Failure};
+use crate::apply::nature::{Nature, nature};
 use crate::apply::work::record_created;
 use crate::apply::world::World;
-use crate::change::Change;
 use crate::cloud::ErrorClass;
 use crate::desired::ResourceId;
 use crate::desired::dns::{owner_name, owner_value};
@@ -43,8 +43,7 @@ pub async fn look_up(world: &World) -> Result<Vec<Settled>, Failure> {
 
 async fn one(world: &World, attempt: String, intent: Intent, send: bool) -> Result<Settled, Failure> {
     let mut settled = Settled { resource: intent.resource.to_string(), action: intent.change.action().into(), id: None };
-    let with_token =
-        matches!(intent.change, Change::RunInstance { .. } | Change::CreateNatGateway { .. } | Change::CreateRouteTable { .. });
+    let with_token = nature(&intent.change) == Nature::CreateWithToken;
     let written = intent.written.parse().unwrap_or_else(|_| world.clock.now());
     let answer = match (&intent.answer, call::is_create(&intent.change)) {
         (Some(answer), _) => Some(answer.clone()),

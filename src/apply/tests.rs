@@ -550,7 +550,7 @@ async fn an_intent_without_an_object_is_looked_for_until_it_is_old_enough_and_tw
         let lab = Lab::new(single());
         let written = lab.world.clock.now() - jiff::SignedDuration::from_secs(age);
         let tags = Tags::from([(crate::desired::tags::ATTEMPT.to_owned(), "lost".to_owned())]);
-        let change = Change::CreateVpc { cidr: lab.cluster.network.cidr, tags };
+        let change = Change::CreateVpc { ipv6: false, cidr: lab.cluster.network.cidr, tags };
         let intent = Intent { resource: ResourceId::Vpc, change, written: written.to_string(), answer: None };
         lab.record.update(Box::new(move |state| drop(state.intents.insert("lost".into(), intent)))).await.unwrap();
         let settled = settle(&lab.world).await.unwrap();

@@ -136,6 +136,15 @@ pub async fn balancer(world: &World, action: &str) -> Result<LoadBalancer, Failu
         .await
 }
 
+/// Waits until AWS has given a new VPC its IPv6 range.
+pub async fn ipv6_range(world: &World, action: &str, vpc: &str) -> Result<ipnet::Ipv6Net, Failure> {
+    polled(world, action, || async {
+        let listed = world.cloud.vpcs(&Scope::Vpc(vpc.to_owned())).await?;
+        Ok(listed.first().and_then(|vpc| vpc.ipv6).ok_or_else(|| format!("{vpc} to get its IPv6 range")))
+    })
+    .await
+}
+
 /// Looks until there is an answer. A look without one says what is waited for.
 async fn polled<T, F>(world: &World, action: &str, look: impl Fn() -> F) -> Result<T, Failure>
 where

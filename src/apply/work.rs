@@ -11,10 +11,10 @@ use crate::apply::event::{Event, Failure};
 use crate::apply::wait::{self, Watch};
 use crate::apply::world::{Addresses, NodeInputs, World};
 use crate::apply::{issuers, scaling, task};
-use crate::change::{Asg, Change, Changed, Elb, Iam, RecordVerb, Ref};
+use crate::change::{Asg, Change, Changed, Elb, Iam, Ipv6, RecordVerb, Ref};
 use crate::cloud::Scope;
 use crate::cloud::codes::NOT_PUBLIC;
-use crate::desired::ResourceId;
+use crate::desired::{ResourceId, network};
 use crate::observed::{LoadBalancer, SecurityGroup};
 use crate::plan::{Action, Call, Until, Work};
 use crate::recipe::pack_cas;
@@ -30,6 +30,8 @@ pub struct Shared {
     pub spot: std::collections::BTreeMap<String, bool>,
     /// The one that this run has made.
     pub balancer: OnceLock<LoadBalancer>,
+    /// That of the VPC, if this run has waited for it.
+    pub ipv6_range: OnceLock<ipnet::Ipv6Net>,
     /// Ids of the actions that have changed the account, or may have.
     pub effective: RwLock<BTreeSet<String>>,
     pub node_permits: tokio::sync::Semaphore,
@@ -107,6 +109,11 @@ async fn perform_call(shared: &Shared, action: &Action, call: &Call) -> Result<O
         Call::AwaitBalancer => {
             let listed = wait::balancer(world, &action.id).await?;
             shared.balancer.get_or_init(|| listed);
+            Ok(None)
+        }
+        Call::AwaitIpv6Range(vpc) => {
+            let range = wait::ipv6_range(world, &action.id, &resolve(shared, vpc).await?).await?;
+            shared.ipv6_range.get_or_init(|| range);
             Ok(None)
         }
         Call::AwaitGroup { name, until } => scaling::until(world, &shared.watch, action, name, *until).await.map(|()| None),
@@ -279,6 +286,7 @@ async fn record_deleted(world: &World, attempt: &str, resource: &ResourceId, cha
         Change::DeleteVpc { vpc: id }
         | Change::DeleteSubnet { subnet: id }
         | Change::DeleteInternetGateway { gateway: id }
+        | Change::Ipv6 { edit: Ipv6::DeleteGateway(id) }
         | Change::ReleaseAddress { allocation: id }
         | Change::DeleteNatGateway { gateway: id }
         | Change::DeleteRouteTable { table: id }
@@ -369,6 +377,10 @@ async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
         }
         Ref::PublicAddress(resource) => {
             shared.addresses.read().await.get(resource).and_then(|(_, public)| public.clone()).ok_or_else(missing)
+        }
+        Ref::Ipv6Block(number) => {
+            let block = shared.ipv6_range.get().and_then(|range| network::ipv6_block(*range, *number));
+            block.map(|block| block.to_string()).ok_or_else(missing)
         }
         Ref::Ca => pack_cas(&shared.inputs.as_ref().ok_or_else(missing)?.pki).map_err(Failure::Defect),
         Ref::Keys => shared.inputs.as_ref().ok_or_else(missing)?.pki.key_set().map_err(Failure::Defect),

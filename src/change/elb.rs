@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Ref, Tags};
-use crate::cluster::Scheme;
+use crate::cluster::{Scheme, is_default};
 use crate::desired::balancer::HealthCheck;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,6 +16,8 @@ pub enum Elb {
     CreateBalancer {
         name: String,
         scheme: Scheme,
+        #[serde(default, skip_serializing_if = "is_default")]
+        dual_stack: bool,
         subnets: Vec<Ref>,
         security_group: Ref,
         tags: Tags,
@@ -29,6 +31,10 @@ pub enum Elb {
     SetSecurityGroup {
         balancer: Ref,
         security_group: Ref,
+    },
+    SetDualStack {
+        balancer: Ref,
+        dual_stack: bool,
     },
     /// TCP, at the API's port.
     CreateListener {
@@ -78,6 +84,7 @@ impl Elb {
             Self::DeleteBalancer(_) => "DeleteLoadBalancer",
             Self::SetSubnets { .. } => "SetSubnets",
             Self::SetSecurityGroup { .. } => "SetSecurityGroups",
+            Self::SetDualStack { .. } => "SetIpAddressType",
             Self::CreateListener { .. } => "CreateListener",
             Self::DeleteListener(_) => "DeleteListener",
             Self::CreateGroup { .. } => "CreateTargetGroup",
@@ -96,6 +103,7 @@ impl Elb {
             Self::DeleteListener(_) => vec![],
             Self::DeleteBalancer(one)
             | Self::DeleteGroup(one)
+            | Self::SetDualStack { balancer: one, .. }
             | Self::CreateGroup { vpc: one, .. }
             | Self::SetCheck { group: one, .. }
             | Self::SetAttributes { group: one, .. }

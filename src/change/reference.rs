@@ -16,6 +16,8 @@ pub enum Ref {
     Id(ResourceId),
     PrivateAddress(ResourceId),
     PublicAddress(ResourceId),
+    /// The /64 of this number in the IPv6 range that AWS gives the cluster's VPC.
+    Ipv6Block(u8),
     /// AWS's name for the API's load balancer, and the hosted zone of that name.
     BalancerName,
     BalancerZone,
@@ -39,6 +41,7 @@ impl fmt::Display for Ref {
             Self::Id(id) => write!(f, "<{id}>"),
             Self::PrivateAddress(id) => write!(f, "<private address of {id}>"),
             Self::PublicAddress(id) => write!(f, "<public address of {id}>"),
+            Self::Ipv6Block(number) => write!(f, "<IPv6 block {number}>"),
             Self::Ca => f.write_str(crate::desired::scaling::CA),
             Self::Keys => f.write_str("<public key of service accounts>"),
             Self::BalancerName => f.write_str("<name of the load balancer>"),

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Ref, Tags};
-use crate::cluster::{Scaling, Tuning};
+use crate::cluster::{Scaling, Tuning, is_default};
 
 /// How a group's machines are launched. The group chooses subnet and machine type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -13,6 +13,8 @@ pub struct TemplateRequest {
     pub machine_type: String,
     pub security_groups: Vec<Ref>,
     pub public_address: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ipv6_address: bool,
     pub key_name: String,
     /// Plain text, in which the text of [`Ref::Ca`] stands for `ca`. Never a secret.
     pub user_data: String,

@@ -3,7 +3,7 @@
 //! What a policy can limit each EC2 action to is from the Service Authorization Reference ("Actions, resources, and condition
 //! keys for Amazon EC2").
 
-use crate::change::{Asg, Change, Elb, Iam};
+use crate::change::{Asg, Change, Elb, Iam, Ipv6};
 use crate::desired::Leftover;
 use crate::observed::GuestKind;
 
@@ -64,6 +64,9 @@ pub enum Part {
     /// What makes the API's load balancer and its target group.
     MakeApi,
     Api,
+    /// What makes an egress-only gateway.
+    MakeIpv6,
+    Ipv6,
     Provider,
     Images,
     ReadScaling,
@@ -162,6 +165,9 @@ calls! {
     ATTACH_INTERNET_GATEWAY = Ec2 Change "AttachInternetGateway" Grant::Owned;
     DETACH_INTERNET_GATEWAY = Ec2 Change "DetachInternetGateway" Grant::Owned;
     DELETE_INTERNET_GATEWAY = Ec2 Change "DeleteInternetGateway" Grant::Owned;
+    CREATE_EGRESS_ONLY_GATEWAY = Ec2 Change "CreateEgressOnlyInternetGateway" Grant::Apart(Part::MakeIpv6);
+    DELETE_EGRESS_ONLY_GATEWAY = Ec2 Change "DeleteEgressOnlyInternetGateway" Grant::Apart(Part::Ipv6);
+    MODIFY_SUBNET_ATTRIBUTE = Ec2 Change "ModifySubnetAttribute" Grant::Apart(Part::Ipv6);
     ALLOCATE_ADDRESS = Ec2 Change "AllocateAddress" creates(&["elastic-ip"], &[]);
     RELEASE_ADDRESS = Ec2 Change "ReleaseAddress" Grant::Owned;
     CREATE_NAT_GATEWAY = Ec2 Change "CreateNatGateway" creates(&["natgateway"], &["elastic-ip", "subnet", "vpc"]);
@@ -245,6 +251,7 @@ calls! {
     CREATE_TARGET_GROUP = Elb Change "CreateTargetGroup" Grant::Apart(Part::MakeApi);
     SET_SUBNETS = Elb Change "SetSubnets" Grant::Apart(Part::Api);
     SET_SECURITY_GROUPS = Elb Change "SetSecurityGroups" Grant::Apart(Part::Api);
+    SET_IP_ADDRESS_TYPE = Elb Change "SetIpAddressType" Grant::Apart(Part::Ipv6);
     CREATE_LISTENER = Elb Change "CreateListener" Grant::Apart(Part::Api);
     DELETE_LISTENER = Elb Change "DeleteListener" Grant::Apart(Part::Api);
     MODIFY_TARGET_GROUP = Elb Change "ModifyTargetGroup" Grant::Apart(Part::Api);
@@ -381,11 +388,17 @@ pub fn of(change: &Change) -> &'static Call {
             Asg::Tag(_) => &TAG_SCALING_GROUP,
             Asg::Untag(_) => &UNTAG_SCALING_GROUP,
         },
+        Change::Ipv6 { edit } => match edit {
+            Ipv6::CreateGateway { .. } => &CREATE_EGRESS_ONLY_GATEWAY,
+            Ipv6::DeleteGateway(_) => &DELETE_EGRESS_ONLY_GATEWAY,
+            Ipv6::AssignAddresses(_) => &MODIFY_SUBNET_ATTRIBUTE,
+        },
         Change::Elb { edit } => match edit {
             Elb::CreateBalancer { .. } => &CREATE_LOAD_BALANCER,
             Elb::DeleteBalancer(_) => &DELETE_LOAD_BALANCER,
             Elb::SetSubnets { .. } => &SET_SUBNETS,
             Elb::SetSecurityGroup { .. } => &SET_SECURITY_GROUPS,
+            Elb::SetDualStack { .. } => &SET_IP_ADDRESS_TYPE,
             Elb::CreateListener { .. } => &CREATE_LISTENER,
             Elb::DeleteListener(_) => &DELETE_LISTENER,
             Elb::CreateGroup { .. } => &CREATE_TARGET_GROUP,

@@ -61,6 +61,7 @@ pub trait Cloud: Send + Sync {
     async fn vpcs(&self, scope: &Scope) -> Result<Vec<Vpc>, CloudError>;
     async fn subnets(&self, scope: &Scope) -> Result<Vec<Subnet>, CloudError>;
     async fn internet_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>, CloudError>;
+    async fn egress_only_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>, CloudError>;
     async fn nat_gateways(&self, scope: &Scope) -> Result<Vec<NatGateway>, CloudError>;
     async fn addresses(&self, scope: &Scope) -> Result<Vec<Address>, CloudError>;
     async fn route_tables(&self, scope: &Scope) -> Result<Vec<RouteTable>, CloudError>;
@@ -92,7 +93,7 @@ pub trait Cloud: Send + Sync {
     async fn console_output(&self, instance: &str) -> Result<Option<String>, CloudError>;
     /// Network interfaces in a VPC, whoever made them.
     async fn network_interfaces(&self, vpc: &str) -> Result<Vec<NetworkInterface>, CloudError>;
-    /// What others put into a VPC, of a kind that kubewright never makes.
+    /// The objects of one kind in a VPC, whoever made them.
     async fn guests(&self, kind: GuestKind, vpc: &str) -> Result<Vec<Guest>, CloudError>;
 
     /// Whether AWS's resolver answers in a VPC.

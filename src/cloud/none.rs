@@ -33,6 +33,7 @@ empty! {
     vpcs(_: &Scope) -> Vec<Vpc>;
     subnets(_: &Scope) -> Vec<Subnet>;
     internet_gateways(_: &Scope) -> Vec<InternetGateway>;
+    egress_only_gateways(_: &Scope) -> Vec<InternetGateway>;
     nat_gateways(_: &Scope) -> Vec<NatGateway>;
     addresses(_: &Scope) -> Vec<Address>;
     route_tables(_: &Scope) -> Vec<RouteTable>;

@@ -114,6 +114,20 @@ pub fn balancer_policy() -> Value {
     ])
 }
 
+/// For dual-stack clusters.
+pub fn ipv6_policy() -> Value {
+    let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
+    let in_create = json!({"StringEquals": {"ec2:CreateAction": calls::CREATE_EGRESS_ONLY_GATEWAY.action}});
+    document(vec![
+        allow("Read", vec![calls::DESCRIBE_EGRESS_ONLY_GATEWAYS.name()], json!("*"), None),
+        allow("RangeFrom", vec![calls::CREATE_VPC.name()], arns(&["ipv6pool-ec2"]), None),
+        allow("Make", of(Part::MakeIpv6), arns(&["egress-only-internet-gateway"]), Some(requested)),
+        allow("MakeIn", of(Part::MakeIpv6), arns(&["vpc"]), has(tags::CLUSTER_UID)),
+        allow("TagWhenCreating", vec![calls::CREATE_TAGS.name()], json!("*"), Some(in_create)),
+        allow("Owned", of(Part::Ipv6), json!("*"), has(tags::CLUSTER_UID)),
+    ])
+}
+
 /// For clusters with Auto Scaling groups, besides [`roles_policy`]. AWS checks that whoever makes or changes a group could launch its machines.
 pub fn scaling_policy(cluster: &str) -> Value {
     let groups = json!(format!("arn:*:autoscaling:*:*:autoScalingGroup:*:autoScalingGroupName/*.{cluster}"));
@@ -209,7 +223,8 @@ mod tests {
             leftovers_policy("cluster"),
             balancer_policy(),
             scaling_policy("cluster")
-        ) + &issuer_policy("provider", "bucket", "*").to_string();
+        ) + &issuer_policy("provider", "bucket", "*").to_string()
+            + &ipv6_policy().to_string();
         for call in CALLS {
             let is_apart = matches!(call.grant, Grant::Apart(_));
             assert_eq!(allowed.contains(&call.name()), !is_apart, "{}", call.name());

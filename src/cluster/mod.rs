@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -85,7 +85,7 @@ pub struct Cluster {
     pub api: Api,
     pub ssh: Ssh,
     /// CIDRs that may reach NodePorts (30000-32767) on nodes; empty: nobody.
-    pub node_ports: Vec<Ipv4Net>,
+    pub node_ports: Vec<IpNet>,
     /// In the order of the spec; at least one `control-plane` group.
     pub groups: Vec<InstanceGroup>,
     /// Extra tags of every resource; never a reserved one.
@@ -160,7 +160,7 @@ pub struct Api {
     /// More names or addresses in the API server's certificate.
     pub sans: Vec<String>,
     /// CIDRs that may reach the API (tcp 6443).
-    pub access: Vec<Ipv4Net>,
+    pub access: Vec<IpNet>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<Endpoint>,
     /// With one, `api.<name>` is its alias.
@@ -197,7 +197,7 @@ pub struct Ssh {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub authorized_keys: Vec<String>,
     /// CIDRs that may reach tcp 22 of machines (private topology with bastion: of the bastion only).
-    pub access: Vec<Ipv4Net>,
+    pub access: Vec<IpNet>,
     pub address: SshAddress,
     pub host_keys: HostKeys,
     #[serde(default, skip_serializing_if = "Option::is_none")]

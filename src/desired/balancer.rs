@@ -20,6 +20,11 @@ pub fn name(cluster: &str) -> String {
     words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
 }
 
+/// It has IPv6 addresses only if somebody may use them: other clients would try them in vain.
+pub fn is_dual_stack(cluster: &Cluster) -> bool {
+    cluster.api.load_balancer.is_some() && cluster.api.access.iter().any(|range| range.addr().is_ipv6())
+}
+
 pub fn audience(cluster: &Cluster) -> Audience {
     let is_outside = cluster.api.load_balancer == Some(Scheme::Public) && cluster.network.topology != Topology::Public;
     if is_outside { Audience::Utility } else { Audience::Machines }

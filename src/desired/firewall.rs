@@ -1,9 +1,8 @@
 //! One security group per role. Nodes take everything from the cluster's machines; control planes take TCP, UDP and ICMP, but not SSH,
 //! and etcd's ports (kubernetes.io, "Ports and Protocols") from each other alone. What others may reach is in the spec.
 
-use ipnet::Ipv4Net;
-
 use crate::cluster::{Cluster, Cni, Ports, Role};
+use crate::desired::network::{ALL_IPV4, ALL_IPV6};
 use crate::desired::{Peer, Protocol, Rule};
 
 /// Rules for each direction that a group may have, unless AWS has given the account more (quota L-0EA8095F).
@@ -42,14 +41,29 @@ pub fn security_groups(cluster: &Cluster) -> Vec<SecurityGroup> {
         .collect()
 }
 
-fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
-    let mut rules = vec![Rule {
+/// Lets everything out, in each of the cluster's IP families.
+pub fn allow_outbound(cluster: &Cluster, description: &str) -> Vec<Rule> {
+    let ranges = [ALL_IPV4].into_iter().chain(cluster.network.is_dual_stack().then_some(ALL_IPV6));
+    let allow = |range| Rule {
         egress: true,
         protocol: Protocol::All,
         ports: None,
-        peer: Peer::Cidr(Ipv4Net::default()),
-        description: "outbound: packages, images, AWS, DNS, time".into(),
-    }];
+        peer: Peer::Cidr(range),
+        description: description.into(),
+    };
+    ranges.map(allow).collect()
+}
+
+/// How much of [`ROOM`] the inbound rules take. Each IP family has that room, and a rule for a group counts in both.
+pub fn count_inbound(rules: &[Rule]) -> usize {
+    let count_without = |family: ipnet::IpNet| {
+        rules.iter().filter(|rule| !rule.egress && !matches!(rule.peer, Peer::Cidr(range) if family.contains(&range))).count()
+    };
+    count_without(ALL_IPV4).max(count_without(ALL_IPV6))
+}
+
+fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
+    let mut rules = allow_outbound(cluster, "outbound: packages, images, AWS, DNS, time");
     match role {
         Role::ControlPlane => rules
             .extend(cluster.api.access.iter().map(|cidr| tcp(6443, 6443, Peer::Cidr(*cidr), "API server, api.access".into()))),
@@ -67,7 +81,7 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
     }
     if role.serves_api() && cluster.api.load_balancer.is_some() {
         // "Fragmentation needed" comes from any router on the way to a client (ELB guide, "Security groups for your Network Load Balancer").
-        let from_routers = tcp(3, 4, Peer::Cidr(Ipv4Net::default()), "path MTU, api.load_balancer".into());
+        let from_routers = tcp(3, 4, Peer::Cidr(ALL_IPV4), "path MTU, api.load_balancer".into());
         rules.push(Rule { protocol: Protocol::Icmp, ..from_routers });
     }
     let port = cluster.ssh.port;
@@ -76,7 +90,7 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
     } else {
         rules.extend(cluster.ssh.access.iter().map(|cidr| tcp(port, port, Peer::Cidr(*cidr), "SSH, ssh.access".into())));
     }
-    let outside = rules.iter().filter(|rule| !rule.egress).count();
+    let outside = count_inbound(&rules);
     let mut between = between_machines(cluster, role, false);
     if outside + between.len() > ROOM {
         between = between_machines(cluster, role, true);
@@ -109,6 +123,7 @@ fn between_machines(cluster: &Cluster, role: Role, full: bool) -> Vec<Rule> {
                 own.push(from(Protocol::Udp, Some((1, u16::MAX)), peer, "all UDP"));
                 if !full || cluster.network.cni == Cni::Cilium {
                     own.push(from(Protocol::Icmp, None, peer, "all ICMP"));
+                    own.extend(cluster.network.is_dual_stack().then(|| from(Protocol::Icmpv6, None, peer, "all ICMPv6")));
                 }
             }
         }
@@ -203,7 +218,7 @@ mod tests {
     fn no_ingress_from_everywhere_unless_the_spec_asks() {
         let mut cluster = fixture::cluster();
         cluster.node_ports = vec!["198.51.100.0/24".parse().unwrap()];
-        let everywhere = Peer::Cidr(Ipv4Net::default());
+        let everywhere = Peer::Cidr(ALL_IPV4);
         for group in security_groups(&cluster) {
             for rule in &group.rules {
                 assert!(rule.egress || rule.peer != everywhere, "{}: {rule:?}", group.name);

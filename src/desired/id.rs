@@ -25,6 +25,8 @@ pub enum Audience {
 pub enum ResourceId {
     Vpc,
     InternetGateway,
+    /// The way out of private subnets over IPv6.
+    EgressOnlyGateway,
     /// The text is its zone.
     Subnet(Audience, String),
     /// Elastic address of the NAT gateway of a zone.
@@ -103,6 +105,7 @@ impl ResourceId {
         match self {
             Self::Vpc => ("vpc", None),
             Self::InternetGateway => ("internet-gateway", None),
+            Self::EgressOnlyGateway => ("egress-only-gateway", None),
             Self::Subnet(Audience::Machines, zone) => ("subnet", Some(zone)),
             Self::Subnet(Audience::Utility, zone) => ("utility-subnet", Some(zone)),
             Self::NatAddress(zone) => ("nat-address", Some(zone)),
@@ -161,6 +164,7 @@ impl FromStr for ResourceId {
         Ok(match (kind, rest) {
             ("vpc", "") => Self::Vpc,
             ("internet-gateway", "") => Self::InternetGateway,
+            ("egress-only-gateway", "") => Self::EgressOnlyGateway,
             ("key-pair", "") => Self::KeyPair,
             ("records", "") => Self::Records,
             ("zone-association", "") => Self::ZoneAssociation,
@@ -207,6 +211,7 @@ mod tests {
             ResourceId::InstanceProfile(Role::ControlPlane),
             ResourceId::Leftover(Leftover::Balancer, "web".into()),
             ResourceId::InternetGateway,
+            ResourceId::EgressOnlyGateway,
             ResourceId::Subnet(Audience::Machines, zone()),
             ResourceId::Subnet(Audience::Utility, zone()),
             ResourceId::NatAddress(zone()),

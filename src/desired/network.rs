@@ -1,9 +1,14 @@
 //! VPC, subnets, gateways, route tables.
 
-use ipnet::Ipv4Net;
+use std::net::{Ipv4Addr, Ipv6Addr};
+
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
 use crate::cluster::{Cluster, Nat, Topology};
 use crate::desired::{Audience, ResourceId};
+
+pub const ALL_IPV4: IpNet = IpNet::V4(Ipv4Net::new_assert(Ipv4Addr::UNSPECIFIED, 0));
+pub const ALL_IPV6: IpNet = IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::UNSPECIFIED, 0));
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subnet {
@@ -19,7 +24,16 @@ pub struct RouteTable {
     pub id: ResourceId,
     /// Target of 0.0.0.0/0: the internet gateway or a NAT gateway.
     pub default_route: ResourceId,
+    /// Target of ::/0: the internet gateway or the egress-only gateway.
+    pub ipv6_route: Option<ResourceId>,
     pub subnets: Vec<ResourceId>,
+}
+
+impl RouteTable {
+    /// Destinations with their targets.
+    pub fn routes(&self) -> impl Iterator<Item = (IpNet, &ResourceId)> {
+        [(ALL_IPV4, &self.default_route)].into_iter().chain(self.ipv6_route.iter().map(|target| (ALL_IPV6, target)))
+    }
 }
 
 /// Network of a cluster, in the order of its zones.
@@ -38,13 +52,28 @@ pub struct Network {
 /// `None` where the letter is beyond h or the VPC is smaller than /24 (AWS's smallest subnet is a /28); the spec's checks
 /// refuse both.
 pub fn subnet_cidr(vpc: Ipv4Net, zone: &str, audience: Audience) -> Option<Ipv4Net> {
+    let prefix = vpc.prefix_len().checked_add(4).filter(|prefix| *prefix <= 28)?;
+    vpc.subnets(prefix).ok()?.nth(block_number(zone, audience)?.into())
+}
+
+pub fn block_number(zone: &str, audience: Audience) -> Option<u8> {
     let letter = zone.bytes().last().filter(|letter| (b'a'..=b'h').contains(letter))?;
     let offset = match audience {
         Audience::Machines => 0,
         Audience::Utility => 8,
     };
-    let prefix = vpc.prefix_len().checked_add(4).filter(|prefix| *prefix <= 28)?;
-    vpc.subnets(prefix).ok()?.nth(usize::from(letter - b'a') + offset)
+    Some(letter - b'a' + offset)
+}
+
+/// The /64 of this number in a VPC's range.
+pub fn ipv6_block(vpc: Ipv6Net, number: u8) -> Option<Ipv6Net> {
+    vpc.subnets(64).ok()?.nth(number.into())
+}
+
+/// Whether the cluster creates one. In a VPC of others it uses theirs.
+pub fn has_egress_only_gateway(cluster: &Cluster) -> bool {
+    let network = &cluster.network;
+    network.is_dual_stack() && network.topology != Topology::Public && network.existing.is_none()
 }
 
 pub fn network(cluster: &Cluster) -> Network {
@@ -62,6 +91,7 @@ pub fn network(cluster: &Cluster) -> Network {
     let public_table = |audience| RouteTable {
         id: ResourceId::PublicRouteTable,
         default_route: ResourceId::InternetGateway,
+        ipv6_route: cluster.network.is_dual_stack().then_some(ResourceId::InternetGateway),
         subnets: cluster.zones().iter().map(|zone| ResourceId::Subnet(audience, zone.clone())).collect(),
     };
     match cluster.network.topology {
@@ -78,6 +108,7 @@ pub fn network(cluster: &Cluster) -> Network {
                     RouteTable {
                         id: ResourceId::PrivateRouteTable(zone.clone()),
                         default_route: ResourceId::NatGateway(through.clone()),
+                        ipv6_route: cluster.network.is_dual_stack().then_some(ResourceId::EgressOnlyGateway),
                         subnets: vec![ResourceId::Subnet(Audience::Machines, zone.clone())],
                     }
                 }))

@@ -1,6 +1,6 @@
 //! Rules of a security group.
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,7 @@ pub enum Protocol {
     Tcp,
     Udp,
     Icmp,
+    Icmpv6,
     /// IP-in-IP, protocol number 4.
     IpInIp,
     /// Another protocol number; only seen in the account, never desired.
@@ -22,6 +23,11 @@ pub enum Protocol {
 }
 
 impl Protocol {
+    /// Its rules have a type and a code instead of ports.
+    pub fn is_icmp(self) -> bool {
+        matches!(self, Self::Icmp | Self::Icmpv6)
+    }
+
     /// `IpProtocol`
     pub fn as_aws(self) -> String {
         match self {
@@ -29,6 +35,7 @@ impl Protocol {
             Self::Tcp => "tcp".into(),
             Self::Udp => "udp".into(),
             Self::Icmp => "icmp".into(),
+            Self::Icmpv6 => "icmpv6".into(),
             Self::IpInIp => "4".into(),
             Self::Other(number) => number.to_string(),
         }
@@ -39,10 +46,10 @@ impl Protocol {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Peer {
-    Cidr(#[schemars(with = "String")] Ipv4Net),
+    Cidr(#[schemars(with = "String")] IpNet),
     /// The group of a role of this cluster.
     Group(Role),
-    /// A group by its id, or a peer that is never desired: a prefix list (`pl-...`) or an IPv6 range. Only seen in the account.
+    /// A group by its id, or a peer that is never desired: a prefix list (`pl-...`). Only seen in the account.
     Foreign(String),
 }
 
@@ -65,7 +72,7 @@ impl Rule {
         let ports = match (self.ports, other.ports) {
             (None, _) => true,
             // Type and code are no range.
-            (mine, theirs) if self.protocol == Protocol::Icmp => mine == theirs,
+            (mine, theirs) if self.protocol.is_icmp() => mine == theirs,
             (Some((first, last)), Some((from, to))) => first <= from && to <= last,
             (Some(_), None) => false,
         };

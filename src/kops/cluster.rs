@@ -130,7 +130,7 @@ fn access(import: &mut Import, cluster: Object<'_>, field: &str, key: &'static s
     if !dropped.is_empty() {
         // Nobody is locked out while all of IPv4 has access.
         let kind = if kept.iter().any(|range| range == "0.0.0.0/0") { Kind::Differs } else { Kind::Missing };
-        import.note(kind, cluster, field, format!("only IPv4 CIDRs are supported; left out: {}", dropped.join(", ")));
+        import.note(kind, cluster, field, format!("only IPv4 CIDRs are imported; left out: {}", dropped.join(", ")));
     }
     if kept.is_empty() && key != "node_ports.access" {
         import.note(Kind::Differs, cluster, field, format!("write your own network into {key}; the one there is an example"));

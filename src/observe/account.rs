@@ -9,7 +9,7 @@ use crate::clock::Clock;
 use crate::cloud::optional::if_allowed;
 use crate::cloud::{Cloud, CloudError, SETTLE, Scope};
 use crate::cluster::{Platform, Role, Selector, Topology};
-use crate::desired::{ResourceId, Slot, balancer, roles, tags};
+use crate::desired::{ResourceId, Slot, balancer, network, roles, tags};
 use crate::observed::InstanceState;
 use crate::observed::{
     Borrowed, Catalogue, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup, Unreachable, meant,
@@ -94,11 +94,19 @@ pub async fn observe(
         let seen: BTreeSet<String> = security_groups.iter().map(|group| group.id.clone()).collect();
         security_groups.extend(in_vpc.into_iter().filter(|group| !seen.contains(&group.id)));
     }
+    let egress_only_gateways = match recorded.map(|state| &state.model).filter(|model| !model.is_unknown()) {
+        Some(model) if network::has_egress_only_gateway(model) => cloud.egress_only_gateways(scope).await?,
+        None if vpcs.iter().any(|vpc| vpc.ipv6.is_some()) => {
+            if_allowed(cloud.egress_only_gateways(scope).await)?.unwrap_or_default()
+        }
+        Some(_) | None => vec![],
+    };
     let (hosted_zones, records) = names;
     let mut observed = Observed {
         vpcs,
         subnets,
         internet_gateways,
+        egress_only_gateways,
         nat_gateways,
         addresses,
         route_tables,
@@ -237,6 +245,9 @@ async fn look_closer(cloud: &dyn Cloud, observed: &mut Observed, cluster: &str, 
                 Kind::Vpc => add(&mut observed.vpcs, cloud.vpcs(scope).await?, &all),
                 Kind::Subnet => add(&mut observed.subnets, cloud.subnets(scope).await?, &all),
                 Kind::InternetGateway => add(&mut observed.internet_gateways, cloud.internet_gateways(scope).await?, &all),
+                Kind::EgressOnlyGateway => {
+                    add(&mut observed.egress_only_gateways, cloud.egress_only_gateways(scope).await?, &all)
+                }
                 Kind::NatGateway => add(&mut observed.nat_gateways, cloud.nat_gateways(scope).await?, &all),
                 Kind::Address => add(&mut observed.addresses, cloud.addresses(scope).await?, &all),
                 Kind::RouteTable => add(&mut observed.route_tables, cloud.route_tables(scope).await?, &all),
@@ -256,6 +267,7 @@ enum Kind {
     Vpc,
     Subnet,
     InternetGateway,
+    EgressOnlyGateway,
     NatGateway,
     Address,
     RouteTable,
@@ -270,6 +282,7 @@ fn kind(resource: &ResourceId) -> Option<Kind> {
     Some(match resource {
         ResourceId::Vpc => Kind::Vpc,
         ResourceId::InternetGateway => Kind::InternetGateway,
+        ResourceId::EgressOnlyGateway => Kind::EgressOnlyGateway,
         ResourceId::Subnet(..) => Kind::Subnet,
         ResourceId::NatAddress(_) => Kind::Address,
         ResourceId::NatGateway(_) => Kind::NatGateway,

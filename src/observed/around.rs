@@ -31,7 +31,7 @@ pub struct NetworkInterface {
     pub requester: Option<String>,
 }
 
-/// An object of a kind that kubewright never makes.
+/// An object of a kind that others put into a VPC. Only an egress-only gateway may be the cluster's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guest {
     pub kind: GuestKind,

@@ -13,6 +13,8 @@ pub struct LoadBalancer {
     pub id: String,
     pub name: String,
     pub internal: bool,
+    #[serde(default, skip_serializing_if = "crate::cluster::is_default")]
+    pub dual_stack: bool,
     /// Lower case; an alias names it together with its hosted zone.
     pub dns_name: String,
     pub dns_zone: String,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
 use crate::desired::Rule;
@@ -38,6 +38,8 @@ pub struct Observed {
     pub vpcs: Vec<Vpc>,
     pub subnets: Vec<Subnet>,
     pub internet_gateways: Vec<InternetGateway>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub egress_only_gateways: Vec<InternetGateway>,
     pub nat_gateways: Vec<NatGateway>,
     pub addresses: Vec<Address>,
     pub route_tables: Vec<RouteTable>,
@@ -103,6 +105,8 @@ pub struct SeenHost {
 pub struct Vpc {
     pub id: String,
     pub cidr: Ipv4Net,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<Ipv6Net>,
     pub tags: Tags,
 }
 
@@ -111,8 +115,13 @@ pub struct Subnet {
     pub id: String,
     pub vpc: String,
     pub cidr: Ipv4Net,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<Ipv6Net>,
     pub zone: String,
     pub tags: Tags,
+    /// It gives every new instance an IPv6 address.
+    #[serde(default, skip_serializing_if = "crate::cluster::is_default")]
+    pub assigns_ipv6: bool,
     /// Addresses that nothing has. Not stored: it is no attribute that somebody sets.
     #[serde(skip)]
     pub free: Option<u32>,

@@ -43,6 +43,12 @@ pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launc
     if subnets.iter().chain(&template.security_groups).any(|one| one.known().is_none()) {
         return Err(unapplied());
     }
+    if let (Launcher::Karpenter, Some(subnet)) = (&launcher, subnets.iter().find(|subnet| plan.ipv6_on_request.contains(subnet)))
+    {
+        let what = format!("Karpenter's machines would get no IPv6 address in {subnet}");
+        let next = format!("aws ec2 modify-subnet-attribute --subnet-id {subnet} --assign-ipv6-address-on-creation");
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
+    }
     let pki = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?;
     template.user_data = complete_user_data(&cluster, &group, launcher, &pki)?;
     Ok(Launched { cluster, group, template, subnets, bootstrap_data: held.state.bootstrap_data.clone() })

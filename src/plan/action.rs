@@ -54,6 +54,9 @@ pub struct Plan {
     /// By instance group, what an Auto Scaling group launches and into which subnets.
     #[serde(skip)]
     pub launches: BTreeMap<String, (crate::change::TemplateRequest, Vec<Ref>)>,
+    /// Subnets of others that give an IPv6 address only to an instance that asks for one.
+    #[serde(skip)]
+    pub ipv6_on_request: Vec<Ref>,
     /// Actions that were added after a dependency on them had been dropped.
     #[serde(skip)]
     pub added_too_late: Vec<ActionId>,
@@ -153,6 +156,8 @@ pub enum Call {
     },
     /// Poll until the new load balancer of the API is listed, and note its names for the alias.
     AwaitBalancer,
+    /// Waits until this VPC has its IPv6 range.
+    AwaitIpv6Range(Ref),
     /// Poll until the Auto Scaling group of this name is so.
     AwaitGroup {
         name: String,
@@ -327,7 +332,12 @@ impl Action {
             Call::Change(change) => Some(change),
             Call::Pause(_) | Call::AwaitInterfaces { .. } | Call::Wait(..) | Call::EmptyDefaultGroup(_) | Call::Record(_) => None,
             Call::AwaitGroup { .. } | Call::Adopt(_) => None,
-            Call::AwaitTarget { .. } | Call::AwaitBalancer | Call::Complete | Call::Retire | Call::Release => None,
+            Call::AwaitTarget { .. }
+            | Call::AwaitBalancer
+            | Call::AwaitIpv6Range(_)
+            | Call::Complete
+            | Call::Retire
+            | Call::Release => None,
         })
     }
 

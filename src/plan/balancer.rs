@@ -97,6 +97,7 @@ fn new_balancer(builder: &mut Builder<'_>, scheme: Scheme) {
         call(Elb::CreateBalancer {
             name,
             scheme,
+            dual_stack: balancer::is_dual_stack(builder.input.cluster),
             subnets: balancer_subnets::wanted(builder),
             security_group: security_group(builder),
             tags,
@@ -126,6 +127,12 @@ fn balancer_settings(builder: &mut Builder<'_>, scheme: Scheme, have: &LoadBalan
         drift.push(differs("security groups", &have.security_groups, std::slice::from_ref(&security_group)));
         calls.push(call(Elb::SetSecurityGroup { balancer: this(), security_group }));
     }
+    let dual_stack = balancer::is_dual_stack(builder.input.cluster);
+    if builder.input.cluster.network.is_dual_stack() && have.dual_stack != dual_stack {
+        let [is, was] = [have.dual_stack, dual_stack].map(|both| if both { "dualstack" } else { "ipv4" });
+        drift.push(Drift::new(&BALANCER, &have.name, "IP address type", is, was));
+        calls.push(call(Elb::SetDualStack { balancer: this(), dual_stack }));
+    }
     if !group.known().is_some_and(|group| have.leads_to(group)) {
         let is = if have.listener.is_some() { "another one" } else { "nothing" };
         drift.push(Drift::new(&BALANCER, &have.name, "listener", is, "TCP to the control-plane nodes"));
@@ -141,9 +148,12 @@ fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differ
         return;
     }
     let cluster = builder.input.cluster;
-    let has_its_subnets =
-        |spec: &&crate::cluster::Cluster| spec.zones() == cluster.zones() && spec.network.existing == cluster.network.existing;
-    let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(has_its_subnets);
+    let asks_the_same = |spec: &&crate::cluster::Cluster| {
+        spec.zones() == cluster.zones()
+            && spec.network.existing == cluster.network.existing
+            && balancer::is_dual_stack(spec) == balancer::is_dual_stack(cluster)
+    };
+    let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(asks_the_same);
     let mut action = Action {
         after,
         ..update(ActionKind::Settings, resource, calls, if by_hand { BY_HAND } else { "settings differ" }.into())
@@ -194,14 +204,19 @@ pub fn targets(builder: &mut Builder<'_>) {
     });
 }
 
+/// AWS's name for the load balancer, and the hosted zone of that name.
+pub(super) fn alias_target(builder: &Builder<'_>) -> (Ref, Ref) {
+    match builder.found.load_balancers.values().flatten().next() {
+        Some(have) => (Ref::Known(have.dns_name.clone()), Ref::Known(have.dns_zone.clone())),
+        None => (Ref::BalancerName, Ref::BalancerZone),
+    }
+}
+
 /// Makes `api.<name>` an alias of the load balancer, once that has a healthy target. Until then clients keep the addresses that they have.
 pub fn alias(builder: &mut Builder<'_>) {
     let (cluster, name) = (builder.input.cluster, &builder.desired.names.api);
     let Some(zone) = zone::of(builder).filter(|_| cluster.api.load_balancer.is_some()).cloned() else { return };
-    let (target, target_zone) = match builder.found.load_balancers.values().flatten().next() {
-        Some(have) => (Ref::Known(have.dns_name.clone()), Ref::Known(have.dns_zone.clone())),
-        None => (Ref::BalancerName, Ref::BalancerZone),
-    };
+    let (target, target_zone) = alias_target(builder);
     let have = dns::observed(builder, name, "A");
     if have.is_some_and(|record| record.is_foreign_to(&cluster.name)) {
         return dns::refuse_foreign(builder, name);

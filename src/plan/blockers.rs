@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::desired::Peer;
-use crate::desired::rule::Protocol;
 use crate::observed::{Around, Guest, GuestKind, NetworkInterface, SecurityGroup};
 use crate::recorded::State;
 
@@ -74,7 +73,7 @@ pub fn blockers(state: &State, own: &BTreeSet<String>, around: &Around, vpc: &st
         let named = |other: &SecurityGroup| is_own(&other.id) && other.rules.iter().any(|rule| rule.peer == peer);
         found.push(of_group(group, holder, around.security_groups.iter().any(named)));
     }
-    found.extend(around.guests.iter().map(|guest| of_guest(guest, place)));
+    found.extend(around.guests.iter().filter(|guest| !is_own(&guest.id)).map(|guest| of_guest(guest, place)));
     let simple = |kind: &str, option: &str, id: &str| Blocker {
         kind: kind.into(),
         id: id.into(),
@@ -96,8 +95,8 @@ pub fn foreign_rules(own: &BTreeSet<String>, around: &Around) -> Vec<Blocker> {
     for group in around.security_groups.iter().filter(|group| !own.contains(&group.id)) {
         for rule in &group.rules {
             let Peer::Foreign(named) = &rule.peer else { continue };
-            let number = |port: u16| if port == u16::MAX && rule.protocol == Protocol::Icmp { -1 } else { i32::from(port) };
-            let ports = rule.ports.or((rule.protocol == Protocol::Icmp).then_some((u16::MAX, u16::MAX)));
+            let number = |port: u16| if port == u16::MAX && rule.protocol.is_icmp() { -1 } else { i32::from(port) };
+            let ports = rule.ports.or(rule.protocol.is_icmp().then_some((u16::MAX, u16::MAX)));
             let ports = ports.map(|(from, to)| format!("FromPort={},ToPort={},", number(from), number(to))).unwrap_or_default();
             let (id, way, protocol) = (&group.id, if rule.egress { "egress" } else { "ingress" }, rule.protocol.as_aws());
             let permission = format!("'IpProtocol={protocol},{ports}UserIdGroupPairs=[{{GroupId={named}}}]'");

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::change::{Asg, Change, Elb, Ref};
+use crate::change::{Asg, Change, Elb, Ipv6, Ref};
 use crate::cluster::Role;
 use crate::desired::dns::{owned_names, owner_value};
 use crate::desired::{Peer, ResourceId, Rule, tags};
@@ -47,7 +47,10 @@ impl Doomed {
             ResourceId::NatAddress(_) | ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => 3,
             ResourceId::KeyPair | ResourceId::IamRole(_) | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => 3,
             ResourceId::SecurityGroup(_) | ResourceId::DefaultSecurityGroup => 4,
-            ResourceId::Subnet(..) | ResourceId::InternetGateway | ResourceId::ZoneAssociation => 5,
+            ResourceId::Subnet(..)
+            | ResourceId::InternetGateway
+            | ResourceId::EgressOnlyGateway
+            | ResourceId::ZoneAssociation => 5,
             ResourceId::Vpc => 6,
         }
     }
@@ -252,6 +255,7 @@ fn calls(doomed: &Doomed, found: &Found<'_>) -> Vec<Call> {
             calls.push(Call::Change(Change::DeleteInternetGateway { gateway: this() }));
             calls
         }
+        ResourceId::EgressOnlyGateway => vec![super::ipv6::call(Ipv6::DeleteGateway(this()))],
         ResourceId::Vpc => vec![Call::Change(Change::DeleteVpc { vpc: this() })],
         ResourceId::ZoneAssociation => {
             let vpc = found.id(&ResourceId::Vpc).map(|vpc| Ref::Known(vpc.to_owned()));

@@ -272,6 +272,7 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
         vpcs,
         subnets,
         internet_gateways,
+        egress_only_gateways,
         nat_gateways,
         addresses,
         route_tables,
@@ -295,6 +296,7 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
     each(&mut all, "OIDC provider", providers);
     each(&mut all, "subnet", subnets);
     each(&mut all, "internet gateway", internet_gateways);
+    each(&mut all, "egress-only gateway", egress_only_gateways);
     each(&mut all, "NAT gateway", nat_gateways);
     each(&mut all, "address", addresses);
     each(&mut all, "route table", route_tables);

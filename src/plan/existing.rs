@@ -41,6 +41,7 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
         unfit(builder, "network.vpc", what, format!("aws ec2 modify-vpc-attribute --vpc-id {} --enable-dns-support", vpc.id));
     }
     super::vpc_dns::check(builder);
+    super::ipv6::existing::check_ranges(builder, vpc);
     if theirs.subnets.is_empty() {
         ranges(builder, vpc, &[]);
         return super::new_subnets::plan(builder, vpc);
@@ -72,7 +73,7 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
 }
 
 /// What keeps a new cluster from working. One that lives is only warned, so that a change by others does not keep it from being mended.
-fn unfit(builder: &mut Builder<'_>, key: &str, what: String, next: String) {
+pub(super) fn unfit(builder: &mut Builder<'_>, key: &str, what: String, next: String) {
     match builder.input.previous {
         None => builder.error_at(key, what, next),
         Some(_) => builder.plan.warnings.push(format!("{what}; {next}")),
@@ -104,6 +105,7 @@ fn subnets<'a>(
         match all.iter().filter(is_meant).collect::<Vec<_>>().as_slice() {
             [subnet] => {
                 way_out(builder, key, subnet, is_public);
+                super::ipv6::existing::check_subnet(builder, key, subnet, is_public);
                 used.push(*subnet);
             }
             other => builder.error_at(
@@ -117,7 +119,7 @@ fn subnets<'a>(
 }
 
 /// A subnet without a table of its own has the VPC's main one.
-fn routes<'a>(seen: &'a Borrowed, subnet: &Subnet) -> &'a [Route] {
+pub(super) fn routes<'a>(seen: &'a Borrowed, subnet: &Subnet) -> &'a [Route] {
     let of = |id: Option<&String>| {
         seen.route_tables.iter().find(|table| table.associations.iter().any(|one| one.subnet.as_ref() == id))
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::change::{Change, Ref, Tags};
 use crate::cluster::Role;
-use crate::desired::firewall::{ROOM, SecurityGroup, is_of_earlier_version};
+use crate::desired::firewall::{ROOM, SecurityGroup, allow_outbound, count_inbound, is_of_earlier_version};
 use crate::desired::{Peer, Protocol, ResourceId, Rule};
 use crate::plan::action::Call;
 use crate::plan::builder::{Builder, create, create_id, update};
@@ -33,19 +33,13 @@ pub fn groups(builder: &mut Builder<'_>) {
             description: group.description.clone(),
             tags: group_tags(builder, &resource),
         };
-        builder.add(create(resource, vec![Call::Change(call)], vec![create_id(&ResourceId::Vpc)]));
+        builder.add(create(resource, vec![Call::Change(call)], super::network::vpc_ready(builder)));
     }
 }
 
 /// Id of the action that sets a group's rules.
 pub fn rules_id(role: Role) -> ActionId {
     ActionKind::Rules.of(&ResourceId::SecurityGroup(role))
-}
-
-/// Every new group comes with a rule that lets everything out, without a description (EC2 user guide, "Default security groups").
-fn rules_of_a_new_group() -> Vec<Rule> {
-    let peer = Peer::Cidr(ipnet::Ipv4Net::default());
-    vec![Rule { egress: true, protocol: Protocol::All, ports: None, peer, description: String::new() }]
 }
 
 pub fn rules(builder: &mut Builder<'_>) {
@@ -62,7 +56,8 @@ pub fn rules(builder: &mut Builder<'_>) {
         let resource = ResourceId::SecurityGroup(group.role);
         let observed = builder.found.security_groups.get(&resource).and_then(|twins| twins.first());
         let is_new = observed.is_none();
-        let have = observed.map_or_else(rules_of_a_new_group, |group| named_peers(&group.rules, &roles));
+        // A new group lets everything out, by rules without a description (EC2 user guide, "Default security groups").
+        let have = observed.map_or_else(|| allow_outbound(builder.input.cluster, ""), |group| named_peers(&group.rules, &roles));
         let (add, remove) = difference(group, &have);
         let earlier = |rule: &Rule| is_of_earlier_version(&have, rule);
         let drift = observed.map_or_else(Vec::new, |observed| {
@@ -90,7 +85,7 @@ pub fn rules(builder: &mut Builder<'_>) {
         if add.is_empty() && remove.is_empty() {
             continue;
         }
-        let inward = group.rules.iter().filter(|rule| !rule.egress).count();
+        let inward = count_inbound(&group.rules);
         if inward > ROOM {
             builder.plan.warnings.push(format!(
                 "security group {} gets {inward} inbound rules, and the default quota is {ROOM} (L-0EA8095F): \
@@ -232,12 +227,13 @@ pub fn words(rule: &Rule) -> String {
         Protocol::Tcp => "tcp",
         Protocol::Udp => "udp",
         Protocol::Icmp => "icmp",
+        Protocol::Icmpv6 => "icmpv6",
         Protocol::IpInIp => "ip-in-ip",
     };
     let ports = match rule.ports {
         None => String::new(),
-        Some((kind, u16::MAX)) if rule.protocol == Protocol::Icmp => format!(" type {kind}"),
-        Some((kind, code)) if rule.protocol == Protocol::Icmp => format!(" type {kind} code {code}"),
+        Some((kind, u16::MAX)) if rule.protocol.is_icmp() => format!(" type {kind}"),
+        Some((kind, code)) if rule.protocol.is_icmp() => format!(" type {kind} code {code}"),
         Some((first, last)) if first == last => format!(" {first}"),
         Some((first, last)) => format!(" {first}-{last}"),
     };

@@ -75,6 +75,7 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         vpcs,
         subnets,
         internet_gateways,
+        egress_only_gateways,
         nat_gateways,
         addresses,
         route_tables,
@@ -96,6 +97,7 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
     each(vpcs)
         .chain(each(subnets))
         .chain(each(internet_gateways))
+        .chain(each(egress_only_gateways))
         .chain(each(nat_gateways))
         .chain(each(addresses))
         .chain(each(route_tables))
@@ -167,6 +169,7 @@ pub struct Found<'a> {
     pub vpcs: BTreeMap<ResourceId, Vec<&'a Vpc>>,
     pub subnets: BTreeMap<ResourceId, Vec<&'a Subnet>>,
     pub internet_gateways: BTreeMap<ResourceId, Vec<&'a InternetGateway>>,
+    pub egress_only_gateways: BTreeMap<ResourceId, Vec<&'a InternetGateway>>,
     pub nat_gateways: BTreeMap<ResourceId, Vec<&'a NatGateway>>,
     pub addresses: BTreeMap<ResourceId, Vec<&'a Address>>,
     pub route_tables: BTreeMap<ResourceId, Vec<&'a RouteTable>>,
@@ -192,6 +195,7 @@ impl<'a> Found<'a> {
             vpcs: known.sort(&observed.vpcs, &mut strangers),
             subnets: known.sort(&observed.subnets, &mut strangers),
             internet_gateways: known.sort(&observed.internet_gateways, &mut strangers),
+            egress_only_gateways: known.sort(&observed.egress_only_gateways, &mut strangers),
             nat_gateways: known.sort(&observed.nat_gateways, &mut strangers),
             addresses: known.sort(&observed.addresses, &mut strangers),
             route_tables: known.sort(&observed.route_tables, &mut strangers),
@@ -220,6 +224,7 @@ impl<'a> Found<'a> {
             vpcs,
             subnets,
             internet_gateways,
+            egress_only_gateways,
             nat_gateways,
             addresses,
             route_tables,
@@ -239,6 +244,7 @@ impl<'a> Found<'a> {
             rows(vpcs),
             rows(subnets),
             rows(internet_gateways),
+            rows(egress_only_gateways),
             rows(nat_gateways),
             rows(addresses),
             rows(route_tables),
@@ -269,6 +275,7 @@ impl<'a> Found<'a> {
         match resource {
             ResourceId::Vpc => first(&self.vpcs, resource),
             ResourceId::InternetGateway => first(&self.internet_gateways, resource),
+            ResourceId::EgressOnlyGateway => first(&self.egress_only_gateways, resource),
             ResourceId::Subnet(..) => first(&self.subnets, resource),
             ResourceId::NatAddress(_) => first(&self.addresses, resource),
             ResourceId::NatGateway(_) => first(&self.nat_gateways, resource),

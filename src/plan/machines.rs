@@ -224,6 +224,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Acti
         subnet: builder.their_subnet(machine).map_or_else(|| builder.id_of(&machine.subnet), |id| Ref::Known(id.clone())),
         security_groups: security_groups(builder, &machine.group, machine.role),
         public_address: machine.public_address,
+        ipv6_address: cluster.network.is_dual_stack(),
         key_name: key_name(&cluster.name, builder.input.uid),
         user_data: builder.input.user_data.get(&group.name).cloned().unwrap_or_default(),
         root_device: image.root_device,

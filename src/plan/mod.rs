@@ -26,6 +26,7 @@ pub mod hosts;
 mod idle;
 pub mod images;
 mod immutable;
+mod ipv6;
 mod leaving;
 pub mod leftovers;
 pub mod limited;

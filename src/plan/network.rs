@@ -1,6 +1,6 @@
 //! VPC, subnets, gateways, route tables: what to make and what to mend.
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
 use crate::change::{Change, Ref, Tags};
 use crate::desired::{Audience, ResourceId, network};
@@ -8,12 +8,13 @@ use crate::observed::RouteTable;
 use crate::plan::action::{Call, Until};
 use crate::plan::builder::{Builder, await_id, create, create_id, update};
 use crate::plan::drift::{BY_HAND, Drift};
-use crate::plan::firewall;
 use crate::plan::{ActionId, ActionKind};
+use crate::plan::{firewall, ipv6};
 
 pub fn own(builder: &mut Builder<'_>) {
     vpc(builder);
     internet_gateway(builder);
+    ipv6::egress_only_gateway(builder);
     inside_vpc(builder);
 }
 
@@ -21,6 +22,12 @@ pub(super) fn inside_vpc(builder: &mut Builder<'_>) {
     subnets(builder);
     nat_gateways(builder);
     route_tables(builder);
+}
+
+/// Ids of the actions after which the VPC has its ranges.
+pub(super) fn vpc_ready(builder: &Builder<'_>) -> Vec<ActionId> {
+    let continued = builder.input.cluster.network.is_dual_stack().then(|| ActionKind::Attributes.of(&ResourceId::Vpc));
+    [create_id(&ResourceId::Vpc)].into_iter().chain(continued).collect()
 }
 
 pub fn vpc_tags(builder: &Builder<'_>) -> Tags {
@@ -49,14 +56,17 @@ pub fn subnet_tags(builder: &Builder<'_>, resource: &ResourceId) -> Tags {
 fn vpc(builder: &mut Builder<'_>) {
     let resource = ResourceId::Vpc;
     let vpc = builder.id_of(&resource);
+    let ipv6 = builder.input.cluster.network.is_dual_stack();
     let attribute = |name: &str| {
         let (vpc, attribute) = (vpc.clone(), name.to_owned());
         Call::Change(Change::ModifyVpcAttribute { vpc, attribute, value: true })
     };
     // Complete only once its default group is empty: of a new VPC that group may be listed late, and then nothing but this says that it is
     // still open.
-    let rest =
-        [attribute("enableDnsSupport"), attribute("enableDnsHostnames"), Call::EmptyDefaultGroup(vpc.clone()), Call::Complete];
+    let mut rest = vec![attribute("enableDnsSupport"), attribute("enableDnsHostnames")];
+    // The default group gets another rule with that range.
+    rest.extend(ipv6.then(|| Call::AwaitIpv6Range(vpc.clone())));
+    rest.extend([Call::EmptyDefaultGroup(vpc.clone()), Call::Complete]);
     if builder.exists(&resource) {
         let complete = builder
             .input
@@ -65,7 +75,7 @@ fn vpc(builder: &mut Builder<'_>) {
             .get(&resource)
             .is_some_and(|record| record.complete && Some(record.id.as_str()) == vpc.known());
         if !complete {
-            builder.add(update(ActionKind::Attributes, resource, rest.to_vec(), "its creation was interrupted".into()));
+            builder.add(update(ActionKind::Attributes, resource, rest, "its creation was interrupted".into()));
             return;
         }
         let groups = &builder.input.observed.security_groups;
@@ -87,10 +97,10 @@ fn vpc(builder: &mut Builder<'_>) {
         }
         return;
     }
-    let mut calls = vec![Call::Change(Change::CreateVpc { cidr: builder.desired.network.cidr, tags: vpc_tags(builder) })];
+    let mut calls = vec![Call::Change(Change::CreateVpc { cidr: builder.desired.network.cidr, ipv6, tags: vpc_tags(builder) })];
     calls.extend(rest);
     let mut action = create(resource, calls, vec![]);
-    action.details = vec![format!("cidr {}", builder.desired.network.cidr)];
+    action.details = vec![format!("cidr {}{}", builder.desired.network.cidr, if ipv6 { " and an IPv6 /56" } else { "" })];
     builder.add(action);
 }
 
@@ -123,18 +133,27 @@ fn internet_gateway(builder: &mut Builder<'_>) {
 }
 
 fn subnets(builder: &mut Builder<'_>) {
+    let mut blocks = ipv6::choose_blocks(builder);
     for subnet in &builder.desired.network.subnets {
         if builder.exists(&subnet.id) {
+            ipv6::mend_subnet(builder, &subnet.id);
             continue;
         }
+        let block = blocks.remove(&subnet.id);
+        let ranges = match &block {
+            Some(block) => format!("{} and {}", subnet.cidr, block.known().unwrap_or("a /64")),
+            None => subnet.cidr.to_string(),
+        };
+        let assign = block.is_some().then(|| ipv6::assign_addresses(builder, &subnet.id));
         let call = Change::CreateSubnet {
             vpc: builder.id_of(&ResourceId::Vpc),
             cidr: subnet.cidr,
+            ipv6: block,
             zone: subnet.zone.clone(),
             tags: subnet_tags(builder, &subnet.id),
         };
-        let mut action = create(subnet.id.clone(), vec![Call::Change(call)], vec![create_id(&ResourceId::Vpc)]);
-        action.details = vec![format!("{} in {}", subnet.cidr, subnet.zone)];
+        let mut action = create(subnet.id.clone(), [Call::Change(call)].into_iter().chain(assign).collect(), vpc_ready(builder));
+        action.details = vec![format!("{ranges} in {}", subnet.zone)];
         builder.add(action);
     }
 }
@@ -171,10 +190,6 @@ fn nat_gateways(builder: &mut Builder<'_>) {
 fn route_tables(builder: &mut Builder<'_>) {
     for table in &builder.desired.network.route_tables {
         let id = builder.id_of(&table.id);
-        let target = builder.id_of(&table.default_route);
-        let nat = matches!(table.default_route, ResourceId::NatGateway(_));
-        let destination = Ipv4Net::default();
-        let route = Change::CreateRoute { table: id.clone(), destination, target: target.clone(), nat };
         let mut wait_for: Vec<ActionId> = table.subnets.iter().map(create_id).collect();
         wait_for.extend([
             create_id(&table.default_route),
@@ -182,6 +197,7 @@ fn route_tables(builder: &mut Builder<'_>) {
             create_id(&ResourceId::Vpc),
             create_id(&table.id),
         ]);
+        wait_for.extend(table.ipv6_route.iter().map(create_id));
         wait_for.push(ActionKind::Attach.of(&ResourceId::InternetGateway));
         let associate = |subnet: &ResourceId, builder: &Builder<'_>| {
             Call::Change(Change::AssociateRouteTable { table: id.clone(), subnet: builder.id_of(subnet) })
@@ -190,10 +206,11 @@ fn route_tables(builder: &mut Builder<'_>) {
         let Some(have) = builder.found.route_tables.get(&table.id).and_then(|twins| twins.first()).copied() else {
             let tags = builder.tags(&table.id, &[]);
             let vpc = builder.id_of(&ResourceId::Vpc);
-            let mut calls = vec![Call::Change(Change::CreateRouteTable { vpc, token: String::new(), tags }), Call::Change(route)];
+            let mut calls = vec![Call::Change(Change::CreateRouteTable { vpc, token: String::new(), tags })];
+            calls.extend(table.routes().map(|route| set_route(builder, &table.id, route, false)));
             calls.extend(table.subnets.iter().map(|subnet| associate(subnet, builder)));
             let mut action = create(table.id.clone(), calls, wait_for);
-            action.details = vec![format!("0.0.0.0/0 -> {}", table.default_route)];
+            action.details = table.routes().map(|(destination, target)| format!("{destination} -> {target}")).collect();
             builder.add(action);
             continue;
         };
@@ -201,18 +218,15 @@ fn route_tables(builder: &mut Builder<'_>) {
         let mut calls = vec![];
         let mut details = vec![];
         let mut drift = vec![];
-        match have.routes.iter().find(|route| route.destination == "0.0.0.0/0") {
-            None => {
-                calls.push(Call::Change(route));
-                details.push(format!("+ 0.0.0.0/0 -> {}", table.default_route));
-                drift.extend(route_by_hand(builder, table, &have.id, None));
-            }
-            Some(old) if Some(old.target.as_str()) != target.known() || old.state == "blackhole" => {
-                calls.push(Call::Change(Change::ReplaceRoute { table: id.clone(), destination, target, nat }));
-                details.push(format!("~ 0.0.0.0/0 -> {} ({}) -> {}", old.target, old.state, table.default_route));
-                drift.extend(route_by_hand(builder, table, &have.id, Some(&old.target)));
-            }
-            Some(_) => {}
+        for (destination, target) in table.routes() {
+            let old = have.routes.iter().find(|route| route.destination == destination.to_string());
+            details.push(match old {
+                None => format!("+ {destination} -> {target}"),
+                Some(old) if builder.id_of(target).known() == Some(&old.target) && old.state != "blackhole" => continue,
+                Some(old) => format!("~ {destination} -> {} ({}) -> {target}", old.target, old.state),
+            });
+            calls.push(set_route(builder, &table.id, (destination, target), old.is_some()));
+            drift.extend(route_by_hand(builder, table, &have.id, destination, old.map(|old| old.target.as_str())));
         }
         for subnet in &table.subnets {
             let of = |table: &RouteTable, id: &str| {
@@ -250,22 +264,33 @@ fn route_tables(builder: &mut Builder<'_>) {
     }
 }
 
+fn set_route(builder: &Builder<'_>, table: &ResourceId, (destination, target): (IpNet, &ResourceId), exists: bool) -> Call {
+    let nat = matches!(target, ResourceId::NatGateway(_));
+    let (table, target) = (builder.id_of(table), builder.id_of(target));
+    Call::Change(match exists {
+        true => Change::ReplaceRoute { table, destination, target, nat },
+        false => Change::CreateRoute { table, destination, target, nat },
+    })
+}
+
 /// Drift of a default route that leads to `is`, unless an applied spec had it lead there, or its target is what is gone.
-fn route_by_hand(builder: &Builder<'_>, table: &network::RouteTable, id: &str, is: Option<&str>) -> Option<Drift> {
+fn route_by_hand(builder: &Builder<'_>, table: &network::RouteTable, id: &str, to: IpNet, is: Option<&str>) -> Option<Drift> {
     let recorded = &builder.input.recorded.resources;
     let targets = builder.applied().into_iter().filter_map(|cluster| {
         let had = network::network(cluster).route_tables.into_iter().find(|had| had.id == table.id)?;
-        recorded.get(&had.default_route).map(|record| record.id.as_str())
+        let (_, target) = had.routes().find(|(destination, _)| *destination == to)?;
+        recorded.get(target).map(|record| record.id.as_str())
     });
     let targets: Vec<&str> = targets.collect();
     let was = targets.first()?;
     let explained = is.is_some_and(|is| targets.contains(&is)) || !builder.was_finished(&table.id);
-    (!explained).then(|| Drift::new(&table.id, id, "route 0.0.0.0/0", is.unwrap_or("nothing"), *was))
+    (!explained).then(|| Drift::new(&table.id, id, format!("route {to}"), is.unwrap_or("nothing"), *was))
 }
 
 /// Routes and subnets that somebody added: peerings, endpoints. Nobody asked for them, and somebody may need them.
 fn foreign_routes(builder: &mut Builder<'_>, table: &network::RouteTable, have: &RouteTable) {
-    let foreign = have.routes.iter().filter(|route| route.target != "local" && route.destination != "0.0.0.0/0");
+    let own: Vec<String> = table.routes().map(|(destination, _)| destination.to_string()).collect();
+    let foreign = have.routes.iter().filter(|route| route.target != "local" && !own.contains(&route.destination));
     for route in foreign {
         let drift = Drift::new(&table.id, &have.id, format!("route {}", route.destination), &route.target, "nothing");
         let option = match (route.destination.starts_with("pl-"), route.destination.contains(':')) {

@@ -28,6 +28,7 @@ pub(super) fn plan(builder: &mut Builder<'_>, vpc: &Vpc) {
         None => {
             builder.borrowed.retain(|resource, _| *resource == ResourceId::Vpc);
             builder.borrowed.insert(ResourceId::InternetGateway, gateway.target.clone());
+            super::ipv6::existing::borrow_gateway(builder, vpc);
             return network::inside_vpc(builder);
         }
     };

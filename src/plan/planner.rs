@@ -114,6 +114,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     balancer::targets(builder);
     balancer::alias(builder);
     balancer_subnets::narrow(builder);
+    super::ipv6::alias(builder);
     dns::refresh(builder, publishing);
     scaling::leaving::remove(builder);
     deletion::surplus(builder);

@@ -146,6 +146,10 @@ impl Cloud for Guarded {
         self.cloud.internet_gateways(scope).await
     }
 
+    async fn egress_only_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>, CloudError> {
+        self.cloud.egress_only_gateways(scope).await
+    }
+
     async fn nat_gateways(&self, scope: &Scope) -> Result<Vec<NatGateway>, CloudError> {
         self.cloud.nat_gateways(scope).await
     }

@@ -23,7 +23,7 @@ use super::public_key;
 use super::read::{List, Map};
 use super::typed::place;
 use super::values::machine::{KeyText, PathText, TagKey, TagValue};
-use super::values::net::{Cidr, Zone};
+use super::values::net::{AnyCidr, Zone};
 use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
@@ -236,7 +236,7 @@ fn sorted<T, V: Clone + Ord>(list: &Option<At<List<T>>>, inner: impl Fn(&T) -> &
     all.into_iter().cloned().collect()
 }
 
-fn cidrs(list: &Option<At<List<Cidr>>>) -> Option<Vec<ipnet::Ipv4Net>> {
+fn cidrs(list: &Option<At<List<AnyCidr>>>) -> Option<Vec<ipnet::IpNet>> {
     Some(list.as_ref()?.value.values().map(|cidr| cidr.0).collect())
 }
 

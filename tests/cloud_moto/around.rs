@@ -120,6 +120,6 @@ async fn zones_and_guests_of_a_vpc_are_seen_alike() {
 
 async fn vpcs(script: &mut Script<'_>) -> [String; 2] {
     let tags = script.owned();
-    let vpc = |cidr: &str| Change::CreateVpc { cidr: cidr.parse().unwrap(), tags: tags.clone() };
+    let vpc = |cidr: &str| Change::CreateVpc { ipv6: false, cidr: cidr.parse().unwrap(), tags: tags.clone() };
     [script.make("a VPC", vpc("10.77.0.0/16")).await, script.make("another", vpc("10.78.0.0/16")).await]
 }

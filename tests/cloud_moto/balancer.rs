@@ -32,12 +32,14 @@ async fn look(script: &mut Script<'_>, step: &str, name: &str) {
 async fn life(script: &mut Script<'_>, zone: &str) {
     let (cluster, tags) = (format!("n{}.example", script.uid), script.owned());
     let name = name(&cluster);
-    let vpc = known(&script.make("a VPC", Change::CreateVpc { cidr: "10.79.0.0/16".parse().unwrap(), tags: tags.clone() }).await);
+    let vpc = known(
+        &script.make("a VPC", Change::CreateVpc { ipv6: false, cidr: "10.79.0.0/16".parse().unwrap(), tags: tags.clone() }).await,
+    );
     let (mut subnets, mut firewalls) = (vec![], vec![]);
     for (n, letter) in "abc".chars().enumerate() {
         let (cidr, zone, own) = (format!("10.79.{n}.0/24").parse().unwrap(), format!("us-east-1{letter}"), letter.to_string());
         subnets.push(known(
-            &script.make("a subnet", Change::CreateSubnet { vpc: vpc.clone(), cidr, zone, tags: tags.clone() }).await,
+            &script.make("a subnet", Change::CreateSubnet { ipv6: None, vpc: vpc.clone(), cidr, zone, tags: tags.clone() }).await,
         ));
         let firewall = Change::CreateSecurityGroup { vpc: vpc.clone(), name: own.clone(), description: own, tags: tags.clone() };
         firewalls.push(known(&script.make("a security group", firewall).await));
@@ -49,6 +51,7 @@ async fn life(script: &mut Script<'_>, zone: &str) {
     edit(script, "another of that name", create(slower.clone())).await;
     edit(script, "attributes", Elb::SetAttributes { group: group.clone(), attributes: attributes() }).await;
     let create = |scheme| Elb::CreateBalancer {
+        dual_stack: false,
         name: name.clone(),
         scheme,
         subnets: subnets[..2].to_vec(),

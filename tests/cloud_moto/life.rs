@@ -75,7 +75,8 @@ async fn catalogue(script: &mut Script<'_>, image: &Image) {
 
 async fn network(script: &mut Script<'_>) -> (String, [String; 2], String) {
     let (owned, scope) = (script.owned(), script.scope());
-    let vpc = script.make("vpc", Change::CreateVpc { cidr: "10.77.0.0/16".parse().unwrap(), tags: owned.clone() }).await;
+    let vpc =
+        script.make("vpc", Change::CreateVpc { ipv6: false, cidr: "10.77.0.0/16".parse().unwrap(), tags: owned.clone() }).await;
     for scope in [scope.clone(), Scope::Name(format!("n{}", script.uid)), Scope::Vpc(vpc.clone())] {
         script.list("vpcs", script.cloud.vpcs(&scope).await);
     }
@@ -85,6 +86,7 @@ async fn network(script: &mut Script<'_>) -> (String, [String; 2], String) {
     }
     script.inside("of a new vpc", &Scope::Vpc(vpc.clone())).await;
     let subnet = |cidr: &str, zone: &str| Change::CreateSubnet {
+        ipv6: None,
         vpc: known(&vpc),
         cidr: cidr.parse().unwrap(),
         zone: zone.into(),
@@ -204,6 +206,7 @@ pub fn request((subnet, group, key): (&str, &str, &str), image: &Image, tags: Ta
         subnet: known(subnet),
         security_groups: vec![known(group)],
         public_address: true,
+        ipv6_address: false,
         key_name: key.into(),
         user_data: "#cloud-config\n{}\n".into(),
         root_device: image.root_device.clone(),

@@ -22,11 +22,13 @@ pub async fn limits(cloud: &dyn Cloud, uid: &str, image: &Image, set: Set<'_>) -
     script.show("what types tell", types, |kind: &MachineType| format!("{} {} {:?}", kind.name, kind.vcpus, kind.free_plan));
     let types = cloud.machine_types(&["g4dn.12xlarge", "g4dn.xlarge", "t3.medium"].map(String::from)).await;
     script.show("the GPUs of types", types, |kind: &MachineType| format!("{} {}", kind.name, kind.nvidia_gpus));
-    let vpc = script.make("vpc", Change::CreateVpc { cidr: "10.88.0.0/16".parse().unwrap(), tags: owned.clone() }).await;
+    let vpc =
+        script.make("vpc", Change::CreateVpc { ipv6: false, cidr: "10.88.0.0/16".parse().unwrap(), tags: owned.clone() }).await;
     let mut subnets = Vec::new();
     for cidr in ["10.88.0.0/28", "10.88.1.0/24"] {
         let (vpc, cidr, tags) = (known(&vpc), cidr.parse().unwrap(), owned.clone());
-        subnets.push(script.make("subnet", Change::CreateSubnet { vpc, cidr, zone: "us-east-1a".into(), tags }).await);
+        subnets
+            .push(script.make("subnet", Change::CreateSubnet { ipv6: None, vpc, cidr, zone: "us-east-1a".into(), tags }).await);
     }
     let group =
         Change::CreateSecurityGroup { vpc: known(&vpc), name: "one".into(), description: "one".into(), tags: owned.clone() };

@@ -15,6 +15,7 @@ use crate::support::inside;
 
 mod around;
 mod balancer;
+mod ipv6;
 mod life;
 mod limits;
 mod random;

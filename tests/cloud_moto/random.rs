@@ -98,12 +98,13 @@ fn call(dice: &mut Dice, made: &Made, uid: &str) -> Option<(&'static str, Option
     Some(match word[dice.upto(word.len())] {
         "vpc" => {
             let cidr = ["10.1.0.0/16", "10.2.0.0/16"][dice.upto(2)].parse().expect("a range");
-            ("CreateVpc", Some("vpc"), Box::new(move |_| Change::CreateVpc { cidr, tags: tags.clone() }))
+            ("CreateVpc", Some("vpc"), Box::new(move |_| Change::CreateVpc { ipv6: false, cidr, tags: tags.clone() }))
         }
         "subnet" => {
             let vpc = pick(dice, "vpc")?;
             let cidr = ["10.1.0.0/24", "10.1.1.0/24", "10.1.0.0/20", "10.2.0.0/24"][dice.upto(4)].parse().expect("a range");
             let make = move |id: &dyn Fn(&Pair) -> String| Change::CreateSubnet {
+                ipv6: None,
                 vpc: known(&id(&vpc)),
                 cidr,
                 zone: "us-east-1a".into(),

@@ -96,9 +96,11 @@ async fn life_of_role(script: &mut Script<'_>, image: &Image) {
 /// Launches stay suspended, because the two accounts launch at different times.
 async fn life_of_group(script: &mut Script<'_>, name: &str, image: &Image) {
     let tags = script.owned();
-    let vpc = known(&script.make("a VPC", Change::CreateVpc { cidr: "10.81.0.0/16".parse().unwrap(), tags: tags.clone() }).await);
+    let vpc = known(
+        &script.make("a VPC", Change::CreateVpc { ipv6: false, cidr: "10.81.0.0/16".parse().unwrap(), tags: tags.clone() }).await,
+    );
     let cidr = "10.81.0.0/24".parse().unwrap();
-    let subnet = Change::CreateSubnet { vpc: vpc.clone(), cidr, zone: "us-east-1a".into(), tags: tags.clone() };
+    let subnet = Change::CreateSubnet { ipv6: None, vpc: vpc.clone(), cidr, zone: "us-east-1a".into(), tags: tags.clone() };
     let subnets = vec![known(&script.make("a subnet", subnet).await)];
     let firewall = Change::CreateSecurityGroup { vpc, name: "nodes".into(), description: "nodes".into(), tags: tags.clone() };
     script.make("a key", Change::ImportKeyPair { name: name.into(), public_key: KEY.into(), tags: tags.clone() }).await;
@@ -107,6 +109,7 @@ async fn life_of_group(script: &mut Script<'_>, name: &str, image: &Image) {
         machine_type: "t3.large".into(),
         security_groups: vec![known(&script.make("a security group", firewall).await)],
         public_address: true,
+        ipv6_address: false,
         key_name: name.into(),
         user_data: "#cloud-config\n".into(),
         ca: known("none"),

@@ -22,7 +22,8 @@ pub fn known(id: &str) -> Ref {
 }
 
 fn is_id(word: &str) -> bool {
-    let kinds = ["vpc", "subnet", "igw", "nat", "eipalloc", "eipassoc", "rtb", "rtbassoc", "sg", "i", "key", "ami", "eni"];
+    let kinds =
+        ["vpc", "subnet", "igw", "eigw", "nat", "eipalloc", "eipassoc", "rtb", "rtbassoc", "sg", "i", "key", "ami", "eni"];
     let hex = |rest: &str| rest.len() >= 8 && rest.chars().all(|c| c.is_ascii_hexdigit());
     word.split_once('-').is_some_and(|(kind, rest)| kinds.contains(&kind) && hex(rest))
 }

@@ -187,8 +187,9 @@ fn plant_foreign(rig: &Rig) {
     let delays = cloud.edit(|account| std::mem::take(&mut account.options.delays));
     let tags = Tags::from([("Name".to_owned(), NAME.to_owned())]);
     let made = |change: &Change| Ref::Known(cloud.plant(change).unwrap().id.unwrap());
-    let vpc = made(&Change::CreateVpc { cidr: "10.99.0.0/16".parse().unwrap(), tags: tags.clone() });
+    let vpc = made(&Change::CreateVpc { ipv6: false, cidr: "10.99.0.0/16".parse().unwrap(), tags: tags.clone() });
     made(&Change::CreateSubnet {
+        ipv6: None,
         vpc: vpc.clone(),
         cidr: "10.99.0.0/24".parse().unwrap(),
         zone: "us-east-1a".into(),

@@ -112,7 +112,7 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 65] = [
+pub const LIVES: [Life; 68] = [
     Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
     Life {
         name: "scale-scaled",
@@ -197,6 +197,27 @@ pub const LIVES: [Life; 65] = [
         after: || None,
         hand: Hand::Keeps,
         verb: "delete instance nodes-us-east-1a-1 --name",
+    },
+    Life {
+        name: "create-dual-stack",
+        before: None,
+        after: || Some(dual_stack(&balanced(PRIVATE))),
+        hand: Hand::Keeps,
+        verb: "create",
+    },
+    Life {
+        name: "close-ipv6",
+        before: Some(|| dual_stack(&balanced(SMALL))),
+        after: || Some(edit(&dual_stack(&balanced(SMALL)), "2001:db8:1::/48", "192.0.2.0/24")),
+        hand: Hand::Keeps,
+        verb: "update",
+    },
+    Life {
+        name: "delete-dual-stack",
+        before: Some(|| dual_stack(&balanced(PRIVATE))),
+        after: || None,
+        hand: Hand::Keeps,
+        verb: "delete",
     },
     Life { name: "create-zoneless", before: None, after: || Some(zoneless(SMALL)), hand: Hand::Keeps, verb: "create" },
     Life { name: "add-zone", before: Some(|| zoneless(SMALL)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },

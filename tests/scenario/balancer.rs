@@ -167,6 +167,7 @@ async fn whatever_is_changed_by_hand_is_set_back_and_spoils_a_saved_plan() {
                  id: _,
                  name: _,
                  internal: _,
+                 dual_stack: _,
                  dns_name: _,
                  dns_zone: _,
                  subnets: _,

@@ -28,8 +28,8 @@ macro_rules! attributes {
 
 pub fn attributes() -> Vec<(&'static str, &'static str, Kept)> {
     attributes! {
-        Vpc { id: Fixed, cidr: Fixed, tags: Watched }
-        Subnet { id: Fixed, vpc: Fixed, cidr: Fixed, zone: Fixed, tags: Watched, free: Fixed }
+        Vpc { id: Fixed, cidr: Fixed, ipv6: Watched, tags: Watched }
+        Subnet { id: Fixed, vpc: Fixed, cidr: Fixed, zone: Fixed, tags: Watched, free: Fixed, ipv6: Watched, assigns_ipv6: Watched }
         InternetGateway { id: Fixed, attached: Watched, tags: Watched }
         // One that failed or was deleted is made again.
         NatGateway { id: Fixed, subnet: Fixed, state: Watched, allocations: Fixed, tags: Watched }
@@ -253,7 +253,7 @@ pub fn cases() -> Vec<Case> {
             "SecurityGroup",
             "rules",
             |world| {
-                authorize(world, "security-group/control-plane", rule(false, Peer::Foreign("::/0".into()), ""));
+                authorize(world, "security-group/control-plane", rule(false, Peer::Cidr("::/0".parse().unwrap()), ""));
                 vec!["tcp 22 from ::/0 no description is there, was not there".into()]
             },
             Mended,

@@ -73,8 +73,8 @@ async fn every_watched_attribute_is_seen_with_both_values_and_set_right() {
         }
     }
     for (kind, attribute, kept) in attributes() {
-        // Tags and roles have tests of their own.
-        let watched = ["tags", "profile"].contains(&attribute) || covered.contains(&(kind, attribute));
+        // Tags, roles and IPv6 have tests of their own.
+        let watched = ["tags", "profile", "ipv6", "assigns_ipv6"].contains(&attribute) || covered.contains(&(kind, attribute));
         assert_eq!(watched, kept == Watched, "{kind}.{attribute}");
     }
 }

@@ -191,7 +191,7 @@ async fn a_group_moves_to_subnets_of_its_own_by_a_roll() {
         let (cidr, zone) = (format!("10.50.{n}.0/24").parse().unwrap(), format!("us-east-1{zone}"));
         world
             .cloud
-            .plant(&Change::CreateSubnet { vpc: vpc.clone(), cidr, zone, tags: tagged("tier", "pods") })
+            .plant(&Change::CreateSubnet { ipv6: None, vpc: vpc.clone(), cidr, zone, tags: tagged("tier", "pods") })
             .unwrap()
             .id
             .unwrap()

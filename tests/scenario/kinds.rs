@@ -10,7 +10,7 @@ use kubewright::observed::Instance;
 use kubewright::store::{Condition, Objects as _};
 
 use crate::scenario::order::run;
-use crate::support::beside::{balanced, scaled, with_pod_roles};
+use crate::support::beside::{balanced, dual_stack, scaled, with_pod_roles};
 use crate::support::world::{NAME, PRIVATE, SMALL, World, ZONE, edit};
 
 const GROUPS: &str = "
@@ -34,7 +34,7 @@ async fn create_everything() -> (World, String) {
     let world = World { cloud: Default::default(), ..World::new() };
     world.cloud.plant_zone(ZONE, true);
     let empty = world.cloud.snapshot();
-    world.create(&with_pod_roles(&balanced(&format!("{PRIVATE}{GROUPS}")), &["one"])).await;
+    world.create(&dual_stack(&with_pod_roles(&balanced(&format!("{PRIVATE}{GROUPS}")), &["one"]))).await;
     let name = format!("batch.{NAME}");
     let instance = world.cloud.edit(|account| account.scaling.groups[&name].members[0].id.clone());
     world.cloud.plant(&Change::Asg { name, edit: Asg::Detach { instance: instance.clone(), shrinks: false } }).unwrap();

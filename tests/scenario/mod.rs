@@ -35,6 +35,7 @@ mod hosts;
 mod import_kubeadm;
 mod ingress;
 mod inside;
+mod ipv6_vpc;
 mod joins;
 mod kinds;
 mod launches;

@@ -142,6 +142,7 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         // Only clusters with features or in a VPC that exists have these.
         roles: _,
         profiles: _,
+        egress_only_gateways: _,
         scaling_groups: _,
         providers: _,
         launch_templates: _,
@@ -206,7 +207,8 @@ async fn any_change_of_the_account_is_refused_whatever_its_kind() {
     // What is not the cluster's may change: somebody else's VPC, record and group.
     let other = beside(&world);
     other.cloud.plant_zone("elsewhere.example.com", false);
-    let vpc = kubewright::change::Change::CreateVpc { cidr: "10.99.0.0/16".parse().unwrap(), tags: Default::default() };
+    let vpc =
+        kubewright::change::Change::CreateVpc { ipv6: false, cidr: "10.99.0.0/16".parse().unwrap(), tags: Default::default() };
     other.cloud.plant(&vpc).unwrap();
     let _ = other.run(&["update", "--plan", &plan, "-f", &spec, "--yes"]).await.expect(0);
 

@@ -28,6 +28,12 @@ pub fn balanced(spec: &str) -> String {
     spec.replace("api = { ", &format!("api = {{ {key}, ")).replace("[api]", &format!("[api]\n{key}"))
 }
 
+/// The same cluster on EC2 with IPv6, also for clients of its API.
+pub fn dual_stack(spec: &str) -> String {
+    let edit = "network.cni = 'cilium'; network.ipv6 = {}; api.access += '2001:db8:1::/48'";
+    super::edits::Spec::parse(spec).edited(edit).unwrap().text()
+}
+
 /// In the public subnet of [`their_network`], with a cloud controller.
 pub fn tenant() -> String {
     with("network = { vpc = \"tag:Name=shared\", subnets = [\"tag:tier=public\"] }\nfeatures.cloud_controller = true")
@@ -48,14 +54,14 @@ fn made(cloud: &FakeCloud, change: Change) -> String {
 /// What `clusters/existing-vpc.toml` names. Private subnets have the main table, which leads to a transit gateway.
 pub fn their_network(cloud: &FakeCloud) -> String {
     let made = |change| Ref::Known(made(cloud, change));
-    let vpc = made(Change::CreateVpc { cidr: "10.50.0.0/16".parse().unwrap(), tags: tagged("Name", "shared") });
+    let vpc = made(Change::CreateVpc { ipv6: false, cidr: "10.50.0.0/16".parse().unwrap(), tags: tagged("Name", "shared") });
     let (id, gateway) = (vpc.to_string(), made(Change::CreateInternetGateway { tags: Tags::new() }));
     made(Change::AttachInternetGateway { gateway: gateway.clone(), vpc: vpc.clone() });
     let table = made(Change::CreateRouteTable { vpc: vpc.clone(), token: id.clone(), tags: Tags::new() });
     made(Change::CreateRoute { table: table.clone(), destination: Default::default(), target: gateway, nat: false });
     for (n, (tier, zone)) in [("public", 'a'), ("public", 'b'), ("private", 'a'), ("private", 'b')].into_iter().enumerate() {
         let (cidr, zone) = (format!("10.50.{n}.0/28").parse().unwrap(), format!("us-east-1{zone}"));
-        let subnet = made(Change::CreateSubnet { vpc: vpc.clone(), cidr, zone, tags: tagged("tier", tier) });
+        let subnet = made(Change::CreateSubnet { ipv6: None, vpc: vpc.clone(), cidr, zone, tags: tagged("tier", tier) });
         if tier == "public" {
             made(Change::AssociateRouteTable { table: table.clone(), subnet });
         }

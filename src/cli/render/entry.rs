@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::change::Change;
+use crate::change::{Change, Ipv6};
 use crate::cli::render::words;
 use crate::cli::text::{Ink, Page, Span, ink};
 use crate::desired::{Peer, ResourceId, Rule};
@@ -94,6 +94,7 @@ impl Entry<'_> {
             Change::DeleteVpc { vpc: id }
             | Change::DeleteSubnet { subnet: id }
             | Change::DeleteInternetGateway { gateway: id }
+            | Change::Ipv6 { edit: Ipv6::DeleteGateway(id) }
             | Change::DeleteNatGateway { gateway: id }
             | Change::ReleaseAddress { allocation: id }
             | Change::DeleteRouteTable { table: id }

@@ -147,6 +147,7 @@ impl PlanView<'_> {
         match entry.resource {
             ResourceId::Vpc
             | ResourceId::InternetGateway
+            | ResourceId::EgressOnlyGateway
             | ResourceId::Subnet(..)
             | ResourceId::NatAddress(_)
             | ResourceId::NatGateway(_)

@@ -230,6 +230,7 @@ fn an_interrupted_run_and_a_refusal_are_told() {
 fn a_delete_lists_what_goes_by_id() {
     let observed = Observed {
         vpcs: vec![crate::observed::Vpc {
+            ipv6: None,
             id: "vpc-0aa".into(),
             cidr: "10.0.0.0/16".parse().unwrap(),
             tags: [("kubewright.io/cluster-uid", "u"), ("kubewright.io/resource", "vpc")]

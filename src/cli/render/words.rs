@@ -9,6 +9,7 @@ pub fn resource(id: &ResourceId) -> String {
     match id {
         ResourceId::Vpc => "VPC".into(),
         ResourceId::InternetGateway => "internet gateway".into(),
+        ResourceId::EgressOnlyGateway => "egress-only gateway".into(),
         ResourceId::Subnet(Audience::Machines, zone) => format!("subnet {zone}"),
         ResourceId::Subnet(Audience::Utility, zone) => format!("utility subnet {zone}"),
         ResourceId::NatAddress(zone) => format!("NAT address {zone}"),

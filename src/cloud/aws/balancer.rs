@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use aws_sdk_elasticloadbalancingv2::Client;
 use aws_sdk_elasticloadbalancingv2::types::{
-    Action, ActionTypeEnum, LoadBalancerSchemeEnum, LoadBalancerTypeEnum, ProtocolEnum, Tag, TargetDescription,
+    Action, ActionTypeEnum, IpAddressType, LoadBalancerSchemeEnum, LoadBalancerTypeEnum, ProtocolEnum, Tag, TargetDescription,
     TargetGroupAttribute, TargetHealthStateEnum, TargetTypeEnum,
 };
 
@@ -61,6 +61,7 @@ impl AwsCloud {
             id: id.to_owned(),
             name: name.to_owned(),
             internal: one.scheme() == Some(&LoadBalancerSchemeEnum::Internal),
+            dual_stack: one.ip_address_type() == Some(&IpAddressType::Dualstack),
             dns_name: one.dns_name().unwrap_or_default().to_ascii_lowercase(),
             dns_zone: one.canonical_hosted_zone_id().unwrap_or_default().to_owned(),
             subnets: sorted(one.availability_zones().iter().filter_map(|zone| zone.subnet_id.clone()).collect()),
@@ -135,12 +136,13 @@ impl AwsCloud {
         let id = |reference: &Ref| known(reference).map(str::to_owned).map_err(hole(call));
         let ids = |references: &[Ref]| references.iter().map(id).collect::<Result<Vec<_>>>();
         match edit {
-            Elb::CreateBalancer { name, scheme, subnets, security_group, tags } => {
+            Elb::CreateBalancer { name, scheme, dual_stack, subnets, security_group, tags } => {
                 let scheme = match scheme {
                     Scheme::Public => LoadBalancerSchemeEnum::InternetFacing,
                     Scheme::Internal => LoadBalancerSchemeEnum::Internal,
                 };
                 let request = elb.create_load_balancer().name(name).r#type(LoadBalancerTypeEnum::Network).scheme(scheme);
+                let request = request.set_ip_address_type(dual_stack.then_some(IpAddressType::Dualstack));
                 let request = request.set_subnets(Some(ids(subnets)?)).security_groups(id(security_group)?);
                 let answer = send(&self.pace, call, Repeat::Never, || request.clone().set_tags(sdk_tags(tags)).send()).await?;
                 made(call, answer.load_balancers().first().and_then(|one| one.load_balancer_arn()))
@@ -161,6 +163,11 @@ impl AwsCloud {
             }
             Elb::SetSecurityGroup { balancer, security_group } => {
                 let request = elb.set_security_groups().load_balancer_arn(id(balancer)?).security_groups(id(security_group)?);
+                set!(self, call, request.clone())
+            }
+            Elb::SetDualStack { balancer, dual_stack } => {
+                let kind = if *dual_stack { IpAddressType::Dualstack } else { IpAddressType::Ipv4 };
+                let request = elb.set_ip_address_type().load_balancer_arn(id(balancer)?).ip_address_type(kind);
                 set!(self, call, request.clone())
             }
             Elb::CreateListener { balancer, group } => {

@@ -8,9 +8,6 @@ use super::{AwsCloud, Result};
 use crate::cloud::calls;
 use crate::observed::{Guest, GuestKind};
 
-/// Largest page of `DescribeEgressOnlyInternetGateways`.
-const GATEWAYS: i32 = 255;
-
 impl AwsCloud {
     /// Filters do not exist for all of them; the answers tell the VPC.
     pub(super) async fn list_guests(&self, kind: GuestKind, vpc: &str) -> Result<Vec<Guest>> {
@@ -18,7 +15,7 @@ impl AwsCloud {
             GuestKind::Endpoint => self.endpoints(vpc).await?,
             GuestKind::Peering => self.peerings(vpc).await?,
             GuestKind::VpnGateway => self.vpn_gateways(vpc).await?,
-            GuestKind::EgressOnlyGateway => self.egress_only_gateways(vpc).await?,
+            GuestKind::EgressOnlyGateway => self.egress_only_guests(vpc).await?,
             GuestKind::NetworkAcl => self.network_acls(vpc).await?,
         };
         Ok(found.into_iter().map(|(id, name)| Guest { kind, id, name }).collect())
@@ -64,13 +61,9 @@ impl AwsCloud {
         Ok(attached.filter_map(|one| Some(named(one.vpn_gateway_id()?, None))).collect())
     }
 
-    async fn egress_only_gateways(&self, vpc: &str) -> Result<Vec<(String, String)>> {
-        let request = self.ec2.describe_egress_only_internet_gateways().max_results(GATEWAYS);
-        let fetch = |token| request.clone().set_next_token(token).send();
-        let pages = pages(&self.pace, &calls::DESCRIBE_EGRESS_ONLY_GATEWAYS, fetch, |page| page.next_token()).await?;
-        let all = pages.iter().flat_map(|page| page.egress_only_internet_gateways());
-        let here = all.filter(|one| one.attachments().iter().any(|tie| tie.vpc_id() == Some(vpc)));
-        Ok(here.filter_map(|one| Some(named(one.egress_only_internet_gateway_id()?, None))).collect())
+    async fn egress_only_guests(&self, vpc: &str) -> Result<Vec<(String, String)>> {
+        let all = self.list_egress_only_gateways(&crate::cloud::Scope::Vpc(vpc.to_owned())).await?;
+        Ok(all.iter().map(|one| named(&one.id, None)).collect())
     }
 
     async fn network_acls(&self, vpc: &str) -> Result<Vec<(String, String)>> {

@@ -86,6 +86,7 @@ impl AwsCloud {
             .subnet_id(known(&wanted.subnet).map_err(hole(call))?)
             .set_groups(Some(groups))
             .associate_public_ip_address(wanted.public_address)
+            .set_ipv6_address_count(wanted.ipv6_address.then_some(1))
             .delete_on_termination(true)
             .build();
         let metadata = InstanceMetadataOptionsRequest::builder()

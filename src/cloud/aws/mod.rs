@@ -14,6 +14,7 @@ mod credentials;
 mod dns;
 mod ending;
 mod guests;
+mod ipv6;
 mod keys;
 mod leftovers;
 pub mod login;
@@ -143,6 +144,10 @@ impl Cloud for AwsCloud {
 
     async fn internet_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>> {
         self.list_internet_gateways(scope).await
+    }
+
+    async fn egress_only_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>> {
+        self.list_egress_only_gateways(scope).await
     }
 
     async fn nat_gateways(&self, scope: &Scope) -> Result<Vec<NatGateway>> {
@@ -305,10 +310,12 @@ impl Cloud for AwsCloud {
 
     async fn change(&self, change: &Change) -> Result<Changed> {
         match change {
-            Change::CreateVpc { cidr, tags } => self.create_vpc(*cidr, tags).await,
+            Change::CreateVpc { cidr, ipv6, tags } => self.create_vpc(*cidr, *ipv6, tags).await,
             Change::ModifyVpcAttribute { vpc, attribute, value } => self.modify_vpc_attribute(vpc, attribute, *value).await,
             Change::DeleteVpc { vpc } => self.delete_vpc(vpc).await,
-            Change::CreateSubnet { vpc, cidr, zone, tags } => self.create_subnet(vpc, *cidr, zone, tags).await,
+            Change::CreateSubnet { vpc, cidr, ipv6, zone, tags } => {
+                self.create_subnet(vpc, *cidr, ipv6.as_ref(), zone, tags).await
+            }
             Change::DeleteSubnet { subnet } => self.delete_subnet(subnet).await,
             Change::CreateInternetGateway { tags } => self.create_internet_gateway(tags).await,
             Change::AttachInternetGateway { gateway, vpc } => self.attach_internet_gateway(gateway, vpc).await,
@@ -348,6 +355,7 @@ impl Cloud for AwsCloud {
             Change::AssociateZone { zone, vpc } => self.associate_zone(zone, vpc).await,
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc).await,
             Change::Iam { name, edit } => Box::pin(self.edit_iam(calls::of(change), name, edit)).await,
+            Change::Ipv6 { edit } => Box::pin(self.edit_ipv6(calls::of(change), edit)).await,
             Change::Elb { edit } => Box::pin(self.edit_balancer(calls::of(change), edit)).await,
             Change::Asg { name, edit } => Box::pin(self.edit_scaling(calls::of(change), name, edit)).await,
             Change::PublicObject { bucket, key, text } => Box::pin(self.set_public(bucket, key, text.as_ref())).await,

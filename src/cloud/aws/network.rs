@@ -3,6 +3,7 @@
 use aws_sdk_ec2::types::{AttributeBooleanValue, ResourceType};
 use ipnet::Ipv4Net;
 
+use super::ipv6::{read_subnet_range, read_vpc_range};
 use super::pages::{PAGE, pages, scoped, sdk_tags, seen_tags, tagged, within};
 use super::send::{Repeat, send};
 use super::{AwsCloud, Result, hole, made, unsent};
@@ -17,7 +18,12 @@ impl AwsCloud {
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_VPCS, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.vpcs()).filter_map(|vpc| {
-            Some(Vpc { id: vpc.vpc_id()?.to_owned(), cidr: vpc.cidr_block()?.parse().ok()?, tags: seen_tags(vpc.tags()) })
+            Some(Vpc {
+                id: vpc.vpc_id()?.to_owned(),
+                cidr: vpc.cidr_block()?.parse().ok()?,
+                ipv6: read_vpc_range(vpc),
+                tags: seen_tags(vpc.tags()),
+            })
         });
         Ok(seen.filter(|one| within(scope, &one.tags)).collect())
     }
@@ -33,6 +39,8 @@ impl AwsCloud {
                 vpc: subnet.vpc_id()?.to_owned(),
                 cidr: subnet.cidr_block()?.parse().ok()?,
                 zone: subnet.availability_zone()?.to_owned(),
+                ipv6: read_subnet_range(subnet),
+                assigns_ipv6: subnet.assign_ipv6_address_on_creation().unwrap_or_default(),
                 tags: seen_tags(subnet.tags()),
                 free: subnet.available_ip_address_count().and_then(|count| u32::try_from(count).ok()),
             })
@@ -55,11 +63,12 @@ impl AwsCloud {
         Ok(seen.filter(|one| within(scope, &one.tags)).collect())
     }
 
-    pub(super) async fn create_vpc(&self, cidr: Ipv4Net, tags: &Tags) -> Result<Changed> {
+    pub(super) async fn create_vpc(&self, cidr: Ipv4Net, ipv6: bool, tags: &Tags) -> Result<Changed> {
         let call = &calls::CREATE_VPC;
         let request = self
             .ec2
             .create_vpc()
+            .set_amazon_provided_ipv6_cidr_block(ipv6.then_some(true))
             .cidr_block(cidr.to_string())
             .set_tag_specifications(tagged(ResourceType::Vpc, tags).map(|t| vec![t]));
         let answer = send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
@@ -86,13 +95,21 @@ impl AwsCloud {
         Ok(Changed::default())
     }
 
-    pub(super) async fn create_subnet(&self, vpc: &Ref, cidr: Ipv4Net, zone: &str, tags: &Tags) -> Result<Changed> {
+    pub(super) async fn create_subnet(
+        &self,
+        vpc: &Ref,
+        cidr: Ipv4Net,
+        ipv6: Option<&Ref>,
+        zone: &str,
+        tags: &Tags,
+    ) -> Result<Changed> {
         let call = &calls::CREATE_SUBNET;
         let request = self
             .ec2
             .create_subnet()
             .vpc_id(known(vpc).map_err(hole(call))?)
             .cidr_block(cidr.to_string())
+            .set_ipv6_cidr_block(ipv6.map(known).transpose().map_err(hole(call))?.map(str::to_owned))
             .availability_zone(zone)
             .set_tag_specifications(tagged(ResourceType::Subnet, tags).map(|t| vec![t]));
         let answer = send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;

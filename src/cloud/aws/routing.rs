@@ -1,7 +1,7 @@
 //! Elastic addresses, NAT gateways and route tables.
 
 use aws_sdk_ec2::types::{self as sdk, ConnectivityType, DomainType, ResourceType};
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
 use super::pages::{PAGE, SMALL_PAGE, pages, scoped, seen_tags, tagged, within};
 use super::send::{Repeat, send};
@@ -10,6 +10,21 @@ use crate::change::{Changed, Ref};
 use crate::cloud::resolve::known;
 use crate::cloud::{Scope, calls};
 use crate::observed::{Address, Association, NatGateway, Route, RouteTable, Tags};
+
+/// Two requests take a destination and a target, and share no trait.
+macro_rules! routed {
+    ($request:expr, $to:expr, $target:expr, $nat:expr) => {{
+        let request = match $to {
+            IpNet::V4(to) => $request.destination_cidr_block(to.to_string()),
+            IpNet::V6(to) => $request.destination_ipv6_cidr_block(to.to_string()),
+        };
+        match $target {
+            id if $nat => request.nat_gateway_id(id),
+            id if id.starts_with("eigw-") => request.egress_only_internet_gateway_id(id),
+            id => request.gateway_id(id),
+        }
+    }};
+}
 
 impl AwsCloud {
     pub(super) async fn list_nat_gateways(&self, scope: &Scope) -> Result<Vec<NatGateway>> {
@@ -119,22 +134,20 @@ impl AwsCloud {
         Ok(Changed::default())
     }
 
-    pub(super) async fn create_route(&self, table: &Ref, to: Ipv4Net, target: &Ref, nat: bool) -> Result<Changed> {
+    pub(super) async fn create_route(&self, table: &Ref, to: IpNet, target: &Ref, nat: bool) -> Result<Changed> {
         let call = &calls::CREATE_ROUTE;
         let target = known(target).map_err(hole(call))?;
-        let request =
-            self.ec2.create_route().route_table_id(known(table).map_err(hole(call))?).destination_cidr_block(to.to_string());
-        let request = if nat { request.nat_gateway_id(target) } else { request.gateway_id(target) };
+        let request = self.ec2.create_route().route_table_id(known(table).map_err(hole(call))?);
+        let request = routed!(request, to, target, nat);
         send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
         Ok(Changed::default())
     }
 
-    pub(super) async fn replace_route(&self, table: &Ref, to: Ipv4Net, target: &Ref, nat: bool) -> Result<Changed> {
+    pub(super) async fn replace_route(&self, table: &Ref, to: IpNet, target: &Ref, nat: bool) -> Result<Changed> {
         let call = &calls::REPLACE_ROUTE;
         let target = known(target).map_err(hole(call))?;
-        let request =
-            self.ec2.replace_route().route_table_id(known(table).map_err(hole(call))?).destination_cidr_block(to.to_string());
-        let request = if nat { request.nat_gateway_id(target) } else { request.gateway_id(target) };
+        let request = self.ec2.replace_route().route_table_id(known(table).map_err(hole(call))?);
+        let request = routed!(request, to, target, nat);
         send(&self.pace, call, Repeat::Harmless, || request.clone().send()).await?;
         Ok(Changed::default())
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use aws_sdk_ec2::primitives::Blob;
 use aws_sdk_ec2::types::{IpPermission, IpRange, Ipv6Range, PrefixListId, ResourceType, UserIdGroupPair};
+use ipnet::IpNet;
 
 use super::pages::{PAGE, pages, scoped, seen_tags, tagged, within};
 use super::send::{Repeat, send};
@@ -143,9 +144,11 @@ fn permission(rule: &Rule) -> IpPermission {
     let (from, to) = sdk_ports(rule);
     let builder = IpPermission::builder().ip_protocol(rule.protocol.as_aws()).set_from_port(from).set_to_port(to);
     match &rule.peer {
-        Peer::Cidr(cidr) => builder.ip_ranges(IpRange::builder().cidr_ip(cidr.trunc().to_string()).set_description(text).build()),
-        Peer::Foreign(id) if id.contains(':') => {
-            builder.ipv6_ranges(Ipv6Range::builder().cidr_ipv6(id).set_description(text).build())
+        Peer::Cidr(IpNet::V4(cidr)) => {
+            builder.ip_ranges(IpRange::builder().cidr_ip(cidr.trunc().to_string()).set_description(text).build())
+        }
+        Peer::Cidr(IpNet::V6(cidr)) => {
+            builder.ipv6_ranges(Ipv6Range::builder().cidr_ipv6(cidr.trunc().to_string()).set_description(text).build())
         }
         Peer::Foreign(id) if id.starts_with("pl-") => {
             builder.prefix_list_ids(PrefixListId::builder().prefix_list_id(id).set_description(text).build())
@@ -163,8 +166,8 @@ fn permission(rule: &Rule) -> IpPermission {
 fn sdk_ports(rule: &Rule) -> (Option<i32>, Option<i32>) {
     let code = |port: u16| if port == u16::MAX { -1 } else { i32::from(port) };
     match (rule.protocol, rule.ports) {
-        (Protocol::Icmp, None) => (Some(-1), Some(-1)),
-        (Protocol::Icmp, Some((kind, code_))) => (Some(i32::from(kind)), Some(code(code_))),
+        (Protocol::Icmp | Protocol::Icmpv6, None) => (Some(-1), Some(-1)),
+        (Protocol::Icmp | Protocol::Icmpv6, Some((kind, code_))) => (Some(i32::from(kind)), Some(code(code_))),
         (Protocol::Tcp | Protocol::Udp, Some((from, to))) => (Some(i32::from(from)), Some(i32::from(to))),
         (Protocol::Tcp | Protocol::Udp, None) => (Some(0), Some(65_535)),
         (Protocol::All, _) => (None, None),
@@ -180,7 +183,7 @@ fn seen_protocol(text: &str) -> Option<Protocol> {
         "udp" | "17" => Protocol::Udp,
         "icmp" | "1" => Protocol::Icmp,
         "4" | "ipip" => Protocol::IpInIp,
-        "icmpv6" => Protocol::Other(58),
+        "icmpv6" | "58" => Protocol::Icmpv6,
         number => Protocol::Other(number.parse().ok()?),
     })
 }
@@ -192,13 +195,13 @@ fn seen_rules(permission: &IpPermission, egress: bool) -> Vec<Rule> {
     let ports = match (protocol, permission.from_port(), permission.to_port()) {
         (Protocol::Tcp | Protocol::Udp, Some(from), Some(to)) => Some((port(from), port(to))),
         (Protocol::Tcp | Protocol::Udp, _, _) => Some((0, 65_535)),
-        (Protocol::Icmp, Some(kind), Some(code)) if kind >= 0 => Some((port(kind), port(code))),
+        (Protocol::Icmp | Protocol::Icmpv6, Some(kind), Some(code)) if kind >= 0 => Some((port(kind), port(code))),
         _ => None,
     };
     let rule =
         |peer, text: Option<&str>| Rule { egress, protocol, ports, peer, description: text.unwrap_or_default().to_owned() };
     let ranges = permission.ip_ranges().iter().filter_map(|range| {
-        let cidr = range.cidr_ip()?.parse::<ipnet::Ipv4Net>().ok()?;
+        let cidr = range.cidr_ip()?.parse::<IpNet>().ok()?;
         Some(rule(Peer::Cidr(cidr.trunc()), range.description()))
     });
     let groups = permission
@@ -208,7 +211,7 @@ fn seen_rules(permission: &IpPermission, egress: bool) -> Vec<Rule> {
     let wide = permission
         .ipv6_ranges()
         .iter()
-        .filter_map(|range| Some(rule(Peer::Foreign(range.cidr_ipv6()?.to_owned()), range.description())));
+        .filter_map(|range| Some(rule(Peer::Cidr(range.cidr_ipv6()?.parse().ok()?), range.description())));
     let lists = permission
         .prefix_list_ids()
         .iter()
@@ -226,7 +229,7 @@ mod tests {
             Peer::Cidr("10.0.0.0/8".parse().unwrap()),
             Peer::Foreign("sg-1".into()),
             Peer::Foreign("pl-1".into()),
-            Peer::Foreign("2001:db8::/32".into()),
+            Peer::Cidr("2001:db8::/32".parse().unwrap()),
         ];
         let kinds = [
             (Protocol::All, None),
@@ -236,6 +239,8 @@ mod tests {
             (Protocol::Icmp, None),
             (Protocol::Icmp, Some((8, u16::MAX))),
             (Protocol::Icmp, Some((3, 4))),
+            (Protocol::Icmpv6, None),
+            (Protocol::Icmpv6, Some((2, 0))),
             (Protocol::IpInIp, None),
             (Protocol::Other(50), None),
         ];

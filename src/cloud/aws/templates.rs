@@ -51,6 +51,7 @@ fn sdk_data(data: &TemplateRequest) -> std::result::Result<RequestLaunchTemplate
         .device_index(0)
         .set_groups(Some(groups.collect::<std::result::Result<_, _>>()?))
         .associate_public_ip_address(data.public_address)
+        .set_ipv6_address_count(data.ipv6_address.then_some(1))
         .delete_on_termination(true);
     let metadata = LaunchTemplateInstanceMetadataOptionsRequest::builder()
         .http_endpoint(LaunchTemplateInstanceMetadataEndpointState::Enabled)
@@ -99,6 +100,7 @@ mod tests {
             machine_type: "t3.large".into(),
             security_groups: vec![known("sg-1")],
             public_address: true,
+            ipv6_address: false,
             key_name: "k".into(),
             user_data: Ref::Ca.to_string(),
             ca: known("ca"),

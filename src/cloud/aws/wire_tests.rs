@@ -113,7 +113,7 @@ pub(super) async fn cloud(treats: Vec<Treat>) -> (AwsCloud, Bodies) {
 }
 
 fn create() -> Change {
-    Change::CreateVpc { cidr: "10.0.0.0/16".parse().unwrap(), tags: Tags::new() }
+    Change::CreateVpc { ipv6: false, cidr: "10.0.0.0/16".parse().unwrap(), tags: Tags::new() }
 }
 
 #[tokio::test]
@@ -281,6 +281,7 @@ fn machine(tags: Tags) -> Change {
         subnet: known("subnet-1"),
         security_groups: vec![known("sg-1"), known("sg-2")],
         public_address: false,
+        ipv6_address: false,
         key_name: "k".into(),
         user_data: "#!/bin/true\n".into(),
         root_device: "/dev/xvda".into(),
@@ -302,8 +303,8 @@ async fn tags_and_tokens_are_in_the_create_call_itself() {
     let (vpc, subnet, allocation) = (|| known("vpc-1"), known("subnet-1"), known("eipalloc-1"));
     let group = Change::CreateSecurityGroup { vpc: vpc(), name: "g".into(), description: "d".into(), tags: tags.clone() };
     for (change, kinds, token) in [
-        (Change::CreateVpc { cidr, tags: tags.clone() }, vec!["vpc"], false),
-        (Change::CreateSubnet { vpc: vpc(), cidr, zone: "z".into(), tags: tags.clone() }, vec!["subnet"], false),
+        (Change::CreateVpc { ipv6: false, cidr, tags: tags.clone() }, vec!["vpc"], false),
+        (Change::CreateSubnet { ipv6: None, vpc: vpc(), cidr, zone: "z".into(), tags: tags.clone() }, vec!["subnet"], false),
         (Change::CreateInternetGateway { tags: tags.clone() }, vec!["internet-gateway"], false),
         (Change::AllocateAddress { tags: tags.clone() }, vec!["elastic-ip"], false),
         (Change::CreateNatGateway { subnet, allocation, token: "t".into(), tags: tags.clone() }, vec!["natgateway"], true),

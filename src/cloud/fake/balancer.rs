@@ -89,9 +89,12 @@ impl World {
     pub(super) fn edit_balancer(&mut self, edit: &Elb) -> Answer<Changed> {
         let mut made = None;
         match edit {
-            Elb::CreateBalancer { name, scheme, subnets, security_group, tags } => {
+            Elb::CreateBalancer { name, scheme, dual_stack, subnets, security_group, tags } => {
                 if self.load_balancers.values().any(|one| one.name == *name) {
                     return Err(Refusal::new("DuplicateLoadBalancerName", "A load balancer with the same name exists"));
+                }
+                for subnet in subnets.iter().filter(|_| *dual_stack) {
+                    self.require_ipv6(known(subnet)?, "ValidationError")?;
                 }
                 let balancer = LoadBalancer {
                     subnets: self.existing(subnets)?,
@@ -99,6 +102,7 @@ impl World {
                     id: self.arn("loadbalancer/net", name),
                     name: name.clone(),
                     internal: *scheme == Scheme::Internal,
+                    dual_stack: *dual_stack,
                     dns_name: format!("{name}-{}.elb.{}.amazonaws.com", self.count("balancer name"), self.region),
                     dns_zone: "Z26RNL4JYFTOTI".into(),
                     listener: None,
@@ -128,6 +132,7 @@ impl World {
                 self.balancer(balancer)?.security_groups = self.existing(std::slice::from_ref(security_group))?;
                 self.attach(balancer)?;
             }
+            Elb::SetDualStack { balancer, dual_stack } => self.balancer(balancer)?.dual_stack = *dual_stack,
             Elb::CreateListener { balancer, group } => {
                 let group = Some(self.group(group)?.seen.id.clone());
                 let balancer = self.balancer(balancer)?;

@@ -7,10 +7,10 @@ impl World {
     pub(super) fn change(&mut self, change: &Change) -> Answer<Changed> {
         self.knows_what_it_names(change)?;
         match change {
-            Change::CreateVpc { cidr, tags } => self.create_vpc(*cidr, tags),
+            Change::CreateVpc { cidr, ipv6, tags } => self.create_vpc(*cidr, *ipv6, tags),
             Change::ModifyVpcAttribute { vpc, attribute, value } => self.modify_vpc_attribute(vpc, attribute, *value),
             Change::DeleteVpc { vpc } => self.delete_vpc(vpc),
-            Change::CreateSubnet { vpc, cidr, zone, tags } => self.create_subnet(vpc, *cidr, zone, tags),
+            Change::CreateSubnet { vpc, cidr, ipv6, zone, tags } => self.create_subnet(vpc, *cidr, ipv6.as_ref(), zone, tags),
             Change::DeleteSubnet { subnet } => self.delete_subnet(subnet),
             Change::CreateInternetGateway { tags } => self.create_internet_gateway(tags),
             Change::AttachInternetGateway { gateway, vpc } => self.attach_internet_gateway(gateway, vpc),
@@ -49,6 +49,7 @@ impl World {
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc),
             Change::Iam { name, edit } => self.edit_iam(name, edit),
             Change::PublicObject { bucket, key, text } => self.set_public(format!("{bucket}/{key}"), text.as_ref()),
+            Change::Ipv6 { edit } => self.edit_ipv6(edit),
             Change::Elb { edit } => self.edit_balancer(edit),
             Change::Asg { name, edit } => self.edit_scaling(name, edit),
             Change::AssociateProfile { instance, profile } => self.associate_profile(instance, profile),

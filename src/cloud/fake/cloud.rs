@@ -42,6 +42,10 @@ impl Cloud for FakeCloud {
         self.perform("ec2:DescribeInternetGateways", None, |world| Ok(world.list_internet_gateways(scope))).await
     }
 
+    async fn egress_only_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>> {
+        self.perform("ec2:DescribeEgressOnlyInternetGateways", None, |world| Ok(world.list_egress_only_gateways(scope))).await
+    }
+
     async fn nat_gateways(&self, scope: &Scope) -> Result<Vec<NatGateway>> {
         self.perform("ec2:DescribeNatGateways", None, |world| Ok(world.list_nat_gateways(scope))).await
     }

@@ -23,6 +23,7 @@ impl World {
             vpcs,
             subnets,
             internet_gateways,
+            egress_only_gateways,
             nat_gateways,
             addresses,
             route_tables,
@@ -69,6 +70,7 @@ impl World {
         self.vpcs.extend(vpcs.into_iter().map(|vpc| (vpc.id.clone(), known(vpc))));
         self.subnets.extend(subnets.into_iter().map(|subnet| (subnet.id.clone(), subnet)));
         self.internet_gateways.extend(internet_gateways.into_iter().map(|gateway| (gateway.id.clone(), gateway)));
+        self.egress_only_gateways.extend(egress_only_gateways.into_iter().map(|gateway| (gateway.id.clone(), gateway)));
         self.addresses.extend(addresses.into_iter().map(|address| (address.allocation.clone(), address)));
         self.route_tables.extend(route_tables.into_iter().map(|table| (table.id.clone(), table)));
         self.security_groups.extend(security_groups.into_iter().map(|group| (group.id.clone(), group)));
@@ -89,6 +91,7 @@ fn request_of(seen: &Instance) -> RunInstance {
         subnet: Ref::Known(seen.subnet.clone().unwrap_or_default()),
         security_groups: seen.security_groups.iter().cloned().map(Ref::Known).collect(),
         public_address: seen.public_address.is_some(),
+        ipv6_address: false,
         key_name: seen.key_name.clone().unwrap_or_default(),
         user_data: String::new(),
         root_device: String::new(),

@@ -154,7 +154,9 @@ impl World {
 
     pub(super) fn list_guests(&self, kind: GuestKind, vpc: &str) -> Vec<Guest> {
         let here = self.guests.iter().filter(|(of, guest)| of == vpc && guest.kind == kind);
-        here.map(|(_, guest)| guest.clone()).collect()
+        let gateway = self.egress_only_gateway_of(vpc).filter(|_| kind == GuestKind::EgressOnlyGateway);
+        let gateway = gateway.map(|gateway| Guest { kind, id: gateway.id.clone(), name: String::new() });
+        here.map(|(_, guest)| guest.clone()).chain(gateway).collect()
     }
 
     pub(super) fn list_interfaces(&self, vpc: &str) -> Vec<NetworkInterface> {

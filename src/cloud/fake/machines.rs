@@ -75,6 +75,9 @@ impl World {
         if live >= self.options.instance_quota {
             return Err(Refusal::new("InstanceLimitExceeded", "You have reached the limit of instances that run at once."));
         }
+        if request.ipv6_address {
+            self.require_ipv6(&subnet_id, "InvalidParameterValue")?;
+        }
         self.check_quota(&request.machine_type)?;
         let profile = request.instance_profile.as_deref().map(|name| self.usable_profile(name)).transpose()?;
         let address = self.private_address(&subnet_id)?;

@@ -20,6 +20,7 @@ mod delays;
 mod dns;
 mod faults;
 mod fill;
+mod ipv6;
 mod leftovers;
 mod listings;
 mod machines;

@@ -1,7 +1,8 @@
 //! VPCs, subnets and internet gateways.
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 
+use super::ipv6::{RANGE, default_outbound};
 use super::world::{Answer, FakeVpc, Refusal, World, check_tags, not_found};
 use crate::change::{Changed, Ref};
 use crate::cloud::resolve::known;
@@ -15,7 +16,7 @@ fn made(id: String) -> Changed {
 
 impl World {
     /// A VPC brings its main route table and its default group with AWS's default rules; neither has tags.
-    pub(super) fn create_vpc(&mut self, cidr: Ipv4Net, tags: &Tags) -> Answer<Changed> {
+    pub(super) fn create_vpc(&mut self, cidr: Ipv4Net, ipv6: bool, tags: &Tags) -> Answer<Changed> {
         check_tags(tags)?;
         if !(16..=28).contains(&cidr.prefix_len()) {
             return Err(Refusal::new("InvalidVpc.Range", format!("The CIDR '{cidr}' is invalid.")));
@@ -24,6 +25,7 @@ impl World {
             return Err(Refusal::new("VpcLimitExceeded", "The maximum number of VPCs has been reached."));
         }
         let cidr = cidr.trunc();
+        let ipv6 = ipv6.then_some(RANGE);
         let id = self.id("vpc");
         let table = self.id("rtb");
         let association = self.id("rtbassoc");
@@ -33,26 +35,27 @@ impl World {
             RouteTable {
                 id: table,
                 vpc: id.clone(),
-                routes: vec![local_route(cidr)],
+                routes: local_routes(cidr, ipv6),
                 associations: vec![Association { id: association, subnet: None }],
                 tags: Tags::new(),
             },
         );
-        let everything = |egress, peer| Rule { egress, protocol: Protocol::All, ports: None, peer, description: String::new() };
+        let peer = Peer::Foreign(group.clone());
+        let from_members = Rule { egress: false, protocol: Protocol::All, ports: None, peer, description: String::new() };
         self.security_groups.insert(
             group.clone(),
             SecurityGroup {
                 id: group.clone(),
                 name: "default".to_owned(),
                 vpc: id.clone(),
-                rules: vec![everything(false, Peer::Foreign(group)), everything(true, Peer::Cidr(Ipv4Net::default()))],
+                rules: [vec![from_members], default_outbound(ipv6)].concat(),
                 tags: Tags::new(),
             },
         );
         self.vpcs.insert(
             id.clone(),
             FakeVpc {
-                seen: Vpc { id: id.clone(), cidr, tags: tags.clone() },
+                seen: Vpc { id: id.clone(), cidr, ipv6, tags: tags.clone() },
                 name_servers: vec![],
                 dns_support: true,
                 dns_hostnames: false,
@@ -81,6 +84,7 @@ impl World {
             || self.internet_gateways.values().any(|gateway| gateway.attached.iter().any(|attached| attached == id))
             || self.security_groups.values().any(|group| group.vpc == id && group.name != "default")
             || self.route_tables.values().any(|table| table.vpc == id && !is_main(table))
+            || self.egress_only_gateway_of(id).is_some()
             || self.guests.iter().any(|(vpc, _)| vpc == id);
         if blocked {
             return Err(Refusal::new("DependencyViolation", format!("The vpc '{id}' has dependencies and cannot be deleted.")));
@@ -91,7 +95,14 @@ impl World {
         Ok(Changed::default())
     }
 
-    pub(super) fn create_subnet(&mut self, vpc: &Ref, cidr: Ipv4Net, zone: &str, tags: &Tags) -> Answer<Changed> {
+    pub(super) fn create_subnet(
+        &mut self,
+        vpc: &Ref,
+        cidr: Ipv4Net,
+        ipv6: Option<&Ref>,
+        zone: &str,
+        tags: &Tags,
+    ) -> Answer<Changed> {
         check_tags(tags)?;
         let vpc = known(vpc)?.to_owned();
         let whole = self.vpcs.get(&vpc).ok_or_else(|| not_found(&vpc))?.seen.cidr;
@@ -109,8 +120,18 @@ impl World {
         if self.subnets.values().any(overlaps) {
             return Err(Refusal::new("InvalidSubnet.Conflict", format!("The CIDR '{cidr}' conflicts with another subnet")));
         }
+        let ipv6 = ipv6.map(|block| self.check_ipv6_block(&vpc, block)).transpose()?;
         let id = self.id("subnet");
-        let subnet = Subnet { id: id.clone(), vpc, cidr, zone: zone.to_owned(), tags: tags.clone(), free: None };
+        let subnet = Subnet {
+            id: id.clone(),
+            vpc,
+            cidr,
+            ipv6,
+            assigns_ipv6: false,
+            zone: zone.to_owned(),
+            tags: tags.clone(),
+            free: None,
+        };
         self.subnets.insert(id.clone(), subnet);
         Ok(made(id))
     }
@@ -210,6 +231,7 @@ pub(super) fn is_main(table: &RouteTable) -> bool {
     table.associations.iter().any(|association| association.subnet.is_none())
 }
 
-pub(super) fn local_route(cidr: Ipv4Net) -> Route {
-    Route { destination: cidr.to_string(), target: "local".to_owned(), state: "active".to_owned() }
+pub(super) fn local_routes(cidr: Ipv4Net, ipv6: Option<Ipv6Net>) -> Vec<Route> {
+    let ranges = [cidr.to_string()].into_iter().chain(ipv6.map(|range| range.to_string()));
+    ranges.map(|destination| Route { destination, target: "local".to_owned(), state: "active".to_owned() }).collect()
 }

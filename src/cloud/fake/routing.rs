@@ -1,8 +1,8 @@
 //! Elastic addresses, NAT gateways and route tables.
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
-use super::network::{is_main, local_route};
+use super::network::{is_main, local_routes};
 use super::world::{Answer, FakeNat, Refusal, World, check_tags, not_found};
 use crate::change::{Changed, Ref};
 use crate::cloud::resolve::known;
@@ -121,10 +121,10 @@ impl World {
             return Ok(answer);
         }
         check_tags(tags)?;
-        let cidr = self.vpcs.get(&vpc).ok_or_else(|| not_found(&vpc))?.seen.cidr;
+        let seen = &self.vpcs.get(&vpc).ok_or_else(|| not_found(&vpc))?.seen;
+        let routes = local_routes(seen.cidr, seen.ipv6);
         let id = self.id("rtb");
-        let table =
-            RouteTable { id: id.clone(), vpc, routes: vec![local_route(cidr)], associations: Vec::new(), tags: tags.clone() };
+        let table = RouteTable { id: id.clone(), vpc, routes, associations: Vec::new(), tags: tags.clone() };
         self.route_tables.insert(id.clone(), table);
         let answer = made(id);
         self.remember("CreateRouteTable", token, request, &answer);
@@ -148,7 +148,8 @@ impl World {
         let there = if nat {
             self.nat_gateways.get(target).map(|gateway| gateway.is_there() && gateway.vpc == vpc)
         } else {
-            self.internet_gateways.get(target).map(|gateway| gateway.attached.iter().any(|attached| attached == vpc))
+            let gateway = self.internet_gateways.get(target).or(self.egress_only_gateways.get(target));
+            gateway.map(|gateway| gateway.attached.iter().any(|attached| attached == vpc))
         };
         match there {
             Some(true) => Ok(()),
@@ -163,7 +164,7 @@ impl World {
         }
     }
 
-    pub(super) fn route(&mut self, table: &Ref, to: Ipv4Net, target: &Ref, nat: bool, replace: bool) -> Answer<Changed> {
+    pub(super) fn route(&mut self, table: &Ref, to: IpNet, target: &Ref, nat: bool, replace: bool) -> Answer<Changed> {
         let (id, target) = (known(table)?, known(target)?);
         let vpc = self.route_tables.get(id).ok_or_else(|| not_found(id))?.vpc.clone();
         self.check_target(&vpc, target, nat)?;
@@ -193,6 +194,7 @@ impl World {
     pub(super) fn refresh_routes(&mut self) {
         let alive = |vpc: &str, target: &str| {
             target == "local"
+                || self.egress_only_gateways.contains_key(target)
                 || self.nat_gateways.get(target).is_some_and(FakeNat::is_there)
                 || self
                     .internet_gateways
@@ -202,7 +204,7 @@ impl World {
         let mut dead = Vec::new();
         for table in self.route_tables.values() {
             for route in &table.routes {
-                let foreign = !route.target.starts_with("igw-") && !route.target.starts_with("nat-");
+                let foreign = !["igw-", "eigw-", "nat-"].iter().any(|kind| route.target.starts_with(kind));
                 if !foreign && !alive(&table.vpc, &route.target) {
                     dead.push((table.id.clone(), route.destination.clone()));
                 }

@@ -191,6 +191,7 @@ impl World {
             subnet: Ref::Known(group.subnets.iter().min_by_key(members).cloned().unwrap_or_default()),
             security_groups: data.security_groups,
             public_address: data.public_address,
+            ipv6_address: data.ipv6_address,
             key_name: data.key_name,
             user_data: String::new(),
             root_device: data.root_device,

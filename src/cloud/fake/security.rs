@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use ipnet::Ipv4Net;
-
 use super::world::{Answer, Refusal, World, check_tags, not_found};
 use crate::change::{Changed, Ref};
 use crate::cloud::resolve::{self, known};
@@ -41,14 +39,8 @@ impl World {
             ));
         }
         let id = self.id("sg");
-        let out = Rule {
-            egress: true,
-            protocol: Protocol::All,
-            ports: None,
-            peer: Peer::Cidr(Ipv4Net::default()),
-            description: String::new(),
-        };
-        let group = SecurityGroup { id: id.clone(), name: name.to_owned(), vpc, rules: vec![out], tags: tags.clone() };
+        let rules = super::ipv6::default_outbound(self.vpcs.get(&vpc).and_then(|vpc| vpc.seen.ipv6));
+        let group = SecurityGroup { id: id.clone(), name: name.to_owned(), vpc, rules, tags: tags.clone() };
         self.security_groups.insert(id.clone(), group);
         Ok(Changed { id: Some(id), ..Changed::default() })
     }
@@ -106,7 +98,10 @@ impl World {
             }
             held.push(rule);
         }
-        if held.iter().filter(|rule| rule.egress == egress).count() > 60 {
+        // Each IP family has the quota.
+        let is_of = |rule: &Rule, ipv6| !matches!(rule.peer, Peer::Cidr(range) if range.addr().is_ipv6() != ipv6);
+        let count = |ipv6| held.iter().filter(|rule| rule.egress == egress && is_of(rule, ipv6)).count();
+        if count(false).max(count(true)) > 60 {
             return Err(Refusal::new(
                 "RulesPerSecurityGroupLimitExceeded",
                 "The maximum number of rules per security group has been reached.",
@@ -173,7 +168,7 @@ impl World {
 
 fn check_rule(rule: &Rule) -> Answer<()> {
     let ports_wanted = matches!(rule.protocol, Protocol::Tcp | Protocol::Udp);
-    if ports_wanted != rule.ports.is_some() && rule.protocol != Protocol::Icmp {
+    if ports_wanted != rule.ports.is_some() && !rule.protocol.is_icmp() {
         return Err(Refusal::new("InvalidParameterValue", "Invalid value for portRange"));
     }
     if let (true, Some((from, to))) = (ports_wanted, rule.ports)

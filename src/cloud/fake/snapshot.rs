@@ -17,9 +17,13 @@ impl World {
         }
         for subnet in self.subnets.values() {
             lines.push(line("subnet", &subnet.id, [&subnet.vpc as &dyn Display, &subnet.cidr, &subnet.zone], &subnet.tags));
+            lines.extend(subnet.ipv6.map(|range| format!("ipv6-block {} {range} assigns={}", subnet.id, subnet.assigns_ipv6)));
         }
         for gateway in self.internet_gateways.values() {
             lines.push(line("internet-gateway", &gateway.id, [&gateway.attached.join(",") as &dyn Display], &gateway.tags));
+        }
+        for gateway in self.egress_only_gateways.values() {
+            lines.push(line("egress-only-gateway", &gateway.id, [&gateway.attached.join(",")], &gateway.tags));
         }
         for nat in self.nat_gateways.values().filter(|nat| nat.seen.state != "deleted") {
             let nat = &nat.seen;
@@ -70,6 +74,7 @@ impl World {
             lines.push(line("instance-profile", &profile.id, parts, &profile.tags));
         }
         for one in self.load_balancers.values() {
+            lines.extend(one.dual_stack.then(|| format!("api-dual-stack {}", one.name)));
             let listens = one.listener.as_ref().map(|listener| listener.group.is_some());
             let shape = format!("internal={} listens={listens:?} groups={}", one.internal, one.security_groups.len());
             lines.push(line("api-load-balancer", &one.name, [&shape as &dyn Display, &one.subnets.len()], &one.tags));

@@ -37,6 +37,7 @@ pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
 
 fn policy_of(part: Part) -> &'static str {
     match part {
+        Part::MakeIpv6 | Part::Ipv6 => "ipv6",
         Part::ReadRoles | Part::Roles | Part::Bounded | Part::Machines => "roles",
         Part::ReadLeftovers | Part::Balancers | Part::Volumes => "leftovers",
         Part::ReadApi | Part::MakeApi | Part::Api => "api",

@@ -69,6 +69,7 @@ impl Needs<'_> {
         all.extend(
             cluster.iam.issuer.as_ref().map(|issuer| ("issuer", issuer_policy(&issuer.0, issuer.bucket(), &issuer.key("*")))),
         );
+        all.extend(cluster.network.is_dual_stack().then(|| ("ipv6", super::ipv6_policy())));
         all.extend(cluster.has_iam_login().then(|| ("login", login_policy(&cluster.name))));
         all.extend(self.machines_policy().map(|policy| ("machines", policy)));
         all

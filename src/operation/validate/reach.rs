@@ -94,8 +94,12 @@ impl Examination<'_> {
             return vec![];
         }
         let fix = |what: String| Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name));
-        let mut values =
-            self.observed.records.iter().filter(|record| record.name == model.api_name()).flat_map(|one| &one.values);
+        let mut values = self
+            .observed
+            .records
+            .iter()
+            .filter(|record| record.name == model.api_name() && record.kind == "A")
+            .flat_map(|one| &one.values);
         let is_named = values.any(|value| self.observed.load_balancers.iter().any(|one| one.dns_name == *value));
         let Some(group) = self.observed.behind_balancer().filter(|_| is_named || !model.has_zone()) else {
             return vec![fix(format!(

@@ -140,6 +140,7 @@ fn departure(builder: &Builder<'_>, name: &str, id: &str) -> Option<Departure> {
 fn wanted(builder: &Builder<'_>) -> BTreeSet<ResourceId> {
     let network = &builder.desired.network;
     let mut wanted: BTreeSet<ResourceId> = [ResourceId::Vpc, ResourceId::InternetGateway, ResourceId::KeyPair].into();
+    wanted.extend(network.route_tables.iter().filter_map(|table| table.ipv6_route.clone()));
     wanted.extend(network.subnets.iter().map(|subnet| subnet.id.clone()));
     wanted.extend(
         network.nat_zones.iter().flat_map(|zone| [ResourceId::NatAddress(zone.clone()), ResourceId::NatGateway(zone.clone())]),

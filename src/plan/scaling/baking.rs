@@ -51,6 +51,7 @@ pub fn launch(state: &State, resource: &ResourceId, name: &str, template: Templa
         public_address,
         key_name,
         user_data,
+        ipv6_address: template.ipv6_address,
         root_device: template.root_device,
         volume_gib: template.volume_gib,
         volume_kind: template.volume_kind,

@@ -49,6 +49,7 @@ pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &
         machine_type: launch.machine_type.clone(),
         security_groups: machines::security_groups(builder, &group.name, Role::Node),
         public_address: cluster.network.topology == Topology::Public,
+        ipv6_address: cluster.network.is_dual_stack(),
         key_name: machines::key_name(&cluster.name, builder.input.uid),
         user_data: builder.input.user_data.get(&group.name).cloned().unwrap_or_default(),
         ca: Ref::Ca,

@@ -5,6 +5,7 @@ use crate::spec::file::SpecFile;
 use crate::spec::place::At;
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::read::List;
+use crate::spec::values::net::AnyCidr;
 use crate::spec::values::words::Reach;
 
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
@@ -39,6 +40,11 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
             );
         }
     }
+    match spec.network.as_ref().map(|network| network.value.ipv6.is_some()) {
+        Some(true) => warn_of_unused_ipv6(spec, api, ssh.filter(|_| !has_proxy), findings),
+        Some(false) => [api, ssh, node_ports].into_iter().flatten().for_each(|list| refuse_ipv6(list, findings)),
+        None => {}
+    }
     if let Some(sans) = spec.api.as_ref().and_then(|api| api.value.sans.as_ref()) {
         repeated(sans, |san| san.0.clone(), findings);
     }
@@ -47,6 +53,28 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     }
     route(spec, findings);
     check_ssm_agent(spec, findings);
+}
+
+type Networks = At<List<AnyCidr>>;
+
+fn refuse_ipv6(list: &Networks, findings: &mut Findings) {
+    for cidr in list.value.items.iter().filter(|cidr| cidr.value.is_ipv6()) {
+        let message = format!("{} is IPv6, which needs a cluster that is created with [network.ipv6]", cidr.value.0);
+        findings.error(&cidr.span, Fault::new(Code::Cidr, message));
+    }
+}
+
+fn warn_of_unused_ipv6(spec: &SpecFile, api: Option<&Networks>, ssh: Option<&Networks>, findings: &mut Findings) {
+    let has_balancer = spec.api.as_ref().is_some_and(|api| api.value.load_balancer.is_some());
+    let first = api.and_then(|list| list.value.items.iter().find(|cidr| cidr.value.is_ipv6()));
+    if let Some(cidr) = first.filter(|_| !has_balancer) {
+        let message = "the API's name has IPv6 addresses only with api.load_balancer";
+        findings.warning(&cidr.span, Fault::new(Code::NoRoute, message));
+    }
+    if let Some(list) = ssh.filter(|list| !list.value.items.is_empty() && list.value.values().all(|cidr| cidr.is_ipv6())) {
+        let message = "`ssh.access` has no IPv4 network, and kubewright connects over IPv4";
+        findings.warning(&list.span, Fault::new(Code::NobodyMayReach, message));
+    }
 }
 
 /// kubewright installs everything over SSH, so the image has to bring the agent.

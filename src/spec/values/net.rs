@@ -59,6 +59,30 @@ impl Text for Cidr6 {
     }
 }
 
+/// A network of either family.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AnyCidr(pub ipnet::IpNet);
+
+impl AnyCidr {
+    pub fn is_ipv6(self) -> bool {
+        self.0.addr().is_ipv6()
+    }
+}
+
+impl Text for AnyCidr {
+    const WHAT: &'static str = Cidr::WHAT;
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        if text.parse::<std::net::Ipv6Addr>().is_ok() {
+            return Err(Fault::new(Code::Cidr, format!("{} has no prefix length; /128 is one address", quoted(text))));
+        }
+        match text.contains(':') {
+            true => Cidr6::parse(text).map(|cidr| Self(cidr.0.into())),
+            false => Cidr::parse(text).map(|cidr| Self(cidr.0.into())),
+        }
+    }
+}
+
 /// Regions known when this was written (docs.aws.amazon.com/global-infrastructure/latest/regions). Others only cause a warning.
 pub(crate) const REGIONS: &[&str] = &[
     "af-south-1",

@@ -140,7 +140,8 @@ async fn created(spec: &Spec) -> Option<Watched> {
     for (n, zone, set) in [(16, "us-east-1a", "one"), (32, "us-east-1b", "one"), (48, "us-east-1b", "two")] {
         let (cidr, mut tags) = (format!("10.50.{n}.0/20").parse().unwrap(), tagged(set, "yes"));
         tags.extend(tagged("two", "yes").into_iter().filter(|_| n == 16));
-        let subnet = world.cloud.plant(&Change::CreateSubnet { vpc: vpc.clone(), cidr, zone: zone.into(), tags }).unwrap().id;
+        let subnet =
+            world.cloud.plant(&Change::CreateSubnet { ipv6: None, vpc: vpc.clone(), cidr, zone: zone.into(), tags }).unwrap().id;
         let public = world.cloud.edit(|account| {
             let mut tables = account.route_tables.values();
             tables.find(|table| table.routes.iter().any(|route| route.target.starts_with("igw"))).unwrap().id.clone()

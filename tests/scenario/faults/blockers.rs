@@ -31,7 +31,7 @@ const KINDS: [(Plant, &str); 8] = [
     (
         |world| {
             let (cidr, zone) = ("10.20.240.0/24".parse().unwrap(), "us-east-1a".to_owned());
-            made(world, &Change::CreateSubnet { vpc: known(world, "vpc"), cidr, zone, tags: Tags::new() })
+            made(world, &Change::CreateSubnet { ipv6: None, vpc: known(world, "vpc"), cidr, zone, tags: Tags::new() })
         },
         "aws ec2 delete-subnet --subnet-id",
     ),

@@ -13,9 +13,10 @@ use crate::observed::InstanceState;
 use crate::observed::RecordSet;
 
 async fn network(fake: &FakeCloud) -> (String, String, String) {
-    let vpc = make(fake, Change::CreateVpc { cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() }).await;
+    let vpc = make(fake, Change::CreateVpc { ipv6: false, cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() }).await;
     let cidr = "10.0.0.0/28".parse().unwrap();
-    let subnet = make(fake, Change::CreateSubnet { vpc: known(&vpc), cidr, zone: "us-east-1a".into(), tags: owned() }).await;
+    let subnet =
+        make(fake, Change::CreateSubnet { ipv6: None, vpc: known(&vpc), cidr, zone: "us-east-1a".into(), tags: owned() }).await;
     let group =
         make(fake, Change::CreateSecurityGroup { vpc: known(&vpc), name: "g".into(), description: "g".into(), tags: owned() })
             .await;
@@ -68,6 +69,7 @@ async fn wrong_requests_get_the_code_that_aws_gives() {
     let one = rule(Peer::Cidr("10.0.0.0/8".parse().unwrap()), 22);
     fake.change(&authorize(vec![one.clone()])).await.unwrap();
     let subnet_of = |cidr: &str, zone: &str| Change::CreateSubnet {
+        ipv6: None,
         vpc: v(),
         cidr: cidr.parse().unwrap(),
         zone: zone.into(),
@@ -157,7 +159,7 @@ async fn slow_objects_come_and_go_after_the_reads_that_were_asked_for() {
 #[tokio::test]
 async fn new_objects_may_be_missing_from_listings_for_a_while() {
     let fake = FakeCloud::with("us-east-1", Options { listing_lag: 2, ..Options::default() });
-    make(&fake, Change::CreateVpc { cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() }).await;
+    make(&fake, Change::CreateVpc { ipv6: false, cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() }).await;
     let mut counts = Vec::new();
     for _ in 0..4 {
         counts.push(fake.vpcs(&uid()).await.unwrap().len());
@@ -197,7 +199,7 @@ async fn record_batches_are_atomic_and_never_overwrite_by_accident() {
 #[tokio::test]
 async fn faults_strike_the_call_that_was_named_before_or_after_its_effect() {
     let fake = FakeCloud::default();
-    let create = Change::CreateVpc { cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() };
+    let create = Change::CreateVpc { ipv6: false, cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() };
     let empty = fake.snapshot();
     fake.fail(When::Action("CreateVpc".into(), 1), Fault::refused("VpcLimitExceeded", "no more"));
     fake.fail(When::Change(2), Fault::answer_lost());

@@ -57,14 +57,20 @@ async fn one_of_everything(fake: &FakeCloud, zone: &str) -> Vec<(Step, String)> 
         id
     };
     let none = |_: Ref| None;
-    let vpc =
-        run(Change::CreateVpc { cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() }, &|vpc| Some(Change::DeleteVpc { vpc }))
-            .await;
+    let vpc = run(Change::CreateVpc { ipv6: false, cidr: "10.0.0.0/16".parse().unwrap(), tags: owned() }, &|vpc| {
+        Some(Change::DeleteVpc { vpc })
+    })
+    .await;
     let v = known(&vpc);
     let attribute = |value| Change::ModifyVpcAttribute { vpc: v.clone(), attribute: "enableDnsHostnames".into(), value };
     run(attribute(true), &|_| Some(attribute(false))).await;
-    let subnet =
-        Change::CreateSubnet { vpc: v.clone(), cidr: "10.0.0.0/24".parse().unwrap(), zone: "us-east-1a".into(), tags: owned() };
+    let subnet = Change::CreateSubnet {
+        ipv6: None,
+        vpc: v.clone(),
+        cidr: "10.0.0.0/24".parse().unwrap(),
+        zone: "us-east-1a".into(),
+        tags: owned(),
+    };
     let subnet = run(subnet, &|subnet| Some(Change::DeleteSubnet { subnet })).await;
     let igw =
         run(Change::CreateInternetGateway { tags: owned() }, &|gateway| Some(Change::DeleteInternetGateway { gateway })).await;
@@ -78,7 +84,7 @@ async fn one_of_everything(fake: &FakeCloud, zone: &str) -> Vec<(Step, String)> 
     let nat = run(nat, &|gateway| Some(Change::DeleteNatGateway { gateway })).await;
     let table = Change::CreateRouteTable { vpc: v.clone(), token: "r1".into(), tags: owned() };
     let table = known(&run(table, &|table| Some(Change::DeleteRouteTable { table })).await);
-    let everywhere: ipnet::Ipv4Net = "0.0.0.0/0".parse().unwrap();
+    let everywhere: ipnet::IpNet = "0.0.0.0/0".parse().unwrap();
     let route = Change::CreateRoute { table: table.clone(), destination: everywhere, target: igw_ref.clone(), nat: false };
     run(route, &none).await;
     let replace =

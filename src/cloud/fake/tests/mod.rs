@@ -37,6 +37,7 @@ fn machine(subnet: &str, group: &str) -> RunInstance {
         subnet: known(subnet),
         security_groups: vec![known(group)],
         public_address: true,
+        ipv6_address: false,
         key_name: "demo".to_owned(),
         user_data: "#cloud-config\n".to_owned(),
         root_device: image.root_device,
