@@ -33,6 +33,7 @@ const FILES: &[(&str, &str)] = &[
     ("iam_simulator.py", include_str!("../emulator/iam_simulator.py")),
     ("account_defaults.py", include_str!("../emulator/account_defaults.py")),
     ("terminated.py", include_str!("../emulator/terminated.py")),
+    ("ipv6.py", include_str!("../emulator/ipv6.py")),
     ("fleets.py", include_str!("../emulator/fleets.py")),
     ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
     ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),
