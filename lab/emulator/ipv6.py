@@ -1,6 +1,6 @@
 """Dual-stack VPCs. moto checks no IPv6 range, garbles a subnet's, and gives an instance's interface no address.
 
-The addresses are records: the lab's machines do not get them."""
+The lab's machines get these addresses, but the hub routes no IPv6."""
 
 from collections.abc import Callable
 from ipaddress import IPv6Network
