@@ -238,6 +238,6 @@ async fn only_a_dual_stack_cluster_has_the_calls_and_the_policy() {
         let _ = run(&world, "update --yes").await.expect(0);
         assert_eq!(world.cloud.log().iter().any(|call| call.action.contains("EgressOnly")), is_dual);
         assert_eq!(world.cloud.snapshot().contains("::/"), is_dual);
-        assert_eq!(run(&world, "export iam-policy").await.expect(0).out.contains("CreateEgressOnly"), is_dual);
+        assert_eq!(run(&world, "export iam-policy -o json").await.expect(0).out.contains("CreateEgressOnly"), is_dual);
     }
 }

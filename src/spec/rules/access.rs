@@ -59,7 +59,7 @@ type Networks = At<List<AnyCidr>>;
 
 fn refuse_ipv6(list: &Networks, findings: &mut Findings) {
     for cidr in list.value.items.iter().filter(|cidr| cidr.value.is_ipv6()) {
-        let message = format!("{} is IPv6, which needs a cluster that is created with [network.ipv6]", cidr.value.0);
+        let message = "an IPv6 network needs a cluster that is created with [network.ipv6]";
         findings.error(&cidr.span, Fault::new(Code::Cidr, message));
     }
 }
