@@ -8,7 +8,7 @@ use crate::none;
 /// Stages that only compute, and the modules that each may name.
 const PURE: &[(&str, &[&str])] = &[
     ("diagnostic.rs", &[]),
-    ("cluster", &["diagnostic"]),
+    ("cluster", &["diagnostic", "digest"]),
     ("spec", &["cluster", "desired", "clean", "digest"]),
     ("import.rs", &["spec"]),
     ("kops", &["cluster", "spec", "import", "clean", "diagnostic", "shell"]),
