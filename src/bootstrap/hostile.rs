@@ -241,7 +241,6 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     for query in ["admitted", "manifests", "node-labels", "refusals"] {
         scripts += &steps::body(query, json!({}))?;
     }
-    scripts += &crate::recipe::events_etcd::render_query(Some(&pki.signers))?;
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;

@@ -49,6 +49,12 @@ closed*) echo 'remote error: tls: unknown certificate authority'; exit 1 ;;
 esac"#;
 
     #[test]
+    fn a_node_without_it_reports_nothing() {
+        let script = body("events-health", json!({"signer": "key"})).unwrap();
+        assert_eq!(run(&[("sed", "")], 1, &script), (true, String::new()));
+    }
+
+    #[test]
     fn a_change_needs_every_member_and_anything_else_needs_one() {
         for (had, endpoints, refusal) in [
             ("", "7 7", None),

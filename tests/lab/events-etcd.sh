@@ -9,7 +9,8 @@ sign() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "$
 
 case $1 in
 install)
-  cp "/proc/$(pgrep -xo etcd)/root/usr/local/bin/"etcd* .
+  image=/proc/$(pgrep -xo etcd)/root
+  cp "$image"/usr/local/bin/etcd* .
   sign -subj /CN=events -keyout ca.key -out ca.crt
   sign -subj /CN=member -CA ca.crt -CAkey ca.key -keyout member.key -out member.crt \
     -addext basicConstraints=CA:false -addext subjectAltName=IP:192.168.1.11
