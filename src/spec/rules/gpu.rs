@@ -21,7 +21,7 @@ fn find_obstacle(group: &GroupKeys) -> Option<String> {
         Role::Etcd | Role::Bastion => false,
     };
     if !runs_workloads {
-        return Some("`gpu` is for workers, or a control plane with `run_workloads`".into());
+        return Some("`gpu` is for workers, or for groups with `run_workloads`".into());
     }
     match group.runtime.as_ref()?.value {
         Runtime::Containerd => None,
