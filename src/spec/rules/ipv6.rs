@@ -39,10 +39,10 @@ fn check_range(name: &str, key: &At<Cidr6>, prefixes: RangeInclusive<u8>, findin
     let range = key.value.0;
     if !prefixes.contains(&range.prefix_len()) {
         let size = if range.prefix_len() < *prefixes.start() { "wide" } else { "narrow" };
-        let message = format!("{name} {range} are too {size}; use /{} to /{}", prefixes.start(), prefixes.end());
+        let message = format!("{name} are too {size}; use /{} to /{}", prefixes.start(), prefixes.end());
         findings.error(&key.span, Fault::new(Code::CidrSize, message));
     } else if !is_routable(range) {
-        let message = format!("{name} {range} must be in fc00::/7 (private) or 2000::/3 (global)");
+        let message = format!("{name} must be in fc00::/7 (private) or 2000::/3 (global)");
         findings.error(&key.span, Fault::new(Code::Cidr, message));
     }
 }
@@ -56,7 +56,7 @@ fn check_room(spec: &SpecFile, pods: &At<Cidr6>, node_mask: u8, findings: &mut F
     let Some(bits) = node_mask.checked_sub(pods.value.0.prefix_len()) else { return };
     let (room, nodes) = (2_u64.saturating_pow(bits.into()), super::network::count_nodes(spec));
     if nodes > room {
-        let message = format!("pods {} hold a /{node_mask} for only {room} of {nodes} machines", pods.value.0);
+        let message = format!("pods hold a /{node_mask} for only {room} of {nodes} machines");
         findings.error(&pods.span, Fault::new(Code::CidrSize, message));
     }
 }
@@ -83,7 +83,7 @@ fn read_node_mask(spec: &SpecFile, findings: &mut Findings) -> Option<u8> {
 fn check_pod_network(network: &NetworkKeys, ipv6: &At<Ipv6Keys>, findings: &mut Findings) {
     let Some(cni) = value(&network.cni) else { return };
     if cni == Cni::Calico {
-        let message = "calico has no dual-stack here; set cni = \"cilium\" or \"flannel\" in [network]";
+        let message = "calico has no dual-stack here; set network.cni to cilium or flannel";
         return findings.error(&ipv6.span, Fault::new(Code::Component, message));
     }
     let least = cni.least_ipv6_mtu();
