@@ -238,14 +238,12 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    for query in ["admitted", "manifests", "node-labels", "refusals"] {
+    for query in ["admitted", "kubeadm", "manifests", "node-labels", "read-keys", "refusals"] {
         scripts += &steps::body(query, json!({}))?;
     }
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;
-    scripts += &render("queries/read-keys.sh.j2", json!({}))?;
-    scripts += &render("queries/kubeadm.sh.j2", json!({}))?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;
