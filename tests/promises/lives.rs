@@ -104,6 +104,10 @@ fn admitting(user: &str) -> String {
     with(&format!("login.iam = [{{ arn = 'arn:aws:iam::123456789012:user/{user}', groups = ['a'] }}]"))
 }
 
+fn private_dual_stack() -> String {
+    dual_stack(&balanced(&with("network.topology = 'private'")))
+}
+
 fn hosts() -> String {
     rack("", &[5], &[1, 2], &[4])
 }
@@ -198,13 +202,7 @@ pub const LIVES: [Life; 68] = [
         hand: Hand::Keeps,
         verb: "delete instance nodes-us-east-1a-1 --name",
     },
-    Life {
-        name: "create-dual-stack",
-        before: None,
-        after: || Some(dual_stack(&balanced(PRIVATE))),
-        hand: Hand::Keeps,
-        verb: "create",
-    },
+    Life { name: "create-dual-stack", before: None, after: || Some(private_dual_stack()), hand: Hand::Keeps, verb: "create" },
     Life {
         name: "close-ipv6",
         before: Some(|| dual_stack(&balanced(SMALL))),
@@ -212,13 +210,7 @@ pub const LIVES: [Life; 68] = [
         hand: Hand::Keeps,
         verb: "update",
     },
-    Life {
-        name: "delete-dual-stack",
-        before: Some(|| dual_stack(&balanced(PRIVATE))),
-        after: || None,
-        hand: Hand::Keeps,
-        verb: "delete",
-    },
+    Life { name: "delete-dual-stack", before: Some(private_dual_stack), after: || None, hand: Hand::Keeps, verb: "delete" },
     Life { name: "create-zoneless", before: None, after: || Some(zoneless(SMALL)), hand: Hand::Keeps, verb: "create" },
     Life { name: "add-zone", before: Some(|| zoneless(SMALL)), after: || Some(SMALL.into()), hand: Hand::Keeps, verb: "update" },
     Life {

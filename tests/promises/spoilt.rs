@@ -29,6 +29,7 @@ pub fn lives() -> impl Iterator<Item = Life> {
         .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced", "drop-balancer"])
         .chain(["create-hosts", "swap-hosts", "customize-hosts", "roll-hosts", "change-runtime", "delete-hosts"])
         .chain(["stop", "start", "change-login"])
+        .chain(["create-dual-stack", "close-ipv6", "delete-dual-stack"])
         .chain([
             "create-scaled",
             "to-counted",
