@@ -94,6 +94,9 @@ fn require(holds: bool, ran: &Ran) -> Result<(), String> {
 async fn check(pair: &Pair<'_>) -> Result<(), String> {
     let world = prepare_world();
     let spec = pair.base.edited(&pair.edit).ok_or("the edit does not apply")?;
+    if pair.edit.contains("network.ipv6") {
+        world.cloud.edit(|account| account.vpcs.values_mut().for_each(|vpc| vpc.seen.ipv6 = "fd01::/56".parse().ok()));
+    }
     write(&world.home.path().join(".lab/bundle/VERSION"), spec.0["kubernetes"].as_str().unwrap().as_bytes());
     let spec = world.spec(&spec.text());
     let ran = world.run(&["create", "cluster", "-f", &spec, "--yes"]).await;
