@@ -19,6 +19,11 @@ pub(super) fn call(edit: Ipv6) -> Call {
     Call::Change(Change::Ipv6 { edit })
 }
 
+/// A live cluster of IPv4 cannot gain IPv6. That is refused, and no range would help.
+fn needs_ranges(builder: &Builder<'_>) -> bool {
+    builder.input.cluster.network.is_dual_stack() && builder.input.previous.is_none_or(|applied| applied.network.is_dual_stack())
+}
+
 pub(super) fn assign_addresses(builder: &Builder<'_>, subnet: &ResourceId) -> Call {
     call(Ipv6::AssignAddresses(builder.id_of(subnet)))
 }
@@ -34,7 +39,7 @@ pub(super) fn egress_only_gateway(builder: &mut Builder<'_>) {
 
 /// A /64 for each subnet that is to be created.
 pub(super) fn choose_blocks(builder: &mut Builder<'_>) -> BTreeMap<ResourceId, Ref> {
-    if !builder.input.cluster.network.is_dual_stack() {
+    if !needs_ranges(builder) {
         return BTreeMap::new();
     }
     let all = builder.desired.network.subnets.iter().map(|subnet| subnet.id.clone());
@@ -83,7 +88,7 @@ fn find_free_block(builder: &Builder<'_>, subnet: &ResourceId, chosen: &[Ipv6Net
 
 pub(super) fn mend_subnet(builder: &mut Builder<'_>, resource: &ResourceId) {
     let have = builder.found.subnets.get(resource).and_then(|twins| twins.first());
-    let Some(have) = have.filter(|_| builder.input.cluster.network.is_dual_stack()) else { return };
+    let Some(have) = have.filter(|_| needs_ranges(builder)) else { return };
     if have.ipv6.is_none() {
         let block = find_free_block(builder, resource, &[]).map_or("CIDR".into(), |block| block.to_string());
         let next = format!("aws ec2 associate-subnet-cidr-block --subnet-id {} --ipv6-cidr-block {block}", have.id);

@@ -239,5 +239,7 @@ async fn only_a_dual_stack_cluster_has_the_calls_and_the_policy() {
         assert_eq!(world.cloud.log().iter().any(|call| call.action.contains("EgressOnly")), is_dual);
         assert_eq!(world.cloud.snapshot().contains("::/"), is_dual);
         assert_eq!(run(&world, "export iam-policy -o json").await.expect(0).out.contains("CreateEgressOnly"), is_dual);
+        let ran = apply(&world, "update", &dual_stack(PRIVATE)).await.silent_about("associate-");
+        assert_eq!(ran.code == 0, is_dual, "{ran}");
     }
 }

@@ -32,8 +32,7 @@ pub(in crate::plan) fn check_ranges(builder: &mut Builder<'_>, vpc: &Vpc) {
 
 /// A VPC can have only one egress-only gateway, so the cluster's private subnets use that of its owners.
 pub(in crate::plan) fn borrow_gateway(builder: &mut Builder<'_>, vpc: &Vpc) {
-    let network = &builder.input.cluster.network;
-    if !network.is_dual_stack() || network.topology == Topology::Public {
+    if !super::needs_ranges(builder) || builder.input.cluster.network.topology == Topology::Public {
         return;
     }
     let mut all = builder.input.observed.borrowed.route_tables.iter().flat_map(|table| &table.routes);
@@ -46,7 +45,7 @@ pub(in crate::plan) fn borrow_gateway(builder: &mut Builder<'_>, vpc: &Vpc) {
 }
 
 pub(in crate::plan) fn check_subnet(builder: &mut Builder<'_>, key: &str, subnet: &Subnet, is_public: bool) {
-    if !builder.input.cluster.network.is_dual_stack() {
+    if !super::needs_ranges(builder) {
         return;
     }
     builder.plan.ipv6_on_request.extend((!subnet.assigns_ipv6).then(|| Ref::Known(subnet.id.clone())));
