@@ -18,6 +18,7 @@ fn create(lab: &Lab) -> (Cluster<'_>, Machine, Spec) {
     let [host] = rack(&mut cluster, ["solo"]);
     let spec = cluster.spec(&include_str!("../../clusters/one-machine.toml").replace("192.168.1.10", "192.168.1.11"));
     applied(&cluster, "create", &spec, &[]);
+    cluster.kubeconfig();
     cluster.write("events.crt", &Spec(run_etcd(&host, "install")));
     (cluster, host, spec)
 }
@@ -76,6 +77,7 @@ pub fn follows_cas_and_a_restore(lab: &Lab) {
     cluster.run(&["certs", "rotate", "ca", "--finish", "--yes"]).expect(5).says(&["with the new CA", "not trust"]);
     run_etcd(&host, TRUST_CLUSTER);
     done(&cluster, &["certs", "rotate", "ca", "--finish"], &[]);
+    cluster.kubeconfig();
     assert_stored_apart(&cluster, &host, "rotated");
     restores(&cluster, &[]);
     assert_stored_apart(&cluster, &host, "restored");
