@@ -41,9 +41,9 @@ pub fn security_groups(cluster: &Cluster) -> Vec<SecurityGroup> {
         .collect()
 }
 
-/// Lets everything out, in each of the cluster's IP families.
-pub fn allow_outbound(cluster: &Cluster, description: &str) -> Vec<Rule> {
-    let ranges = [ALL_IPV4].into_iter().chain(cluster.network.is_dual_stack().then_some(ALL_IPV6));
+/// Lets everything out, in one IP family or in both.
+pub fn allow_outbound(has_ipv6: bool, description: &str) -> Vec<Rule> {
+    let ranges = [ALL_IPV4].into_iter().chain(has_ipv6.then_some(ALL_IPV6));
     let allow = |range| Rule {
         egress: true,
         protocol: Protocol::All,
@@ -63,7 +63,7 @@ pub fn count_inbound(rules: &[Rule]) -> usize {
 }
 
 fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
-    let mut rules = allow_outbound(cluster, "outbound: packages, images, AWS, DNS, time");
+    let mut rules = allow_outbound(cluster.network.is_dual_stack(), "outbound: packages, images, AWS, DNS, time");
     match role {
         Role::ControlPlane => rules
             .extend(cluster.api.access.iter().map(|cidr| tcp(6443, 6443, Peer::Cidr(*cidr), "API server, api.access".into()))),

@@ -52,12 +52,14 @@ pub fn rules(builder: &mut Builder<'_>) {
             _ => None,
         })
         .collect();
+    let vpc_has_ipv6 = builder.input.cluster.network.is_dual_stack()
+        || builder.input.observed.borrowed.vpc().is_some_and(|vpc| vpc.ipv6.is_some());
     for group in &builder.desired.security_groups {
         let resource = ResourceId::SecurityGroup(group.role);
         let observed = builder.found.security_groups.get(&resource).and_then(|twins| twins.first());
         let is_new = observed.is_none();
         // A new group lets everything out, by rules without a description (EC2 user guide, "Default security groups").
-        let have = observed.map_or_else(|| allow_outbound(builder.input.cluster, ""), |group| named_peers(&group.rules, &roles));
+        let have = observed.map_or_else(|| allow_outbound(vpc_has_ipv6, ""), |group| named_peers(&group.rules, &roles));
         let (add, remove) = difference(group, &have);
         let earlier = |rule: &Rule| is_of_earlier_version(&have, rule);
         let drift = observed.map_or_else(Vec::new, |observed| {

@@ -203,6 +203,13 @@ async fn a_network_of_others_that_does_not_fit_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_ipv4_cluster_in_a_dual_stack_vpc_has_no_drift() {
+    let world = create_their_network();
+    world.create(&own_subnets(PRIVATE)).await;
+    let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn karpenter_needs_subnets_that_assign_addresses() {
     let world = create_their_network();
     world.create(&edited(&in_their_subnets(), "-@nodes.count; @nodes.scale = { min = 1, max = 2 }")).await;
