@@ -163,6 +163,9 @@ pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<Strin
     files.extend(typed.proxy_ca.zip(model.proxy.as_ref().and_then(|proxy| proxy.ca.clone())));
     files.extend(typed.events_ca.zip(model.components.events_etcd.as_ref().map(|etcd| etcd.ca.clone())));
     files.extend(typed.cilium_values.zip(model.cilium.file.clone()));
+    for provider in model.login.iter().flat_map(|login| &login.oidc) {
+        files.extend(typed.oidc_cas.get(&provider.issuer).cloned().zip(provider.ca.clone()));
+    }
     for hook in &model.hooks {
         let (name, text) = match &hook.action {
             HookAction::File(MachineFile { path, content: Content::Text(text), .. }) => (path, text),

@@ -38,6 +38,8 @@ pub struct Typed {
     pub hooks: BTreeMap<String, String>,
     pub proxy_ca: Option<String>,
     pub events_ca: Option<String>,
+    /// The CAs of OIDC providers, by issuer.
+    pub oidc_cas: BTreeMap<String, String>,
 }
 
 impl Typed {
@@ -54,6 +56,7 @@ impl Typed {
         let own_files = spec.files.iter().flat_map(|list| list.value.values());
         let own_files = own_files.filter_map(|keys| Some((value(&keys.path)?.0, value(&keys.source)?.0)));
         let scripts = spec.scripts.iter().flat_map(|list| list.value.values());
+        let providers = spec.login.iter().flat_map(|keys| &keys.value.oidc).flat_map(|list| list.value.values());
         Some(Self {
             cluster: spec.name.as_ref().map(|name| name.value.0.clone()),
             is_on_hosts: findings.ground == Ground::Hosts,
@@ -74,6 +77,7 @@ impl Typed {
             cilium_values: spec.cilium.as_ref().and_then(|keys| value(&keys.value.values_file)).map(|path| path.0),
             hooks: own_files.chain(scripts.filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.file)?.0)))).collect(),
             events_ca: spec.etcd.as_ref().and_then(|keys| value(&keys.value.events.as_ref()?.value.ca)).map(|path| path.0),
+            oidc_cas: providers.filter_map(|keys| Some((value(&keys.issuer)?.0, value(&keys.ca)?.0))).collect(),
             proxy_ca: spec.proxy.as_ref().and_then(|keys| value(&keys.value.ca)).map(|path| path.0),
             group_patches: groups.filter_map(|keys| Some((keys.name.as_ref()?.value.0.clone(), files(&keys.patches)))).collect(),
         })

@@ -109,3 +109,16 @@ async fn a_kubeconfig_for_people_has_no_secret_and_needs_no_state() {
     let answer: Value = serde_json::from_str(&colleague.run(&args.join(" ")).await.expect(0).out).unwrap();
     assert_eq!(answer["status"]["token"], json!(format!("us-east-1 kubewright:login:{NAME}")));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_colleague_edits_the_cluster_without_the_file_of_the_ca() {
+    let world = World::of(SMALL).await;
+    let spec = world.spec(&format!("{}{SMALL}", PROVIDER.replace("client_id", "ca = 'id.crt', client_id")));
+    let ca = std::path::Path::new(&spec).with_file_name("id.crt");
+    std::fs::write(&ca, include_str!("../spec/ca.crt")).unwrap();
+    let _ = world.run(&["update", "-f", &spec, "--yes"]).await.expect(0);
+    let login = world.state().model.login;
+    std::fs::remove_file(ca).unwrap();
+    let _ = world.run(&["update", "--set", "kubelet.maxPods=60", "--yes"]).await.expect(0);
+    assert_eq!(world.state().model.login, login);
+}
