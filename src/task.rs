@@ -330,6 +330,11 @@ impl NodeTask {
         }
     }
 
+    /// Whether a control-plane node answers for itself in it.
+    pub fn asks_own_api_server(self) -> bool {
+        self.configures() || matches!(self, Self::Label | Self::Register | Self::Ready | Self::RotateCa)
+    }
+
     /// Whether it restarts components with other settings.
     pub fn configures(self) -> bool {
         matches!(self, Self::Configure | Self::AcceptIssuer | Self::SignKubelet)
@@ -364,5 +369,17 @@ impl NodeTask {
     pub fn comes_back(self) -> bool {
         let upgrades = matches!(self, Self::Refresh | Self::PatchEtcd | Self::Upgrade | Self::UpgradeFirst);
         upgrades || self.cordons() || matches!(self, Self::Uncordon | Self::ChangeRuntime)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_task_on_a_joined_machine_needs_a_second_control_plane_node() {
+        for task in NodeTask::ALL.iter().filter(|task| task.is_on_machine() && !task.joins()) {
+            assert!(task.asks_nobody() || task.asks_own_api_server() || task.comes_back(), "{task:?}");
+        }
     }
 }

@@ -279,17 +279,7 @@ impl SshNodes {
         let control = match task {
             _ if task.asks_nobody() => None,
             _ if group.role == Role::Etcd && task.is_on_machine() => None,
-            // A control plane that has joined answers for itself.
-            NodeTask::Label
-            | NodeTask::Register
-            | NodeTask::Ready
-            | NodeTask::Configure
-            | NodeTask::AcceptIssuer
-            | NodeTask::RotateCa
-                if group.role.serves_api() =>
-            {
-                None
-            }
+            _ if task.asks_own_api_server() && group.role.serves_api() => None,
             // The only one drains itself, and is asked about itself while it is upgraded.
             _ if !others && task.comes_back() && group.role.serves_api() => {
                 Some((machine, self.line(fleet, machine, events).await?))
