@@ -64,7 +64,7 @@ pub(in crate::plan) fn check_subnet(builder: &mut Builder<'_>, key: &str, subnet
         }
         return;
     };
-    // A change by others must not keep a live cluster from being mended.
+    // A change by others must not keep a live cluster from being fixed.
     match is_new {
         true => builder.error_at(key, format!("{key}: {} {why}", subnet.id), next),
         false => builder.plan.warnings.push(format!("{key}: {} {why}; {next}", subnet.id)),
