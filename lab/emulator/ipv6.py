@@ -1,6 +1,4 @@
-"""Dual-stack VPCs. moto checks no IPv6 range, garbles a subnet's, and gives an instance's interface no address.
-
-The lab's machines get these addresses, but the hub routes no IPv6."""
+"""Dual-stack VPCs. moto checks no IPv6 range, garbles a subnet's, and gives an instance's interface no address."""
 
 from collections.abc import Callable
 from ipaddress import IPv6Network
@@ -51,6 +49,21 @@ def create_route(original: Method, backend: Any, table: str, *args: Any, **kwarg
 def _route_state(route: Any) -> str:
     gateway = route.egress_only_igw
     return "blackhole" if gateway and gateway.id not in gateway.ec2_backend.egress_only_internet_gateways else "active"
+
+
+def find_gateway(backend: Any, subnet: Any) -> str | None:
+    """The kind of gateway that the subnet's route for ::/0 leads to."""
+    tables = [table for table in list(backend.route_tables.values()) if table.vpc_id == subnet.vpc_id]
+    associated = [table for table in tables if any(one.get("SubnetId") == subnet.id for one in table.associations)]
+    for table in associated or [table for table in tables if table.main_association_id]:
+        for route in list(table.routes):
+            if route.destination_ipv6_cidr_block != "::/0" or _route_state(route) != "active":
+                continue
+            if route.egress_only_igw:
+                return "egress-only"
+            if route.gateway:
+                return "internet"
+    return None
 
 
 def random_ipv6_cidr(original: Method) -> str:

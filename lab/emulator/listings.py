@@ -5,6 +5,7 @@ import base64
 import json
 
 import images
+import ipv6
 import own_images
 from moto.ec2.models import ec2_backends
 from moto.elb.models import elb_backends
@@ -36,7 +37,7 @@ def _rules(found):
             "protocol": str(rule.ip_protocol),
             "from": rule.from_port,
             "to": rule.to_port,
-            "cidr": rule.cidr_ipv4,
+            "cidr": rule.cidr_ipv4 or rule.cidr_ipv6,
             "group": rule.source_group.get("GroupId"),
         }
         for rule in list(found)
@@ -61,6 +62,7 @@ def _instance(backend, account, region, found):
         "vpc": subnet.vpc_id if subnet else None,
         "subnet": subnet.id if subnet else None,
         "ipv6": next((address for nic in found.nics.values() for address in nic.ipv6_addresses), None),
+        "ipv6_gateway": ipv6.find_gateway(backend, subnet) if subnet else None,
         "subnet_cidr": subnet.cidr_block if subnet else None,
         "groups": sorted(groups),
         "public_key": key.public_key if key else None,

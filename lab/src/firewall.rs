@@ -4,6 +4,9 @@
 //! is judged before public addresses are translated, what it gets afterwards, so that a peer is seen with the
 //! address that AWS would see.
 
+mod groups;
+mod ipv6;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::net::Ipv4Addr;
@@ -15,7 +18,8 @@ use crate::hub;
 use crate::node::{lock, network};
 use crate::run;
 use crate::vpn;
-use crate::world::{Rule, World};
+use crate::world::World;
+use groups::Family;
 
 /// The ruleset that is in force.
 #[derive(Default)]
@@ -52,20 +56,16 @@ impl Firewall {
         lock(&self.cut).contains(instance)
     }
 
-    pub fn mend_all(&self) {
+    pub fn reconnect_all(&self) {
         lock(&self.cut).clear();
     }
 }
 
 /// The whole ruleset; the same world always gives the same text.
 pub fn render(world: &World, cut: &BTreeSet<String>) -> String {
-    let members = members(world);
     let mut out = String::from("table ip lab\ndelete table ip lab\ntable ip lab {\n");
     networks(&mut out, world);
-    for group in &world.groups {
-        chain(&mut out, &format!("in_{}", name(&group.id)), &group.ingress, "saddr", &members);
-        chain(&mut out, &format!("out_{}", name(&group.id)), &group.egress, "daddr", &members);
-    }
+    groups::write_chains(&mut out, world, Family::Ipv4);
     let mut instances: Vec<_> = world.instances.iter().filter(|instance| instance.placeable()).collect();
     instances.sort_by(|one, other| one.id.cmp(&other.id));
     let (mut inward, mut outward, mut public) = (Vec::new(), Vec::new(), Vec::new());
@@ -77,10 +77,7 @@ pub fn render(world: &World, cut: &BTreeSet<String>) -> String {
                 // a private address means nothing to whoever is outside; by its public one a machine is reached from anywhere
                 let _ = writeln!(out, "    ct original ip daddr != {} ip saddr != @{} drop", hub::PUBLIC, name(vpc));
             }
-            for group in instance.groups.iter().filter(|id| world.groups.iter().any(|group| group.id == **id)) {
-                let _ = writeln!(out, "    jump {way}_{}", name(group));
-            }
-            out.push_str("    drop\n  }\n");
+            groups::finish_chain(&mut out, world, instance, way);
         }
         inward.push(format!("{address} : jump in_{id}"));
         outward.push(format!("\"{}\" : jump out_{id}", network::link(&instance.id)));
@@ -90,7 +87,7 @@ pub fn render(world: &World, cut: &BTreeSet<String>) -> String {
     base(&mut out, &inward, &outward);
     cables(&mut out, world, cut);
     out.push_str("}\n");
-    out
+    out + &ipv6::render(world, cut)
 }
 
 /// Who is inside of each VPC: its machines, and whoever is on the VPN.
@@ -125,76 +122,6 @@ fn cables(out: &mut String, world: &World, cut: &BTreeSet<String>) {
         "  chain cut_from {{ type filter hook prerouting priority raw;\n{from}  }}\n\
         \x20 chain cut_to {{ type filter hook postrouting priority 300;\n{to}  }}\n"
     );
-}
-
-/// The private addresses of each group's members.
-fn members(world: &World) -> BTreeMap<&str, Vec<Ipv4Addr>> {
-    let mut members: BTreeMap<&str, Vec<Ipv4Addr>> = BTreeMap::new();
-    for instance in world.instances.iter().filter(|instance| instance.placeable()) {
-        for group in &instance.groups {
-            members.entry(group).or_default().extend(instance.private_ip);
-        }
-    }
-    for balancer in &world.balancers {
-        balancer.groups.iter().for_each(|group| members.entry(group).or_default().push(balancer.address));
-    }
-    for addresses in members.values_mut() {
-        addresses.sort_unstable();
-    }
-    members
-}
-
-/// One group's rules of one direction; what none of them accepts goes back to the caller.
-fn chain(out: &mut String, chain: &str, rules: &[Rule], side: &str, members: &BTreeMap<&str, Vec<Ipv4Addr>>) {
-    let _ = writeln!(out, "  chain {chain} {{");
-    let mut lines: Vec<String> = rules.iter().filter_map(|rule| line(rule, side, members)).collect();
-    lines.sort_unstable();
-    for line in lines {
-        let _ = writeln!(out, "    {line}");
-    }
-    out.push_str("  }\n");
-}
-
-fn line(rule: &Rule, side: &str, members: &BTreeMap<&str, Vec<Ipv4Addr>>) -> Option<String> {
-    let peer = match (&rule.cidr, &rule.group) {
-        (Some(cidr), _) if cidr == "0.0.0.0/0" => String::new(),
-        // one line that nft does not take would keep all others out of force
-        (Some(cidr), _) if !is_cidr(cidr) => return None,
-        (Some(cidr), _) => format!("ip {side} {cidr} "),
-        (None, Some(group)) => {
-            let addresses = members.get(group.as_str())?;
-            let list: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-            format!("ip {side} {{ {} }} ", list.join(", "))
-        }
-        (None, None) => return None, // IPv6 and prefix lists: the lab has neither
-    };
-    let ports = match (rule.from, rule.to) {
-        (Some(from), Some(to)) if from >= 0 && from == to => Some(from.to_string()),
-        (Some(from), Some(to)) if from > to && ["tcp", "udp"].contains(&rule.protocol.as_str()) => return None,
-        (Some(from), Some(to)) if from >= 0 => Some(format!("{from}-{to}")),
-        _ => None,
-    };
-    let protocol = match (rule.protocol.as_str(), ports) {
-        ("-1", _) => String::new(),
-        (protocol @ ("tcp" | "udp"), Some(ports)) => format!("{protocol} dport {ports} "),
-        ("icmp", _) => match (rule.from, rule.to) {
-            (Some(kind), Some(code)) if kind >= 0 && code >= 0 => format!("icmp type {kind} icmp code {code} "),
-            (Some(kind), _) if kind >= 0 => format!("icmp type {kind} "),
-            _ => "meta l4proto 1 ".to_owned(),
-        },
-        (protocol, _) if ["tcp", "udp"].contains(&protocol) || protocol.parse::<u8>().is_ok() => {
-            format!("meta l4proto {protocol} ")
-        }
-        _ => return None,
-    };
-    Some(format!("{peer}{protocol}accept"))
-}
-
-fn is_cidr(text: &str) -> bool {
-    let parts = text.split_once('/');
-    parts.is_some_and(|(address, length)| {
-        address.parse::<Ipv4Addr>().is_ok() && length.parse::<u8>().is_ok_and(|length| length <= 32)
-    })
 }
 
 /// Public addresses, one to one, as an internet gateway does it.
@@ -247,7 +174,7 @@ fn name(id: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::{Group, Instance};
+    use crate::world::{Gateway, Group, Instance, Rule};
 
     fn rule(protocol: &str, from: i32, to: i32, cidr: Option<&str>, group: Option<&str>) -> Rule {
         Rule {
@@ -273,6 +200,7 @@ mod tests {
             subnet: None,
             subnet_cidr: Some("10.20.0.0/20".into()),
             ipv6: None,
+            ipv6_gateway: None,
             groups: vec!["sg-1".into()],
             public_key: None,
             user_data: None,
@@ -334,6 +262,33 @@ mod tests {
         for text_of_nonsense in ["/33", "82-80", "bogus"] {
             assert!(!text.contains(text_of_nonsense), "{text_of_nonsense} would keep nft from loading the rest");
         }
+    }
+
+    #[test]
+    fn ipv6_follows_its_own_rules_and_the_gateway_of_the_subnet() {
+        let mut world = world();
+        assert!(!render(&world, &BTreeSet::new()).contains("ip6"));
+        let gateways = [None, Some(Gateway::Internet), Some(Gateway::EgressOnly)];
+        for (number, (instance, gateway)) in world.instances.iter_mut().zip(gateways).enumerate() {
+            instance.ipv6 = format!("2600::{}", number + 1).parse().ok();
+            instance.ipv6_gateway = gateway;
+        }
+        world.groups[0].ingress.push(rule("tcp", 6443, 6443, Some("2001:db8::/48"), None));
+        let text = render(&world, &BTreeSet::new());
+        let (ipv4, ipv6) = text.split_once("table ip6").unwrap();
+        for line in [
+            "    ip6 saddr 2001:db8::/48 tcp dport 6443 accept\n",
+            "    ip6 saddr { 2600::1, 2600::2, 2600::3 } tcp dport 2379-2380 accept\n",
+            "  chain in_i_a {\n    jump in_sg_1\n",
+            "  chain in_i_b {\n    ip6 saddr != { 2600::1, 2600::2 } drop\n",
+            "  chain out_i_b {\n    ip6 daddr != { 2600::1, 2600::2 } drop\n",
+            "  chain in_i_c {\n    ip6 saddr != { 2600::3 } drop\n",
+            "  chain out_i_c {\n    jump out_sg_1\n",
+            "  chain out_sg_1 {\n  }\n",
+        ] {
+            assert!(ipv6.contains(line), "{line:?} is missing in\n{ipv6}");
+        }
+        assert!(!ipv4.contains("6443") && !ipv6.contains("dport 22") && !ipv6.contains("icmp type"));
     }
 
     #[test]

@@ -8,6 +8,8 @@ use crate::run;
 pub const DNS: &str = "169.254.169.253";
 /// The operator's address as the nodes see it: from a range kept for documentation.
 pub const OPERATOR: &str = "203.0.113.10";
+/// The operator's IPv6 address, also from a range kept for documentation.
+pub const OPERATOR_IPV6: &str = "2001:db8::10";
 /// Where the apt repository is served: beyond the VPC, as a company's mirror would be.
 pub const PACKAGES: &str = "203.0.113.20";
 /// Where the lab's public addresses come from: a range kept for benchmarks of networks.

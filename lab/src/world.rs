@@ -46,8 +46,9 @@ pub struct Instance {
     pub vpc: Option<String>,
     pub subnet: Option<String>,
     pub subnet_cidr: Option<String>,
-    /// The machine has it, but the hub routes no IPv6.
     pub ipv6: Option<Ipv6Addr>,
+    /// Where its subnet's route for `::/0` leads.
+    pub ipv6_gateway: Option<Gateway>,
     pub groups: Vec<String>,
     pub public_key: Option<String>,
     pub user_data: Option<String>,
@@ -56,6 +57,13 @@ pub struct Instance {
     pub image: String,
     /// The id of its image, if that was made from an instance.
     pub disk: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Gateway {
+    Internet,
+    EgressOnly,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! A node's network: a namespace of its own, one link to the hub, routes both ways.
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
@@ -81,9 +81,21 @@ pub fn up(file: &Path, instance: &Instance) -> Result<()> {
              route add default via {router} dev eth0\n"
         ),
     )?;
-    if let Some(address) = instance.ipv6 {
-        run::output("nsenter", &[&format!("--net={file}"), "ip", "addr", "add", &address.to_string(), "dev", "eth0"])?;
-    }
+    instance.ipv6.map_or(Ok(()), |address| connect_ipv6(&file, &link, address))
+}
+
+/// As on EC2, the address is a /128 and the router is link-local. A lab without dual-stack instances needs no IPv6 in the kernel.
+fn connect_ipv6(namespace: &str, link: &str, address: Ipv6Addr) -> Result<()> {
+    let operator = hub::OPERATOR_IPV6;
+    fs::write("/proc/sys/net/ipv6/conf/all/forwarding", "1").context("letting the hub route IPv6")?;
+    let in_hub = format!(
+        "addr replace {operator}/128 dev lo nodad\n\
+         addr replace fe80::1/64 dev {link} nodad\n\
+         route replace {address}/128 dev {link} src {operator}\n"
+    );
+    run::with_input("ip", &["-batch", "-"], &in_hub)?;
+    let in_node = format!("addr add {address}/128 dev eth0 nodad\nroute add ::/0 via fe80::1 dev eth0\n");
+    run::with_input("nsenter", &[&format!("--net={namespace}"), "ip", "-batch", "-"], &in_node)?;
     Ok(())
 }
 
