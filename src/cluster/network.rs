@@ -40,6 +40,12 @@ impl Network {
         self.ipv6.is_some()
     }
 
+    /// Whether the pod network reaches the API by its internal name, and not by the Service `kubernetes`. Without kube-proxy, that
+    /// Service needs the agent itself. With a named interface, Cilium's requests to it would have the address of the default route.
+    pub fn bypasses_api_service(&self) -> bool {
+        !self.kube_proxy || (self.cni == Cni::Cilium && self.underlay.interface.is_some())
+    }
+
     /// IPv4 comes first, which makes it the primary family.
     pub fn pod_ranges(&self) -> Vec<String> {
         let ipv6 = self.ipv6.iter().map(|ranges| ranges.pods.to_string());

@@ -35,8 +35,13 @@ pub(super) fn planes(list: &mut List, place: Place<'_>, restarts: bool) -> Resul
     let mut lines: Vec<String> = place.machine.peers.planes.iter().map(|address| format!("{address} {name}")).collect();
     let first = place.machine.node.bytes().map(usize::from).sum::<usize>().checked_rem(lines.len());
     lines.rotate_left(first.ok_or("the API would have no address left")?);
-    let kube_proxy = place.cluster.network.kube_proxy;
-    let values = json!({"name": name, "lines": lines.join("\n"), "restarts": restarts, "kube_proxy": kube_proxy});
+    let network = &place.cluster.network;
+    let values = json!({
+        "name": name,
+        "lines": lines.join("\n"),
+        "updates_pods": network.bypasses_api_service(),
+        "restarts_kube_proxy": restarts && network.kube_proxy,
+    });
     list.add("endpoint", MINUTE, Work::Now(body("planes", values)?));
     Ok(())
 }

@@ -1,13 +1,10 @@
 #!/bin/sh
-# dual_stack.sh OWN OTHER: the lab's hub carries only IPv4, so the hosts with these numbers get a link of their own, lan0.
+# dual_stack.sh OWN OTHER: the hosts with these numbers get a link of their own, lan0, which lacks the default route.
 # On wan0, a router advertises a default route.
 set -eu
 ip link add lan0 type vxlan id 66 remote "192.168.1.$2" dstport 4790 dev eth0
 ip address add "10.9.0.$1/24" dev lan0
 ip link set lan0 up
-# kube-proxy does not masquerade Cilium's own requests to the API, which would otherwise have the address of eth0.
-ip route add 10.96.0.0/12 dev lan0 table 9
-ip rule add pref 500 to 10.96.0.0/12 lookup 9
 
 ip link add wan0 type veth peer name router0
 sysctl -qw net.ipv6.conf.wan0.accept_ra_from_local=1 net.ipv6.conf.router0.accept_ra=0 net.ipv6.conf.router0.forwarding=1

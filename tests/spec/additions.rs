@@ -152,6 +152,15 @@ fn every_path_that_kubewright_renders_is_refused_and_no_secret_is_rendered() {
 }
 
 #[test]
+fn cilium_reaches_the_api_by_name_only_where_its_service_would_not_work() {
+    for (keys, by_name) in [("", false), (", interface = 'wg0'", true), (", kube_proxy = false", true)] {
+        let files = rendered(&with(&format!("network = {{ cni = 'cilium'{keys} }}")).unwrap());
+        let (_, values) = files.iter().find(|(path, _)| path.ends_with("/values.yaml")).unwrap();
+        assert_eq!(String::from_utf8_lossy(values).contains("k8sServiceHost"), by_name, "{keys}");
+    }
+}
+
+#[test]
 fn kubeadm_gets_the_settings_of_its_add_ons_from_the_version_that_knows_them() {
     let mut cluster = with("network = { cni = 'cilium', kube_proxy = false }\ndns.resources.limits.memory = '1Gi'").unwrap();
     for (version, knows) in [("1.30.9", false), ("1.31.0", true)] {

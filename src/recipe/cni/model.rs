@@ -157,7 +157,6 @@ pub(crate) fn underlay(cluster: &Cluster) -> Option<Settings> {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct CiliumValues {
     kube_proxy_replacement: bool,
-    /// Without kube-proxy, the Service `kubernetes` does not work until the agent runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     k8s_service_host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -229,10 +228,11 @@ pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
     let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.least()).sum();
     let is_dual_stack = cluster.network.is_dual_stack();
     let replaces_proxy = !cluster.network.kube_proxy;
+    let uses_api_name = cluster.network.bypasses_api_service();
     CiliumValues {
         kube_proxy_replacement: replaces_proxy,
-        k8s_service_host: replaces_proxy.then(|| cluster.api_internal_name()),
-        k8s_service_port: replaces_proxy.then_some(API_PORT),
+        k8s_service_host: uses_api_name.then(|| cluster.api_internal_name()),
+        k8s_service_port: uses_api_name.then_some(API_PORT),
         routing_mode: "tunnel",
         tunnel_protocol: "vxlan",
         tunnel_port: 8472,
