@@ -215,6 +215,18 @@ fn dotted(name: &str, value: &DeValue) -> Option<String> {
     Some(format!("{name}.{}", dotted(rest, inner.get_ref()).unwrap_or_else(|| rest.to_string())))
 }
 
+/// Suggests braces, because a header would start a table at the top of the file, wherever this one belongs.
+fn suggest_table(key: &str, value: &DeValue<'_>, keys: &[Key], ground: Ground) -> String {
+    let keys = keys.iter().filter(|known| known.applies(ground));
+    let names = Vec::from_iter(keys.clone().map(|known| known.name)).join(", ");
+    let has_defaults = keys.clone().all(|known| matches!(known.need, Need::Default(_)));
+    match value.as_bool().filter(|_| has_defaults) {
+        Some(true) => format!("write {key} = {{}} for the defaults; its keys are {names}"),
+        Some(false) => format!("remove it, or write {key} = {{ KEY = VALUE }}; its keys are {names}"),
+        None => format!("write {key} = {{ KEY = VALUE }}; its keys are {names}"),
+    }
+}
+
 /// Required keys, each with the key that may stand in its place.
 const INSTEAD: [(&str, &str); 2] = [("count", "scale"), ("machine_type", "machine_types")];
 
@@ -230,9 +242,7 @@ pub(crate) struct Fields<'t, 'i> {
 impl<'t, 'i> Fields<'t, 'i> {
     pub fn of(key: &str, value: &'t Spanned<DeValue<'i>>, keys: &'static [Key], findings: &mut Findings) -> Option<Self> {
         let Some(table) = value.get_ref().as_table() else {
-            // A header would start a table at the top of the file, wherever this one belongs.
-            let names: Vec<&str> = keys.iter().filter(|known| known.applies(findings.ground)).map(|known| known.name).collect();
-            let help = format!("write {key} = {{ KEY = VALUE }}; its keys are {}", names.join(", "));
+            let help = suggest_table(key, value.get_ref(), keys, findings.ground);
             findings.error(&value.span(), wrong_type(key, "a table", value.get_ref()).help(help));
             return None;
         };

@@ -168,6 +168,8 @@ pub fn errors() -> Vec<Case> {
         case(Choice, ssh, "[[patches]]\ntarget = \"etdc\"\nfile = \"~/.ssh/patch.yaml\"\n[ssh]\n", "did you mean", "etdc"),
         nodes(Taint, "run_workloads = true", "for groups with the role control-plane"),
         nodes(WrongType, "volume = \"100\"", "volume = { KEY = VALUE }; its keys are size_gib"),
+        case(WrongType, cni, "cni = \"cilium\"\nipv6 = true", "write ipv6 = {} for the defaults", "ipv6"),
+        case(WrongType, cni, "cni = \"cilium\"\nipv6 = false", "remove it, or write ipv6", "ipv6"),
         nodes(Volume, "volume.kind = \"st1\"", "use \"gp3\""),
         case(Bastion, NODES, BASTION.replace("count", "kubelet = { maxPods = 9 }\ncount"), "has no kubelet", "maxPods").and(ssh, "[ssh]\naddress = \"private\"\n"),
         case(Component, NODES, BASTION.replace("bastion", "etcd").replace("count", "labels.a = \"b\"\ncount"), "not a Kubernetes node", "labels"),
