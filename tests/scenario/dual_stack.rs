@@ -59,7 +59,8 @@ async fn the_ranges_are_chosen_at_creation() {
     let (without, with) = (rack("network.cni = 'flannel'", &[], &[1], &[4]), dual_stack(""));
     for (before, after) in [(&with, &without), (&without, &with), (&with, &dual_stack("network.ipv6.pods = 'fd00::/56'"))] {
         let world = World::of(before).await;
-        let _ = world.run(&["update", "-f", &world.spec(after), "--yes"]).await.says(&["network.ipv6 cannot be changed"]);
+        let _ =
+            world.run(&["update", "-f", &world.spec(after), "--yes"]).await.expect(5).says(&["network.ipv6 cannot be changed"]);
     }
 }
 
@@ -94,7 +95,7 @@ async fn validate_names_the_family_that_fails() {
             targets.iter().filter(|target| !target.starts_with("fd01")).map(|target| target.clone() + " yes\n").collect();
         world.nodes.inner.answer(Query::Reach(targets), "nodes.h4", Ok(&said));
     }
-    let _ = world.run(&["validate", "--network"]).await.says(&["a pod on nodes.h4 does not reach", "by IPv6 service"]);
+    let _ = world.run(&["validate", "--network"]).await.expect(1).says(&["a pod on nodes.h4 does not reach", "by IPv6 service"]);
 }
 
 #[tokio::test(start_paused = true)]
