@@ -48,7 +48,7 @@ pub(super) fn needs_new_instance(builder: &Builder<'_>, machine: &Machine) -> bo
 
 /// Such a Node keeps its labels: the device plugin could not start there.
 pub(super) fn awaits_roll(builder: &Builder<'_>, machine: &Machine) -> bool {
-    gains_gpu(builder, machine) && follows(builder, machine) == Follows::Anew
+    gains_gpu(builder, machine) && follows(builder, machine) == Follows::Replaced
 }
 
 pub(super) fn check_changes(builder: &mut Builder<'_>) {

@@ -58,7 +58,8 @@ pub(super) fn take(builder: &mut Builder<'_>) {
             .filter(|node| node.phase == NodePhase::Drained)
             .and_then(|node| node.settings.as_ref());
         let is_untold = has.zip(builder.told.get(machine.group.as_str())).is_some_and(|(has, (wants, _))| has != wants);
-        reasons.extend((is_untold || follows(builder, machine) == Follows::Anew).then(|| "settings of the kubelet".to_owned()));
+        reasons
+            .extend((is_untold || follows(builder, machine) == Follows::Replaced).then(|| "settings of the kubelet".to_owned()));
         // That change brings all the rest.
         if let Some(runtime) = other_runtime(builder, machine, seen.runtime) {
             reasons = vec![runtime];

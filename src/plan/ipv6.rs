@@ -86,7 +86,7 @@ fn find_free_block(builder: &Builder<'_>, subnet: &ResourceId, chosen: &[Ipv6Net
     preferred.filter(is_free).or_else(|| range.subnets(64).ok()?.filter(is_free).last())
 }
 
-pub(super) fn mend_subnet(builder: &mut Builder<'_>, resource: &ResourceId) {
+pub(super) fn fix_subnet(builder: &mut Builder<'_>, resource: &ResourceId) {
     let have = builder.found.subnets.get(resource).and_then(|twins| twins.first());
     let Some(have) = have.filter(|_| needs_ranges(builder)) else { return };
     if have.ipv6.is_none() {

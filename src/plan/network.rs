@@ -136,7 +136,7 @@ fn subnets(builder: &mut Builder<'_>) {
     let mut blocks = ipv6::choose_blocks(builder);
     for subnet in &builder.desired.network.subnets {
         if builder.exists(&subnet.id) {
-            ipv6::mend_subnet(builder, &subnet.id);
+            ipv6::fix_subnet(builder, &subnet.id);
             continue;
         }
         let block = blocks.remove(&subnet.id);

@@ -23,7 +23,7 @@ pub enum Follows {
     /// It is told while it lives.
     Live,
     /// Another machine takes its place.
-    Anew,
+    Replaced,
 }
 
 /// A machine that has not joined is told when it does.
@@ -41,12 +41,12 @@ pub fn follows(builder: &Builder<'_>, machine: &Machine) -> Follows {
     match node.settings.as_ref().or_else(|| before.as_ref().filter(|_| was_made_for(group))) {
         // Its group is newer than the applied spec.
         None if before.is_none() => Follows::Already,
-        have if have != Some(want) && super::gpu::needs_new_instance(builder, machine) => Follows::Anew,
+        have if have != Some(want) && super::gpu::needs_new_instance(builder, machine) => Follows::Replaced,
         None if was_made_for(builder.group(machine)) => Follows::Live,
         Some(have) if have == want && machine.role.serves_api() && has_other_role(builder) => Follows::Live,
         Some(have) if have == want => Follows::Already,
         Some(have) if have.lasting == want.lasting => Follows::Live,
-        _ => Follows::Anew,
+        _ => Follows::Replaced,
     }
 }
 
@@ -256,7 +256,7 @@ fn refuse_left_out(builder: &mut Builder<'_>) {
         return builder.error(what, "bring it back, or remove it from the spec");
     }
     let dead = builder.plan.dead.first().map(|dead| (dead.slot.clone(), "update"));
-    let behind = builder.control_planes().into_iter().find(|machine| follows(builder, machine) == Follows::Anew);
+    let behind = builder.control_planes().into_iter().find(|machine| follows(builder, machine) == Follows::Replaced);
     if let Some((slot, command)) = dead.or(behind.map(|machine| (machine.name.clone(), "rolling-update"))) {
         let state = builder.input.recorded;
         let is_stored = state.model == *cluster && state.applied > 0;
