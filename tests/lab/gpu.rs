@@ -47,7 +47,14 @@ pub fn on_a_host(lab: &Lab) {
     worker.sh("rm /usr/bin/nvidia-smi");
     refuses("update");
     assert!(!read_taints().contains("nvidia") && !worker.sh("containerd config dump").contains("nvidia"));
+
+    // NVIDIA's operator makes a RuntimeClass of the same name.
     worker.sh(INSTALL);
+    let theirs = "{apiVersion: node.k8s.io/v1, kind: RuntimeClass, metadata: {name: nvidia}, handler: nvidia}";
+    cluster.kubectl(&["create", "-f", &cluster.write("theirs.yaml", &Spec(format!("---\n{theirs}")))]);
+    cluster.update().expect(7).says(&["somebody else has created: RuntimeClass nvidia"]);
+    applied(&cluster, "update", &plain, &[]);
+    cluster.kubectl(&["delete", "runtimeclass", "nvidia"]);
     applied(&cluster, "update", &spec, &[]).says(&["+ instance_group.gpu"]);
     assert_eq!(read_taints().trim(), "nvidia.com/gpu");
 }
