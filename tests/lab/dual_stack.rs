@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use crate::conformance::suite;
 use crate::lab::cilium::build_bundle;
+use crate::lab::dual_stack_access::find_ipv6_address;
 use crate::lab::hosts::{applied, done, two_hosts};
 use crate::lab::rack::{assert_as_before, inventory, rack};
-use crate::lab::scaling::{aws, example};
+use crate::lab::scaling::example;
 use crate::support::cluster::Cluster;
 use crate::support::lab::{Lab, until};
 use crate::support::machine::{Machine, machine, machines};
@@ -20,16 +21,15 @@ pub fn with_cilium(lab: &Lab) {
     run_life_cycle(lab, "cilium", &build_bundle(lab));
 }
 
-/// A counted instance and one of an Auto Scaling group. The lab routes no IPv6 between them, so they have no pod network.
+/// A counted instance and one of an Auto Scaling group. They cannot download a pod network here.
 pub fn on_instances(lab: &Lab) {
     let cluster = Cluster::real(lab, "elastic", false);
     applied(&cluster, "create", &example(&cluster).set("[network]", "cni", "'none'\nipv6 = {}"), &[]);
     cluster.kubeconfig();
     let all = machines(lab);
     assert_eq!(all.len(), 2);
-    for Machine { instance, private, .. } in &all {
-        let query = "--query=Reservations[].Instances[].NetworkInterfaces[].Ipv6Addresses[].Ipv6Address";
-        let ipv6 = aws(lab, &["ec2", "describe-instances", "--instance-ids", instance, query]);
+    for machine @ Machine { instance, private, .. } in &all {
+        let ipv6 = find_ipv6_address(lab, machine);
         let addresses = cluster.kubectl(&["get", "node", instance, "-o", "jsonpath={.status.addresses[*].address}"]);
         assert_eq!(addresses, format!("{private} {ipv6} {instance}"));
         assert_eq!(cluster.kubectl(&["get", "--raw", &format!("/api/v1/nodes/{instance}/proxy/healthz")]), "ok");

@@ -19,6 +19,7 @@ mod dead;
 mod debian;
 mod defaults;
 mod dual_stack;
+mod dual_stack_access;
 mod etcd;
 mod events_etcd;
 mod gpu;
@@ -73,6 +74,7 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),
+    ("dual_stack_instances_of_a_private_cluster_are_not_reached_over_ipv6", dual_stack_access::in_private_subnets),
     ("slow::a_cluster_from_flags_is_reached_by_ssh_logs_and_proxy_through_its_bastion", daily::private),
     ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
@@ -129,11 +131,12 @@ const REAL: &[(&str, Test)] = &[
     ("a_control_plane_and_a_worker_that_nobody_reaches_are_replaced_by_one_update", dead::replaced),
     ("an_upgrade_by_a_minor_goes_on_where_it_was_killed_while_the_api_answers", upgrade::upgrades),
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
-    ("what_is_wrong_is_named_and_mended_by_the_next_run", broken::faults),
+    ("what_is_wrong_is_named_and_fixed_by_the_next_run", broken::faults),
     ("cilium_carries_packets_enforces_policies_and_goes_with_the_reset", cilium::on_hosts),
     ("dual_stack_hosts_with_flannel_are_rolled_and_reset", dual_stack::with_flannel),
     ("dual_stack_hosts_with_cilium_are_rolled_and_reset", dual_stack::with_cilium),
     ("dual_stack_instances_join_with_the_addresses_that_ec2_lists", dual_stack::on_instances),
+    ("dual_stack_instances_carry_ipv6_and_admit_only_what_the_spec_names", dual_stack_access::in_public_subnets),
     ("without_kube_proxy_services_survive_a_roll_of_the_control_plane", services::roll_without_a_zone),
     ("without_kube_proxy_a_host_follows_dns_settings_a_restore_and_a_new_ca", services::live_on_a_host),
     ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),
