@@ -63,7 +63,7 @@ pub fn first_cluster(lab: &Lab) {
     assert_works(&cluster, version);
     shop(&cluster, "range", r#"{"key": "b3JkZXI="}"#, "cGFpZA==");
 
-    type_from_readme(&cluster, "kubewright delete cluster NAME", &["--volumes", "--yes"]).says(&["0 remain"]);
+    type_from_readme(&cluster, "kubewright delete cluster dev", &["--volumes", "--yes"]).says(&["0 remain"]);
     account(lab).assert_same_as(&before);
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
 }
@@ -97,7 +97,7 @@ pub fn grown_cluster(lab: &Lab) {
     assert!(old.iter().all(|old| machines(lab).iter().any(|new| old.instance == new.instance)));
     assert_colleague_may_only_view(&cluster);
 
-    type_from_readme(&cluster, "kubewright delete cluster NAME", &["--yes"]).says(&["of external-dns", "0 remain"]);
+    type_from_readme(&cluster, "kubewright delete cluster dev", &["--yes"]).says(&["of external-dns", "0 remain"]);
     list_resources().assert_same_as(&before);
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
 }
@@ -125,7 +125,7 @@ fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_kubewright")).parent().unwrap();
     let path = format!("PATH={}:{}/operator:/usr/bin:/bin", programs.display(), cluster.bundle().display());
     let kubeconfig = format!("KUBECONFIG={}", cluster.path("kubeconfig"));
-    let script = format!("exec {} \"$@\"", line.replace("NAME", "dev"));
+    let script = format!("exec {line} \"$@\"");
     let mut command = cluster.lab.command(&["exec", "--", "env", &path, &kubeconfig, "sh", "-c", &script, "sh"]);
     command.args(more).envs(cluster.env.iter().cloned()).current_dir(cluster.folder.path());
     let [out, err] = ["out", "err"].map(|name| File::create(cluster.path(name)).unwrap());
