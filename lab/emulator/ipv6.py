@@ -1,5 +1,6 @@
 """Dual-stack VPCs. moto checks no IPv6 range, garbles a subnet's, and gives an instance's interface no address."""
 
+import threading
 from collections.abc import Callable
 from ipaddress import IPv6Network
 from typing import Any
@@ -7,6 +8,9 @@ from typing import Any
 from actions import Fields, around, moto
 
 Method = Callable[..., Any]
+
+# moto lists an instance before its launch has returned. A machine that boots from such a listing would lack its address.
+launching = threading.RLock()
 
 
 def _refuse(code: str, message: str) -> None:
@@ -76,10 +80,11 @@ def run_instances(original: Method, backend: Any, *args: Any, **kwargs: Any) -> 
     asked = int(first.get("Ipv6AddressCount", 0))
     if asked:
         _require_block(backend.get_subnet(first["SubnetId"]))
-    reservation = original(backend, *args, **kwargs)
-    for interface in (nic for instance in reservation.instances for nic in instance.nics.values()):
-        if count := asked or int(interface.subnet.assign_ipv6_address_on_creation):
-            backend.assign_ipv6_addresses(interface.id, ipv6_count=count)
+    with launching:
+        reservation = original(backend, *args, **kwargs)
+        for interface in (nic for instance in reservation.instances for nic in instance.nics.values()):
+            if count := asked or int(interface.subnet.assign_ipv6_address_on_creation):
+                backend.assign_ipv6_addresses(interface.id, ipv6_count=count)
     return reservation
 
 

@@ -87,7 +87,9 @@ def _bytes(user_data):
 def world(of=None):
     instances, groups, zones = [], [], []
     for account, region, backend in regions(ec2_backends, of):
-        for reservation in list(backend.reservations.values()):
+        with ipv6.launching:
+            reservations = list(backend.reservations.values())
+        for reservation in reservations:
             instances += [
                 _instance(backend, account, region, found)
                 for found in list(reservation.instances)
