@@ -5,15 +5,19 @@
 
 results=${KUBEWRIGHT_RESULTS:-$PWD/target/results}
 
+# Names the last commit that changed more than the manual, so that a run's figures can be written down before it is complete.
 # Uncommitted changes add their checksum. Outside of git no change can be noticed, so each run gets its own name.
 name_commit() {
-  local commit changes
-  if ! commit=$(git rev-parse --short=8 HEAD 2>/dev/null); then
+  local commit changes tested=(-- . ':!docs')
+  if ! commit=$(git log -1 --format=%h --abbrev=8 "${tested[@]}" 2>/dev/null); then
     echo "no-git-$$"
-  elif [ -z "$(git status --porcelain)" ]; then
+  elif [ -z "$(git status --porcelain "${tested[@]}")" ]; then
     echo "$commit"
   else
-    changes=$({ git diff --binary HEAD; git ls-files -z --others --exclude-standard | xargs -0 cksum /dev/null; } | git hash-object --stdin)
+    changes=$({
+      git diff --binary HEAD "${tested[@]}"
+      git ls-files -z --others --exclude-standard "${tested[@]}" | xargs -0 cksum /dev/null
+    } | git hash-object --stdin)
     echo "$commit+${changes:0:6}"
   fi
 }

@@ -85,3 +85,15 @@ fn a_result_holds_for_no_other_files() {
     repository.expect("echo 4 >source", "", true);
     repository.expect("run", "bc", true);
 }
+
+#[test]
+fn a_change_of_the_manual_keeps_the_results() {
+    let repository = Repository::new("manual");
+    repository.expect("run a", "a", true);
+    for change in ["mkdir docs; echo 1 >docs/figures.md", "commit", "echo 2 >docs/figures.md"] {
+        repository.expect(change, "", true);
+        repository.expect("run a", "", true);
+    }
+    repository.expect("echo 2 >source", "", true);
+    repository.expect("run a", "a", true);
+}
