@@ -125,7 +125,8 @@ fn only_the_right_repository(lab: &Lab) {
     // The spec brings the key, of a repository that publishes none, and another source of one machine is dead.
     let (keyless, own_key) = variant(lab, "keyless", "now", "");
     let published = lab.folder.join("packages/keyless").join(FOLDER).join("Release.key");
-    fs::rename(published, cluster.path("own.asc")).expect("a key");
+    fs::copy(&published, cluster.path("own.asc")).expect("a key");
+    fs::remove_file(published).expect("a key");
     machines[0].sh("echo 'deb http://127.0.0.1:81/vendor stable main' >/etc/apt/sources.list.d/vendor.list");
     let brought = from(&spec, &keyless, &own_key).0.replace("signing_key = ", "signing_key_file = \"own.asc\"\nsigning_key = ");
     let done = cluster.ok(&["update", &cluster.name, "-f", &cluster.write("apt.toml", &Spec(brought)), "--yes"]);
