@@ -24,7 +24,7 @@ const KUBE: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf";
 pub fn run() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
-    let trial = Trial::test("each_fault_is_named_with_what_to_type_and_mended_by_it", || lab::run(each_fault));
+    let trial = Trial::test("each_fault_is_named_with_what_to_type_and_fixed_by_it", || lab::run(each_fault));
     libtest_mimic::run(&arguments, lab::real(vec![trial])).exit_code()
 }
 
@@ -158,8 +158,12 @@ fn unreachable(site: &Site<'_>) {
     site.works();
 
     lab.ask(&["kill", &site.worker.instance]);
+    // A reboot is advised only once EC2's status check fails. The lab reports that of a machine that is cut off.
+    assert_eq!(site.says("its machine is unreachable"), format!("ssh admin@{}", site.worker.public));
+    lab.ask(&["cut", &site.worker.instance]);
     let next = site.says("its machine is unreachable");
     assert_eq!(next, format!("aws ec2 reboot-instances --instance-ids {}", site.worker.instance));
+    lab.ask(&["uncut", &site.worker.instance]);
     // The same call by what the emulator brings along: the aws command need not be here.
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();
     let reboot = "import boto3, sys; boto3.client('ec2').reboot_instances(InstanceIds=sys.argv[1:])";
