@@ -215,12 +215,14 @@ fn dotted(name: &str, value: &DeValue) -> Option<String> {
     Some(format!("{name}.{}", dotted(rest, inner.get_ref()).unwrap_or_else(|| rest.to_string())))
 }
 
+/// Tables that turn a feature on by being there, even without a key. Removing any other table leaves its defaults in force.
+const SWITCHES: [&str; 1] = ["ipv6"];
+
 /// Suggests braces, because a header would start a table at the top of the file, wherever this one belongs.
 fn suggest_table(key: &str, value: &DeValue<'_>, keys: &[Key], ground: Ground) -> String {
     let keys = keys.iter().filter(|known| known.applies(ground));
-    let names = Vec::from_iter(keys.clone().map(|known| known.name)).join(", ");
-    let has_defaults = keys.clone().all(|known| matches!(known.need, Need::Default(_)));
-    match value.as_bool().filter(|_| has_defaults) {
+    let names = Vec::from_iter(keys.map(|known| known.name)).join(", ");
+    match value.as_bool().filter(|_| SWITCHES.contains(&key)) {
         Some(true) => format!("write {key} = {{}} for the defaults; its keys are {names}"),
         Some(false) => format!("remove it, or write {key} = {{ KEY = VALUE }}; its keys are {names}"),
         None => format!("write {key} = {{ KEY = VALUE }}; its keys are {names}"),

@@ -422,6 +422,21 @@ fn after_an_unclosed_table_nothing_is_guessed() {
 }
 
 #[test]
+fn no_table_with_defaults_is_said_to_turn_off_when_it_is_removed() {
+    let schema = kubewright::spec::schema();
+    let tables = schema["properties"].as_object().unwrap().iter().filter(|(_, key)| key["properties"].is_object());
+    let names = Vec::from_iter(tables.map(|(name, _)| name));
+    assert!(names.iter().any(|name| *name == "hardening"), "{names:?}");
+    for name in names {
+        for value in [true, false] {
+            let found = problems(load(&format!("schema = 1\n{name} = {value}\n"))).list;
+            let help = found.into_iter().find(|problem| problem.code == Code::WrongType).and_then(|problem| problem.help);
+            assert!(help.as_ref().unwrap().starts_with(&format!("write {name} = {{ KEY = VALUE }}")), "{help:?}");
+        }
+    }
+}
+
+#[test]
 fn every_kind_of_problem_has_a_case() {
     let mut covered: BTreeSet<Code> = errors().iter().chain(&warnings()).map(|case| case.code).collect();
     // The first five above and in `disk.rs`; the last is the report of a bug.
