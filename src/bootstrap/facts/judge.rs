@@ -124,7 +124,9 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     for (key, range, other) in [("pods", pods, services), ("services", services, pods)] {
         let taken: Vec<Ipv4Net> = facts.routes.iter().filter_map(range_of).chain([other]).collect();
         let fix = match free_range(&taken, range.prefix_len()) {
-            Some(free) => format!("for a new cluster, write in [network]:  {key} = \"{free}\"; a live one keeps its ranges"),
+            Some(free) => format!(
+                "for a new cluster, write in [network]:  {key} = \"{free}\"; a live one keeps its ranges, so move that network"
+            ),
             None => format!("write a smaller range into network.{key}"),
         };
         for (destination, interface) in facts.routes.iter().filter(|route| range_of(route).is_some_and(|net| overlap(net, range)))
