@@ -176,7 +176,7 @@ fn is_refused_while_a_client_uses_what_goes(client: &Client<'_>, words: &[&str])
     let is_named = |who: &str| who.starts_with("kubectl/") && who.ends_with(&format!(" as {}", Client::USER));
     assert!(who.len() == 1 && is_named(who[0]), "{who:?}");
 
-    let blocked = format!("clients use what Kubernetes 1.35 does not serve: {GOES}, asked of control-plane-us-east-1");
+    let blocked = format!("clients call APIs that Kubernetes 1.35 does not serve: {GOES}, called on control-plane-us-east-1");
     let says = ["Blocked", &blocked, Client::USER, "--force"];
     cluster.run(words).expect(5).says(&says);
     cluster.run(&[words, &["--yes"]].concat()).expect(1).says(&says);

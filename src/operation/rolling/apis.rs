@@ -46,7 +46,7 @@ impl ApiUses {
 }
 
 impl std::fmt::Display for ApiUse {
-    /// `batch/v1beta1 cronjobs, asked of control-plane-us-east-1a-1 (by kubectl/v1.24 as jane)`
+    /// `batch/v1beta1 cronjobs, called on control-plane-us-east-1a-1 (by kubectl/v1.24 as jane)`
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}, called on {}", self.api, self.planes.join(", "))?;
         if self.clients.is_empty() {
