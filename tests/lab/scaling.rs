@@ -121,10 +121,14 @@ fn leaves_in_order(cluster: &Cluster<'_>) {
     let (probe, begun) = (Probe::service(cluster, &from, "steady"), now());
     fill_batch(cluster, 2);
     let noticed = pods(cluster, "steady").remove(0).node;
+    // Once a replacement is in service, the group drains and terminates this machine by itself. Without one, only the notice does.
+    let launches = [&format!("--auto-scaling-group-name=batch.{}", cluster.name), "--scaling-processes=Launch"];
+    aws(cluster.lab, &["autoscaling", "suspend-processes", launches[0], launches[1]]);
     cluster.lab.ask(&["interrupt", &noticed]);
     eventually("from a spot notice to an empty Node", || pods(cluster, "steady").iter().all(|pod| pod.node != noticed));
     of_node(cluster.lab, &noticed);
     resize(cluster, "batch", 0);
+    aws(cluster.lab, &["autoscaling", "resume-processes", launches[0], launches[1]]);
     eventually("the scale-in", || nodes(cluster, "batch").is_empty() && machines(cluster.lab).len() == 2);
     assert_none_failed(&[&probe], begun, now());
 }
