@@ -193,7 +193,7 @@ fn before_anything_is_sent(site: &Site<'_>, spec: &Spec) {
         &[
             (little, &["512 MiB of memory is too little for a node (700): use a larger machine type"]),
             (late, &["s ahead: synchronize the clocks of this machine and of the node (chrony)"]),
-            (routed, &["its route 192.168.128.0/20 by vpn0 overlaps network.pods 192.168.0.0/16", "move that network"]),
+            (routed, &["its route 192.168.128.0/20 by vpn0 overlaps network.pods 192.168.0.0/16", "a live cluster keeps"]),
             (mute, &["step `container-runtime` failed", "the CRI plugin of containerd is not running"]),
             (grouped, &["step `cri` failed", "containerd on this node does not use the systemd cgroup driver", own]),
             (bare, &[&format!("the image {proxy} is neither in the bundle nor on the machine")]),

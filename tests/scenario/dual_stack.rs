@@ -55,6 +55,24 @@ async fn a_host_that_cannot_carry_ipv6_is_named_before_anything_is_changed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn each_route_that_overlaps_has_advice_for_a_new_and_for_a_live_cluster() {
+    for (facts, edit) in [
+        ("route 192.168.7.0/24 vpn0", "write in [network]:  pods ="),
+        (
+            "route 10.0.0.0/8 vpn0\nroute 172.16.0.0/12 vpn0\nroute 192.168.0.0/16 vpn0\nroute 100.64.0.0/10 vpn0",
+            "a smaller range",
+        ),
+        ("route fd00:10:244:7::/64 vpn0", "another range into network.ipv6.pods"),
+        ("route fd00:10:96::7 vpn0", "another range into network.ipv6.services"),
+    ] {
+        let world = World::new();
+        world.nodes.inner.tell("h4", facts);
+        let ran = world.run(&["create", "-f", &world.spec(&dual_stack("")), "--yes"]).await;
+        let _ = ran.expect(5).says(&[edit, "give the network on vpn0 other addresses"]).silent_about("remove the route");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_ranges_are_chosen_at_creation() {
     let (without, with) = (rack("network.cni = 'flannel'", &[], &[1], &[4]), dual_stack(""));
     for (before, after) in [(&with, &without), (&without, &with), (&with, &dual_stack("network.ipv6.pods = 'fd00::/56'"))] {

@@ -5,7 +5,7 @@ use std::net::Ipv6Addr;
 use ipnet::Ipv6Net;
 
 use super::host::{HostFacts, Link};
-use super::judge::OF_POD_NETWORKS;
+use super::judge::{OF_POD_NETWORKS, advise_on_overlap};
 use crate::clean;
 use crate::cluster::Cluster;
 use crate::diagnostic::Diagnostic;
@@ -34,7 +34,8 @@ impl HostFacts {
             for (key, range) in [("pods", ranges.pods), ("services", ranges.services)] {
                 if route.contains(&range) || range.contains(&route) {
                     let what = format!("its route {route} by {interface} overlaps network.ipv6.{key} {range}");
-                    problems.push(Diagnostic::new(what).next("remove the route; or for a new cluster, write another range"));
+                    let edit = format!("write another range into network.ipv6.{key}");
+                    problems.push(Diagnostic::new(what).next(advise_on_overlap(&edit, interface)));
                 }
             }
         }

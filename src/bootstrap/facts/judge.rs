@@ -20,6 +20,14 @@ pub(super) fn system_with(cluster: &Cluster, what: &str) -> String {
     }
 }
 
+/// Does not suggest removing the route, which may be the machine's way to its LAN.
+pub(super) fn advise_on_overlap(edit: &str, interface: &str) -> String {
+    format!(
+        "for a new cluster, {edit}; a live cluster keeps its ranges, so give the network on {interface} other addresses, \
+         or use another machine"
+    )
+}
+
 impl Facts {
     /// Release 10 lacks the kernel modules of iptables, and Amazon Linux 2 has no dnf.
     pub fn is_rpm(&self) -> bool {
@@ -123,15 +131,14 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     let Network { pods, services, .. } = cluster.network;
     for (key, range, other) in [("pods", pods, services), ("services", services, pods)] {
         let taken: Vec<Ipv4Net> = facts.routes.iter().filter_map(range_of).chain([other]).collect();
-        let fix = match free_range(&taken, range.prefix_len()) {
-            Some(free) => format!(
-                "for a new cluster, write in [network]:  {key} = \"{free}\"; a live one keeps its ranges, so move that network"
-            ),
+        let edit = match free_range(&taken, range.prefix_len()) {
+            Some(free) => format!("write in [network]:  {key} = \"{free}\""),
             None => format!("write a smaller range into network.{key}"),
         };
         for (destination, interface) in facts.routes.iter().filter(|route| range_of(route).is_some_and(|net| overlap(net, range)))
         {
-            add(true, format!("its route {destination} by {interface} overlaps network.{key} {range}"), &fix);
+            let what = format!("its route {destination} by {interface} overlaps network.{key} {range}");
+            add(true, what, &advise_on_overlap(&edit, interface));
         }
     }
     let foreign = match facts.cluster.as_str() {
