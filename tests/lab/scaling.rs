@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::lab::account::{Account, account};
+use crate::lab::account::account;
 use crate::lab::hosts::{applied, done};
 use crate::lab::kubernetes::{deploy_steady, pods};
 use crate::lab::minors::{apply_flannel, from_apt};
@@ -48,10 +48,9 @@ pub fn plane(lab: &Lab) -> Machine {
     machines(lab).into_iter().find(|machine| machine.slot.starts_with("control-plane")).expect("a control plane")
 }
 
-fn delete(cluster: &Cluster<'_>, before: &Account) {
+fn delete(cluster: &Cluster<'_>) {
     done(cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
     crate::lab::pod_roles::remove_buckets(cluster.lab);
-    account(cluster.lab).assert_same_as(before);
 }
 
 /// Polls slowly, and prints how long it took.
@@ -150,7 +149,8 @@ pub fn live(lab: &Lab) {
     let new = ready(&cluster, "nodes");
     assert!(new.len() == 1 && new != old, "{old:?} {new:?}");
     assert_eq!(cluster.kubectl(&["get", "node", &new[0], "-o", "jsonpath={.status.capacity.pods}"]), "77");
-    delete(&cluster, &before);
+    delete(&cluster);
+    account(lab).assert_same_as(&before);
 }
 
 /// The controller runs as a process of the control-plane node, since the lab has no image of it.
@@ -190,7 +190,21 @@ pub fn follows_a_new_ca(lab: &Lab) {
     crate::lab::pod_roles::reads_its_bucket(&cluster);
     let machine = of_node(lab, &replaced(&cluster));
     assert_eq!(machine.sh("cat /etc/kubernetes/pki/ca.crt"), plane(lab).sh("cat /etc/kubernetes/pki/ca.crt"));
-    delete(&cluster, &before);
+    delete(&cluster);
+    account(lab).assert_same_as(&before);
+}
+
+/// The example's boundary, PowerUserAccess, denies Karpenter's `iam:PassRole`. The exported one has the spec's statements.
+/// Gives the spec that names it, and its ARN.
+fn use_exported_boundary(cluster: &Cluster<'_>, spec: &Spec) -> (Spec, String) {
+    let name = format!("kubewright-{}-boundary", cluster.name);
+    let arn = format!("arn:aws:iam::123456789012:policy/{name}");
+    let spec = spec.set("[iam]", "permissions_boundary", &format!("'{arn}'"));
+    let exported = cluster.ok(&["export", "iam-policy", "-f", &cluster.write("spec.toml", &spec), "--user", "operator"]).out;
+    let template: serde_json::Value = serde_json::from_str(&exported).expect("a template");
+    let document = template["Resources"]["boundary"]["Properties"]["PolicyDocument"].to_string();
+    aws(cluster.lab, &["iam", "create-policy", "--policy-name", &name, "--policy-document", &document]);
+    (spec, arn)
 }
 
 pub fn baked(lab: &Lab) {
@@ -203,7 +217,8 @@ pub fn baked(lab: &Lab) {
     let with_image =
         spec.0.replace("machine_type = \"t3.large\"\nimage = \"debian-12\"", &format!("machine_type = \"t3.large\"\n{lines}"));
     let statements = format!("control_plane_statements = [{{ Effect = 'Allow', Resource = '*', Action = {KARPENTER:?} }}]");
-    applied(&cluster, "update", &with(&Spec(with_image), "[iam]", &statements), &[]);
+    let (spec, boundary) = use_exported_boundary(&cluster, &with(&Spec(with_image), "[iam]", &statements));
+    applied(&cluster, "update", &spec, &[]);
     let machine = of_node(lab, &replaced(&cluster));
     let ran = machine.sh("ls /var/lib/kubewright/run");
     assert!(ran.contains("hostname.out") && !ran.contains("packages.out"), "{ran}");
@@ -213,5 +228,7 @@ pub fn baked(lab: &Lab) {
         aws(lab, &["ec2", "describe-images", "--image-ids", image, "--query=Images[0].BlockDeviceMappings[0].Ebs.SnapshotId"]);
     aws(lab, &["ec2", "deregister-image", "--image-id", image]);
     aws(lab, &["ec2", "delete-snapshot", "--snapshot-id", &snapshot]);
-    delete(&cluster, &before);
+    delete(&cluster);
+    aws(lab, &["iam", "delete-policy", "--policy-arn", &boundary]);
+    account(lab).assert_same_as(&before);
 }
