@@ -1,12 +1,17 @@
-"""Answers every A query on port 5353 with 192.0.2.77, for the test of forwarded zones."""
+"""Answers every A query on port 5353 with 192.0.2.77, for the test of forwarded zones.
+
+usage: name_server.py ADDRESS
+"""
 
 import socket
+import sys
 
 HEADER = 12
 RECORD = bytes.fromhex("c00c 0001 0001 00000001 0004") + socket.inet_aton("192.0.2.77")
 
 server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-server.bind(("", 5353))
+# Bound to all addresses, it would answer pods from that of their gateway, and CoreDNS would drop the answer.
+server.bind((sys.argv[1], 5353))
 while True:
     query, client = server.recvfrom(512)
     question = query[HEADER : query.index(0, HEADER) + 5]

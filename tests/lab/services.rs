@@ -55,7 +55,9 @@ pub fn roll_without_a_zone(lab: &Lab) {
 pub fn live_on_a_host(lab: &Lab) {
     let mut cluster = Cluster::real(lab, "solo", false);
     let [host] = rack(&mut cluster, ["solo"]);
-    host.sh(&format!("cat >/run/names.py <<'END'\n{NAME_SERVER}END\nsystemd-run --unit=names python3 /run/names.py"));
+    host.sh(&format!(
+        "cat >/run/names.py <<'END'\n{NAME_SERVER}END\nsystemd-run --unit=names python3 /run/names.py 192.168.1.11"
+    ));
     let (files, routing) = (inventory(&host), datapath(&host));
     let spec =
         remove_kube_proxy(&cluster, &include_str!("../../clusters/one-machine.toml").replace("192.168.1.10", "192.168.1.11"));
