@@ -22,7 +22,7 @@ fn user_without(cluster: &mut Cluster<'_>, name: &str, action: Option<&str>) {
     log_in(cluster, &[name, "--policy", &file]);
 }
 
-fn log_in(cluster: &mut Cluster<'_>, user: &[&str]) {
+pub fn log_in(cluster: &mut Cluster<'_>, user: &[&str]) {
     let keys: Value = cluster.lab.json(&[&["iam", "user"], user].concat());
     let text = |key: &str| keys[key].as_str().unwrap_or_else(|| panic!("{keys}")).to_owned();
     cluster.env = vec![

@@ -4,6 +4,7 @@ use crate::lab::company::with_debian;
 use crate::lab::hosts::{applied, done};
 use crate::lab::live::LONG;
 use crate::lab::minors::{apply_flannel, from_apt};
+use crate::lab::permissions::log_in;
 use crate::lab::rack::rack;
 use crate::lab::scaling::{aws, eventually, of_node, plane, ready, replaced};
 use crate::support::cluster::{Cluster, Spec};
@@ -21,6 +22,14 @@ fn create_profile(lab: &Lab, cluster: &str) {
     aws(lab, &["iam", "put-role-policy", "--role-name=workers", "--policy-name=join", "--policy-document", &policy]);
     aws(lab, &["iam", "create-instance-profile", "--instance-profile-name=own"]);
     aws(lab, &["iam", "add-role-to-instance-profile", "--instance-profile-name=own", "--role-name=workers"]);
+}
+
+/// The policies in `clusters` pass only kubewright's own roles. From here on, the lab enforces the exported ones.
+fn grant_permissions(cluster: &mut Cluster<'_>, spec: &Spec) {
+    let (file, role) = (cluster.write("spec.toml", spec), "arn:aws:iam::123456789012:role/team/workers");
+    let template = cluster.ok(&["export", "iam-policy", "-f", &file, "--user", "operator", "--pass-role", role]).out;
+    let stack = cluster.write("iam.json", &Spec(template));
+    log_in(cluster, &["operator", "--stack", &stack]);
 }
 
 /// It is in another VPC, so the cluster uses its public address.
@@ -45,11 +54,14 @@ fn read_addresses(worker: &Machine) -> String {
 
 pub fn live(lab: &Lab) {
     let (gate, proxy) = start_proxy(lab);
-    let cluster = Cluster::real(lab, "zoneless", false);
+    let mut cluster = Cluster::real(lab, "zoneless", false);
     create_profile(lab, &cluster.name);
     let spec = from_apt(lab, &cluster.spec(MINIMAL)).count("nodes", 99).0.replace("\ndns_zone", "\n# dns_zone");
     let spec = spec.replace("count = 99", "scale = { min = 1, max = 2 }\ninstance_profile = 'own'");
-    applied(&cluster, "create", &Spec(format!("{spec}[proxy]\nurl = '{proxy}'\n")), &[]);
+    let boundary = format!("arn:aws:iam::123456789012:policy/kubewright-{}-boundary", cluster.name);
+    let spec = Spec(format!("{spec}[proxy]\nurl = '{proxy}'\n[iam]\npermissions_boundary = '{boundary}'\n"));
+    grant_permissions(&mut cluster, &spec);
+    applied(&cluster, "create", &spec, &[]);
     apply_flannel(&cluster);
     let (old, worker) = (plane(lab), of_node(lab, &ready(&cluster, "nodes")[0]));
     assert_eq!(read_addresses(&worker), old.private);
