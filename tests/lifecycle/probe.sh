@@ -8,7 +8,7 @@ start_probe() {
   address=$(kubectl get service steady --output 'jsonpath={.spec.clusterIP}')
   node=$(kubectl get nodes --selector node-role.kubernetes.io/control-plane --output 'jsonpath={.items[0].metadata.name}')
   # The loop exits when its connection is closed.
-  local loop="while echo \$(date +%T) \$(curl -s -m 5 -o /dev/null -w '%{http_code}' http://$address/); do sleep 0.2; done"
+  local loop="while echo \$(date +%T) \$(curl -s -m 5 -o /dev/null -w '%{http_code} %{errormsg}' http://$address/); do sleep 0.2; done"
   set -m
   kubewright ssh "$node" -- "$loop" >>requests.log 2>>probe.log </dev/null &
   probe=$!
@@ -41,7 +41,7 @@ wait_for_workload() {
 wait_for_answers() {
   local first deadline=$((SECONDS + 300))
   first=$(($(wc -l <requests.log) + 1))
-  until [ "$(tail -n "+$first" requests.log | tail -n 10 | grep -c ' 200$')" = 10 ]; do
+  until [ "$(tail -n "+$first" requests.log | tail -n 10 | awk '$2 == 200' | wc -l)" = 10 ]; do
     [ $SECONDS -lt $deadline ] || fail "the workload does not answer: $(tail -n 3 requests.log probe.log)"
     sleep 0.5
   done
