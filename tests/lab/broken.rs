@@ -316,9 +316,37 @@ done"#,
     until("the Node of half a join", LIMIT, || {
         site.kube("get nodes").lines().any(|line| line.starts_with(&begun.instance) && line.contains(" Ready "))
     });
+    hold_old_address(site, named);
     site.cluster.ok(&["update", &site.cluster.name, "--yes"]);
+    assert!(site.control_plane.sh("cat /run/first-request").contains("IP Address:10.20.0.99"));
     site.cluster.assert_ready(8);
     site.cluster.assert_no_op();
+}
+
+/// Keeps the other machine's address in the Node until the kubelet has asked for a serving certificate with it, as a slow machine does.
+fn hold_old_address(site: &Site<'_>, machine: &Machine) {
+    let user = format!("system:node:{}", machine.instance);
+    let policy = format!(
+        r#"apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {{name: old-address}}
+spec:
+  matchConstraints: {{resourceRules: [{{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [nodes/status]}}]}}
+  validations: [{{expression: 'request.userInfo.username != "{user}"'}}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {{name: old-address}}
+spec: {{policyName: old-address, validationActions: [Deny]}}"#
+    );
+    let release = format!(
+        r#"until {KUBE} get csr -o 'jsonpath={{.items[?(@.spec.username=="{user}")].spec.request}}' | base64 -d |
+  openssl req -noout -text >/run/first-request; do sleep 1; done
+{KUBE} delete validatingadmissionpolicybinding old-address"#
+    );
+    site.control_plane.sh(&format!("{KUBE} create -f - <<'END'\n{policy}\nEND"));
+    site.control_plane
+        .sh(&format!("cat >/run/release.sh <<'END'\n{release}\nEND\nsystemd-run --quiet --collect sh /run/release.sh"));
 }
 
 /// Deletes the token with which a machine is about to join, as its expiry does, and lets it go on; `false` while it does not join.

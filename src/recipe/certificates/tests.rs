@@ -18,20 +18,21 @@ printf '[req]\nstring_mask=MASK:0x2\ndistinguished_name=dn\n[dn]\n' >config
 PEM=$(openssl req -new -config config -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -subj $SUBJECT -addext subjectAltName=$NAMES 2>/dev/null)
 kube() {
   case "$*" in
+  *' delete '*) echo "deleted $4" ;;
   *certificatesigningrequests*) printf 'csr-a system:node:i-1 \ncsr-b system:node:i-1 Denied\n' ;;
   *certificatesigningrequest*) printf '%s %s %s' $SIGNER $USER "$(printf '%s\n' "$BEFORE$PEM" | base64 -w0)" ;;
   *'get node i-1'*) printf '%s,%s' "$LABEL" "${IPV6-}" ;;
   *approve*) echo "approved $4" ;;
   esac
 }
-approve
 "#;
+
+const OWN_REQUEST: &str = "SUBJECT=/O=system:nodes/CN=system:node:i-1 NAMES=DNS:i-1,IP:10.0.0.200 LABEL=10.0.0.200 USER=system:node:i-1 \
+                           BEFORE= SIGNER=kubernetes.io/kubelet-serving";
 
 #[test]
 fn only_a_known_nodes_own_name_and_address_are_approved() {
-    let right = "SUBJECT=/O=system:nodes/CN=system:node:i-1 NAMES=DNS:i-1,IP:10.0.0.200 LABEL=10.0.0.200 USER=system:node:i-1 BEFORE= \
-                 SIGNER=kubernetes.io/kubelet-serving";
-    let asked = |but: &str| sh(&format!("{}\n{right}\n{but}\n{REQUEST}", approver().unwrap()));
+    let asked = |but: &str| sh(&format!("{}\n{OWN_REQUEST}\n{but}\n{REQUEST}\napprove", approver().unwrap()));
     assert_eq!(asked(""), "approved csr-a");
     let dual_stack = |names: &str| asked(&format!("IPV6=fd000000000000000000000000000005 NAMES=DNS:i-1,{names}"));
     assert_eq!(dual_stack("IP:10.0.0.200,IP:fd00::5"), "approved csr-a");
@@ -52,6 +53,31 @@ fn only_a_known_nodes_own_name_and_address_are_approved() {
         "BEFORE='another block\n'",
     ] {
         assert_eq!(asked(wrong), "", "{wrong}");
+    }
+}
+
+#[test]
+fn a_join_deletes_only_its_own_nodes_request_for_another_address() {
+    let step = approver().unwrap() + &body("serving", json!({"node": "i-1", "label": "address=10.0.0.200"})).unwrap();
+    // The API server reaches the kubelet at the twelfth try.
+    let run = r#"
+        FACTOR=1
+        sleep() { :; }
+        kube() {
+          case "$*" in
+          *healthz*) echo >>tries && [ "$(wc -l <tries)" -ge 12 ] ;;
+          *) answer "$@" ;;
+          esac
+        }
+        main | uniq"#;
+    let api_server = REQUEST.replace("kube()", "answer()");
+    for (but, does) in [
+        ("", "approved csr-a"),
+        ("NAMES=DNS:i-1,IP:10.0.0.99", "deleted csr-a"),
+        ("USER=system:node:i-2", ""),
+        ("SIGNER=kubernetes.io/kube-apiserver-client", ""),
+    ] {
+        assert_eq!(sh(&format!("{step}\n{OWN_REQUEST}\n{but}\n{api_server}\n{run}")), does, "{but}");
     }
 }
 
