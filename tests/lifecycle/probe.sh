@@ -7,8 +7,11 @@ start_probe() {
   local address node
   address=$(kubectl get service steady --output 'jsonpath={.spec.clusterIP}')
   node=$(kubectl get nodes --selector node-role.kubernetes.io/control-plane --output 'jsonpath={.items[0].metadata.name}')
+  # Each request has its own source port. For two minutes conntrack sends the port of an unanswered request to the same dead pod,
+  # so a step that interrupts the workload would fail a request of the next one.
+  local request="curl -s -m 5 --local-port \$((20000 + count % 10000)) -o /dev/null -w '%{http_code} %{errormsg}' http://$address/"
   # The loop exits when its connection is closed.
-  local loop="while echo \$(date +%T) \$(curl -s -m 5 -o /dev/null -w '%{http_code} %{errormsg}' http://$address/); do sleep 0.2; done"
+  local loop="count=0; while echo \$(date +%T) \$($request); do count=\$((count + 1)); sleep 0.2; done"
   set -m
   kubewright ssh "$node" -- "$loop" >>requests.log 2>>probe.log </dev/null &
   probe=$!
