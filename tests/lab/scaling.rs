@@ -197,8 +197,8 @@ pub fn follows_a_new_ca(lab: &Lab) {
 /// The example's boundary, PowerUserAccess, denies Karpenter's `iam:PassRole`. The exported one has the spec's statements.
 /// Gives the spec that names it, and its ARN.
 fn use_exported_boundary(cluster: &Cluster<'_>, spec: &Spec) -> (Spec, String) {
-    let name = format!("kubewright-{}-boundary", cluster.name);
-    let arn = format!("arn:aws:iam::123456789012:policy/{name}");
+    let name = kubewright::desired::boundary::name(&cluster.name);
+    let arn = kubewright::desired::boundary::arn(&cluster.name, "aws", "123456789012");
     let spec = spec.set("[iam]", "permissions_boundary", &format!("'{arn}'"));
     let exported = cluster.ok(&["export", "iam-policy", "-f", &cluster.write("spec.toml", &spec), "--user", "operator"]).out;
     let template: serde_json::Value = serde_json::from_str(&exported).expect("a template");

@@ -58,7 +58,7 @@ pub fn live(lab: &Lab) {
     create_profile(lab, &cluster.name);
     let spec = from_apt(lab, &cluster.spec(MINIMAL)).count("nodes", 99).0.replace("\ndns_zone", "\n# dns_zone");
     let spec = spec.replace("count = 99", "scale = { min = 1, max = 2 }\ninstance_profile = 'own'");
-    let boundary = format!("arn:aws:iam::123456789012:policy/kubewright-{}-boundary", cluster.name);
+    let boundary = kubewright::desired::boundary::arn(&cluster.name, "aws", "123456789012");
     let spec = Spec(format!("{spec}[proxy]\nurl = '{proxy}'\n[iam]\npermissions_boundary = '{boundary}'\n"));
     grant_permissions(&mut cluster, &spec);
     applied(&cluster, "create", &spec, &[]);
