@@ -183,3 +183,26 @@ fn a_mirror_with_the_path_of_a_project_is_asked_at_that_path() {
         assert_eq!(text.contains("override_path = true"), overrides, "{text}");
     }
 }
+
+/// A restart with new settings of etcd closes the port twice.
+#[test]
+fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens() {
+    // Each rule is a file. After each change, this logs what happens to a new connection.
+    let iptables = r#"
+        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *) rule=reject ;; esac
+        case "$*" in *' -I '*) touch $rule ;; *) rm $rule || exit 1 ;; esac
+        if [ -e dnat ] && [ -e masquerade ]; then echo forwarded
+        elif [ -e dnat ]; then echo lost
+        elif [ -e reject ]; then echo refused
+        else echo served
+        fi >>clients"#;
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("sleep", "")];
+    for (has_balancer, round) in [(true, "served forwarded served"), (false, "refused served")] {
+        let library = body("restart", json!({"has_balancer": has_balancer})).unwrap().replace("/run/", "./");
+        let script = format!(
+            "{library}planes='other True 10.0.0.2'\n\
+             for round in 1 2; do close_door; close_door; open_door; uniq clients | xargs; rm clients; done"
+        );
+        assert_eq!(run(&programs, 1, &script), (true, format!("{round}\n{round}\n")));
+    }
+}
