@@ -11,7 +11,7 @@ use crate::support::lab::{Lab, finish};
 use crate::support::machine::machines;
 
 /// Tests at once. They wait for pods more than they compute.
-const AT_ONCE: u32 = 4;
+const AT_ONCE: u32 = 8;
 
 pub struct Site<'a> {
     cluster: Cluster<'a>,
