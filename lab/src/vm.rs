@@ -133,7 +133,7 @@ pub fn command(lab: &Lab, instance: &Instance, tap: &str) -> Vec<String> {
     let architecture = Architecture::of(instance);
     let file = |name: &str| architecture.directory(lab).join(name).to_string_lossy().into_owned();
     let options = [
-        // With a thread for each CPU, QEMU 7.2 can run code that the kernel has since patched. The kernel then panics with "Oops: int3".
+        // With a thread for each CPU, the kernel can panic with "Oops: int3". QEMU 7.2 probably runs code that has since been patched.
         ("-accel", "tcg,thread=single,tb-size=1024"),
         ("-machine", architecture.machine),
         ("-cpu", architecture.cpu),
