@@ -53,6 +53,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     }
     list.add("cri", 2 * MINUTE, Work::Now(super::runtime::script("cri", cluster, place.group)?));
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, true)?));
+    etcd::write_raft_snapshot(list, place)?;
     let programs = Work::Unit(late + &body("upgrade-kubelet", json!({"version": version, "apt": apt}))?);
     if place.group.role == Role::Etcd {
         members::configure(list, place, true)?;
@@ -172,6 +173,30 @@ mod tests {
             let text = new.iter().map(body_of).collect::<String>();
             assert_eq!(text.contains("kubeadm upgrade apply"), first);
             assert_eq!(text.contains("kubeadm upgrade node"), !first);
+        }
+    }
+
+    #[test]
+    fn each_member_gets_its_raft_snapshot_before_etcd_3_7_and_no_other_machine_or_hop_does() {
+        for minor in KubernetesVersion::SUPPORTED_MINORS {
+            let stacked = cluster(&format!("1.{minor}.0"));
+            let mut external = stacked.clone();
+            let mut members = stacked.groups_of(Role::Node).next().unwrap().clone();
+            (members.name, members.role) = ("etcd".parse().unwrap(), Role::Etcd);
+            external.groups.push(members);
+            for (cluster, role, upgrades_etcd) in [
+                (&stacked, Role::ControlPlane, Some("upgrade")),
+                (&stacked, Role::Node, None),
+                (&external, Role::ControlPlane, None),
+                (&external, Role::Etcd, Some("settings")),
+            ] {
+                let steps = steps(cluster, role, false, None);
+                let position = |name: &str| steps.iter().position(|step| step.name == name);
+                match upgrades_etcd.filter(|_| minor == 37) {
+                    Some(later) => assert!(position("raft-snapshot").unwrap() < position(later).unwrap(), "{role:?}"),
+                    None => assert_eq!(position("raft-snapshot"), None, "1.{minor} {role:?}"),
+                }
+            }
         }
     }
 

@@ -13,15 +13,23 @@ pub struct Bridge {
     pub tag: &'static str,
     /// What happens without it.
     pub or: &'static str,
+    /// The next minor cannot replay what the previous one logged, so each member needs a raft snapshot from this one.
+    pub needs_raft_snapshot: bool,
 }
 
 /// Sources: etcd.io/blog/2025/zombie_members_upgrade and etcd.io/docs/v3.7/upgrades/upgrade_3_7.
 const BRIDGES: [Bridge; 2] = [
-    Bridge { least: (3, 5, 26), tag: ETCD_BEFORE_UPGRADE.for_minor(34).version, or: "members that were removed may come back" },
+    Bridge {
+        least: (3, 5, 26),
+        tag: ETCD_BEFORE_UPGRADE.for_minor(34).version,
+        or: "members that were removed may come back",
+        needs_raft_snapshot: false,
+    },
     Bridge {
         least: (3, 6, 11),
         tag: ETCD_BEFORE_UPGRADE.for_minor(37).version,
         or: "its members may be incompatible with newer ones",
+        needs_raft_snapshot: true,
     },
 ];
 

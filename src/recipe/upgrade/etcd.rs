@@ -1,4 +1,4 @@
-//! A newer patch of etcd on a control plane, before its next minor.
+//! What a member of etcd needs before its next minor: a newer patch, and for 3.7 a raft snapshot.
 //!
 //! kubeadm's own way, `etcd.local.imageTag`, would be a setting of the whole cluster: an upgrade that finds it keeps that etcd for ever. The image in
 //! the manifest is this machine's alone, and the next `kubeadm upgrade` writes the file anew.
@@ -17,12 +17,29 @@ pub fn patch(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) -> Resu
     let (major, minor, patch) = bridge.least;
     let serves = place.group.role.serves_api();
     let leave = serves && has_others(place.cluster);
-    let values = json!({"least": format!("{major}.{minor}.{patch}"), "tag": tag, "pull": bundle.is_none(), "leave": leave});
+    let values = json!({
+        "least": format!("{major}.{minor}.{patch}"), "tag": tag, "pull": bundle.is_none(), "leave": leave,
+        "needs_raft_snapshot": bridge.needs_raft_snapshot,
+    });
     let part = if leave { body("part", json!({}))? } else { String::new() };
     list.add("etcd-patch", 20 * MINUTE, Work::Unit(part + &etcd("etcd-patch", values)?));
     if serves {
         list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
     }
+    Ok(())
+}
+
+/// The member's version does not tell whether it has the snapshot, so this is a step of every member's upgrade.
+pub fn write_raft_snapshot(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    let is_needed = bridge(place.cluster.kubernetes).is_some_and(|bridge| bridge.needs_raft_snapshot);
+    if !is_needed || place.group.role != place.cluster.etcd_role() {
+        return Ok(());
+    }
+    let serves = place.group.role.serves_api();
+    let leave = serves && has_others(place.cluster);
+    let part = if leave { body("part", json!({}))? } else { String::new() };
+    let script = etcd("raft-snapshot", json!({"leave": leave, "serves": serves}))?;
+    list.add("raft-snapshot", 20 * MINUTE, Work::Unit(part + &script));
     Ok(())
 }
 
@@ -48,7 +65,7 @@ mod tests {
              ctr() {{ printf '{images}'; }}\ncrictl() {{ echo \"$*\" >&2; }}\n\
              here() {{ [ \"$2\" = health ] || echo \"[{{\\\"Status\\\":{{\\\"version\\\":\\\"{runs}\\\"}}}}]\"; }}\n"
         );
-        let values = json!({"least": "3.5.26", "tag": "3.5.32-0", "pull": pull, "leave": true});
+        let values = json!({"least": "3.5.26", "tag": "3.5.32-0", "pull": pull, "leave": true, "needs_raft_snapshot": false});
         let script = body("etcd-patch", values).unwrap();
         let script = script.replace("/etc/kubernetes/manifests", &root).replace("/etc/kubernetes", &root);
         let output = Command::new("sh").args(["-c", &format!("{tools}{script}main 2>&1\n")]).output().unwrap();
@@ -79,5 +96,64 @@ mod tests {
         );
         let (done, tag, said) = patched("3.5.24-0", &["3.5.32-0"], false, false);
         assert!(!done && tag == "3.5.24-0" && said.contains("has its old image again"), "{said}");
+    }
+
+    /// The part of a `.snap` file that has the cluster's version, as etcd 3.5.12 and 3.6.13 write it.
+    const SNAPSHOT: &str = "\0\"Path\":\"/0/version\",\"CreatedIndex\":3,\"ModifiedIndex\":3,\"ExpireTime\":\"0001-01-01T00:00:00Z\",\
+                            \"Value\":\"VERSION\",\"Children\":null}}}";
+
+    /// Runs a step on a member with this image and raft snapshots of these versions. With `writes`, a restart with the lower count adds one.
+    /// Returns whether the step passed, the manifest's `--snapshot-count`, and the output.
+    fn run_on_member(step: &str, tag: &str, snapshots: &[&str], writes: bool) -> (bool, String, String) {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().display().to_string();
+        let write = |path: &str, text: &str| std::fs::write(directory.path().join(path), text).unwrap();
+        for path in ["run", "member/snap"] {
+            std::fs::create_dir_all(directory.path().join(path)).unwrap();
+        }
+        let flags = format!("    - etcd\n    - --data-dir={root}\n    - --snapshot-count=10000\n");
+        let manifest = MANIFEST.replace("TAG", tag).replace("    - etcd\n", &flags);
+        write("etcd.yaml", &manifest);
+        for (index, version) in snapshots.iter().enumerate() {
+            write(&format!("member/snap/{:016x}-{:016x}.snap", 2, index + 9), &SNAPSHOT.replace("VERSION", version));
+        }
+        write("next", &SNAPSHOT.replace("VERSION", "3.6.0"));
+        let tools = format!(
+            "set -eu\nDIR={root} FACTOR=1\nfail() {{ echo \"$*\"; exit 1; }}\npart() {{ echo part; }}\napi_ready() {{ echo api; }}\n\
+             sleep() {{ ! {writes} || ! grep -q 'count=100$' \"$manifest\" || cp \"$DIR/next\" \"$DIR/member/snap/ffff.snap\"; }}\n\
+             ctr() {{ echo registry.k8s.io/etcd:3.6.13-0; }}\nhere() {{ echo '\"version\":\"3.6.13\"'; }}\n"
+        );
+        let values = json!({
+            "least": "3.6.11", "tag": "3.6.13-0", "pull": false, "leave": true, "serves": true, "needs_raft_snapshot": true,
+        });
+        let script = body(step, values).unwrap().replace("/etc/kubernetes/manifests", &root).replace("/etc/kubernetes", &root);
+        let output = Command::new("sh").args(["-c", &format!("{tools}{script}main 2>&1\n")]).output().unwrap();
+        let text = std::fs::read_to_string(directory.path().join("etcd.yaml")).unwrap();
+        let rest =
+            |text: &str| text.lines().filter(|line| !line.contains("count=") && !line.contains("image:")).collect::<String>();
+        assert_eq!(rest(&text), rest(&manifest), "nothing else changes");
+        let count = text.lines().filter_map(|line| line.strip_prefix("    - --snapshot-count=")).collect();
+        (output.status.success(), count, String::from_utf8(output.stdout).unwrap().trim().to_owned())
+    }
+
+    #[test]
+    fn a_member_writes_a_raft_snapshot_unless_its_newest_is_from_etcd_3_6() {
+        let passed = |count: &str, output: &str| (true, count.to_owned(), output.to_owned());
+        for old in [&[][..], &["3.5.0"], &["3.6.0", "3.5.0"]] {
+            assert_eq!(run_on_member("etcd-patch", "3.6.8-0", old, true), passed("100", "part"), "{old:?}");
+            assert_eq!(run_on_member("raft-snapshot", "3.6.13-0", old, true), passed("100", "part\napi"), "{old:?}");
+            // kubeadm has upgraded it in a run that was interrupted.
+            assert_eq!(run_on_member("raft-snapshot", "3.7.0-0", old, true), passed("10000", ""), "{old:?}");
+        }
+        for new in [&["3.6.0"][..], &["3.5.0", "3.6.0"]] {
+            assert_eq!(run_on_member("etcd-patch", "3.6.8-0", new, true), passed("10000", "part"), "{new:?}");
+            assert_eq!(run_on_member("raft-snapshot", "3.6.13-0", new, true), passed("10000", ""), "{new:?}");
+        }
+    }
+
+    #[test]
+    fn a_member_that_writes_no_raft_snapshot_stops_the_upgrade_and_gets_its_manifest_back() {
+        let (passed, count, output) = run_on_member("raft-snapshot", "3.6.13-0", &["3.5.0"], false);
+        assert!(!passed && count == "10000" && output.ends_with("has its old manifest again: it has written none"), "{output}");
     }
 }
