@@ -57,8 +57,22 @@ impl Mirror {
         for file in &files {
             fs::write(format!("{}.sha256", file.display()), format!("{}  name\n", sha256(fs::read(file).unwrap()))).unwrap();
         }
+        let mut releases = String::new();
+        for (program, version, path) in [
+            (
+                "containerd",
+                "2.4.3",
+                format!("containerd/containerd/releases/download/v2.4.3/containerd-static-2.4.3-linux-{arch}.tar.gz"),
+            ),
+            ("runc", "1.5.4", format!("opencontainers/runc/releases/download/v1.5.4/runc.{arch}")),
+        ] {
+            let (file, sum) = (at(&format!("mirror/github.com/{path}")), sha256(program));
+            executable(&file, program);
+            files.push(file);
+            releases += &format!("[releases.{program}]\nversion = '{version}'\nsha256_amd64 = '{sum}'\nsha256_arm64 = '{sum}'\n");
+        }
         files.push(at("mirror/example.com/own.yaml"));
-        executable(&files[5], "kind: Namespace");
+        executable(&files[7], "kind: Namespace");
         let key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
         let spec = include_str!("../clusters/minimal.toml").replace("1.37.4", "1.34.3").replace("~/.ssh/id_ed25519.pub", key);
         let spec = spec
@@ -73,7 +87,7 @@ impl Mirror {
             )
         };
         let more = "[packages]\nsource = \"bundle\"\nbundle = \"a bundle\"\n[features]\nmetrics_server = true\n";
-        fs::write(at("spec.toml"), format!("{spec}\n{more}{}{}", addon("one"), addon("two"))).unwrap();
+        fs::write(at("spec.toml"), format!("{spec}\n{more}{releases}{}{}", addon("one"), addon("two"))).unwrap();
         Self { directory, files }
     }
 
@@ -106,6 +120,9 @@ fn the_bundle_has_what_the_spec_needs_and_is_never_overwritten() {
     let bundle = Bundle::load(&mirror.bundle(), "1.34.3".parse().unwrap(), Cni::None).unwrap();
     let [of_control_plane, of_worker] = [Role::ControlPlane, Role::Node].map(|role| bundle.wanted(role));
     bundle.check(&of_control_plane, &Default::default()).unwrap();
+    for (path, program) in [("runtime/containerd.tar.gz", "containerd"), ("runtime/runc", "runc")] {
+        assert_eq!(bundle.sum(path), Some(sha256(program).as_str()));
+    }
     for (image, on_workers) in [
         ("kube-apiserver:v1.34.3", false),
         ("etcd:", false),

@@ -52,7 +52,8 @@ pub(super) fn cluster() -> Value {
         "packages": {"apt": {"mirror": "https://mirror.example.com"}},
         "prevent_destroy": false,
         "registries": [{"name": "docker.io", "mirrors": ["https://hub.example.com"], "credentials_env": null}],
-        "runtime_sources": {"cri_o_mirror": "https://a.example.com", "cri_o_signing_key": "AB", "cri_dockerd": ["https://b.example.com", "00"]},
+        "runtime_sources": {"cri_o_mirror": "https://a.example.com", "cri_o_signing_key": "AB", "cri_dockerd": ["https://b.example.com", "00"],
+            "containerd_mirror": "https://c.example.com"}, "releases": {"runc": {"version": "1.5.0", "sha256_amd64": "00", "sha256_arm64": "11"}},
         "proxy": {"host": "proxy", "port": 3128, "no_proxy": ["direct"], "credentials_env": null, "ca": null},
         "extra_packages": ["nfs-common"], "sysctls": {"vm.swappiness": "1"},
         "hooks": [
@@ -271,7 +272,8 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
     for (what, cluster) in hostile_clusters() {
         for group in &cluster.groups {
             // Only these strings reach the scripts of the other runtimes.
-            let runtimes = if what.starts_with("/runtime_sources") { &Runtime::ALL[..] } else { &[Runtime::Containerd] };
+            let is_theirs = what.starts_with("/runtime_sources") || what.starts_with("/releases");
+            let runtimes = if is_theirs { &Runtime::ALL[..] } else { &[Runtime::Containerd] };
             for runtime in runtimes {
                 let mut group = group.clone();
                 group.settings.runtime = *runtime;

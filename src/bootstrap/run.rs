@@ -13,7 +13,7 @@ use super::ssh::{Call, Output, SshError, Stdin};
 use super::{Events, NodeEvent};
 use crate::clean;
 use crate::clock::{Clock, Ids};
-use crate::cluster::{Runtime, UpgradeBy};
+use crate::cluster::UpgradeBy;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::cause;
 use crate::pki::Pki;
@@ -21,6 +21,7 @@ use crate::recipe::Machine;
 use crate::recipe::bundle::{Bundle, needed_images};
 use crate::recipe::certificates::identity;
 use crate::recipe::kubeadm::Place;
+use crate::recipe::runtime::upstream::UPLOAD_STEP;
 use crate::recipe::steps::{self, Step, Work};
 use crate::secret::Secret;
 use crate::task::NodeTask;
@@ -450,8 +451,8 @@ fn spoilt(facts: &Facts, steps: &[Step], place: Place<'_>, bundle: Option<&Bundl
         place.group.settings.gpu,
     )?;
     if facts.runtime != runtime {
-        again.extend(["container-runtime", "packages", "images", "cri", "kubelet"]);
-    } else if runtime == Runtime::Containerd && !facts.containerd_config.is_empty() && !sums.contains(&facts.containerd_config) {
+        again.extend([UPLOAD_STEP, "container-runtime", "packages", "images", "cri", "kubelet"]);
+    } else if runtime.is_containerd() && !facts.containerd_config.is_empty() && !sums.contains(&facts.containerd_config) {
         again.extend(["container-runtime", "cri"]);
     }
     let uploads = steps.iter().filter_map(|step| if let Work::Upload { wanted, .. } = &step.work { Some(wanted) } else { None });

@@ -138,7 +138,7 @@ pub struct NodeSettings {
 impl super::Cluster {
     /// What the spec says to containerd on the machines of a group; nothing where they have another runtime.
     pub fn containerd(&self, group: &super::InstanceGroup) -> Fields {
-        if group.settings.runtime != super::Runtime::Containerd {
+        if !group.settings.runtime.is_containerd() {
             return Fields::new();
         }
         let mut fields = self.components.containerd.clone();

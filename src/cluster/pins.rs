@@ -191,6 +191,26 @@ projects! {
         ..pin(29, "v1.21.3")
     }];
 
+    CONTAINERD = "containerd", GoModule("github.com/containerd/containerd/v2"),
+    "the static archives, as kubespray and another public repository record them; no two records of a newer patch were found",
+    [Pin {
+        sha256: [
+            "1d0eccd52471ab75e8d4645b538f73dc635f905cd2be776366eb1036a0089595",
+            "ad21f456a69bca9c183a8bde892a7576d5d09ae88b3e376a47bde4a886037ab3",
+        ],
+        ..until(29, "2.3.4", date(2028, 4, 30))
+    }];
+
+    RUNC = "runc", GoModule("github.com/opencontainers/runc"),
+    "the release that kops and kubespray install beside the pinned containerd, with their checksums",
+    [Pin {
+        sha256: [
+            "f6ae8efc0fa40079e1475e97cbe9d1bd3f106a28d6af78a11d9f1bd565515e60",
+            "633301e2e32f8a5ad54031aab4901eb00308bec677dd15faa2751e8f9dab5ca4",
+        ],
+        ..pin(29, "1.4.3")
+    }];
+
     CRI_DOCKERD = "cri-dockerd", GitTags("https://github.com/Mirantis/cri-dockerd", "v"),
     "kubespray's checksums, because the project publishes none; no newer release has run",
     [Pin {

@@ -1,9 +1,9 @@
-//! The releases of the pod network and of Helm that a cluster gets: those that its spec names, or else the pinned ones.
+//! The releases of the pod network, Helm, containerd and runc that a cluster gets: those that its spec names, or else the pinned ones.
 
 use serde::{Deserialize, Serialize};
 
 use super::pins::{self, Pin, Project};
-use super::{Cluster, Cni};
+use super::{Cluster, Cni, InstanceGroup, Runtime};
 
 pub const HELM_SERVER: &str = "https://get.helm.sh";
 
@@ -12,6 +12,10 @@ pub const HELM_SERVER: &str = "https://get.helm.sh";
 pub struct Releases {
     pub pod_network: Option<NetworkRelease>,
     pub helm: Option<HelmRelease>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub containerd: Option<RuntimeRelease>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runc: Option<RuntimeRelease>,
 }
 
 /// The manifest or the chart of a pod network.
@@ -30,6 +34,28 @@ pub struct HelmRelease {
     pub mirror: String,
     pub sha256_amd64: String,
     pub sha256_arm64: String,
+}
+
+/// A release of containerd or of runc.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RuntimeRelease {
+    /// Without a leading `v`.
+    pub version: String,
+    pub sha256_amd64: String,
+    pub sha256_arm64: String,
+}
+
+impl RuntimeRelease {
+    fn pinned(project: &Project) -> Self {
+        let pin = project.newest();
+        let [sha256_amd64, sha256_arm64] = pin.sha256.map(str::to_owned);
+        Self { version: pin.version.into(), sha256_amd64, sha256_arm64 }
+    }
+
+    /// `arch` is `amd64` or `arm64`.
+    pub fn sha256(&self, arch: &str) -> &str {
+        if arch == "arm64" { &self.sha256_arm64 } else { &self.sha256_amd64 }
+    }
 }
 
 impl NetworkRelease {
@@ -92,5 +118,22 @@ impl Cluster {
         let [sha256_amd64, sha256_arm64] = pin.sha256.map(str::to_owned);
         let pinned = HelmRelease { version: pin.version.into(), mirror: HELM_SERVER.into(), sha256_amd64, sha256_arm64 };
         self.releases.helm.clone().unwrap_or(pinned)
+    }
+
+    pub fn containerd_release(&self) -> RuntimeRelease {
+        self.releases.containerd.clone().unwrap_or_else(|| RuntimeRelease::pinned(&pins::CONTAINERD))
+    }
+
+    pub fn runc_release(&self) -> RuntimeRelease {
+        self.releases.runc.clone().unwrap_or_else(|| RuntimeRelease::pinned(&pins::RUNC))
+    }
+
+    /// What `[releases]` names for a group's runtime, such as `containerd 2.4.3, runc 1.5.4`. Pins are left out, because a newer
+    /// kubewright alone replaces no machine.
+    pub fn named_runtime_release(&self, group: &InstanceGroup) -> Option<String> {
+        let both = [("containerd", &self.releases.containerd), ("runc", &self.releases.runc)];
+        let named = both.into_iter().filter_map(|(name, release)| Some(format!("{name} {}", release.as_ref()?.version)));
+        let text = Vec::from_iter(named).join(", ");
+        (group.settings.runtime == Runtime::UpstreamContainerd && !text.is_empty()).then_some(text)
     }
 }

@@ -6,8 +6,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Runtime {
+    /// The machine's own, or else the package of its distribution.
     #[default]
     Containerd,
+    /// With runc, from the release archives of both projects.
+    #[serde(rename = "containerd-upstream")]
+    UpstreamContainerd,
     CriO,
     /// Docker Engine, with cri-dockerd.
     Docker,
@@ -33,21 +37,30 @@ impl From<super::ImageAlias> for System {
 }
 
 impl Runtime {
-    pub const ALL: [Self; 3] = [Self::Containerd, Self::CriO, Self::Docker];
+    pub const ALL: [Self; 4] = [Self::Containerd, Self::UpstreamContainerd, Self::CriO, Self::Docker];
 
-    /// As the spec, the machine and the status of its Node have it.
+    /// As the spec and the machine have it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Containerd => "containerd",
+            Self::UpstreamContainerd => "containerd-upstream",
             Self::CriO => "cri-o",
             Self::Docker => "docker",
+        }
+    }
+
+    /// Whether it reads `[containerd]`, wherever it comes from.
+    pub fn is_containerd(self) -> bool {
+        match self {
+            Self::Containerd | Self::UpstreamContainerd => true,
+            Self::CriO | Self::Docker => false,
         }
     }
 
     /// As its makers write it.
     pub fn title(self) -> &'static str {
         match self {
-            Self::Containerd => "containerd",
+            Self::Containerd | Self::UpstreamContainerd => "containerd",
             Self::CriO => "CRI-O",
             Self::Docker => "Docker Engine",
         }
@@ -56,7 +69,7 @@ impl Runtime {
     /// The systems that it needs, if this is none of them.
     pub fn needs(self, system: System) -> Option<&'static str> {
         match (self, system) {
-            (Self::Containerd, _) | (_, System::Debian13) | (Self::CriO, System::OtherDeb) => None,
+            (Self::Containerd | Self::UpstreamContainerd, _) | (_, System::Debian13) | (Self::CriO, System::OtherDeb) => None,
             (Self::CriO, System::Rpm) => Some("Debian or Ubuntu"),
             (Self::Docker, _) => Some("Debian 13"),
         }
@@ -67,7 +80,7 @@ impl Runtime {
         let path = url.split_once("://").and_then(|(_, rest)| rest.split_once('/')).map_or("", |(_, path)| path);
         let path = path.trim_end_matches('/');
         match self {
-            Self::Containerd => None,
+            Self::Containerd | Self::UpstreamContainerd => None,
             Self::CriO => {
                 (!matches!(path.split('/').next(), Some("" | "v2"))).then_some("takes no mirror with a path before /v2")
             }
@@ -87,4 +100,7 @@ pub struct RuntimeSources {
     pub cri_o_signing_key: Option<String>,
     /// The URL of an archive of cri-dockerd, and its SHA-256.
     pub cri_dockerd: Option<(String, String)>,
+    /// Takes the place of `https://github.com` for containerd and runc.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub containerd_mirror: Option<String>,
 }

@@ -16,7 +16,8 @@ pub(super) fn volume(Volume { size_gib, kind, tuning }: &Volume) -> Value {
     }
 }
 
-pub(super) fn told(Told { live, lasting, runtime }: &Told) -> Value {
+/// `lasting` covers the release.
+pub(super) fn told(Told { live, lasting, runtime, release: _ }: &Told) -> Value {
     match is_default(runtime) {
         true => json!({"live": live, "lasting": lasting}),
         false => json!({"live": live, "lasting": lasting, "runtime": runtime}),

@@ -21,12 +21,23 @@ pub struct Told {
     pub lasting: String,
     #[serde(default, skip_serializing_if = "crate::cluster::is_default")]
     pub runtime: Runtime,
+    /// What `[releases]` named for that runtime.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
 }
 
 impl Told {
-    /// Whether the machine has another runtime than this one, or is on its way from one to another.
-    pub fn lacks(&self, runtime: Runtime) -> bool {
-        self.runtime != runtime || self.lasting.is_empty()
+    /// How the machine's runtime differs from that of its group, if it does.
+    pub fn describe_runtime_change(&self, cluster: &Cluster, group: &InstanceGroup) -> Option<String> {
+        let (runtime, release) = (group.settings.runtime, cluster.named_runtime_release(group));
+        if self.runtime != runtime {
+            Some(format!("runtime {} -> {}", self.runtime.as_str(), runtime.as_str()))
+        } else if self.release != release {
+            let [was, is] = [&self.release, &release].map(|named| named.as_deref().unwrap_or("the pinned release"));
+            Some(format!("runtime: {was} -> {is}"))
+        } else {
+            self.lasting.is_empty().then(|| "a change of its runtime is not finished".into())
+        }
     }
 }
 
@@ -87,6 +98,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
     lay_over(&mut both, own);
     fields(&mut said, "kubelet", &both);
     said.extend((*runtime != Runtime::default()).then(|| ("runtime".to_owned(), runtime.as_str().to_owned())));
+    said.extend(cluster.named_runtime_release(group).map(|release| ("runtime.release".to_owned(), release)));
     said.extend(gpu.map(|gpu| ("gpu".to_owned(), gpu.as_str().to_owned())));
     fields(&mut said, "containerd", &cluster.containerd(group));
     said.extend(kubelet_args.iter().map(|(flag, value)| (format!("kubelet_args.{flag}"), value.clone())));
@@ -166,7 +178,12 @@ pub fn told(cluster: &Cluster, group: &InstanceGroup) -> Told {
     let (lasting, live) = said(cluster, group).into_iter().partition(|(key, _)| is_lasting(key));
     let name =
         |of: Said| digest(&of.iter().map(|(key, value)| format!("{key}={}\n", Value::from(value.as_str()))).collect::<String>());
-    Told { live: name(live), lasting: name(lasting), runtime: group.settings.runtime }
+    Told {
+        live: name(live),
+        lasting: name(lasting),
+        runtime: group.settings.runtime,
+        release: cluster.named_runtime_release(group),
+    }
 }
 
 /// What a group's machines are to be told, and what the applied spec told them.
@@ -190,7 +207,7 @@ pub fn registries(cluster: &Cluster) -> Option<String> {
 /// Only a new machine takes it.
 pub fn is_lasting(key: &str) -> bool {
     let flags = ["cpu-manager-policy", "memory-manager-policy", "reserved-memory", "reserved-cpus", "root-dir"];
-    key == "runtime"
+    ["runtime", "runtime.release"].contains(&key)
         || key.strip_prefix("kubelet_args.").is_some_and(|flag| flags.contains(&flag))
         || key.strip_prefix("kubelet.").and_then(|key| key.split('.').next()).is_some_and(|field| LASTING.contains(&field))
 }

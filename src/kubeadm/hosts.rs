@@ -110,7 +110,7 @@ fn note_files(machine: &KubeadmMachine, notes: &mut Notes) {
         }
     }
     let of_runtime: &[&str] = match read.runtime().unwrap_or_default() {
-        Runtime::Containerd => &["/etc/containerd/"],
+        Runtime::Containerd | Runtime::UpstreamContainerd => &["/etc/containerd/"],
         Runtime::CriO => &["/etc/crio/", "/etc/containers/"],
         Runtime::Docker => &["/etc/docker/"],
     };

@@ -6,6 +6,8 @@ use crate::desired::roles;
 pub(super) fn list_warnings(cluster: &Cluster) -> Vec<String> {
     let (iam, sources) = (&cluster.iam, &cluster.runtime_sources);
     let lacks = |runtime| !cluster.groups.iter().any(|group| group.role.has_kubelet() && group.settings.runtime == runtime);
+    let has_containerd = cluster.groups.iter().any(|group| group.role.has_kubelet() && group.settings.runtime.is_containerd());
+    let no_upstream = (lacks(Runtime::UpstreamContainerd), "no group has runtime = \"containerd-upstream\"");
     let is_fixed = cluster.scaled().all(|(.., scaling)| scaling.min == scaling.max);
     let no_range = (is_fixed, "no group has a `scale` with `min` below `max`");
     let no_worker = (!roles::is_wanted(cluster, Role::Node), "no group of workers has the cluster's own IAM role");
@@ -16,7 +18,10 @@ pub(super) fn list_warnings(cluster: &Cluster) -> Vec<String> {
         ("iam.node_statements", !iam.node_statements.is_empty(), no_worker),
         ("iam.control_plane_policies", !iam.control_plane_policies.is_empty(), no_plane),
         ("iam.control_plane_statements", !iam.control_plane_statements.is_empty(), no_plane),
-        ("[containerd]", !cluster.components.containerd.is_empty(), (lacks(Runtime::Containerd), "no group runs containerd")),
+        ("[containerd]", !cluster.components.containerd.is_empty(), (!has_containerd, "no group runs containerd")),
+        ("packages.containerd_mirror", sources.containerd_mirror.is_some(), no_upstream),
+        ("releases.containerd", cluster.releases.containerd.is_some(), no_upstream),
+        ("releases.runc", cluster.releases.runc.is_some(), no_upstream),
         ("packages.cri_o_mirror", sources.cri_o_mirror.is_some(), (lacks(Runtime::CriO), "no group runs CRI-O")),
         ("packages.cri_dockerd_url", sources.cri_dockerd.is_some(), (lacks(Runtime::Docker), "no group runs Docker Engine")),
     ];

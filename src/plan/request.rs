@@ -36,6 +36,8 @@ pub struct Findings {
     pub host_errors: Vec<Diagnostic>,
     /// Why the bundle cannot be read. It matters if a machine joins.
     pub unreadable_bundle: Option<String>,
+    /// Why the bundle cannot install containerd. It matters if a machine joins.
+    pub unbundled_runtime: Option<Diagnostic>,
     /// Secrets that are not in the environment. They matter if they would be sent.
     pub unset_variables: Vec<(Needs, String)>,
     /// What add-ons need and the bundle lacks. It matters if add-ons are applied.
@@ -84,6 +86,7 @@ pub(super) fn add_findings(builder: &mut Builder<'_>) {
     if let Some(why) = findings.unreadable_bundle.as_ref().filter(|_| joins) {
         plan.errors.push(Diagnostic::new(format!("no machine can be set up: {why}")).next("give its path: --bundle DIR"));
     }
+    plan.errors.extend(findings.unbundled_runtime.clone().filter(|_| joins));
     if let Some(what) = findings.unbundled_network.as_ref().filter(|_| installs_network) {
         plan.errors.push(Diagnostic::new(what).next("make a new bundle of this spec, or remove `releases.pod_network`"));
     }

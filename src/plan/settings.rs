@@ -52,11 +52,12 @@ pub fn follows(builder: &Builder<'_>, machine: &Machine) -> Follows {
 
 /// Why a machine needs a rolling update for its runtime. `seen` is what a host says, which is known better than any record.
 pub fn other_runtime(builder: &Builder<'_>, machine: &Machine, seen: Option<&str>) -> Option<String> {
-    let wanted = builder.group(machine)?.settings.runtime;
+    let group = builder.group(machine)?;
+    let wanted = group.settings.runtime.as_str();
     let told = builder.input.recorded.nodes.get(&machine.name)?.settings.as_ref();
-    match seen.into_iter().chain(told.map(|told| told.runtime.as_str())).find(|has| *has != wanted.as_str()) {
-        Some(has) => Some(format!("runtime {has} -> {}", wanted.as_str())),
-        None => told.filter(|told| told.lacks(wanted)).map(|_| "a change of its runtime is not finished".into()),
+    match seen.filter(|has| *has != wanted) {
+        Some(has) => Some(format!("runtime {has} -> {wanted}")),
+        None => told?.describe_runtime_change(builder.input.cluster, group),
     }
 }
 

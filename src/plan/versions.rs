@@ -49,7 +49,7 @@ pub fn check(builder: &mut Builder<'_>) {
             if !old.is_empty() {
                 builder.plan.warnings.push(format!(
                     "{} has containerd {major}.{least}.{patch}, for machines of {old}; for Kubernetes {minor} its \
-                        maintainers recommend {}.{}.{} or newer",
+                        maintainers recommend {}.{}.{} or newer; write runtime = \"containerd-upstream\" there",
                     alias.as_str(),
                     wanted.0,
                     wanted.1,
@@ -59,6 +59,7 @@ pub fn check(builder: &mut Builder<'_>) {
         }
     }
 
+    builder.plan.warnings.extend(warn_of_containerd_2(cluster, builder.input.previous));
     if cluster.network.cni == Cni::Cilium && cluster.network.underlay.is_tailscale() {
         let text = "Cilium and Tailscale use the same packet marks, so pod traffic may be dropped; Calico and Flannel do not";
         builder.plan.warnings.push(text.into());
@@ -77,6 +78,22 @@ pub fn check(builder: &mut Builder<'_>) {
         builder.plan.warnings.extend(warn_of_untested_minor(cluster.kubernetes));
         builder.plan.warnings.extend(warn_of_untested_network(cluster));
     }
+}
+
+/// What workloads may miss once their group has left the distribution's containerd.
+fn warn_of_containerd_2(cluster: &Cluster, previous: Option<&Cluster>) -> Option<String> {
+    let moves = |group: &&InstanceGroup| {
+        let former = previous.and_then(|previous| previous.group(&group.name));
+        group.settings.runtime == Runtime::UpstreamContainerd
+            && former.is_some_and(|former| former.settings.runtime == Runtime::Containerd)
+    };
+    let groups = Vec::from_iter(cluster.groups.iter().filter(moves).map(|group| group.name.as_str())).join(", ");
+    (!groups.is_empty()).then(|| {
+        format!(
+            "containerd 2 (for {groups}) pulls no images of Docker's schema 1, and its default seccomp profile denies io_uring; \
+             check your workloads before the rolling update"
+        )
+    })
 }
 
 fn warn_of_untested_network(cluster: &Cluster) -> Option<String> {

@@ -1,4 +1,4 @@
-//! An air-gapped bundle: a folder with `VERSION`, `SHA256SUMS`, `bin/`, `cni/`, `images/`, `manifests/` and `systemd/`.
+//! An air-gapped bundle: a folder with `VERSION`, `SHA256SUMS`, `bin/`, `cni/`, `images/`, `manifests/`, `runtime/` and `systemd/`.
 //!
 //! What a machine needs of it is checked here before any of that is sent, and again there by the same checksums.
 
@@ -15,7 +15,7 @@ use crate::cluster::{Cni, KubernetesVersion, Role, policy};
 
 /// Images that only control planes run, by the start of their archive's name.
 const CONTROL_PLANE_IMAGES: [&str; 5] = ["control-plane-", "etcd", "kube-apiserver", "kube-controller", "kube-scheduler"];
-pub const DIRECTORIES: [&str; 5] = ["bin", "cni", "images", "manifests", "systemd"];
+pub const DIRECTORIES: [&str; 6] = ["bin", "cni", "images", "manifests", "runtime", "systemd"];
 
 /// A bundle that names all that it has to.
 #[derive(Clone, Debug)]
@@ -69,13 +69,22 @@ impl Bundle {
 
     /// Checksums of the manifests that a bundle holds; `None`: it does not tell.
     pub fn manifests(root: &Path) -> Option<Vec<String>> {
-        let sums = std::fs::read_to_string(root.join("SHA256SUMS")).ok()?;
-        Some(sums.lines().filter_map(parse).filter(|file| file.path.starts_with("manifests/")).map(|file| file.sum).collect())
+        Some(Self::read_sums(root)?.into_iter().filter(|(path, _)| path.starts_with("manifests/")).map(|(_, sum)| sum).collect())
     }
 
     /// Whether a bundle names this file; `None`: it cannot be read.
     pub fn has(root: &Path, path: &str) -> Option<bool> {
-        Some(std::fs::read_to_string(root.join("SHA256SUMS")).ok()?.lines().filter_map(parse).any(|file| file.path == path))
+        Some(Self::read_sums(root)?.contains_key(path))
+    }
+
+    /// The checksums of a bundle by path; `None`: it cannot be read.
+    pub fn read_sums(root: &Path) -> Option<BTreeMap<String, String>> {
+        let sums = std::fs::read_to_string(root.join("SHA256SUMS")).ok()?;
+        Some(sums.lines().filter_map(parse).map(|file| (file.path, file.sum)).collect())
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
     }
 
     /// Tag of the newest etcd that it holds and with which a member may go to its next minor.
@@ -191,7 +200,7 @@ impl Bundle {
         needed.iter().find(|image| !is_there(image)).cloned()
     }
 
-    /// Lines `SUM  PATH` that a machine of this role needs, in the order of the bundle.
+    /// Lines `SUM  PATH` that a machine of this role needs, in the order of the bundle. The runtime has a step of its own.
     pub fn wanted(&self, role: Role) -> Vec<String> {
         let needed = |file: &&BundleFile| {
             let image = file.path.strip_prefix("images/").unwrap_or_default();
@@ -200,7 +209,12 @@ impl Bundle {
             let of_etcd = role == Role::Etcd && ["control-plane-", "etcd"].iter().any(|name| image.starts_with(name));
             role.serves_api() || of_etcd || !network && !CONTROL_PLANE_IMAGES.iter().any(|name| image.starts_with(name))
         };
-        self.files.iter().filter(needed).map(|file| format!("{}  {}", file.sum, file.path)).collect()
+        self.files
+            .iter()
+            .filter(|file| !file.path.starts_with("runtime/"))
+            .filter(needed)
+            .map(|file| format!("{}  {}", file.sum, file.path))
+            .collect()
     }
 
     /// The checksum of a file of the bundle.
@@ -289,109 +303,4 @@ fn machine_of(path: &Path) -> io::Result<Option<&'static str>> {
 }
 
 #[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    /// A bundle of one image archive, with the `manifest.json` given.
-    fn bundle(manifest: &str) -> (tempfile::TempDir, Bundle) {
-        let folder = tempfile::tempdir().unwrap();
-        let root = folder.path();
-        let mut archive = tar::Builder::new(Vec::new());
-        for (path, text) in [("layer/layer.tar", "x"), ("manifest.json", manifest)] {
-            let mut header = tar::Header::new_ustar();
-            header.set_size(text.len() as u64);
-            archive.append_data(&mut header, path, text.as_bytes()).unwrap();
-        }
-        let archive = archive.into_inner().unwrap();
-        let files: [(&str, &[u8]); 5] = [
-            ("bin/kubeadm", b"a"),
-            ("bin/kubelet", b"b"),
-            ("bin/kubectl", b"c"),
-            ("systemd/kubelet.service", b"d"),
-            ("images/etcd.tar", &archive),
-        ];
-        let mut sums = String::new();
-        for (path, bytes) in files {
-            std::fs::create_dir_all(root.join(path).parent().unwrap()).unwrap();
-            std::fs::write(root.join(path), bytes).unwrap();
-            sums += &format!("{}  {path}\n", crate::digest::sha256(bytes));
-        }
-        std::fs::write(root.join("VERSION"), "1.34.2").unwrap();
-        std::fs::write(root.join("SHA256SUMS"), sums).unwrap();
-        let bundle = Bundle::load(root, "1.34.2".parse().unwrap(), crate::cluster::Cni::None).unwrap();
-        (folder, bundle)
-    }
-
-    #[test]
-    fn an_image_that_the_machine_has_whole_and_by_all_its_names_is_not_sent() {
-        let digest = "ab".repeat(32);
-        let (_folder, bundle) = bundle(&format!(r#"[{{"Config":"{digest}.json","RepoTags":["r/etcd:1","r/etcd:latest"]}}]"#));
-        let wanted = bundle.wanted(Role::ControlPlane);
-        let config = format!("sha256:{digest}");
-        let set = |parts: &[&str]| parts.iter().map(|part| part.to_string()).collect::<BTreeSet<_>>();
-        let present = bundle.present(&wanted, &set(&[&config, "r/etcd:1", "r/etcd:latest"]));
-        assert!(present.len() == 1 && present.iter().all(|line| line.ends_with("  images/etcd.tar")), "{present:?}");
-        for lacking in [&[config.as_str(), "r/etcd:1"][..], &["r/etcd:1", "r/etcd:latest"], &[]] {
-            assert_eq!(bundle.present(&wanted, &set(lacking)), BTreeSet::new(), "{lacking:?}");
-        }
-    }
-
-    #[test]
-    fn an_image_that_is_nowhere_is_named_and_one_that_was_lost_is_sent_again() {
-        let digest = "ab".repeat(32);
-        let version = "1.34.2".parse().unwrap();
-        for role in [Role::ControlPlane, Role::Node] {
-            let mut names = needed_images(version, role);
-            for name in names.iter_mut().filter(|name| name.ends_with(':')) {
-                *name += "v7";
-            }
-            let needed = needed_images(version, role);
-            for left_out in 0..=names.len() {
-                let some: Vec<&String> =
-                    names.iter().enumerate().filter(|(at, _)| *at != left_out).map(|(_, name)| name).collect();
-                let manifest = json!([{"Config": format!("{digest}.json"), "RepoTags": some}]);
-                let (_folder, bundle) = bundle(&manifest.to_string());
-                let wanted = bundle.wanted(Role::ControlPlane);
-                let missing = bundle.lacking(&wanted, &needed, &BTreeSet::new());
-                assert_eq!(missing.as_ref(), needed.get(left_out), "{role:?}");
-                let own = names.get(left_out).cloned().into_iter().collect();
-                assert_eq!(bundle.lacking(&wanted, &needed, &own), None, "an AMI brings it");
-                let mut all: BTreeSet<String> = some.into_iter().cloned().chain([format!("sha256:{digest}")]).collect();
-                assert!(bundle.lost(&wanted, &all).is_empty());
-                all.pop_last();
-                assert_eq!(bundle.lost(&wanted, &all).len(), 1);
-            }
-        }
-        let (_folder, bundle) = bundle("[]");
-        let wanted = bundle.wanted(Role::ControlPlane);
-        let needed = needed_images(version, Role::Node);
-        assert_eq!(bundle.lacking(&wanted, &needed, &BTreeSet::new()), None, "who knows what an archive of another form holds");
-        assert!(bundle.lost(&wanted, &BTreeSet::new()).is_empty());
-    }
-
-    #[test]
-    fn a_program_for_another_kind_of_machine_is_found() {
-        let (folder, bundle) = bundle("[]");
-        assert_eq!(bundle.foreign("x86_64").unwrap(), None, "scripts are for every machine");
-        let elf = |machine: u8| [&b"\x7fELF\x02\x01"[..], &[0; 12], &[machine, 0, 9, 9]].concat();
-        for (machine, x86, arm) in [(0x3e, None, Some("x86_64")), (0xb7, Some("aarch64"), None)] {
-            std::fs::write(folder.path().join("bin/kubelet"), elf(machine)).unwrap();
-            assert_eq!(bundle.foreign("x86_64").unwrap(), x86.map(|other| ("bin/kubelet", other)));
-            assert_eq!(bundle.foreign("aarch64").unwrap(), arm.map(|other| ("bin/kubelet", other)));
-        }
-        std::fs::write(folder.path().join("bin/kubelet"), elf(0xf3)).unwrap();
-        assert!(bundle.foreign("x86_64").unwrap().is_some());
-    }
-
-    #[test]
-    fn an_archive_that_does_not_say_what_it_holds_is_always_sent() {
-        for manifest in ["[]", "{}", r#"[{"Config":"x.json","RepoTags":["a"]}]"#, r#"[{"Config":"y"}]"#] {
-            let manifest = if manifest == "{}" { "[{}]" } else { manifest };
-            let (_folder, bundle) = bundle(manifest);
-            let wanted = bundle.wanted(Role::ControlPlane);
-            assert_eq!(bundle.present(&wanted, &BTreeSet::from(["a".to_owned()])), BTreeSet::new(), "{manifest}");
-        }
-    }
-}
+mod tests;

@@ -1,6 +1,7 @@
 //! What an air-gapped bundle for a cluster consists of, and where each part is published.
 
 use super::cni::release::{HELM_BUNDLED, bundled_file, helm_archives};
+use super::runtime::upstream;
 use crate::cluster::{Chart, ChartSource, Cluster, Cni, Manifest, Runtime, pins};
 use crate::desired::addons::wanted;
 
@@ -53,6 +54,11 @@ pub fn files(cluster: &Cluster, arch: &str) -> Vec<Download> {
     if cluster.groups.iter().any(|group| group.settings.runtime == Runtime::Docker) {
         let (url, sha256) = super::runtime::docker::archive(cluster, arch);
         add(url, Some(&sha256), Install::Member { name: "cri-dockerd/cri-dockerd".into(), path: "bin/cri-dockerd".into() });
+    }
+    if upstream::is_used(cluster) {
+        for download in upstream::list_downloads(cluster, arch) {
+            add(download.url, download.sha256.as_deref(), download.install);
+        }
     }
     if let Some((network, path)) = cluster.network_release().zip(bundled_file(cluster.network.cni)) {
         add(network.url, Some(&network.sha256), Install::File(path.into()));

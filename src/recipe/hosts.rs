@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::kubeadm::{Place, own_server};
+use super::runtime::{InstalledRelease, upstream};
 use super::settings::configure;
 use super::steps::{List, MINUTE, Work, body, identity};
 use super::system::system;
@@ -62,7 +63,8 @@ pub(super) fn change_runtime(list: &mut List, place: Place<'_>, bundle: Option<&
     super::virtual_ip::hand_over(list, place)?;
     // Those of an earlier version know only containerd.
     super::timers::timers(list, cluster, group.role)?;
-    super::system::runtime(list, cluster, group)?;
+    upstream::upload_archives(list, cluster, group, bundle)?;
+    super::system::runtime(list, cluster, group, InstalledRelease::Replaced)?;
     super::prepare::kubelet_and_images(list, place, bundle)?;
     list.add("resume-kubelet", 10 * MINUTE, Work::Now(super::runtime::script("resume-kubelet", cluster, group)?));
     static_pods_answer(list, place)

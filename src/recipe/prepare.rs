@@ -28,6 +28,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
     // Before containerd restarts.
     list.add("defaults", 2 * MINUTE, Work::Now(defaults(place)?));
+    runtime::upstream::upload_archives(list, cluster, place.group, bundle)?;
     list.0.extend(system(cluster, place.group)?);
     if apt {
         list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(cluster, &PROGRAMS)?));

@@ -55,9 +55,11 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
             }
             Machines::Hosts(_) => {}
         }
-        if group.settings.runtime == Runtime::Containerd {
+        if group.settings.runtime.is_containerd() {
             let [version_2, version_3] = containerd::containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)?;
-            put("etc/containerd/config.toml (containerd 1)", &version_2);
+            if group.settings.runtime == Runtime::Containerd {
+                put("etc/containerd/config.toml (containerd 1)", &version_2);
+            }
             put("etc/containerd/config.toml (containerd 2)", &version_3);
         }
         for file in (runtime::setup(group.settings.runtime).files)(cluster)? {

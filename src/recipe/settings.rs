@@ -11,7 +11,7 @@ use super::secrets::Secrets;
 use super::steps::{List, MINUTE, WATCH, Work, body, etcd, files, kubelet};
 use super::upgrade::has_others;
 use super::{Bundle, cni, members};
-use crate::cluster::{Cluster, Cni, Role, Runtime};
+use crate::cluster::{Cluster, Cni, Role};
 
 pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String> {
     // Only once: a driver that waits for a reboot must not hold up other settings, or that reboot.
@@ -23,7 +23,7 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
     read.extend(kubeadm::component_files(place.cluster).into_iter().filter(|_| control_plane));
     let read = files(Some(&format!("{FOLDER}/patches")), read)?;
     list.add("patches", MINUTE, Work::Now(read.clone()));
-    if place.group.settings.runtime == Runtime::Containerd {
+    if place.group.settings.runtime.is_containerd() {
         let containerd = super::runtime::containerd::containerd_settings(place.cluster, place.group)?;
         list.named("containerd", 5 * MINUTE, "systemctl restart containerd", Work::Now(containerd));
     }

@@ -6,6 +6,7 @@
 
 use serde_json::json;
 
+use super::runtime::{InstalledRelease, render_script};
 use super::steps::{List, MACHINE_SYSCTLS, MINUTE, MODULES, SYSCTLS, Step, Work, body, digest};
 use crate::cluster::{Cluster, InstanceGroup, Platform, Runtime, policy};
 
@@ -25,7 +26,7 @@ pub(crate) fn system(cluster: &Cluster, group: &InstanceGroup) -> Result<Vec<Ste
     // `swapoff` reads all used swap back, slowly from an SD card.
     list.add("swap", 20 * MINUTE, Work::Now(body("swap", json!({}))?));
     revise(&mut list, 1, "", &["288aefccfab68b060c4a83c2"]);
-    runtime(&mut list, cluster, group)?;
+    runtime(&mut list, cluster, group, InstalledRelease::Kept)?;
     match cluster.platform {
         Platform::Ec2(_) => {}
         Platform::Hosts => {
@@ -38,16 +39,22 @@ pub(crate) fn system(cluster: &Cluster, group: &InstanceGroup) -> Result<Vec<Ste
 }
 
 /// The step that an upgrade repeats, since the sandbox image and CRI-O follow the version.
-pub(super) fn runtime(list: &mut List, cluster: &Cluster, group: &InstanceGroup) -> Result<(), String> {
+pub(super) fn runtime(
+    list: &mut List,
+    cluster: &Cluster,
+    group: &InstanceGroup,
+    release: InstalledRelease,
+) -> Result<(), String> {
     let pause = policy(cluster.kubernetes).sandbox_image();
-    list.add("container-runtime", 15 * MINUTE, Work::Unit(super::runtime::script("container-runtime", cluster, group)?));
+    list.add("container-runtime", 15 * MINUTE, Work::Unit(render_script("container-runtime", cluster, group, release)?));
     let runtime = group.settings.runtime;
     if runtime == Runtime::default() {
         let released = RELEASED_RUNTIMES.iter().find(|(image, _)| *image == pause).map_or(&[][..], |(_, hashes)| hashes);
         revise(list, 1, &pause, released);
     } else {
         let minor = super::runtime::setup(runtime).follows_kubernetes.then_some(cluster.kubernetes.minor);
-        revise(list, 1, &format!("{pause} {} {}", runtime.as_str(), minor.unwrap_or_default()), &[]);
+        let named = cluster.named_runtime_release(group).unwrap_or_default();
+        revise(list, 1, &format!("{pause} {} {}{named}", runtime.as_str(), minor.unwrap_or_default()), &[]);
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use super::bundle::Bundle;
 use super::kubeadm::{self, FOLDER, Place};
 use super::members;
 use super::packages::{apt_packages, bundled, pull};
+use super::runtime::InstalledRelease;
 use super::steps::{List, MINUTE, Work, body, kubelet};
 use crate::cluster::{Cluster, Cni, Packages, Role};
 
@@ -37,7 +38,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     let control_plane = place.group.role.serves_api();
     let version = format!("v{}", cluster.kubernetes);
     let apt = cluster.has_apt();
-    super::system::runtime(list, cluster, place.group)?;
+    super::system::runtime(list, cluster, place.group, InstalledRelease::Kept)?;
     let mut late = String::new();
     match (&cluster.packages, bundle) {
         (Packages::Apt { .. }, _) => {

@@ -252,6 +252,8 @@ table! {
         signing_key: Fingerprint = optional;
         /// With `apt`: a file with the ASCII-armored key that signs the repository. Published copies of that key are merged into it.
         signing_key_file: PathText = optional;
+        /// https address of a mirror of `https://github.com`, for the releases of containerd and runc.
+        containerd_mirror: MirrorUrl = optional;
         /// With `apt`: https address of a mirror of `https://download.opensuse.org/repositories`, for CRI-O.
         cri_o_mirror: MirrorUrl = optional;
         /// With `cri_o_mirror`: fingerprint of the key that signs it. Default: that of CRI-O's key.
@@ -324,7 +326,8 @@ table! {
         kubelet: FreeFields = default({});
         /// Flags of the kubelet, without their dashes.
         kubelet_args: Map<FlagName, FlagValue> = default({});
-        /// The container runtime; `docker` is Docker Engine with cri-dockerd. A live group changes it by a rolling update.
+        /// The container runtime. `containerd` is the distribution's, `containerd-upstream` a pinned release of the project, and
+        /// `docker` Docker Engine with cri-dockerd. A live group changes it by a rolling update.
         runtime: Runtime = default("containerd");
         /// Lets pods use the GPUs of these machines, which need NVIDIA's driver and container toolkit.
         gpu: Gpu = optional;

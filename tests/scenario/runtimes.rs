@@ -1,4 +1,4 @@
-//! Groups with CRI-O or Docker Engine, and groups that change their runtime.
+//! Groups with an upstream containerd, CRI-O or Docker Engine, and groups that change their runtime.
 
 use kubewright::task::NodeTask;
 
@@ -7,8 +7,10 @@ use crate::scenario::upgrade_kills::forked;
 use crate::support::racks::rack;
 use crate::support::world::*;
 
+const UPSTREAM: &str = "containerd-upstream";
+
 /// The spec with this runtime in every group.
-fn with(spec: &str, runtime: &str) -> String {
+pub fn with(spec: &str, runtime: &str) -> String {
     spec.replace("debian-12", "debian-13")
         .replace("[[instance_group]]\n", &format!("[[instance_group]]\nruntime = '{runtime}'\n"))
 }
@@ -22,7 +24,7 @@ async fn hosts_change_from_every_runtime_to_every_other_wherever_the_roll_is_kil
     let spec = rack("containerd.oom_score = -500", &[], &[1], &[4]);
     let world = World::of(&spec).await;
     ["h1", "h4"].into_iter().for_each(|host| world.nodes.inner.tell(host, "fact os_version 13"));
-    let way = ["containerd", "cri-o", "docker", "containerd", "docker", "cri-o", "containerd"];
+    let way = ["containerd", UPSTREAM, "containerd", "cri-o", "docker", "containerd", "docker", UPSTREAM, "cri-o", "containerd"];
     for (from, to) in way.iter().zip(&way[1..]) {
         let before = changed_hosts(&world);
         let _ = updated(&world, &with(&spec, to)).await.says(&[&format!("runtime {from} -> {to}")]);
@@ -62,7 +64,7 @@ async fn a_change_that_was_begun_is_finished_also_if_the_spec_is_reverted() {
 
 #[tokio::test(start_paused = true)]
 async fn instances_are_replaced_and_no_upgrade_begins_before_that() {
-    for runtime in ["cri-o", "docker"] {
+    for runtime in [UPSTREAM, "cri-o", "docker"] {
         let world = World::of(&with(SMALL, "containerd")).await;
         let file = world.spec(&with(SMALL, runtime));
         let reason = format!("runtime containerd -> {runtime}");
@@ -72,6 +74,58 @@ async fn instances_are_replaced_and_no_upgrade_begins_before_that() {
         let _ = world.run(&["rolling-update", "--yes"]).await.expect(0).says(&["2 created, 2 deleted"]);
         let _ = world.run(&upgrade).await.expect(0);
         let _ = world.settled().await.silent_about("runtime");
+    }
+}
+
+fn name_release(program: &str, version: &str) -> String {
+    let sum = "1".repeat(64);
+    format!("[releases.{program}]\nversion = '{version}'\nsha256_amd64 = '{sum}'\nsha256_arm64 = '{sum}'\n")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_named_release_reaches_every_kind_of_machine_by_a_roll_and_a_mirror_needs_none() {
+    let scaled = edit(SMALL, "role = \"node\"\ncount = 1", "role = \"node\"\nscale = { min = 1, max = 2 }");
+    for base in [SMALL.to_owned(), scaled, rack("", &[], &[1], &[4])] {
+        let (world, spec) = (World::of(&base).await, with(&base, UPSTREAM));
+        let _ = updated(&world, &spec).await.says(&["schema 1", "io_uring"]);
+        let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+        let mirrored = format!("{spec}[packages]\ncontainerd_mirror = 'https://files.example.com'\n");
+        let _ = updated(&world, &mirrored).await.silent_about("io_uring");
+        let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(0);
+        for (named, says) in [
+            (name_release("containerd", "2.4.3"), "the pinned release -> containerd 2.4.3"),
+            (name_release("runc", "1.5.4"), "containerd 2.4.3 -> runc 1.5.4"),
+            (String::new(), "runc 1.5.4 -> the pinned release"),
+        ] {
+            let (hosts, machines) = (changed_hosts(&world), world.state().nodes);
+            let _ = updated(&world, &format!("{spec}{named}")).await.says(&[says]);
+            assert_eq!((changed_hosts(&world), world.state().nodes), (hosts, machines), "an update drains nobody");
+            let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(2);
+            let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
+            assert_eq!(changed_hosts(&world) - hosts, if base.contains("hosts = ") { 2 } else { 0 });
+            let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(0);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bundle_without_the_release_is_refused_before_a_machine_is_launched() {
+    let world = World::new();
+    let bundle = world.home.path().join("bundle");
+    std::fs::create_dir(&bundle).unwrap();
+    std::fs::write(bundle.join("VERSION"), "1.34.2").unwrap();
+    let spec = format!("{}[packages]\nsource = 'bundle'\nbundle = {bundle:?}\n", with(SMALL, UPSTREAM));
+    let (archive, runc) = ("runtime/containerd.tar.gz", "runtime/runc");
+    for (files, named, says) in [
+        (&[runc][..], String::new(), Some("has no containerd")),
+        (&[archive], String::new(), Some("has no runc")),
+        (&[archive, runc], name_release("containerd", "2.4.3"), Some("has another containerd than 2.4.3")),
+        (&[archive, runc], String::new(), None),
+    ] {
+        let sums: String = files.iter().map(|path| format!("{}  {path}\n", "2".repeat(64))).collect();
+        std::fs::write(bundle.join("SHA256SUMS"), sums).unwrap();
+        let ran = world.run(&["create", "-f", &world.spec(&format!("{spec}{named}"))]).await;
+        let _ = ran.expect(if says.is_some() { 5 } else { 0 }).says(says.as_slice());
     }
 }
 

@@ -249,7 +249,7 @@ impl HostFacts {
             .then(|| format!("swap is turned off, also in /etc/fstab: {}", self.said("swap_areas")));
         let is_own = cluster.is_empty() && !containerd_config.is_empty() && self.said("containerd_packaged") != "yes";
         let runtime = match group.settings.runtime {
-            Runtime::Containerd => is_own
+            Runtime::Containerd | Runtime::UpstreamContainerd => is_own
                 .then(|| "containerd's config.toml is replaced; settings that you want to keep belong in [containerd]".into()),
             Runtime::CriO | Runtime::Docker => (!self.facts.runtime_version.is_empty())
                 .then(|| format!("the kubelet may delete unused images of {}, also your own", group.settings.runtime.title())),
@@ -257,9 +257,14 @@ impl HostFacts {
         let selinux = (self.said("selinux") == "Enforcing").then(|| "SELinux is set to permissive".into());
         let firewall =
             self.opens_firewall().then(|| "firewalld lets in the API, pods, and Kubernetes' ports from the other hosts".into());
-        let restarts =
-            group.settings.runtime == Runtime::Containerd && cluster.is_empty() && !self.facts.runtime_version.is_empty();
-        let restart = restarts.then(|| "containerd restarts, also for Docker and others that use it".into());
+        let restart = match group.settings.runtime {
+            _ if !cluster.is_empty() => None,
+            Runtime::Containerd => (!self.facts.runtime_version.is_empty())
+                .then(|| "containerd restarts, also for Docker and others that use it".into()),
+            Runtime::UpstreamContainerd => (!containerd_config.is_empty())
+                .then(|| "the pinned containerd takes the place of its own, also for Docker and others that use it".into()),
+            Runtime::CriO | Runtime::Docker => None,
+        };
         [swap, runtime, restart, selinux, firewall].into_iter().flatten().collect()
     }
 
@@ -270,7 +275,7 @@ impl HostFacts {
         let is_written = !containerd_config.is_empty() && self.said("containerd_written") == containerd_config;
         let is_edited = !is_written && !containerd_sums(cluster, &Default::default(), None)?.contains(containerd_config);
         let is_undone = |step: &str| match step {
-            "container-runtime" => is_edited && group.settings.runtime == Runtime::Containerd,
+            "container-runtime" => is_edited && group.settings.runtime.is_containerd(),
             "swap" => *swap > 0 && matches!(container.as_str(), "" | "none"),
             _ => false,
         };

@@ -45,14 +45,15 @@ pub fn advice(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, is_new: b
             let wanted = cluster.kubernetes.minor_line();
             return Some(format!("CRI-O {} is of another minor than Kubernetes; install CRI-O {wanted}", facts.runtime_version));
         }
-        Runtime::CriO | Runtime::Docker => return None,
+        Runtime::UpstreamContainerd | Runtime::CriO | Runtime::Docker => return None,
     }
     let (major, minor, patch) = containerd_recommended(cluster.kubernetes.minor)?;
     let known = group.image_alias().and_then(containerd_of).is_some();
     let is_old = has.len() == 3 && has < vec![major, minor, patch];
     (is_old && !(is_new && known)).then(|| {
         format!(
-            "containerd {} is older than its maintainers recommend for Kubernetes {}: {major}.{minor}.{patch} or newer",
+            "containerd {} is older than its maintainers recommend for Kubernetes {}: {major}.{minor}.{patch} or newer; \
+                runtime = \"containerd-upstream\" installs one",
             facts.runtime_version,
             cluster.kubernetes.minor_line()
         )

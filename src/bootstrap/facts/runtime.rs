@@ -33,6 +33,7 @@ pub(super) fn unavailable(facts: &Facts, cluster: &Cluster, group: &InstanceGrou
     }
     let packages = match runtime {
         Runtime::Containerd => "the package containerd",
+        Runtime::UpstreamContainerd => return None,
         Runtime::CriO => "the packages cri-o and skopeo",
         Runtime::Docker => "the packages docker.io and docker-cli",
     };
@@ -54,7 +55,7 @@ pub(super) fn unfit(facts: &Facts, cluster: &Cluster, group: &InstanceGroup) -> 
         Runtime::Containerd if has < (least_major, least_minor) => ("is too old", format!("{least_major}.{least_minor}")),
         // With apt it gets the right one. With a bundle one minor of difference lets its owner upgrade it before or after.
         Runtime::CriO if !cluster.has_apt() && has.1.abs_diff(kubernetes.minor) > 1 => ("does not fit", kubernetes.minor_line()),
-        Runtime::Containerd | Runtime::CriO | Runtime::Docker => return None,
+        Runtime::Containerd | Runtime::UpstreamContainerd | Runtime::CriO | Runtime::Docker => return None,
     };
     let what = format!("{} {} {wrong}; Kubernetes {kubernetes} needs {wanted}", runtime.title(), facts.runtime_version);
     Some(Diagnostic::new(what).next(system_with(cluster, &format!("{} {wanted}", runtime.title()))))

@@ -12,6 +12,7 @@ use crate::pki::{OwnCas, Pki};
 use crate::plan::{Findings, Plan};
 use crate::recipe::addons::unbundled;
 use crate::recipe::cni::find_unbundled_release;
+use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::recipe::secrets::unset;
 use crate::recipe::{Bundle, bootstrap_revision};
 use crate::recorded::State;
@@ -65,6 +66,7 @@ pub(super) async fn gather(
             Packages::Bundle(directory) => Bundle::version(directory).err().map(|error| error.to_string()),
             Packages::Apt { .. } => None,
         },
+        unbundled_runtime: find_unbundled_runtime(cluster),
         unset_variables: unset(cluster),
         unbundled_addons: if cluster.features == Default::default() && cluster.addons.is_empty() {
             None

@@ -6,6 +6,7 @@ use crate::cluster::{Cluster, InstanceGroup, Packages};
 use crate::diagnostic::Diagnostic;
 use crate::plan::{Plan, unset_variable};
 use crate::recipe::Bundle;
+use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::recorded::{NodePhase, State};
 use crate::run::OperationError;
 use crate::task::Needs;
@@ -16,13 +17,16 @@ pub(super) fn refuse_hosts(plan: &Plan) -> Result<(), OperationError> {
 }
 
 /// A machine must not be launched, or drained, for steps that then cannot be sent.
-pub(super) fn refuse_unset(cluster: &Cluster) -> Result<(), OperationError> {
-    refuse(unset(cluster, &[Needs::Customization, Needs::Leaving]))
+pub(super) fn refuse_new_instances(cluster: &Cluster) -> Result<(), OperationError> {
+    let mut errors = unset(cluster, &[Needs::Customization, Needs::Leaving]);
+    errors.extend(find_unbundled_runtime(cluster));
+    refuse(errors)
 }
 
 /// A host that changes its runtime gets its mirrors and the images of the bundle again.
 pub(super) fn refuse_runtime_change(cluster: &Cluster) -> Result<(), OperationError> {
     let mut errors = unset(cluster, &[Needs::Registries]);
+    errors.extend(find_unbundled_runtime(cluster));
     if let Packages::Bundle(directory) = &cluster.packages
         && let Err(why) = Bundle::version(directory)
     {

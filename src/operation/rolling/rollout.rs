@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::RollRequest;
-use super::refusals::{check, refuse_unset};
+use super::refusals::{check, refuse_new_instances};
 use crate::cluster::policy::EtcdVersion;
 use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
 use crate::desired::{ResourceId, Slot};
@@ -84,7 +84,7 @@ impl Rollout {
         let behind = behind.chain(dead).collect();
         let replaces = !plan.behind.is_empty() || !plan.dead.is_empty() || request.all || request.instance.is_some();
         if replaces && !request.abort && !rollout.refreshes() {
-            refuse_unset(cluster)?;
+            refuse_new_instances(cluster)?;
         }
         if rollout.refreshes() && plan.behind.iter().any(|behind| rollout.changes_runtime(state, &behind.slot)) {
             super::refusals::refuse_runtime_change(cluster)?;
@@ -99,10 +99,10 @@ impl Rollout {
     /// Whether a machine has another runtime than its group, or has begun to change it.
     pub fn changes_runtime(&self, state: &State, slot: &str) -> bool {
         let group = Slot::read(slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
-        let Some(wanted) = group.map(|group| group.settings.runtime) else { return false };
+        let Some(group) = group else { return false };
         let (seen, told) = (self.observed.hosts.get(slot), state.nodes.get(slot).and_then(|node| node.settings.as_ref()));
-        seen.and_then(|seen| seen.runtime).is_some_and(|has| has != wanted.as_str())
-            || told.is_some_and(|told| told.lacks(wanted))
+        seen.and_then(|seen| seen.runtime).is_some_and(|has| has != group.settings.runtime.as_str())
+            || told.is_some_and(|told| told.describe_runtime_change(&self.cluster, group).is_some())
     }
 
     /// Machines stay where they are, and come back.

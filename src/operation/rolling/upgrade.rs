@@ -208,7 +208,7 @@ pub(super) fn rollout(
     observed: Observed,
 ) -> Result<Rollout, OperationError> {
     if replaces(cluster) {
-        super::refusals::refuse_unset(cluster)?;
+        super::refusals::refuse_new_instances(cluster)?;
     }
     Ok(Rollout {
         cluster: cluster.clone(),

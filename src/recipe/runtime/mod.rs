@@ -3,6 +3,7 @@
 pub(crate) mod containerd;
 mod cri_o;
 pub(super) mod docker;
+pub(crate) mod upstream;
 
 use serde_json::{Value, json};
 
@@ -39,6 +40,7 @@ pub(crate) struct Mirrored<'a> {
 pub(crate) fn setup(runtime: Runtime) -> &'static Setup {
     match runtime {
         Runtime::Containerd => &containerd::SETUP,
+        Runtime::UpstreamContainerd => &upstream::SETUP,
         Runtime::CriO => &cri_o::SETUP,
         Runtime::Docker => &docker::SETUP,
     }
@@ -48,13 +50,32 @@ pub(crate) fn socket(group: &InstanceGroup) -> &'static str {
     setup(group.settings.runtime).socket
 }
 
-/// The body of `container-runtime`, `cri` or `resume-kubelet`.
+/// What happens to the release of containerd that kubewright has installed on a machine that has joined.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum InstalledRelease {
+    Kept,
+    /// By that of the spec. This stops the kubelet and all pods.
+    Replaced,
+}
+
+/// The body of `cri` or `resume-kubelet`.
 pub(super) fn script(name: &str, cluster: &Cluster, group: &InstanceGroup) -> Result<String, String> {
+    render_script(name, cluster, group, InstalledRelease::Kept)
+}
+
+/// The body of one of those, or of `container-runtime`.
+pub(super) fn render_script(
+    name: &str,
+    cluster: &Cluster,
+    group: &InstanceGroup,
+    release: InstalledRelease,
+) -> Result<String, String> {
     let (runtime, socket) = (group.settings.runtime, socket(group));
     let files = (setup(runtime).files)(cluster)?;
     let general = json!({
         "runtime": runtime.as_str(), "socket": socket, "apt": cluster.has_apt(), "pause": policy(cluster.kubernetes).sandbox_image(),
         "crictl": format!("runtime-endpoint: {socket}\nimage-endpoint: {socket}\n"), "files": described(&files),
+        "is_containerd": runtime.is_containerd(), "keeps_release": release == InstalledRelease::Kept,
     });
     let both = [general, (setup(runtime).values)(cluster, group)?];
     body(name, both.iter().filter_map(Value::as_object).flat_map(Clone::clone).collect())

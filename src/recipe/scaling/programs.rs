@@ -140,7 +140,9 @@ fn list_copies_of_hosts(Place { cluster, group, .. }: Place<'_>) -> Vec<String> 
     let containerd = cluster.containerd(group);
     let containerd = containerd.get("root").and_then(Value::as_str).unwrap_or("/var/lib/containerd");
     let of_runtime = match group.settings.runtime {
-        Runtime::Containerd => Some(format!("{containerd}/io.containerd.grpc.v1.cri/sandboxes/*/hosts")),
+        Runtime::Containerd | Runtime::UpstreamContainerd => {
+            Some(format!("{containerd}/io.containerd.grpc.v1.cri/sandboxes/*/hosts"))
+        }
         Runtime::Docker => Some("/var/lib/docker/containers/*/hosts".to_owned()),
         // It mounts the machine's own file.
         Runtime::CriO => None,

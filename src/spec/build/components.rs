@@ -93,6 +93,7 @@ pub(super) fn runtime_sources(keys: &PackageKeys) -> RuntimeSources {
         cri_o_mirror: value(&keys.cri_o_mirror).map(|url| url.0),
         cri_o_signing_key: value(&keys.cri_o_signing_key).map(|key| key.0),
         cri_dockerd: value(&keys.cri_dockerd_url).zip(value(&keys.cri_dockerd_sha256)).map(|(url, sum)| (url.0, sum.0)),
+        containerd_mirror: value(&keys.containerd_mirror).map(|url| url.0),
     }
 }
 

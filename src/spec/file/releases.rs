@@ -12,6 +12,10 @@ table! {
         pod_network: NetworkReleaseKeys = optional;
         /// The Helm that installs Cilium and charts.
         helm: HelmReleaseKeys = optional;
+        /// The containerd of groups with `runtime = "containerd-upstream"`. Their machines get it by a rolling update.
+        containerd: ContainerdReleaseKeys = optional;
+        /// The runc of those groups.
+        runc: RuncReleaseKeys = optional;
     }
 }
 
@@ -38,5 +42,29 @@ table! {
         sha256_arm64: Sha256 = required;
         /// The https URL of a directory with these archives. Default: Helm's own server.
         mirror: MirrorUrl = optional;
+    }
+}
+
+table! {
+    /// A release of containerd.
+    ContainerdReleaseKeys {
+        /// Its exact version, 2.0.0 or newer.
+        version: ChartVersion = required;
+        /// The checksum of `containerd-static-VERSION-linux-amd64.tar.gz`.
+        sha256_amd64: Sha256 = required;
+        /// The checksum of `containerd-static-VERSION-linux-arm64.tar.gz`.
+        sha256_arm64: Sha256 = required;
+    }
+}
+
+table! {
+    /// A release of runc.
+    RuncReleaseKeys {
+        /// Its exact version, 1.1.0 or newer.
+        version: ChartVersion = required;
+        /// The checksum of `runc.amd64`.
+        sha256_amd64: Sha256 = required;
+        /// The checksum of `runc.arm64`.
+        sha256_arm64: Sha256 = required;
     }
 }

@@ -24,7 +24,7 @@ fn find_obstacle(group: &GroupKeys) -> Option<String> {
         return Some("`gpu` is for workers, or for groups with `run_workloads`".into());
     }
     match group.runtime.as_ref()?.value {
-        Runtime::Containerd => None,
+        Runtime::Containerd | Runtime::UpstreamContainerd => None,
         other @ (Runtime::CriO | Runtime::Docker) => {
             Some(format!("`gpu` needs containerd, and this group runs {}", other.title()))
         }

@@ -30,7 +30,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
 }
 
 fn of_group(group: &GroupKeys, findings: &mut Findings) {
-    let Some(runtime) = group.runtime.as_ref().filter(|at| at.value != Runtime::Containerd) else { return };
+    let Some(runtime) = group.runtime.as_ref().filter(|at| !at.value.is_containerd()) else { return };
     let title = runtime.value.title();
     if let Some(Image::Alias(alias)) = group.image.as_ref().map(|at| &at.value)
         && let Some(wanted) = runtime.value.needs((*alias).into())

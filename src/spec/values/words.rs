@@ -48,7 +48,7 @@ words! {
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
     When, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-leave" = When::BeforeLeave;
-    Runtime, "\"containerd\", \"cri-o\" or \"docker\"": "containerd" = Runtime::Containerd, "cri-o" = Runtime::CriO, "docker" = Runtime::Docker;
+    Runtime, "\"containerd\", \"containerd-upstream\", \"cri-o\" or \"docker\"": "containerd" = Runtime::Containerd, "containerd-upstream" = Runtime::UpstreamContainerd, "cri-o" = Runtime::CriO, "docker" = Runtime::Docker;
     Gpu, "\"nvidia\"": "nvidia" = Gpu::Nvidia;
     Source, "\"apt\" or \"bundle\"": "apt" = Source::Apt, "bundle" = Source::Bundle;
     Role, "\"control-plane\", \"node\", \"etcd\" or \"bastion\"": "control-plane" = Role::ControlPlane, "node" = Role::Node, "etcd" = Role::Etcd, "bastion" = Role::Bastion;
