@@ -17,6 +17,8 @@ pub struct News {
     pub reboot: BTreeSet<String>,
     /// By Node, the newer containerd that its package repository has.
     pub containerd: BTreeMap<String, String>,
+    /// By Node, the runtime that it reports, such as `containerd://2.3.4`.
+    pub runtimes: BTreeMap<String, String>,
     /// By DaemonSet, the tag of its image.
     pub agents: BTreeMap<String, String>,
 }
@@ -28,6 +30,7 @@ enum Line {
     SelfSigned,
     Reboot(String),
     Containerd(String, String),
+    Runtime(String, String),
     Agent(String, String),
 }
 
@@ -40,6 +43,7 @@ impl News {
                 Line::SelfSigned => news.self_signed = true,
                 Line::Reboot(node) => drop(news.reboot.insert(node)),
                 Line::Containerd(node, version) => drop(news.containerd.insert(node, clean(&version))),
+                Line::Runtime(node, runtime) => drop(news.runtimes.insert(node, runtime)),
                 Line::Agent(name, image) => {
                     let tag = image.split('@').next().and_then(|image| image.rsplit_once(':'));
                     news.agents.extend(tag.map(|(_, tag)| (name, clean(tag))));
@@ -47,6 +51,12 @@ impl News {
             }
         }
         news
+    }
+
+    /// Whether a Node runs a containerd before this version.
+    pub fn has_older_containerd(&self, node: &str, version: &str) -> bool {
+        let runs = self.runtimes.get(node).and_then(|runtime| super::release(runtime.strip_prefix("containerd://")?));
+        runs.zip(super::release(version)).is_some_and(|(runs, other)| runs < other)
     }
 
     /// Why a new machine would be better than that of a Node.

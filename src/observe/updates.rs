@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
-use crate::cluster::{Cluster, Cni, Platform};
+use crate::cluster::{Cluster, Cni, Platform, Runtime};
+use crate::desired::Slot;
 use crate::desired::machines::node_name;
 use crate::inspect::{self, News, Query, certificates};
 use crate::observed::Observed;
 use crate::plan::pod_network::way;
-use crate::recorded::State;
+use crate::recorded::{Node, State};
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};
 
@@ -56,14 +57,7 @@ pub(crate) async fn describe(
         }
     });
     let news = read(&answers).unwrap_or_default();
-    first
-        .into_iter()
-        .chain(match cluster.platform {
-            Platform::Ec2(_) => machines(&news, state),
-            Platform::Hosts => Default::default(),
-        })
-        .chain(network(&news, cluster))
-        .collect()
+    first.into_iter().chain(machines(&news, state)).chain(network(&news, cluster)).collect()
 }
 
 /// By instance, why a machine is outdated.
@@ -78,7 +72,7 @@ pub(crate) async fn outdated(
             "no control-plane node reports which machines are outdated; `kubewright validate {name}` says why"
         ))
     })?;
-    let each = state.nodes.values().map(|node| (node.instance.clone(), news.outdated(node_name(&node.instance))));
+    let each = state.nodes.iter().map(|(slot, node)| (node.instance.clone(), list_reasons(&news, &state.model, slot, node)));
     Ok(each.filter(|(_, reasons)| !reasons.is_empty()).collect())
 }
 
@@ -101,14 +95,37 @@ fn read(answers: &[String]) -> Option<News> {
     answers.iter().map(|text| News::parse(text)).find(|news| !news.no_api)
 }
 
+/// Why a machine is outdated.
+fn list_reasons(news: &News, cluster: &Cluster, slot: &str, node: &Node) -> Vec<String> {
+    let name = node_name(&node.instance);
+    let mut reasons = match cluster.platform {
+        Platform::Ec2(_) => news.outdated(name),
+        // A host that needs a reboot is refreshed anyway, and its owner maintains its packages.
+        Platform::Hosts => vec![],
+    };
+    let group = Slot::read(slot, cluster.region()).and_then(|slot| cluster.group(&slot.group));
+    // A bundle has a release of its own, and one that the spec names is in the plan.
+    let follows_pin = group.is_some_and(|group| group.settings.runtime == Runtime::UpstreamContainerd)
+        && cluster.has_apt()
+        && cluster.releases.containerd.is_none();
+    let pinned = cluster.containerd_release().version;
+    reasons
+        .extend((follows_pin && news.has_older_containerd(name, &pinned)).then(|| format!("containerd {pinned} is available")));
+    reasons
+}
+
 fn machines(news: &News, state: &State) -> Vec<String> {
     let mut slots = BTreeMap::<String, Vec<&str>>::new();
     for (slot, node) in &state.nodes {
-        news.outdated(node_name(&node.instance)).into_iter().for_each(|reason| slots.entry(reason).or_default().push(slot));
+        list_reasons(news, &state.model, slot, node).into_iter().for_each(|reason| slots.entry(reason).or_default().push(slot));
     }
+    let verb = match state.model.platform {
+        Platform::Ec2(_) => "replaces",
+        Platform::Hosts => "updates",
+    };
     let sentence = |(reason, slots): (String, Vec<&str>)| {
         let who = if slots.len() <= NAMED { slots.join(", ") } else { format!("{} machines", slots.len()) };
-        format!("For {who} {reason}; `kubewright rolling-update {} --outdated` replaces such machines.", state.cluster)
+        format!("For {who} {reason}; `kubewright rolling-update {} --outdated` {verb} such machines.", state.cluster)
     };
     slots.into_iter().map(sentence).collect()
 }

@@ -25,6 +25,25 @@ async fn outdated_machines_are_told_and_replaced_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_newer_pin_of_containerd_is_told_and_drains_no_machine_until_that_is_asked_for() {
+    let pinned = kubewright::cluster::pins::CONTAINERD.newest().version;
+    let hosts = crate::support::racks::rack("", &[], &[1], &[4]);
+    for (spec, done) in [(SMALL, "1 created, 1 deleted"), (hosts.as_str(), "1 host refreshed")] {
+        let world = World::of(&crate::scenario::runtimes::with(spec, "containerd-upstream")).await;
+        let [(plane, current), (worker, older)] = <[_; 2]>::try_from(Vec::from_iter(world.state().nodes)).unwrap();
+        let line = |instance: &str, version: &str| {
+            let node = kubewright::desired::machines::node_name(instance);
+            format!("{{\"runtime\": [\"{node}\", \"containerd://{version}\"]}}\n")
+        };
+        world.nodes.inner.answer(Query::News, &plane, Ok(&(line(&current.instance, pinned) + &line(&older.instance, "2.3.0"))));
+        let _ = world.settled().await.says(&[&format!("For {worker} containerd {pinned} is available"), "--outdated"]);
+        let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(0);
+        let _ = world.run(&["rolling-update", "--outdated", "--yes"]).await.expect(0).says(&[done]);
+        assert_eq!(world.nodes.inner.tasks().contains(&(NodeTask::ChangeRuntime, worker)), spec != SMALL);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_plan_needs_no_answer_and_a_roll_of_outdated_machines_does() {
     let world = World::of(SMALL).await;
     world.nodes.inner.answer(Query::News, PLANE, Err("no route to host"));

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::RollRequest;
 use super::refusals::{check, refuse_new_instances};
 use crate::cluster::policy::EtcdVersion;
-use crate::cluster::{Cluster, KubernetesVersion, Platform, Role};
+use crate::cluster::{Cluster, KubernetesVersion, Platform, Role, Runtime};
 use crate::desired::{ResourceId, Slot};
 use crate::observe::updates::outdated;
 use crate::observed::Observed;
 use crate::operation::planning::user_data_of;
 use crate::plan::{Action, ActionKind, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
+use crate::recipe::runtime::upstream;
 use crate::recorded::{Deleting, State};
 use crate::run::{Env, OperationError};
 use crate::task::NodeTask;
@@ -96,13 +97,14 @@ impl Rollout {
         Ok(rollout)
     }
 
-    /// Whether a machine has another runtime than its group, or has begun to change it.
+    /// Whether a machine has another runtime than its group, has begun to change it, or is to get its newest release.
     pub fn changes_runtime(&self, state: &State, slot: &str) -> bool {
         let group = Slot::read(slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
         let Some(group) = group else { return false };
         let (seen, told) = (self.observed.hosts.get(slot), state.nodes.get(slot).and_then(|node| node.settings.as_ref()));
         seen.and_then(|seen| seen.runtime).is_some_and(|has| has != group.settings.runtime.as_str())
             || told.is_some_and(|told| told.describe_runtime_change(&self.cluster, group).is_some())
+            || (self.request.outdated && group.settings.runtime == Runtime::UpstreamContainerd)
     }
 
     /// Machines stay where they are, and come back.
@@ -119,8 +121,8 @@ impl Rollout {
     }
 
     pub async fn add_outdated(&mut self, env: &Env, state: &State) -> Result<(), OperationError> {
-        // A host that needs a reboot is refreshed anyway, and its owner maintains its containerd.
-        if self.request.outdated && !self.refreshes() {
+        // Only a pinned containerd makes a host outdated.
+        if self.request.outdated && (!self.refreshes() || upstream::is_used(&self.cluster)) {
             for (instance, reasons) in outdated(env, state, &self.observed).await? {
                 self.behind.entry(instance).or_default().extend(reasons);
             }
