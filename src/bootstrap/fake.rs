@@ -319,6 +319,7 @@ impl Nodes for FakeNodes {
             Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),
             Query::EtcdStatus if stopped => String::new(),
             Query::Etcd | Query::EtcdStatus => members::etcd(&inner.tasks, &instance, &inner.silent, &inner.etcd),
+            Query::RuntimeConfig => hosts::answer_runtime_config(&fleet, slot).into(),
             Query::Deprecated => "process_start_time_seconds 1.7672256e+09\n".into(),
             Query::Budgets => "{\"items\":[]}\n{\"items\":[]}".into(),
         })

@@ -45,6 +45,8 @@ pub struct Policy {
     pub coredns: &'static str,
     /// Oldest containerd that the kubelet works with.
     pub containerd_minimum: (u32, u32, u32),
+    /// The kubelet may need the CRI call `RuntimeConfig`, which containerd 1 lacks. That of 1.37 announces this for 1.38.
+    pub needs_runtime_config: bool,
     /// The kubelet starts on cgroup v1; if false, only with `failCgroupV1: false`.
     pub cgroup_v1: bool,
 }
@@ -62,6 +64,7 @@ const fn row(minor: u32, pause: &'static str, etcd: &'static str, coredns: &'sta
         etcd_minimum: if minor < 31 { OLD_ETCD } else { ETCD },
         coredns,
         containerd_minimum: CONTAINERD,
+        needs_runtime_config: minor >= 38,
         cgroup_v1: minor < 35,
     }
 }

@@ -84,6 +84,8 @@ pub enum Query {
     Version,
     /// What that machine's own API server was asked for: [`Deprecated`].
     Deprecated,
+    /// What the machine's container runtime answers to the CRI call `RuntimeConfig`.
+    RuntimeConfig,
     /// What may not know the CAs of this generation: [`OldCa`].
     OldCa(u32),
     /// Which state changed the cluster last, as a host has noted it; with a text, it notes that first.

@@ -6,6 +6,10 @@ use kubewright::task::NodeTask;
 
 use crate::support::world::*;
 
+fn with_containerd_2(kubernetes: &str) -> String {
+    crate::scenario::runtimes::with(SMALL, "containerd-upstream").replace("1.34.2", kubernetes)
+}
+
 async fn wait_until(world: &World, day: jiff::civil::Date) {
     let noon = jiff::tz::Offset::UTC.to_timestamp(day.at(12, 0, 0, 0)).unwrap();
     tokio::time::sleep(noon.duration_since(world.clock.now()).try_into().unwrap()).await;
@@ -15,7 +19,7 @@ async fn wait_until(world: &World, day: jiff::civil::Date) {
 async fn the_plan_and_status_warn_from_the_day_after_the_end_of_life_with_an_upgrade_that_works() {
     // The clock of the tests starts after the end of 1.31.
     for pin in KUBERNETES.pins.iter().filter(|pin| pin.from_minor > 31) {
-        let world = World::of(&SMALL.replace("1.34.2", pin.version)).await;
+        let world = World::of(&with_containerd_2(pin.version)).await;
         let end = pin.end_of_life.unwrap();
         wait_until(&world, end).await;
         for command in ["update", "status"] {
@@ -39,7 +43,7 @@ async fn a_new_cluster_is_warned_of_a_minor_that_is_too_old_or_has_not_run() {
         let spec = world.spec(&(SMALL.replace("1.34.2", version) + "[network]\ncni = 'cilium'\n"));
         let _ = world.run(&["create", "-f", &spec]).await.expect(0).says(&[says, "no release of Cilium"]);
     }
-    let world = World::of(&SMALL.replace("1.34.2", "1.37.4")).await;
+    let world = World::of(&with_containerd_2("1.37.4")).await;
     let _ = world.run(&["upgrade", "--to", "1.38.0"]).await.expect(0).says(&["Kubernetes 1.38 has not run"]);
 }
 

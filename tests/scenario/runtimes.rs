@@ -97,9 +97,10 @@ async fn a_named_release_reaches_every_kind_of_machine_by_a_roll_and_a_mirror_ne
             (name_release("runc", "1.5.4"), "containerd 2.4.3 -> runc 1.5.4"),
             (String::new(), "runc 1.5.4 -> the pinned release"),
         ] {
-            let (hosts, machines) = (changed_hosts(&world), world.state().nodes);
+            let list_machines = || Vec::from_iter(world.state().nodes.into_values().map(|node| (node.instance, node.phase)));
+            let (hosts, machines) = (changed_hosts(&world), list_machines());
             let _ = updated(&world, &format!("{spec}{named}")).await.says(&[says]);
-            assert_eq!((changed_hosts(&world), world.state().nodes), (hosts, machines), "an update drains nobody");
+            assert_eq!((changed_hosts(&world), list_machines()), (hosts, machines), "an update drains nobody");
             let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(2);
             let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
             assert_eq!(changed_hosts(&world) - hosts, if base.contains("hosts = ") { 2 } else { 0 });
@@ -126,6 +127,39 @@ async fn a_bundle_without_the_release_is_refused_before_a_machine_is_launched() 
         std::fs::write(bundle.join("SHA256SUMS"), sums).unwrap();
         let ran = world.run(&["create", "-f", &world.spec(&format!("{spec}{named}"))]).await;
         let _ = ran.expect(if says.is_some() { 5 } else { 0 }).says(says.as_slice());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_whose_kubelet_may_not_use_the_runtime_is_refused_with_a_way_that_works() {
+    let scaled = edit(SMALL, "role = \"node\"\ncount = 1", "role = \"node\"\nscale = { min = 1, max = 2 }");
+    let replaced = format!("{SMALL}rolling_update.upgrade = 'replace'\n");
+    for spec in [SMALL.to_owned(), scaled, replaced, rack("", &[], &[1], &[4])] {
+        let world = World::of(&spec.replace("1.34.2", "1.36.3")).await;
+        let before = world.nodes.calls();
+        let upgrade = ["upgrade", "--to", "1.38.0", "--yes"];
+        let _ = world.run(&upgrade[..3]).await.expect(5).says(&["lacks the CRI call RuntimeConfig"]);
+        let said = flat(&world.run(&upgrade).await.expect(1).to_string());
+        assert_eq!(world.nodes.calls(), before, "not even the hop to 1.37 is begun");
+        let _ = world.run(&["upgrade", "--to", "1.38.0", "--force"]).await.expect(0);
+        for command in said.split('`').filter_map(|text| text.strip_prefix("kubewright ")) {
+            let _ = world.run(&Vec::from_iter(command.split(' '))).await.expect(0);
+        }
+        let _ = world.run(&upgrade).await.expect(0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_runtime_is_asked_and_one_that_does_not_say_is_not_refused() {
+    let world = World::of(&SMALL.replace("1.34.2", "1.37.4")).await;
+    for (answer, is_unknown) in
+        [(Ok("cgroup driver:  SYSTEMD"), false), (Ok("sh: crictl: not found"), true), (Err("no answer"), true)]
+    {
+        for slot in world.state().nodes.keys() {
+            world.nodes.inner.answer(kubewright::inspect::Query::RuntimeConfig, slot, answer);
+        }
+        let said = flat(&world.run(&["upgrade", "--to", "1.38.0"]).await.expect(0).to_string());
+        assert_eq!(said.contains("not known whether the machines of control-plane, nodes"), is_unknown, "{said}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! What hosts of the stand-in say of themselves: a fresh Debian, with what tasks and tests have written on it.
 
 use super::FakeNodes;
+use crate::cluster::Runtime;
 use crate::recipe::runtime::containerd::containerd_sums;
 use crate::recipe::steps::identity;
 use crate::recipe::system::system;
@@ -65,6 +66,15 @@ pub(super) fn facts(disk: Option<&Disk>, machine: &Machine) -> String {
         },
         disk.map_or("", |disk| &disk.0)
     )
+}
+
+/// What crictl prints. The distribution's containerd is that of Debian.
+pub(super) fn answer_runtime_config(fleet: &Fleet, slot: &str) -> &'static str {
+    let group = fleet.machines.get(slot).and_then(|machine| fleet.group_of(machine));
+    match group.is_some_and(|group| group.settings.runtime == Runtime::Containerd) {
+        true => "rpc error: code = Unimplemented desc = unknown method RuntimeConfig for service runtime.v1.RuntimeService",
+        false => "cgroup driver:  SYSTEMD",
+    }
 }
 
 impl FakeNodes {

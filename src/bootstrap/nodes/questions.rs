@@ -87,6 +87,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             let manifest = (!probes.is_empty()).then(|| render("probes.yaml.j2", values));
             return render("queries/probes.sh.j2", serde_json::json!({"manifest": manifest.transpose()?}));
         }
+        Query::RuntimeConfig => "timeout 20 crictl runtime-config 2>&1 || true",
         Query::Ipv6Address => crate::recipe::ipv6::READ_ADDRESS,
         Query::Version => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/version",
         Query::Pods => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get pods -A -o json",

@@ -49,8 +49,8 @@ impl UpgradeRun<'_> {
         for (slot, why) in &way.apis.unread {
             (self.run.events)(Event::Note(format!("{slot} does not report which deprecated APIs were called: {why}")));
         }
-        let registered = self.recorder.state().model.kubernetes;
-        if let Some(stop) = (0..way.hops.len()).find_map(|number| way.lacks(number, registered, self.request.force)) {
+        let registered = self.recorder.state().model.clone();
+        if let Some(stop) = (0..way.hops.len()).find_map(|number| way.lacks(number, &registered, self.request.force)) {
             return Ok((reached, all, End::Blocked(stop)));
         }
         if let Some(stop) = way.patches.iter().find_map(|patch| patch.stop.clone()) {
@@ -67,7 +67,7 @@ impl UpgradeRun<'_> {
                 (self.run.events)(Event::Note(format!("not served by {to} any more: {gone}")));
             }
             let patch = way.patch(number);
-            if let Some(text) = patch.tells {
+            for text in patch.tells.into_iter().chain(way.runtimes.warn(to)) {
                 (self.run.events)(Event::Note(text));
             }
             if replaces && number > 0 {

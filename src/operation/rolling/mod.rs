@@ -15,6 +15,7 @@ mod publication;
 mod refusals;
 mod rollout;
 mod run;
+mod runtimes;
 mod scaled;
 mod steps;
 mod upgrade;

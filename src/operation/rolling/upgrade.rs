@@ -34,6 +34,7 @@ use super::etcd::{Patch, patches};
 use super::fetch::bundles;
 use super::hops::UpgradeRun;
 use super::observer::{Memory, Observer};
+use super::runtimes::{RuntimeSupport, ask_runtimes};
 use super::{End, RollRequest, Rollout, record_end, view, with_images};
 
 /// What is asked for.
@@ -99,16 +100,20 @@ pub(super) struct Way {
     applied: KubernetesVersion,
     pub bundles: BTreeMap<KubernetesVersion, PathBuf>,
     pub apis: ApiUses,
+    pub runtimes: RuntimeSupport,
     /// One for each hop.
     pub patches: Vec<Patch>,
     pub view: View,
 }
 
 impl Way {
-    /// Why the hop of this number is not begun for the sake of clients. One that was begun is finished: there is no way back.
-    pub(super) fn lacks(&self, number: usize, registered: KubernetesVersion, force: bool) -> Option<Diagnostic> {
+    /// Why the hop of this number is not begun, for the sake of clients or of kubelets. One that was begun is finished: there is no way back.
+    pub(super) fn lacks(&self, number: usize, registered: &Cluster, force: bool) -> Option<Diagnostic> {
         let to = *self.hops.get(number)?;
-        if force || to == registered { None } else { apis::stop(&self.apis.gone(&self.hops, number), to) }
+        if force || to == registered.kubernetes {
+            return None;
+        }
+        apis::stop(&self.apis.gone(&self.hops, number), to).or_else(|| self.runtimes.refuse(&registered.name, to))
     }
 
     /// What the hop of this number asks of etcd.
@@ -143,7 +148,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         let blocked = blocks(&opened.cluster, to).first().map(|what| stop(what, &opened.cluster.name));
         let begun = number == 0 && to == opened.cluster.kubernetes;
         let blocked = blocked.or(end.stop().cloned()).or(losses.refusal.take());
-        let blocked = blocked.or(patch.stop).or_else(|| way.lacks(number, opened.cluster.kubernetes, request.force));
+        let blocked = blocked.or(patch.stop).or_else(|| way.lacks(number, &opened.cluster, request.force));
         let end = blocked.map_or(end, Decision::Blocked);
         let mut changes: Vec<String> = patch.tells.into_iter().chain(changes(from, to)).collect();
         if matches!(opened.cluster.packages, Packages::Bundle(_)) {
@@ -154,6 +159,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         changes.extend(opened.cluster.scaled().map(|(group, ..)| {
             format!("{}: a new launch template after the control-plane nodes; its machines {when}", group.name)
         }));
+        changes.extend(way.runtimes.warn(to));
         changes.append(&mut losses.warnings);
         let gone = way.apis.gone(&way.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
@@ -264,8 +270,9 @@ async fn way(
     let oldest = view.machines.iter().flat_map(|machine| machine.kubelet.into_iter().chain(machine.api)).min();
     let hops = course(cluster, applied.kubernetes, oldest, request.to, &request.via, &known).map_err(no_way)?;
     let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&observer, state, &seen).await };
+    let runtimes = ask_runtimes(&observer, state, &seen, &hops).await;
     let patches = patches(&view, cluster, &hops, &bundles, request.force);
-    Ok(Way { hops, applied: applied.kubernetes, bundles, apis, patches, view })
+    Ok(Way { hops, applied: applied.kubernetes, bundles, apis, runtimes, patches, view })
 }
 
 /// Locks, settles what an earlier run left, and goes hop by hop until all is done, something blocks, or `stop` is cancelled.
