@@ -14,6 +14,7 @@ pub const GENERATED: &str = "~/.ssh/kubewright_ed25519";
 const UNENCRYPTED: &str = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
 
 /// The values of `ssh.public_key` and `ssh.private_key`. Without the second, the agent is used.
+#[derive(Clone)]
 pub struct Key {
     pub public: String,
     pub private: Option<String>,

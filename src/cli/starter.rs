@@ -5,10 +5,12 @@ use serde_json::{Map, Value, json};
 
 use crate::cli::args::{SpecFlags, Visibility};
 use crate::cli::ssh_key::Key;
+use crate::cluster::Runtime;
 use crate::kops;
 use crate::spec::Draft;
 
 /// What the flags leave open.
+#[derive(Clone)]
 pub struct Found {
     pub zones: Vec<String>,
     pub dns_zone: Option<String>,
@@ -17,6 +19,8 @@ pub struct Found {
     pub vpc: Option<(Ipv4Net, Option<Ipv4Net>)>,
     pub key: Key,
     pub state_is_bucket: bool,
+    /// `None`: the default of a spec.
+    pub runtime: Option<Runtime>,
 }
 
 /// Refuses flags that have no meaning here, before anything is looked up.
@@ -34,7 +38,8 @@ pub fn check(flags: &SpecFlags) -> Result<(), String> {
     if let Some(region) = flags.zones.iter().chain(&flags.control_plane_zones).find(is_region) {
         return Err(format!("{region} is a region; name a zone of it, such as {region}a"));
     }
-    let nothing = Found { zones: vec![], dns_zone: None, access: vec![], vpc: None, key: Key::of(""), state_is_bucket: false };
+    let key = Key::of("");
+    let nothing = Found { zones: vec![], dns_zone: None, access: vec![], vpc: None, key, state_is_bucket: false, runtime: None };
     draft("", flags, nothing).map(drop)
 }
 
@@ -97,6 +102,7 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
             "scale": scales.then(|| json!({"min": count, "max": count})),
             "machine_types": scales.then(|| Vec::from_iter(size.split(','))),
             "image": image, "ssh_user": user.flatten(), "volume": {"size_gib": gib}, "security_groups": security_groups,
+            "runtime": found.runtime,
         }));
     }
     if is_private && flags.bastion != Some(false) {

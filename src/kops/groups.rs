@@ -37,6 +37,10 @@ pub(super) fn carry_over<'a>(
     for (keys, group) in groups.iter_mut().zip(&named) {
         super::gpu::carry_over(import, cluster, group, keys);
     }
+    // kops installs containerd from its release too.
+    for keys in groups.iter_mut().filter_map(Value::as_object_mut).filter(|keys| keys.get("role") != Some(&json!("bastion"))) {
+        keys.entry("runtime").or_insert(Runtime::UpstreamContainerd.as_str().into());
+    }
     import.draft.set("instance_group", groups);
     named
 }

@@ -215,8 +215,12 @@ pub(super) const MACHINES: &[Rule] = &[
     ("rollingUpdate.", "maxSurge maxUnavailable", differs("only workers take this; other machines are replaced one at a time")),
     ("rollingUpdate.", "drainAndTerminate", missing("a rolling update always drains and terminates")),
     ("containerd.", "nvidiaGPU", missing("`gpu` is for workers with NVIDIA GPUs, and installs no driver and no DCGM exporter")),
-    ("containerd.", "version runc.version", differs("containerd and runc are the distribution's")),
-    ("containerd.", "*", missing("containerd is the distribution's; [containerd] sets fields of its config.toml")),
+    (
+        "containerd.",
+        "version runc.version",
+        differs("containerd and runc are kubewright's pinned releases; [releases] names others"),
+    ),
+    ("containerd.", "*", missing("[containerd] sets fields of its config.toml")),
     ("kubelet.", "anonymousAuth=false authenticationTokenWebhook=true authorizationMode=Webhook", DROPPED),
     (
         "kubelet.",

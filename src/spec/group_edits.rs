@@ -3,8 +3,9 @@
 use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
 use super::assign::{parse_document, render_document};
+use crate::cluster::Runtime;
 
-/// Appends a group of workers. It starts with the machine type and image of the first such group, or else of the first group.
+/// Appends a group of workers. It starts with the machine type, image and containerd of the first such group, or else of the first group.
 /// `given`: the keys that are set afterwards.
 pub fn add_group(spec: &[u8], name: &str, given: &[&str]) -> Result<Vec<u8>, String> {
     let mut document = parse_document(spec)?;
@@ -20,6 +21,7 @@ pub fn add_group(spec: &[u8], name: &str, given: &[&str]) -> Result<Vec<u8>, Str
         ("machine_type", read_text(example, "machine_type").or_else(first_type), "machine_types"),
         ("image", read_text(example, "image"), "image"),
         ("ssh_user", read_text(example, "ssh_user"), "image"),
+        ("runtime", read_text(example, "runtime").filter(|name| *name == Runtime::UpstreamContainerd.as_str()), "runtime"),
     ];
     for (key, text, unless) in copied {
         if let Some(text) = text.filter(|_| !given.contains(&unless)) {

@@ -72,7 +72,7 @@ async fn an_image_of_another_system_is_refused_where_that_is_sure_and_warned_of_
     let text = with_own_image();
     let _ = planned(&own(|_| {}), &text).await.silent_about("kubewright sets up");
     let world = own(|image| image.platform = "Windows".into());
-    refused(&world, &text, &["is Windows", "image = \"debian-12\""]).await;
+    refused(&world, &text, &["is Windows", "image = \"debian-13\""]).await;
     let amazon = |image: &mut Image| image.name = "amzn2-ami-hvm-2.0.20261101.0-x86_64-gp2".into();
     let world = own(|image| {
         amazon(image);

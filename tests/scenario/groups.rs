@@ -22,6 +22,15 @@ async fn a_group_comes_and_goes_and_the_spec_is_as_before() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_group_has_the_containerd_of_the_first_workers() {
+    for runtime in ["containerd", "containerd-upstream"] {
+        let world = World::of(&crate::scenario::runtimes::with(SMALL, runtime)).await;
+        let _ = run(&world, "create ig more --yes").await.expect(0);
+        assert_eq!(world.state().model.group("more").unwrap().settings.runtime.as_str(), runtime);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_mistake_changes_nothing() {
     let (ec2, hosts) = (World::of(SMALL).await, World::of(&rack("", &[], &[1], &[2])).await);
     for (world, command, text) in [

@@ -59,6 +59,28 @@ fn flags_imports_and_examples_have_the_default_minor() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn flags_and_examples_have_the_upstream_containerd_and_the_first_plan_warns_of_nothing() {
+    let files = std::fs::read_dir("clusters").unwrap().map(|entry| entry.unwrap().path());
+    for path in files.filter(|path| path.extension().unwrap() == "toml") {
+        let (name, text) = (path.display(), std::fs::read_to_string(&path).unwrap());
+        let spec: toml::Table = text.parse().unwrap();
+        for group in spec["instance_group"].as_array().unwrap().iter().filter(|group| group["role"].as_str() != Some("bastion")) {
+            assert_eq!(group.get("runtime").and_then(toml::Value::as_str), Some("containerd-upstream"), "{name}");
+        }
+        assert!(!text.contains("debian-12"), "{name}");
+    }
+    let world = World::new();
+    let flags = ["create", "cluster", "dev", "--admin-access", "203.0.113.0/24"];
+    let _ = world.run(&flags).await.expect(0).silent_about("warning");
+    let mirror = ["--set", "packages.mirror=https://a.example.com"];
+    let both = [&mirror[..], &["--set", "packages.containerd_mirror=https://b.example.com"]].concat();
+    for (edits, groups) in [(&[][..], 2), (&mirror, 0), (&both, 2)] {
+        let spec = world.run(&[&flags[..], edits, &["--dry-run"]].concat()).await.expect(0).out;
+        assert_eq!(spec.matches("runtime = \"containerd-upstream\"").count(), groups, "{spec}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_named_release_is_installed_once_again_after_a_failure_and_stays_without_its_key() {
     for cni in ["calico", "cilium", "flannel"] {
         let pinned = format!("{SMALL}[network]\ncni = '{cni}'\n");

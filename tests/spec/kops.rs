@@ -224,6 +224,9 @@ fn a_range_or_spot_instances_make_an_auto_scaling_group_where_one_can_work() {
 fn docker_is_carried_over_to_the_groups_whose_image_has_it() {
     let imported = with("containerRuntime: docker", "image: debian/debian-13-amd64-20261101");
     let spec: serde_json::Value = toml::from_str(&imported.spec).unwrap();
-    assert_eq!([0, 1].map(|group| spec["instance_group"][group]["runtime"].as_str()), [None, Some("docker")]);
+    assert_eq!(
+        [0, 1].map(|group| spec["instance_group"][group]["runtime"].as_str()),
+        [Some("containerd-upstream"), Some("docker")]
+    );
     assert_eq!(placed(&imported), [(Kind::Differs, 15, "containerRuntime")]);
 }

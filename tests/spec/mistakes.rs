@@ -32,6 +32,7 @@ impl Case {
     }
 }
 
+const RUNTIME: &str = "t3.large\"\nruntime = \"containerd-upstream\"";
 /// Writes a key into the group of workers.
 const NODES: &str = "name = \"nodes\"\n";
 
@@ -73,9 +74,9 @@ pub fn errors() -> Vec<Case> {
     let long_label = "x".repeat(64);
     let many_tags: String = (0..41).map(|n| format!("t{n} = ''\n")).collect();
     vec![
-        nodes(Component, "gpu = 'nvidia'", "`gpu` needs containerd").and(NODES, "name = \"nodes\"\nruntime = 'cri-o'\n"),
+        nodes(Component, "gpu = 'nvidia'", "`gpu` needs containerd").and(RUNTIME, "t3.large\"\nruntime = 'cri-o'"),
         case(Component, NODES, "name = \"other\"\nrole = 'etcd'\ncount = 1\nmachine_type = 't3.large'\ngpu = 'nvidia'\n[[instance_group]]\nname = \"nodes\"\n", "`gpu` is for workers", "gpu"),
-        nodes(Component, "containerd.oom_score = 1", "does not read the settings of containerd").and(NODES, "name = \"nodes\"\nruntime = 'cri-o'\n"),
+        nodes(Component, "containerd.oom_score = 1", "does not read the settings of containerd").and(RUNTIME, "t3.large\"\nruntime = 'cri-o'"),
         case(Component, NODES, "name = \"other\"\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\nimage = 'debian-12'\nruntime = 'docker'\n[[instance_group]]\nname = \"nodes\"\n", "on Debian 13 only", "runtime"),
         case(Component, NODES, "name = \"other\"\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\nimage = 'rocky-9'\nruntime = 'cri-o'\n[[instance_group]]\nname = \"nodes\"\n", "on Debian or Ubuntu only", "runtime"),
         case(Packages, bundle, format!("{bundle}\ncri_o_mirror = 'https://a.example.com'"), "their own CRI-O", "cri_o_mirror"),
@@ -189,7 +190,7 @@ pub fn errors() -> Vec<Case> {
         case(User, ssh, "[ssh]\nuser = \"Admin\"\n", "is not a login name", "user"),
         case(User, ssh, "[ssh]\nuser = \"a;reboot\"\n", "is not a login name", "user"),
         nodes(User, "ssh_user = \"-x\"", "is not a login name"),
-        case(User, "machine_type = \"t3.large\"\nimage = \"debian-12\"", "machine_type = \"t3.large\"\nimage = \"ami-0123456789abcdef0\"", "user = \"admin\"", "ami-"),
+        case(User, "machine_type = \"t3.large\"", "machine_type = \"t3.large\"\nimage = \"ami-0123456789abcdef0\"", "user = \"admin\"", "ami-"),
         case(OutOfRange, ssh, "[ssh]\nport = 0\n", "`port` must be 1 to 65535, not 0", "port"),
         case(OutOfRange, ssh, "[ssh]\nport = 65536\n", "`port` must be 1 to 65535", "port"),
         case(PublicKey, public, "public_key = \"~/.ssh/other.pub\"", "cannot be read: there is no such file", "public_key"),
@@ -224,8 +225,8 @@ pub fn errors() -> Vec<Case> {
         case(Bastion, NODES, BASTION.replace("count = 1", "count = 1\nlabels = { a = 'b' }"), "has no labels", "labels").and(cni, "topology = \"private\""),
         case(Bastion, NODES, BASTION.replace("count = 1", "count = 1\ntaints = [\"a:NoExecute\"]"), "has no taints", "taints").and(cni, "topology = \"private\""),
         case(MachineType, "machine_type = \"t3.large\"", "machine_type = \"large\"", "such as \"t3.medium\"", "machine_type"),
-        case(Image, "machine_type = \"t3.large\"\nimage = \"debian-12\"", "machine_type = \"t3.large\"\nimage = \"debian12\"", "did you mean \"debian-12\"?", "image"),
-        case(Image, "machine_type = \"t3.large\"\nimage = \"debian-12\"", "machine_type = \"t3.large\"\nimage = \"ami-123\"", "is not an AMI id", "image"),
+        case(Image, "machine_type = \"t3.large\"", "machine_type = \"t3.large\"\nimage = \"debian12\"", "did you mean \"debian-12\"?", "image"),
+        case(Image, "machine_type = \"t3.large\"", "machine_type = \"t3.large\"\nimage = \"ami-123\"", "is not an AMI id", "image"),
         nodes(OutOfRange, "volume = { size_gib = 7 }", "`size_gib` must be 8 to 16384, not 7"),
         nodes(OutOfRange, "volume = { size_gib = 16385 }", "must be 8 to 16384"),
         nodes(Volume, "volume = { kind = \"gp2\", iops = 4000 }", "a gp2 volume has no `iops`"),
@@ -327,7 +328,7 @@ pub fn warnings() -> Vec<Case> {
         case(NoRoute, "[ssh]\n", "[ssh]\naddress = \"private\"\n", "needs a route into the VPC", "address"),
         case(UnknownRegion, "region = \"us-east-1\"", "region = \"us-esat-1\"", "did you mean \"us-east-1\"?", "region")
             .and("zones = [\"us-east-1a\", \"us-east-1b\", \"us-east-1c\"]", "zones = [\"us-esat-1a\"]"),
-        case(User, "[ssh]\n", "[ssh]\nuser = \"ops\"\n", "the login user of debian-12 is `admin`", "user"),
+        case(User, "[ssh]\n", "[ssh]\nuser = \"ops\"\n", "the login user of debian-13 is `admin`", "user"),
         case(PodRoom, "count = 3\nmachine_type = \"t3.large\"", "count = 300\nmachine_type = \"t3.large\"", "hold a /24 for 256 machines; the spec has 303", "pods"),
     ]
 }

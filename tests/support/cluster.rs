@@ -64,9 +64,17 @@ impl<'a> Cluster<'a> {
         self.lab.folder.join(self.bundle)
     }
 
-    /// An example under this cluster's name, with the lab's Kubernetes, bundle and settings. That bundle has Flannel.
+    /// [`Cluster::example`] on Debian 12 with its own containerd, as released specs have it. Those machines need no upload of a runtime.
     pub fn spec(&self, example: &str) -> Spec {
+        let image = if example.contains("\n[aws]") { "image = \"debian-12\"\n" } else { "" };
+        self.example(&example.replace("runtime = \"containerd-upstream\"\n", image))
+    }
+
+    /// An example under this cluster's name, with the lab's Kubernetes, bundle and settings. That bundle has Flannel.
+    pub fn example(&self, example: &str) -> Spec {
         let own = example.lines().find_map(|line| line.strip_prefix("name = \"")?.split('"').next()).expect("a name");
+        let of_cilium = example.split("\n\n").find(|table| table.starts_with("[cilium]"));
+        let example = of_cilium.map_or_else(|| example.to_owned(), |table| example.replace(table, ""));
         let text = example.replace(own, &self.name).replace("cni = \"cilium\"", "cni = \"flannel\"") + SETTINGS;
         Spec(text).set("schema", "kubernetes", &format!("{:?}", self.lab.kubernetes())).set(
             "[packages]",

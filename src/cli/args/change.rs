@@ -48,7 +48,7 @@ pub struct UpdateArgs {
     /// A changed spec file, which becomes the next revision
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// Resolve image aliases such as debian-12 to their newest AMIs; rolling-update then replaces the machines with older ones
+    /// Resolve image aliases such as debian-13 to their newest AMIs; rolling-update then replaces the machines with older ones
     #[arg(long, conflicts_with = "plan")]
     pub new_images: bool,
     /// Upgrade the pod network to the release that a new cluster gets; Flannel, and patches of Cilium

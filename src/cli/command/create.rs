@@ -9,10 +9,12 @@ use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::{self, OwnFiles, WithAnyKey};
 use crate::cli::ssh_key::{self, GENERATED, Key};
 use crate::cli::starter::{self, Found};
+use crate::cluster::{Cluster, Packages, Runtime};
 use crate::desired::{boundary, roles};
 use crate::diagnostic::Diagnostic;
 use crate::kops;
 use crate::operation::{UpdateRequest, discover, prepare_update};
+use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::report::exit;
 use crate::run::Env;
 use crate::shell::word;
@@ -36,12 +38,8 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     let scratch =
         tempfile::tempdir().map_err(|error| Diagnostic::new(format!("no temporary directory can be created: {error}")))?;
     let key = key(session, &args, scratch.path()).await?;
-    let draft =
-        starter::draft(&name, &args.flags, find(session, &env, &name, &args.flags, key).await?).map_err(Refusal::Usage)?;
-    let mut edits = args.set.edits();
-    let (draft, notes) = kops::apply_edits(draft, &mut edits).map_err(Refusal::Usage)?;
-    notes.iter().for_each(|note| session.say(&format!("spec.{}: {}", note.field, note.text)));
-    let (bytes, _) = assign(draft.text().as_bytes(), &edits).map_err(Refusal::Usage)?;
+    let found = find(session, &env, &name, &args.flags, key).await?;
+    let bytes = write_spec(session, &name, &args, found).map_err(Refusal::Usage)?;
     let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
     if args.flags.dry_run {
@@ -64,6 +62,36 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
         session.say(&format!("--yes writes the spec to {}; --dry-run prints it.", path.display()));
     }
     change::run(session, request, ApplyArgs { yes: applies, ..args.apply }, &format!("kubewright {}", session.command)).await
+}
+
+/// The spec that the flags and `--set` describe. It has the upstream containerd, if its machines can get that.
+fn write_spec(session: &Session<'_>, name: &str, args: &CreateArgs, found: Found) -> Result<Vec<u8>, String> {
+    let write = |runtime: Option<Runtime>| {
+        let mut edits = args.set.edits();
+        let draft = starter::draft(name, &args.flags, Found { runtime, ..found.clone() })?;
+        let (draft, notes) = kops::apply_edits(draft, &mut edits)?;
+        Ok::<_, String>((assign(draft.text().as_bytes(), &edits)?.0, notes))
+    };
+    let (upstream, notes) = write(Some(Runtime::UpstreamContainerd))?;
+    notes.iter().for_each(|note| session.say(&format!("spec.{}: {}", note.field, note.text)));
+    let Some(why) = load(session, &upstream).as_ref().and_then(explain_missing_containerd) else { return Ok(upstream) };
+    session.say(&format!("Container runtime: the distribution's containerd, since {why}."));
+    Ok(write(None)?.0)
+}
+
+/// Machines that take their packages from a bundle or a mirror may not reach GitHub.
+fn explain_missing_containerd(cluster: &Cluster) -> Option<&'static str> {
+    match &cluster.packages {
+        Packages::Bundle(_) => find_unbundled_runtime(cluster).map(|_| "the bundle has no other"),
+        Packages::Apt { mirror, .. } => (mirror.is_some() && cluster.runtime_sources.containerd_mirror.is_none())
+            .then_some("packages.mirror is set and packages.containerd_mirror is not"),
+    }
+}
+
+/// `None`: the spec has mistakes, which are reported when it is planned.
+fn load(session: &Session<'_>, spec: &[u8]) -> Option<Cluster> {
+    let loaded = spec_files::check(Path::new("spec.toml"), spec, &WithAnyKey(OwnFiles::new(&session.here())));
+    Some(loaded.ok()?.cluster)
 }
 
 async fn key(session: &Session<'_>, args: &CreateArgs, scratch: &Path) -> Result<Key, Refusal> {
@@ -123,16 +151,13 @@ async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, k
         ));
         access.push(format!("{address}/32"));
     }
-    Ok(Found { zones, dns_zone, access, vpc, key, state_is_bucket: matches!(session.global.state, Location::S3 { .. }) })
+    let state_is_bucket = matches!(session.global.state, Location::S3 { .. });
+    Ok(Found { zones, dns_zone, access, vpc, key, state_is_bucket, runtime: None })
 }
 
 /// The policies of `export iam-policy` allow only roles with their boundary. A spec that is only printed needs no credentials.
 async fn add_boundary(session: &Session<'_>, env: &Env, spec: Vec<u8>, is_only_printed: bool) -> Result<Vec<u8>, Refusal> {
-    // The caller reports what is wrong with the spec.
-    let Ok(loaded) = spec_files::check(Path::new("spec.toml"), &spec, &WithAnyKey(OwnFiles::new(&session.here()))) else {
-        return Ok(spec);
-    };
-    let cluster = loaded.cluster;
+    let Some(cluster) = load(session, &spec) else { return Ok(spec) };
     let has_roles = roles::ROLES.iter().any(|role| roles::is_wanted(&cluster, *role))
         || !crate::desired::pod_roles::list_accounts(&cluster).is_empty();
     if !has_roles || cluster.iam.permissions_boundary.is_some() {

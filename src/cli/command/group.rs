@@ -19,7 +19,9 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
         return Err(Diagnostic::new(what).next(format!("kubewright edit ig {name} --name {cluster}")).into());
     }
     let command = format!("kubewright create ig {} --name {cluster}{}", word(name), set::flags(&edits));
-    let given: Vec<&str> = edits.iter().map(Assignment::first_key).collect();
+    let mut given: Vec<&str> = edits.iter().map(Assignment::first_key).collect();
+    // A bastion has no runtime.
+    given.extend(edits.iter().any(|edit| edit.to_string() == "role=bastion").then_some("runtime"));
     let text = add_group(&stored.spec, name, &given).map_err(Refusal::Usage)?;
     let edits: Vec<Assignment> = edits.into_iter().map(|edit| edit.in_group(name)).collect();
     let (text, _) = assign(&text, &edits).map_err(Refusal::Usage)?;

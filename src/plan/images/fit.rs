@@ -65,7 +65,7 @@ pub(super) fn image(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &L
     if group.role == Role::Bastion {
         return;
     }
-    let next = "use another image, for example image = \"debian-12\"";
+    let next = "use another image, for example image = \"debian-13\"";
     let platform = image.platform.to_lowercase();
     if BILLED.iter().any(|other| platform.starts_with(other)) {
         return builder.error(format!("{of_group} is {}; kubewright sets up {SYSTEMS}", image.platform), next);
