@@ -55,6 +55,8 @@ enum Command {
         #[arg(long)]
         purge: bool,
     },
+    /// Serve the releases of containerd and runc to the nodes, and print the keys of a spec that name them
+    Containerd,
     /// Make Debian 13 and containerd 2, once: from then on new nodes whose image says so have them
     Debian,
     /// Serve a few of Debian's packages to the nodes, and print the line for their sources.list
@@ -231,6 +233,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Up { kubernetes } => up::run(&lab, &servers, kubernetes.as_deref())?,
         Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
         Command::Down { purge } => down::run(&lab, purge)?,
+        Command::Containerd => crate::containerd::publish(&lab, &servers)?,
         Command::Debian => debian::make(&lab, &servers)?,
         Command::Packages { rpm } => {
             let selection = if rpm { packages::debian::OF_RPM } else { packages::debian::GENERAL };

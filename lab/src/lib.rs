@@ -14,6 +14,7 @@ mod cgroups;
 mod cli;
 mod components;
 mod conformance;
+mod containerd;
 mod control;
 mod debian;
 mod digest;

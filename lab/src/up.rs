@@ -12,7 +12,7 @@ use crate::components::Servers;
 use crate::emulator::{BUCKET, ZONE};
 use crate::http::{self, CONTROL};
 use crate::state::Lab;
-use crate::{bundle, cache, down, hub, kernel, kubernetes, packages, requirements, run, sysctl};
+use crate::{bundle, cache, containerd, down, hub, kernel, kubernetes, packages, requirements, run, sysctl};
 
 /// The name of the lab's control groups; the only thing of a lab that is named outside of its namespaces.
 pub fn group_name(lab: &Lab) -> String {
@@ -25,7 +25,10 @@ pub fn prepare(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()
     fs::create_dir_all(lab.cache())?;
     requirements::install(lab, &requirements::TOOLS)?;
     cache::fill(lab)?;
-    version.map(|version| kubernetes::assemble(lab, servers, version)).transpose()?;
+    if let Some(version) = version {
+        kubernetes::assemble(lab, servers, version)?;
+        containerd::assemble(lab, servers)?;
+    }
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use crate::support::machine::machine;
 /// `acme/debian-13-containerd-2-amd64-20261102` of the emulator.
 const OWN: &str = "ami-0c2d1320261102860";
 
-fn make_debian_13(lab: &Lab) {
+pub fn make_debian_13(lab: &Lab) {
     // The first time it takes minutes.
     let mut making = lab.command(&["debian"]).stdin(Stdio::null()).spawn().expect("the lab's program");
     assert!(
@@ -51,7 +51,7 @@ pub fn thirteen(lab: &Lab) {
     cluster.assert_ready(3);
     cluster.assert_no_op();
     for (slot, containerd) in
-        [("control-plane-us-east-1a-1", " 1.7."), ("nodes-us-east-1a-1", " 1.7."), ("own-us-east-1a-1", " v2.2.")]
+        [("control-plane-us-east-1a-1", " 1.7."), ("nodes-us-east-1a-1", " 1.7."), ("own-us-east-1a-1", " v2.3.")]
     {
         let machine = machine(lab, slot);
         assert!(machine.sh("cat /etc/debian_version").starts_with("13"), "{slot}");

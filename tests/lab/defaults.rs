@@ -5,10 +5,11 @@ use std::fs::{self, File};
 use std::process::Stdio;
 use std::time::Instant;
 
-use kubewright::cluster::pins::{CILIUM, CLOUD_CONTROLLER, DEFAULT_MINOR, EBS_DRIVER, HELM};
+use kubewright::cluster::pins::{CILIUM, CLOUD_CONTROLLER, CONTAINERD, DEFAULT_MINOR, EBS_DRIVER, HELM, RUNC};
 use toml::{Table, Value};
 
 use crate::lab::account::account;
+use crate::lab::containerd::assert_runtimes;
 use crate::lab::ingress::{assert_ingress_is_served, plant_foreign_records};
 use crate::lab::live::LONG;
 use crate::lab::minors::{Restored, VERSIONS, provide};
@@ -20,8 +21,13 @@ use crate::support::machine::machines;
 
 const README: &str = include_str!("../../README.md");
 const CREATE: &str = "kubewright create cluster dev --zones us-east-1a";
-/// What names a mirror, or a file on it. The lab builds Cilium and Helm itself, so their checksums differ too.
-const MIRROR_KEYS: [&str; 8] = [
+/// What names a mirror, or a file on it. The lab builds Cilium, Helm and containerd itself, so their checksums differ too.
+const MIRROR_KEYS: [&str; 13] = [
+    "packages.containerd_mirror",
+    "releases.containerd.sha256_amd64",
+    "releases.containerd.sha256_arm64",
+    "releases.runc.sha256_amd64",
+    "releases.runc.sha256_arm64",
     "packages.mirror",
     "packages.signing_key",
     "registries",
@@ -192,6 +198,8 @@ fn assert_only_the_lab_differs(as_typed: &str, applied: &str, version: &str) {
     assert!(default.as_str().unwrap().starts_with(&format!("1.{DEFAULT_MINOR}.")), "{default}");
     expected.insert("releases.pod_network.version".into(), CILIUM.for_minor(DEFAULT_MINOR).version.into());
     expected.insert("releases.helm.version".into(), HELM.newest().version.into());
+    expected.insert("releases.containerd.version".into(), CONTAINERD.newest().version.into());
+    expected.insert("releases.runc.version".into(), RUNC.newest().version.into());
     expected.extend(read_lab_settings());
     applied.retain(|key, _| !MIRROR_KEYS.contains(&key.as_str()));
     assert_eq!(applied, expected);
@@ -205,6 +213,7 @@ fn assert_works(cluster: &Cluster<'_>, version: &str) {
         assert!(machine.sh("cat /etc/debian_version").starts_with("13"), "{}", machine.slot);
         assert!(machine.sh("dpkg-query --show kubelet").contains(version), "{}", machine.slot);
     }
+    assert_runtimes(cluster, CONTAINERD.newest().version);
     let running = cluster.kubectl(&["get", "pods", "-A", "-o", "jsonpath={.items[*].spec.containers[*].image}"]);
     let cilium = CILIUM.for_minor(DEFAULT_MINOR).images.iter().map(|image| format!("{image}@sha256:"));
     for image in cilium.chain([CLOUD_CONTROLLER.image(DEFAULT_MINOR), EBS_DRIVER.image(DEFAULT_MINOR)]) {

@@ -12,6 +12,7 @@ mod ca;
 mod certificates;
 mod cilium;
 mod company;
+mod containerd;
 mod crash;
 mod credentials;
 mod daily;
@@ -78,6 +79,7 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::a_cluster_from_flags_is_reached_by_ssh_logs_and_proxy_through_its_bastion", daily::private),
     ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
+    ("hosts_get_the_upstream_containerd_and_their_own_back", containerd::with_stand_ins),
     ("files_and_scripts_run_once_in_their_order_and_go_with_the_reset", hooks::run_once_in_their_order),
     ("slow::instances_run_scripts_and_a_failed_one_keeps_no_instance_of_a_deleted_cluster", hooks::on_instances),
     ("slow::hosts_with_a_life_of_their_own_are_reached_as_ssh_reaches_them", used::hosts),
@@ -127,6 +129,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_roll_replaces_every_machine_while_api_and_workload_answer_also_when_killed_in_each_phase", rolling::rolls),
     ("a_gpu_host_joins_only_with_a_driver_and_runs_pods_through_the_handler", gpu::on_a_host),
     ("machines_of_debian_13_and_with_containerd_2_become_a_cluster", debian::thirteen),
+    ("hosts_move_from_containerd_1_to_2_and_back_also_when_the_roll_is_killed", containerd::moves_and_returns),
     ("machines_with_sudo_rs_and_the_rust_coreutils_are_created_renewed_and_restored", debian::rust_programs),
     ("a_control_plane_and_a_worker_that_nobody_reaches_are_replaced_by_one_update", dead::replaced),
     ("an_upgrade_by_a_minor_goes_on_where_it_was_killed_while_the_api_answers", upgrade::upgrades),

@@ -42,11 +42,15 @@ pub fn install(host: &Machine, sources: &Value, runtimes: &[&str]) {
 }
 
 fn rack_of<const N: usize>(release: &str, cluster: &mut Cluster<'_>, names: [&str; N]) -> [Machine; N] {
+    rack_with(&format!("RELEASE={release}"), cluster, names)
+}
+
+/// `variable` is one that `rack.py` reads, with its value.
+pub fn rack_with<const N: usize>(variable: &str, cluster: &mut Cluster<'_>, names: [&str; N]) -> [Machine; N] {
     let lab = cluster.lab;
     cluster.way = "vpn";
     let python = lab.folder.join("cache/venv/bin/python").display().to_string();
-    Done::of(lab.exec(&[&["env", &format!("RELEASE={release}"), &python, "-c", include_str!("rack.py")], &names[..]].concat()))
-        .expect(0);
+    Done::of(lab.exec(&[&["env", variable, &python, "-c", include_str!("rack.py")], &names[..]].concat())).expect(0);
     for number in 11..11 + N {
         until("sshd", Duration::from_secs(180), || lab.reaches_from("vpn", &format!("192.168.1.{number}"), 22));
     }

@@ -13,11 +13,13 @@ read_repository() { lab status --output json | python3 -c 'import json, sys; pri
 rm -rf "$directory"
 lab up --kubernetes $old_version >/dev/null
 create_flags=(
-  --zones us-east-1a --image debian-12 --networking cni --set network.pods=10.244.0.0/16
+  --zones us-east-1a --networking cni --set network.pods=10.244.0.0/16
   --set "packages.mirror=$(read_repository mirror)" --set "packages.signing_key=$(read_repository signing_key)"
   --set kube_proxy.conntrack.maxPerCore=0
   --set kubelet.imageGCHighThresholdPercent=100 --set 'kubelet.evictionHard={"nodefs.available"="0%"}'
 )
+containerd_keys=$(lab containerd)
+while IFS= read -r key; do create_flags+=(--set "$key"); done <<<"$containerd_keys"
 
 prepare_platform() {
   # The patch of etcd that the upgrade installs first. Building it later would starve the cluster.

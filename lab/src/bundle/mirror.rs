@@ -1,4 +1,4 @@
-//! `lab mirror`: Cilium's chart, Helm and the images of a default cluster, on the server of the apt repository.
+//! `lab mirror`: Cilium's chart, Helm, containerd and the images of a default cluster, on the server of the apt repository.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,7 +11,7 @@ use super::{addons, cilium, empty};
 use crate::components::Servers;
 use crate::components::catalogue::{CILIUM, HELM};
 use crate::state::Lab;
-use crate::{debian, digest, packages, run};
+use crate::{containerd, debian, digest, packages, run};
 
 pub const MANIFEST_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
 
@@ -42,7 +42,7 @@ pub fn publish(lab: &Lab, servers: &Servers, kubernetes: &str) -> Result<()> {
         "releases.helm={{version='{}', mirror='{url}', sha256_amd64='{helm_sum}', sha256_arm64='{helm_sum}'}}",
         HELM.version
     );
-    Ok(())
+    containerd::publish(lab, servers)
 }
 
 /// Lays an archive out under the paths of a registry. Returns the image's repository and the digest of its manifest.

@@ -17,10 +17,10 @@ use crate::components::Servers;
 use crate::components::catalogue::CRICTL;
 use crate::kubernetes::Release;
 use crate::state::Lab;
-use crate::{components, digest, kubernetes, vm};
+use crate::{components, containerd, digest, kubernetes, vm};
 
 /// The folders whose files have a checksum.
-const FOLDERS: [&str; 5] = ["bin", "cni", "images", "systemd", "manifests"];
+const FOLDERS: [&str; 6] = ["bin", "cni", "images", "runtime", "systemd", "manifests"];
 /// What the official package has as well; kubeadm's drop-in comes from the product.
 const UNIT: &str = include_str!("../../stand-ins/kubelet.service");
 
@@ -79,6 +79,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
         }
         (dir, "bundle of")
     };
+    containerd::fill_bundle(lab, servers, &dir)?;
     complete(&dir, version, &lab.base_image())?;
     eprintln!("{what} Kubernetes {version} in {} ({:.1} s)", dir.display(), start.elapsed().as_secs_f64());
     Ok(())

@@ -226,10 +226,10 @@ pub const TOOLBOX: Module = Module {
     release: None,
 };
 
-/// For nodes whose image says that they have it; Debian has containerd 1.
+/// The pinned release, also for nodes whose image says that they have it; Debian has containerd 1.
 pub const CONTAINERD: Module = Module {
     name: "containerd",
-    version: "2.2.10",
+    version: "2.3.4",
     files: files!("containerd": "go.mod" "go.sum"),
     programs: &[
         ("github.com/containerd/containerd/v2/cmd/containerd", "containerd"),
