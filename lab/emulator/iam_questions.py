@@ -48,6 +48,8 @@ EC2_CREATES = {
     "ImportKeyPair": ["key-pair"],
     "RunInstances": ["instance", "network-interface", "volume"],
 }
+# ELB calls these in EC2 with the credentials of whoever creates a load balancer.
+ELB_CALLS = ["DescribeAccountAttributes", "DescribeInternetGateways", "ValidateSecurityGroupQuotasForInterface"]
 # Ids in these members are data, not resources of the request.
 DATA = {"Tags", "TagSpecifications", "IpPermissions", "LaunchTemplateData"}
 S3_ACTIONS = {"HeadObject": "GetObject", "ListObjectVersions": "ListBucketVersions"}
@@ -187,6 +189,8 @@ class Questions:
         created = {self._arn(service, path): self.tags}
         yield Question(self.action, created)
         yield self._link_role()
+        if self.operation == "CreateLoadBalancer":
+            yield from (Question(f"ec2:{call}", {"*": {}}) for call in ELB_CALLS)
         if self.tags:
             yield Question(f"{service}:AddTags", _with_keys(created, {f"{service}:CreateAction": self.operation}))
 

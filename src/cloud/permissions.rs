@@ -6,7 +6,7 @@ pub mod tailored;
 use serde_json::{Value, json};
 
 use super::calls::{self, CALLS, Grant, Part};
-use crate::desired::roles::{PATH, allow, document};
+use crate::desired::roles::{PATH, allow, document, elb_calls};
 use crate::desired::tags;
 
 /// For the cost below a plan. It is no call to the account, so [`CALLS`] does not list it.
@@ -95,12 +95,8 @@ pub fn balancer_policy() -> Value {
     let own = || json!(kinds.map(|kind| format!("arn:*:elasticloadbalancing:*:*:{kind}/api-*")));
     let shared =
         [&calls::DESCRIBE_LOAD_BALANCERS, &calls::DESCRIBE_TAGS, &calls::DESCRIBE_TARGET_GROUPS, &calls::DESCRIBE_TARGET_HEALTH];
-    // AWS asks for the account's attributes and the VPC's groups, and makes its own role with the first balancer, in the caller's name.
-    let reads = shared
-        .map(calls::Call::name)
-        .into_iter()
-        .chain(of(Part::ReadApi))
-        .chain(["ec2:DescribeAccountAttributes".into(), "ec2:GetSecurityGroupsForVpc".into()]);
+    let reads = shared.map(calls::Call::name).into_iter().chain(of(Part::ReadApi)).chain(elb_calls());
+    // ELB creates its own role with an account's first load balancer, in the caller's name.
     let of_service = json!({"StringEquals": {"iam:AWSServiceName": "elasticloadbalancing.amazonaws.com"}});
     let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
     let in_create = json!({"Null": {"elasticloadbalancing:CreateAction": "false"}});

@@ -68,12 +68,12 @@ pub fn policy(cluster: &Cluster, state: Option<&Bucket>) -> Value {
 
 /// `ec2:Describe*` would include the user data of every instance.
 fn reads() -> Value {
-    let of_ec2 = "DescribeAccountAttributes DescribeAddresses DescribeAvailabilityZones DescribeImages DescribeInstances
-        DescribeInstanceTypes DescribeInternetGateways DescribeLaunchTemplateVersions DescribeRegions DescribeRouteTables
-        DescribeSecurityGroups DescribeSnapshots DescribeSubnets DescribeVolume* DescribeVpcs
-        GetInstanceTypesFromInstanceRequirements GetSecurityGroupsForVpc";
+    let of_ec2 = "DescribeAvailabilityZones DescribeImages DescribeInstances DescribeInstanceTypes DescribeLaunchTemplateVersions
+        DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSnapshots DescribeSubnets DescribeVolume* DescribeVpcs
+        GetInstanceTypesFromInstanceRequirements";
     let all = [
         actions("ec2", of_ec2),
+        super::roles::elb_calls(),
         actions("autoscaling", "Describe*"),
         actions("elasticloadbalancing", "Describe*"),
         actions("ecr", "BatchCheckLayerAvailability BatchGetImage GetAuthorizationToken GetDownloadUrlForLayer"),

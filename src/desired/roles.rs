@@ -116,13 +116,22 @@ pub fn actions(service: &str, names: &str) -> Vec<String> {
     names.split_whitespace().map(|name| format!("{service}:{name}")).collect()
 }
 
-/// A policy as released versions wrote it, so that a role which still has that is not taken for changed by hand.
-pub fn as_released(policy: &Value) -> Value {
-    let added = actions("ec2", "DescribeAccountAttributes DescribeAddresses DescribeInternetGateways GetSecurityGroupsForVpc");
-    let mut policy = policy.clone();
-    let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
-    for list in statements.filter_map(|statement| statement.get_mut("Action")?.as_array_mut()) {
-        list.retain(|action| added.iter().all(|new| action != new));
-    }
-    policy
+/// What ELB calls in EC2 with the credentials of whoever creates a load balancer. Every policy that creates one needs them all.
+pub fn elb_calls() -> Vec<String> {
+    let names = "DescribeAccountAttributes DescribeAddresses DescribeInternetGateways GetSecurityGroupsForVpc
+        ValidateSecurityGroupQuotasForInterface";
+    actions("ec2", names)
+}
+
+/// Whether a released version wrote `have` in place of `wanted`. Those lacked some of [`elb_calls`], and that is no drift.
+pub fn is_as_released(have: &Value, wanted: &Value) -> bool {
+    let without_elb_calls = |policy: &Value| {
+        let mut policy = policy.clone();
+        let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
+        for list in statements.filter_map(|statement| statement.get_mut("Action")?.as_array_mut()) {
+            list.retain(|action| elb_calls().iter().all(|call| action != call));
+        }
+        policy
+    };
+    without_elb_calls(have) == without_elb_calls(wanted)
 }

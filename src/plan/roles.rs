@@ -203,11 +203,12 @@ pub(super) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec
     if all.is_empty() {
         return;
     }
-    let is_older = matches!(all.as_slice(), [Iam::PutPolicy(wanted)] if have.policy == Some(roles::as_released(wanted)));
+    let is_older =
+        matches!((all.as_slice(), &have.policy), ([Iam::PutPolicy(wanted)], Some(have)) if roles::is_as_released(have, wanted));
     let by_hand = !is_older
         && builder.was_finished(&resource)
         && builder.applied().into_iter().all(|spec| edits(builder, spec, role, have) == all);
-    let why = if is_older { "the cloud controller needs more permissions in a new account" } else { BY_SPEC };
+    let why = if is_older { "the cloud controller needs more permissions to create load balancers" } else { BY_SPEC };
     let (details, reason) = (all.iter().filter_map(line).collect(), if by_hand { BY_HAND } else { why });
     let mut action =
         Action { details, after, ..update(ActionKind::Permissions, resource.clone(), calls(&have.name, all), reason.into()) };

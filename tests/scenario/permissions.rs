@@ -145,3 +145,18 @@ async fn the_boundary_of_a_first_cluster_has_the_actions_of_features_that_come_l
         assert!(allowed.iter().any(covers), "{action}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn whoever_creates_a_load_balancer_may_make_the_calls_of_elb() {
+    let desk = Desk::new();
+    let _ = desk.run(&format!("{CREATE} --yes")).await.expect(0);
+    let of_controller = desk.world.cloud.edit(|account| json!(account.roles));
+    // With so long a name, the boundary has no room for the statements of the Ingress controller.
+    let long = format!("{}.example.com", "n".repeat(41));
+    let state = format!("--state s3://{}/{long}", "b".repeat(63));
+    let exported =
+        export(&desk, &format!("export iam-policy {long} --zones us-east-1a --topology private {state} -o json")).await;
+    for policy in [&of_controller, &exported["api"], &exported["boundary"]] {
+        assert!(policy.to_string().contains("ec2:ValidateSecurityGroupQuotasForInterface"), "{policy}");
+    }
+}

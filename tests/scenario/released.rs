@@ -22,7 +22,7 @@ use fixtures::{files, folder, restore_released};
 const PUT_RIGHT: &[(&str, &str)] = &[
     ("add-ons ", "cluster-autoscaler did not balance groups, and pods with a role and a repeated variable were denied"),
     ("rules security-group/control-plane", "control-plane nodes took nothing from other machines but what was listed"),
-    ("permissions iam-role/control-plane", "the cloud controller could make no load balancer in a new account"),
+    ("permissions iam-role/control-plane", "the cloud controller lacked actions that ELB calls in its name"),
     ("publish oidc-provider/", "the discovery document lacked the claims aud and iat"),
     ("bootstrap-data ", "new machines of Auto Scaling groups ran the steps of the earlier version"),
     ("create launch-template/", RENEWED),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::built_in::{BuiltIn, Controller, Image, Policy, Users};
 use crate::cluster::{Cluster, pins};
-use crate::desired::roles::{actions, allow};
+use crate::desired::roles::{actions, allow, elb_calls};
 use crate::desired::tags;
 
 pub const ADDON: BuiltIn = BuiltIn {
@@ -38,13 +38,13 @@ fn build_statements(cluster: &Cluster, _uid: &str, partition: &str) -> Vec<Value
     let both = |ec2, balancing| [actions("ec2", ec2), actions("elasticloadbalancing", balancing)].concat();
     let equals = |key: &str, value: &str| Some(json!({"StringEquals": {key: value}}));
     let tagged = |by: &str| equals(&format!("aws:{by}/{}", tags::of_kubernetes(&cluster.name)), "owned");
-    // Until an account has had a load balancer, ELB reads EC2 in the caller's name (kubernetes/cloud-provider-aws#59).
-    let reads = both(
-        "DescribeAccountAttributes DescribeAddresses DescribeAvailabilityZones DescribeInstances DescribeInternetGateways
-         DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSubnets DescribeVpcs GetSecurityGroupsForVpc",
+    let mut reads = both(
+        "DescribeAvailabilityZones DescribeInstances DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSubnets
+         DescribeVpcs",
         "DescribeListeners DescribeLoadBalancerAttributes DescribeLoadBalancerPolicies DescribeLoadBalancers
          DescribeTargetGroupAttributes DescribeTargetGroups DescribeTargetHealth",
     );
+    reads.extend(elb_calls());
     let changes = both(
         "AuthorizeSecurityGroupIngress CreateTags DeleteSecurityGroup RevokeSecurityGroupIngress",
         "AddTags ApplySecurityGroupsToLoadBalancer AttachLoadBalancerToSubnets ConfigureHealthCheck CreateListener

@@ -74,15 +74,19 @@ fn build_statements(cluster: &str, partition: &str) -> Vec<Value> {
         allow("IngressTagsBalancers", list_actions("", "AddTags"), json!("*"), in_create),
         allow("IngressLinksRole", actions("iam", "CreateServiceLinkedRole"), json!("*"), linked),
     ];
-    statements.extend(build_boundary_statements(cluster));
+    statements.extend(build_further_statements(cluster, "ValidateSecurityGroupQuotasForInterface"));
     statements
 }
 
 /// What it needs beyond the permissions boundary of the cloud controller.
 pub fn build_boundary_statements(cluster: &str) -> [Value; 3] {
+    build_further_statements(cluster, "")
+}
+
+fn build_further_statements(cluster: &str, more_reads: &str) -> [Value; 3] {
     let tagged = |by: &str| require(&format!("aws:{by}/elbv2.k8s.aws/cluster"), cluster);
-    let of_ec2 = "DescribeNetworkInterfaces DescribeTags DescribeVpcPeeringConnections ValidateSecurityGroupQuotasForInterface";
-    let reads = [actions("ec2", of_ec2), actions("acm", "DescribeCertificate ListCertificates")].concat();
+    let of_ec2 = format!("DescribeNetworkInterfaces DescribeTags DescribeVpcPeeringConnections {more_reads}");
+    let reads = [actions("ec2", &of_ec2), actions("acm", "DescribeCertificate ListCertificates")].concat();
     let creates = list_actions("CreateSecurityGroup", "CreateLoadBalancer CreateTargetGroup");
     let changes = "AuthorizeSecurityGroupIngress CreateTags DeleteSecurityGroup DeleteTags RevokeSecurityGroupIngress";
     [
