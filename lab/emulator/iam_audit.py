@@ -42,6 +42,11 @@ def _iam(account: str) -> Any:
 def _update_stack(user: str, template: Fields) -> None:
     """moto cannot update the managed policies of a stack."""
     iam = _iam(ACCOUNT)
+    kept = {resource["Properties"]["ManagedPolicyName"] for resource in template["Resources"].values()}
+    for arn, policy in list(iam.users[user].managed_policies.items()):
+        if policy.name not in kept:
+            iam.detach_user_policy(arn, user)
+            iam.delete_policy(arn)
     for resource in template["Resources"].values():
         name, document = resource["Properties"]["ManagedPolicyName"], json.dumps(resource["Properties"]["PolicyDocument"])
         arn = f"arn:aws:iam::{ACCOUNT}:policy/{name}"

@@ -1,6 +1,7 @@
 //! The IAM policies of whoever runs kubewright, made from the list of its calls. The first is for every cluster, the others for features.
 
 pub mod denial;
+pub mod packing;
 pub mod tailored;
 
 use serde_json::{Value, json};

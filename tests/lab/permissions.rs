@@ -79,14 +79,14 @@ pub fn first_cluster(lab: &Lab) {
         Done::of(finish(cluster.command(&words).env("KUBEWRIGHT_STAND_IN_MACHINES", "1"))).expect(0)
     };
     let template = run(&cluster, "export iam-policy dev --zones us-east-1a --user first").out;
-    let stack = cluster.write("iam.json", &Spec(template.clone()));
+    let stack = cluster.write("iam.json", &Spec(template));
     log_in(&mut cluster, &["first", "--stack", &stack]);
     run(&cluster, "create cluster dev --zones us-east-1a --yes").says(&["kubewright-dev-boundary", "2 of 2 nodes joined"]);
     run(&cluster, "export kubeconfig --kubeconfig kubeconfig");
     run(&cluster, "validate --wait 10m");
     run(&cluster, "rolling-update --all --instance-group nodes --yes");
 
-    let template: Value = serde_json::from_str(&template).expect("JSON");
+    let template: Value = serde_json::from_str(&run(&cluster, "export iam-policy dev --zones us-east-1a").out).expect("JSON");
     act_with(lab, &template, &["cluster", "roles", "leftovers"], "operator");
     act_with(lab, &template, &["boundary"], "widest-role");
     run(&cluster, "delete cluster dev --volumes --yes").says(&["classic load balancer web", "volume vol-", "0 remain"]);

@@ -35,13 +35,58 @@ async fn a_spec_gets_the_policies_that_it_needs_without_a_call() {
         ("--set instance_group.nodes.volume.kms_key=alias/ebs", "roles machines boundary", "alias/ebs"),
         ("--set iam.permissions_boundary=arn:aws:iam::111122223333:policy/ours", "roles", "policy/ours"),
     ] {
-        let policies = export(&desk, &format!("{EXPORT} --user alice {flags}")).await;
+        let policies = export(&desk, &format!("{EXPORT} {flags}")).await;
         assert_eq!(policies.keys().cloned().collect::<Vec<_>>().join(" "), format!("cluster leftovers {kinds}").trim());
         assert!(json!(policies).to_string().contains(filled_in), "{flags}");
-        for (kind, policy) in policies {
+        let packed = export(&desk, &format!("{EXPORT} --user alice {flags}")).await;
+        assert_eq!(list_statements(&packed), list_statements(&policies), "{flags}");
+        for (kind, policy) in packed {
             assert_eq!(policy["Properties"]["Users"] == json!(["alice"]), kind != "boundary");
         }
     }
+}
+
+/// Sorted, and without their ids. Each policy must be one that IAM accepts.
+fn list_statements(policies: &serde_json::Map<String, Value>) -> Vec<String> {
+    let mut all = vec![];
+    for (kind, policy) in policies {
+        let document = &policy["Properties"]["PolicyDocument"];
+        assert!(document.to_string().len() <= 6144, "{kind}");
+        let mut sids = std::collections::BTreeSet::new();
+        for mut statement in document["Statement"].as_array().unwrap().clone() {
+            let sid = statement["Sid"].take().as_str().unwrap().to_owned();
+            assert!(sid.chars().all(|c| c.is_ascii_alphanumeric()) && sids.insert(sid), "{kind}");
+            all.push(format!("{} {statement}", kind == "boundary"));
+        }
+    }
+    all.sort();
+    all
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_user_can_have_production_and_two_small_clusters() {
+    let desk = Desk::new();
+    let production = concat!(env!("CARGO_MANIFEST_DIR"), "/clusters/production.toml");
+    let mut attached = 0;
+    for cluster in [&format!("-f {production}"), "amber --zones us-east-1a", "jade --zones us-east-1a"] {
+        let command = format!("export iam-policy {cluster} --state s3://acme/team -o json");
+        let count = export(&desk, &format!("{command} --user alice")).await.len() - 1;
+        let _ = desk.run(&format!("{command} --pack")).await.says(&[&format!("to attach: {count}."), "10 for a user"]);
+        let _ = desk.run(&command).await.says(&["--pack makes fewer"]);
+        attached += count;
+    }
+    // `aws login` needs the tenth.
+    assert!(attached < 10, "{attached}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_largest_template_can_be_deployed_without_a_bucket() {
+    let production = concat!(env!("CARGO_MANIFEST_DIR"), "/clusters/production.toml");
+    let roles = Vec::from_iter((0..60).map(|n| format!("--role {n:r>64}"))).join(" ");
+    let ran =
+        Desk::new().run(&format!("export iam-policy -f {production} --state s3://acme/team -o json {roles}")).await.expect(0);
+    let indented = format!("{:#}", serde_json::from_str::<Value>(&ran.out).unwrap());
+    assert!(ran.out.len() <= 51_200 && indented.len() > 51_200, "{} {}", ran.out.len(), indented.len());
 }
 
 #[tokio::test(start_paused = true)]

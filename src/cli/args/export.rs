@@ -174,6 +174,9 @@ pub struct IamPolicyArgs {
     /// The role in a group's own instance_profile; may be repeated
     #[arg(long, value_name = "ARN", value_parser = role_arn)]
     pub pass_role: Vec<String>,
+    /// Pack the policies into as few as IAM's size limit allows; --user and --role imply it
+    #[arg(long)]
+    pub pack: bool,
     /// Write plain policy documents to this directory instead
     #[arg(long, value_name = "DIR", conflicts_with_all = ["user", "role"])]
     pub out: Option<PathBuf>,

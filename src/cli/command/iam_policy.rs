@@ -11,6 +11,7 @@ use crate::cli::spec_files::{self, ANY_KEY, OwnFiles, WithAnyKey};
 use crate::cli::ssh_key::Key;
 use crate::cli::starter::{self, Found};
 use crate::cloud::aws::partition;
+use crate::cloud::permissions::packing::{PER_ROLE, PER_USER, pack};
 use crate::cloud::permissions::tailored::{MAX_SIZE, Needs};
 use crate::cluster::{Bucket, Cluster};
 use crate::desired::boundary;
@@ -23,6 +24,8 @@ use crate::spec::{Assignment, assign};
 use crate::store::Location;
 
 const BOUNDARY: &str = "boundary";
+/// `aws cloudformation deploy` needs a bucket for a larger template.
+const MAX_TEMPLATE: usize = 51_200;
 const OWN_BOUNDARY: &str = "set iam.permissions_boundary to a policy of your own that allows all that the roles need";
 
 pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refusal> {
@@ -43,6 +46,12 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         session.say(&format!("{} runs on hosts and has its state in a directory, so it needs no IAM policy.", cluster.name));
         return Ok(exit::DONE);
     }
+    // Policies that people attach by hand keep their names, unless they ask.
+    let is_packed = args.pack || !args.user.is_empty() || !args.role.is_empty();
+    if is_packed {
+        policies = pack(policies);
+    }
+    let attached = policies.len();
     policies.extend(needs.boundary().map(|policy| (BOUNDARY, policy)));
     check(&needs, &policies)?;
     match &args.out {
@@ -50,8 +59,12 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         None if session.global.output == Output::Yaml => {
             session.show(&template(&cluster.name, &policies, args), || session.ui.page())?
         }
-        None => session.ui.data(&format!("{:#}\n", template(&cluster.name, &policies, args))),
+        None => session.ui.data(&format_template(&template(&cluster.name, &policies, args))),
     }
+    let fewer = if is_packed || attached == 1 { "" } else { " --pack makes fewer." };
+    session.say(&format!(
+        "Managed policies to attach: {attached}. IAM's default quota is {PER_USER} for a user and {PER_ROLE} for a role.{fewer}"
+    ));
     if cluster.has_zone() && needs.zone_id().is_none() {
         session.say("The policy covers the cluster's records, and VPC associations, in any hosted zone. Name the zone by its id to narrow that.");
     }
@@ -117,6 +130,8 @@ fn draft_spec(
         vpc: flags.network_id.as_ref().and("10.20.0.0/16".parse().ok()).map(|range| (range, Some(range))),
         key: Key { public: ANY_KEY.into(), private: None },
         state_is_bucket: state_bucket(session).is_some(),
+        runtime: None,
+        machine_type: starter::MACHINE_TYPE,
     };
     let (draft, _) = kops::apply_edits(starter::draft(&name, flags, found)?, edits)?;
     Ok(draft.text())
@@ -165,6 +180,11 @@ fn template(cluster: &str, policies: &[(&str, Value)], args: &IamPolicyArgs) -> 
         resources.insert((*kind).into(), json!({"Type": "AWS::IAM::ManagedPolicy", "Properties": properties}));
     }
     json!({"AWSTemplateFormatVersion": "2010-09-09", "Description": format!("kubewright for {cluster}"), "Resources": resources})
+}
+
+fn format_template(template: &Value) -> String {
+    let indented = format!("{template:#}\n");
+    if indented.len() <= MAX_TEMPLATE { indented } else { format!("{template}\n") }
 }
 
 fn write_documents(session: &Session<'_>, directory: &Path, cluster: &str, policies: &[(&str, Value)]) -> Result<(), Refusal> {

@@ -32,7 +32,7 @@ use super::publishers::partition;
 use crate::clean::marked;
 use crate::store::{Condition, Object, ObjectError, Objects, Version, check_key, folder_of};
 
-const POLICY: &str = "`export iam-policy` prints that as the policy kubewright-NAME-state";
+const POLICY: &str = "`export iam-policy` with this --state prints a policy that allows it";
 
 /// How long one call may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -23,7 +23,7 @@ pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
         _ => "cluster",
     };
     let file = if policy == "cluster" { String::new() } else { format!("-{policy}") };
-    let mut diagnostic = diagnostic.row("policy", format!("kubewright-NAME-{policy}, or clusters/iam-policy{file}.json"));
+    let mut diagnostic = diagnostic.row("policy", format!("`{policy}` of export iam-policy, or clusters/iam-policy{file}.json"));
     if call.is_some_and(|call| call.grant == Grant::Apart(Part::Bounded)) {
         let rule = "that policy allows this only if iam.permissions_boundary of the spec is the boundary that it names, \
                     such as the ARN of kubewright-NAME-boundary";
