@@ -81,7 +81,10 @@ async fn route(hub: &Hub, request: Request<Incoming>) -> Result<Value> {
             hub.console_delay.store(seconds, Ordering::Relaxed);
             Value::Null
         }
-        (&Method::PUT, ["limits"]) => emulator::limits(&body).await?,
+        (&Method::PUT, ["limits"]) => {
+            hub.proxy.free_plan.store(body["free_plan"] == true, Ordering::Relaxed);
+            emulator::limits(&body).await?
+        }
         (&Method::POST, ["iam", "enforce"]) => {
             emulator::enforce_iam(body.as_bool().context("enforce wants true or false")?).await?;
             Value::Null

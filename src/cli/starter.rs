@@ -7,6 +7,7 @@ use crate::cli::args::{SpecFlags, Visibility};
 use crate::cli::ssh_key::Key;
 use crate::cluster::Runtime;
 use crate::kops;
+use crate::observed::AccountPlan;
 use crate::spec::Draft;
 
 /// What the flags leave open.
@@ -19,6 +20,7 @@ pub struct Found {
     pub vpc: Option<(Ipv4Net, Option<Ipv4Net>)>,
     pub key: Key,
     pub state_is_bucket: bool,
+    pub account_plan: AccountPlan,
     /// `None`: the default of a spec.
     pub runtime: Option<Runtime>,
 }
@@ -39,7 +41,16 @@ pub fn check(flags: &SpecFlags) -> Result<(), String> {
         return Err(format!("{region} is a region; name a zone of it, such as {region}a"));
     }
     let key = Key::of("");
-    let nothing = Found { zones: vec![], dns_zone: None, access: vec![], vpc: None, key, state_is_bucket: false, runtime: None };
+    let nothing = Found {
+        zones: vec![],
+        dns_zone: None,
+        access: vec![],
+        vpc: None,
+        key,
+        state_is_bucket: false,
+        account_plan: AccountPlan::Unknown,
+        runtime: None,
+    };
     draft("", flags, nothing).map(drop)
 }
 
@@ -94,7 +105,7 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
         let unknown = |name| format!("there is no alias for the image {name}; name an AMI id of Debian or Ubuntu, or debian-13");
         let image = image.as_ref().or(flags.image.as_ref()).map(|name| kops::image(name).ok_or_else(|| unknown(name)));
         let (image, user) = image.transpose()?.unzip();
-        let size = size.as_deref().unwrap_or("t3.medium");
+        let size = size.as_deref().unwrap_or(found.account_plan.machine_type());
         let scales = role == "node" && size.contains(',');
         groups.push(json!({
             "name": name, "role": role, "zones": zones,

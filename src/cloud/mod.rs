@@ -57,6 +57,7 @@ pub struct Calls {
 #[async_trait]
 pub trait Cloud: Send + Sync {
     async fn account(&self) -> Result<Account, CloudError>;
+    async fn account_plan(&self) -> Result<crate::observed::AccountPlan, CloudError>;
 
     async fn vpcs(&self, scope: &Scope) -> Result<Vec<Vpc>, CloudError>;
     async fn subnets(&self, scope: &Scope) -> Result<Vec<Subnet>, CloudError>;

@@ -30,6 +30,7 @@ macro_rules! empty {
 
 empty! {
     account() -> Account;
+    account_plan() -> crate::observed::AccountPlan;
     vpcs(_: &Scope) -> Vec<Vpc>;
     subnets(_: &Scope) -> Vec<Subnet>;
     internet_gateways(_: &Scope) -> Vec<InternetGateway>;

@@ -10,8 +10,8 @@ use super::calls::{self, CALLS, Grant, Part};
 use crate::desired::roles::{PATH, allow, document, elb_calls};
 use crate::desired::tags;
 
-/// For the cost below a plan. It is no call to the account, so [`CALLS`] does not list it.
-pub const PRICES: &str = "pricing:GetProducts";
+/// For the cost below a plan, and the default machine type. They only inform and never fail a command, so [`CALLS`] does not list them.
+pub const BILLING: [&str; 2] = ["pricing:GetProducts", "freetier:GetAccountPlanState"];
 
 /// The least that kubewright needs: one hosted zone, one state bucket (`None`: the state is in a folder), and EC2 objects that
 /// carry [`tags::CLUSTER_UID`]. A group with an instance profile needs `iam:PassRole` for that profile's role besides; which
@@ -29,7 +29,7 @@ pub fn iam_policy(bucket: Option<&str>, hosted_zone: &str) -> Value {
 fn ec2_statements() -> Vec<Value> {
     let requested = json!({ "Null": { format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false" } });
     let mut statements = vec![allow("Everywhere", names(|grant| matches!(grant, Grant::Everywhere(_))), json!("*"), None)];
-    statements.push(allow("Prices", vec![PRICES.into()], json!("*"), None));
+    statements.push(allow("Prices", BILLING.map(String::from).into(), json!("*"), None));
     let mut creating = Vec::new();
     for call in CALLS {
         let Grant::Creates { made, from } = call.grant else { continue };
@@ -96,7 +96,12 @@ pub fn balancer_policy() -> Value {
     let own = || json!(kinds.map(|kind| format!("arn:*:elasticloadbalancing:*:*:{kind}/api-*")));
     let shared =
         [&calls::DESCRIBE_LOAD_BALANCERS, &calls::DESCRIBE_TAGS, &calls::DESCRIBE_TARGET_GROUPS, &calls::DESCRIBE_TARGET_HEALTH];
-    let reads = shared.map(calls::Call::name).into_iter().chain(of(Part::ReadApi)).chain(elb_calls());
+    let reads = shared
+        .map(calls::Call::name)
+        .into_iter()
+        .chain([calls::DESCRIBE_LOAD_BALANCER_ATTRIBUTES.name()])
+        .chain(of(Part::ReadApi))
+        .chain(elb_calls());
     // ELB creates its own role with an account's first load balancer, in the caller's name.
     let of_service = json!({"StringEquals": {"iam:AWSServiceName": "elasticloadbalancing.amazonaws.com"}});
     let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
@@ -205,7 +210,9 @@ mod tests {
             let sid = statement["Sid"].as_str().unwrap();
             assert!(sids.insert(sid) && sid.chars().all(|c| c.is_ascii_alphanumeric()), "{sid}");
             let unlimited = statement["Resource"] == "*" && statement.get("Condition").is_none();
-            for action in statement["Action"].as_array().unwrap().iter().filter(|action| *action != PRICES) {
+            for action in
+                statement["Action"].as_array().unwrap().iter().filter(|action| BILLING.iter().all(|name| *action != name))
+            {
                 let action = action.as_str().unwrap().to_owned();
                 let call = CALLS.iter().find(|call| call.name() == action).unwrap();
                 assert!(!unlimited || matches!(call.grant, Grant::Everywhere(_)), "{action} has no limit");

@@ -367,6 +367,8 @@ pub async fn catalogue(cloud: &dyn Cloud, query: &CatalogueQuery) -> Result<Cata
         }
         Ok(images)
     };
-    let (zones, machine_types, images) = futures::try_join!(cloud.zones(), cloud.machine_types(&types), images)?;
-    Ok(Catalogue { zones, machine_types, images })
+    let plan = async { if query.account_plan { cloud.account_plan().await } else { Ok(Default::default()) } };
+    let (zones, machine_types, images, account_plan) =
+        futures::try_join!(cloud.zones(), cloud.machine_types(&types), images, plan)?;
+    Ok(Catalogue { zones, machine_types, images, account_plan })
 }

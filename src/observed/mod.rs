@@ -9,12 +9,14 @@ use crate::desired::Rule;
 
 mod around;
 mod balancer;
+mod catalogue;
 mod key;
 mod leftovers;
 mod roles;
 mod scaling;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};
 pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
+pub use catalogue::{AccountPlan, Catalogue, MachineType};
 pub use key::{KeyAccess, KmsKey, SERVICE_ROLE};
 pub use leftovers::{Balancer, Claimed, is_made_in};
 pub use roles::{IamRole, InstanceProfile, OidcProvider};
@@ -367,29 +369,4 @@ pub struct Image {
     pub platform: String,
     /// Size of its root volume; 0: not known.
     pub volume_gib: u32,
-}
-
-/// What the region sells: facts of AWS rather than of the cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Catalogue {
-    /// Zones of the region whose state is `available`.
-    pub zones: Vec<String>,
-    pub machine_types: Vec<MachineType>,
-    pub images: Vec<Image>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MachineType {
-    pub name: String,
-    pub architectures: Vec<String>,
-    pub vcpus: u32,
-    pub memory_mib: u64,
-    #[serde(default)]
-    pub nvidia_gpus: u32,
-    /// Zones of the region that offer it.
-    pub zones: Vec<String>,
-    /// Accounts on AWS's free plan may run it, where AWS says so or not.
-    pub free_plan: Option<bool>,
-    /// `nitro` or `xen`; none of a bare machine.
-    pub hypervisor: Option<String>,
 }

@@ -6,13 +6,22 @@ use crate::cloud::optional::if_allowed;
 use crate::cloud::{ErrorClass, Scope};
 use crate::desired::boundary;
 use crate::diagnostic::Diagnostic;
+use crate::observed::AccountPlan;
 use crate::plan::new_subnets::free_range;
 use crate::run::{Env, OperationError};
 
-/// The first zones of the configured region that offer the default instance type.
-pub async fn zones(env: &Env, count: usize) -> Result<Vec<String>, OperationError> {
+/// Unknown without credentials, since a spec that is only printed needs none.
+pub async fn account_plan(env: &Env, region: Option<&str>) -> AccountPlan {
+    match env.account_in(region.map(str::to_owned)).await {
+        Ok((cloud, _)) => cloud.account_plan().await.unwrap_or_default(),
+        Err(_) => AccountPlan::Unknown,
+    }
+}
+
+/// The first zones of the configured region that offer the instance type.
+pub async fn zones(env: &Env, count: usize, machine_type: &str) -> Result<Vec<String>, OperationError> {
     let (cloud, _) = env.account_in(None).await?;
-    let (mut zones, types) = (cloud.zones().await?, cloud.machine_types(&["t3.medium".into()]).await?);
+    let (mut zones, types) = (cloud.zones().await?, cloud.machine_types(&[machine_type.into()]).await?);
     let region = cloud.region();
     zones.retain(|zone| zone.len() == region.len() + 1 && types.iter().all(|offered| offered.zones.contains(zone)));
     zones.sort();

@@ -28,6 +28,7 @@ pub struct CatalogueQuery {
     /// `(owner, name patterns)`
     pub image_names: Vec<(String, Vec<String>)>,
     pub image_ids: BTreeSet<String>,
+    pub account_plan: bool,
 }
 
 pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQuery> {
@@ -41,7 +42,7 @@ pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQ
     if unknown.is_empty() {
         return None;
     }
-    let mut query = CatalogueQuery::default();
+    let mut query = CatalogueQuery { account_plan: recorded.applied == 0, ..CatalogueQuery::default() };
     for launch in unknown {
         query.machine_types.insert(launch.machine_type.clone());
         match &launch.image {

@@ -14,8 +14,8 @@ const REMEDIES: &[(&str, &str, &str)] = &[
     (
         "InvalidParameterCombination",
         "free tier",
-        "the account is on AWS's free plan: upgrade its plan in the Billing console, or choose a machine_type of those that \
-         `aws ec2 describe-instance-types --filters Name=free-tier-eligible,Values=true` lists",
+        "the account is on AWS's free plan: upgrade its plan in the Billing console, or set machine_type in the spec to \
+         c7i-flex.large or m7i-flex.large, and run `kubewright update -f FILE --yes`",
     ),
     ("InsufficientFreeAddressesInSubnet", "", "give the instance group more zones, or fewer machines"),
     (

@@ -262,6 +262,10 @@ impl Cloud for Guarded {
         self.cloud.kms_key(name).await
     }
 
+    async fn account_plan(&self) -> Result<crate::observed::AccountPlan, CloudError> {
+        self.cloud.account_plan().await
+    }
+
     async fn default_ebs_key(&self) -> Result<Option<String>, CloudError> {
         self.cloud.default_ebs_key().await
     }

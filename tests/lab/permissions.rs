@@ -81,7 +81,8 @@ pub fn first_cluster(lab: &Lab) {
     let template = run(&cluster, "export iam-policy dev --zones us-east-1a --user first").out;
     let stack = cluster.write("iam.json", &Spec(template));
     log_in(&mut cluster, &["first", "--stack", &stack]);
-    run(&cluster, "create cluster dev --zones us-east-1a --yes").says(&["kubewright-dev-boundary", "2 of 2 nodes joined"]);
+    lab.ask(&["limits", "--free-plan"]);
+    run(&cluster, "create cluster dev --yes").says(&["kubewright-dev-boundary", "c7i-flex.large", "2 of 2 nodes joined"]);
     run(&cluster, "export kubeconfig --kubeconfig kubeconfig");
     run(&cluster, "validate --wait 10m");
     run(&cluster, "rolling-update --all --instance-group nodes --yes");

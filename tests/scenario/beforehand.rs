@@ -117,8 +117,11 @@ async fn a_subnet_has_an_address_for_each_machine_or_the_plan_says_so() {
 #[tokio::test(start_paused = true)]
 async fn what_a_new_account_may_lack_is_told_once_and_a_refusal_says_what_to_do() {
     let world = World::new();
+    let _ = planned(&world, SMALL).await.silent_about("vCPUs");
+    world.cloud.set_options(|options| options.hides_plan = true);
     let says = [
         "this takes 12 vCPUs; a new account may run 5 (quota L-1216C47A); an account on AWS's free plan cannot run t3.large, t3.medium",
+        "but can run c7i-flex.large",
     ];
     let _ = planned(&world, LARGE).await.says(&says);
     let _ = planned(&world, SMALL).await.says(&["this takes 4 vCPUs; an account on AWS's free plan"]).silent_about("L-1216C47A");

@@ -111,3 +111,16 @@ async fn the_variable_of_kops_gets_a_hint_until_a_store_is_chosen() {
     let _ = desk.run("get clusters").await.expect(0).says(&["export KUBEWRIGHT_STATE=s3://acme-kops/kubewright"]);
     let _ = desk.run("get clusters --state file://state").await.expect(0).silent_about("KOPS");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_account_on_the_free_plan_gets_a_type_that_it_can_launch() {
+    let desk = Desk::new();
+    desk.world.cloud.set_options(|options| options.free_plan = true);
+    let _ = desk.run("create cluster dev --yes").await.expect(0).says(&["c7i-flex.large, since"]).silent_about("cannot run");
+
+    let desk = Desk::new();
+    desk.world.cloud.set_options(|options| (options.free_plan, options.hides_plan) = (true, true));
+    let _ = desk.run("create cluster dev --yes").await.expect(1).says(&["c7i-flex.large", "update -f FILE --yes"]);
+    let file = desk.world.spec(&desk.file("dev.toml").unwrap().replace("t3.medium", "c7i-flex.large"));
+    let _ = desk.run(&format!("update -f {file} --yes")).await.expect(0).says(&["2 of 2 nodes joined"]);
+}

@@ -12,6 +12,7 @@ mod tokens;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -37,6 +38,7 @@ use tokens::{Match, Tokens};
 pub struct Proxy {
     pub log: Log,
     pub faults: Faults,
+    pub free_plan: AtomicBool,
     tokens: Tokens,
     /// moto checks If-Match and writes in two steps: two writers of one key could both win, as never on S3.
     /// A write also closes the old object under its readers.
@@ -57,7 +59,13 @@ impl std::error::Error for Cut {}
 
 impl Proxy {
     pub fn new(lab: &Lab) -> Result<Self> {
-        Ok(Self { log: Log::new(&lab.calls())?, faults: Faults::default(), tokens: Tokens::default(), s3: Default::default() })
+        Ok(Self {
+            log: Log::new(&lab.calls())?,
+            faults: Faults::default(),
+            free_plan: AtomicBool::default(),
+            tokens: Tokens::default(),
+            s3: Default::default(),
+        })
     }
 
     /// Drops what it remembers of an account that is no more.
@@ -91,7 +99,7 @@ async fn handle(hub: &Arc<Hub>, peer: SocketAddr, request: Request<Incoming>) ->
     let start = Instant::now();
     let (parts, body) = request.into_parts();
     let body = body.collect().await.map_err(|_| Cut)?.to_bytes();
-    if let Some(answer) = outside::answer(&parts, &body) {
+    if let Some(answer) = outside::answer(&parts, &body, hub.proxy.free_plan.load(Ordering::Relaxed)) {
         return Ok(answer);
     }
     let name = name::name(&parts, &body);

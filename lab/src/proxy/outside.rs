@@ -1,4 +1,4 @@
-//! Stand-ins for two services that moto lacks: checkip.amazonaws.com, and the Price List Query API with a few prices of us-east-1.
+//! Stand-ins for services that moto lacks: checkip.amazonaws.com, the account's plan, and the Price List Query API with a few prices of us-east-1.
 //!
 //! They are not calls to the account, so they are neither logged nor given faults.
 
@@ -24,11 +24,19 @@ const PRICES: [(&str, &str, &str, &str); 9] = [
     ("AWSELB", "Load Balancer-Network", "LoadBalancerUsage", "0.0225"),
 ];
 
-pub fn answer(parts: &Parts, body: &[u8]) -> Option<Answer> {
+pub fn answer(parts: &Parts, body: &[u8], free_plan: bool) -> Option<Answer> {
     if parts.uri.path() == CHECKIP {
         return Some(http::answer(StatusCode::OK, "text/plain", format!("{OPERATOR}\n")));
     }
-    parts.headers.get("x-amz-target").filter(|target| *target == "AWSPriceListService.GetProducts")?;
+    let target = parts.headers.get("x-amz-target")?;
+    if target == "AWSFreeTierService.GetAccountPlanState" {
+        let plan = if free_plan { "FREE" } else { "PAID" };
+        let state = json!({"accountId": "123456789012", "accountPlanType": plan, "accountPlanStatus": "ACTIVE"});
+        return Some(http::answer(StatusCode::OK, "application/x-amz-json-1.0", state.to_string()));
+    }
+    if target != "AWSPriceListService.GetProducts" {
+        return None;
+    }
     let asked: Value = serde_json::from_slice(body).ok()?;
     let has =
         |value: &str| asked["Filters"].as_array().is_some_and(|filters| filters.iter().any(|filter| filter["Value"] == value));

@@ -17,10 +17,10 @@ pub struct SpecFlags {
     /// Default: one in each zone
     #[arg(long, value_name = "N")]
     pub node_count: Option<u32>,
-    /// Instance type. Default: t3.medium
+    /// Instance type. Default: t3.medium, or c7i-flex.large on the free plan
     #[arg(long, alias = "master-size", value_name = "TYPE")]
     pub control_plane_size: Option<String>,
-    /// Instance type; several, with commas, make an Auto Scaling group. Default: t3.medium
+    /// Instance type; several, with commas, make an Auto Scaling group. Default: t3.medium, or c7i-flex.large on the free plan
     #[arg(long, value_name = "TYPE")]
     pub node_size: Option<String>,
     /// Size of the root volume

@@ -13,6 +13,7 @@ use crate::cluster::{Cluster, Packages, Runtime};
 use crate::desired::{boundary, roles};
 use crate::diagnostic::Diagnostic;
 use crate::kops;
+use crate::observed::AccountPlan;
 use crate::operation::{UpdateRequest, discover, prepare_update};
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::report::exit;
@@ -118,8 +119,13 @@ async fn key(session: &Session<'_>, args: &CreateArgs, scratch: &Path) -> Result
 /// Whatever is found is shown.
 async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, key: Key) -> Result<Found, Refusal> {
     let mut zones = if flags.zones.is_empty() { flags.control_plane_zones.clone() } else { flags.zones.clone() };
+    let account_plan = discover::account_plan(env, zones.first().map(|zone| starter::region(zone))).await;
+    let machine_type = account_plan.machine_type();
+    if account_plan == AccountPlan::Free {
+        session.say(&format!("Default machine type: {machine_type}, since the account is on AWS's free plan."));
+    }
     if zones.is_empty() {
-        zones = discover::zones(env, if flags.control_plane_count > Some(1) { 3 } else { 1 }).await?;
+        zones = discover::zones(env, if flags.control_plane_count > Some(1) { 3 } else { 1 }, machine_type).await?;
         session.say(&format!("Zones: {}", zones.join(", ")));
     }
     let region = zones.first().map_or("", |zone| starter::region(zone));
@@ -152,7 +158,7 @@ async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, k
         access.push(format!("{address}/32"));
     }
     let state_is_bucket = matches!(session.global.state, Location::S3 { .. });
-    Ok(Found { zones, dns_zone, access, vpc, key, state_is_bucket, runtime: None })
+    Ok(Found { zones, dns_zone, access, vpc, key, state_is_bucket, account_plan, runtime: None })
 }
 
 /// The policies of `export iam-policy` allow only roles with their boundary. A spec that is only printed needs no credentials.

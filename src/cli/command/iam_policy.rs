@@ -131,7 +131,7 @@ fn draft_spec(
         key: Key { public: ANY_KEY.into(), private: None },
         state_is_bucket: state_bucket(session).is_some(),
         runtime: None,
-        machine_type: starter::MACHINE_TYPE,
+        account_plan: Default::default(),
     };
     let (draft, _) = kops::apply_edits(starter::draft(&name, flags, found)?, edits)?;
     Ok(draft.text())

@@ -44,6 +44,7 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
         hypervisor: None,
     };
     let catalogue = Catalogue {
+        account_plan: Default::default(),
         zones: cluster.zones().to_vec(),
         machine_types: vec![machine_type("t3.medium"), machine_type("t3.large")],
         images: vec![Image {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use aws_sdk_ec2::config::retry::RetryConfig;
 
+mod account_plan;
 mod balancer;
 mod catalogue;
 pub mod checkip;
@@ -294,6 +295,10 @@ impl Cloud for AwsCloud {
 
     async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>> {
         self.describe_key(name).await
+    }
+
+    async fn account_plan(&self) -> Result<crate::observed::AccountPlan> {
+        Ok(self.get_account_plan().await)
     }
 
     async fn default_ebs_key(&self) -> Result<Option<String>> {

@@ -16,6 +16,7 @@ const MACHINE_TYPES: &[(&str, u32, u64, &str)] = &[
     ("m5.large", 2, 8192, "x86_64"),
     ("m6i.large", 2, 8192, "x86_64"),
     ("c5.large", 2, 4096, "x86_64"),
+    ("c7i-flex.large", 2, 4096, "x86_64"),
     ("g4dn.xlarge", 4, 16_384, "x86_64"),
     ("g4dn.12xlarge", 48, 196_608, "x86_64"),
     ("t4g.nano", 2, 512, "arm64"),
@@ -30,7 +31,7 @@ const MACHINE_TYPES: &[(&str, u32, u64, &str)] = &[
 const NVIDIA_GPUS: [(&str, u32); 2] = [("g4dn.xlarge", 1), ("g4dn.12xlarge", 4)];
 
 /// Those that accounts on AWS's free plan may run (Free Tier documentation, "EC2").
-const FREE_PLAN: [&str; 4] = ["t3.micro", "t3.small", "t4g.micro", "t4g.small"];
+const FREE_PLAN: [&str; 5] = ["c7i-flex.large", "t3.micro", "t3.small", "t4g.micro", "t4g.small"];
 
 /// Two dates for each image, so that "the newest" is a choice.
 const DATES: [(&str, &str); 2] = [("20260101-1", "2026-01-01T00:00:00Z"), ("20260601-1", "2026-06-01T00:00:00Z")];
@@ -53,7 +54,7 @@ pub(super) fn of(region: &str) -> Catalogue {
             hypervisor: Some(if name.starts_with("t2.") { "xen" } else { "nitro" }.to_owned()),
         })
         .collect();
-    Catalogue { zones, machine_types, images: images() }
+    Catalogue { zones, machine_types, images: images(), ..Catalogue::default() }
 }
 
 fn images() -> Vec<Image> {

@@ -247,6 +247,15 @@ impl Cloud for FakeCloud {
         Ok(Some(KmsKey { policy, grants, ..key }))
     }
 
+    async fn account_plan(&self) -> Result<crate::observed::AccountPlan> {
+        use crate::observed::AccountPlan::{Free, Paid, Unknown};
+        Ok(self.edit(|world| match (world.options.hides_plan, world.options.free_plan) {
+            (true, _) => Unknown,
+            (false, true) => Free,
+            (false, false) => Paid,
+        }))
+    }
+
     async fn default_ebs_key(&self) -> Result<Option<String>> {
         self.perform(&calls::GET_DEFAULT_EBS_KEY.name(), None, |world| Ok(world.scaling.default_key.clone())).await
     }

@@ -38,6 +38,8 @@ pub struct Options {
     pub never_runs: Option<&'static str>,
     /// The account is on AWS's free plan: it runs few machine types.
     pub free_plan: bool,
+    /// The credentials may not ask for the plan.
+    pub hides_plan: bool,
     /// No object of a bucket can be read without credentials.
     pub blocks_public_access: bool,
     /// How long a new image is pending.
@@ -68,6 +70,7 @@ impl Default for Options {
             vcpu_quota: u32::MAX,
             never_runs: None,
             free_plan: false,
+            hides_plan: false,
             blocks_public_access: false,
             imaging: Duration::from_secs(120),
             image_failure: None,

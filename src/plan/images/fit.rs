@@ -2,7 +2,7 @@
 
 use crate::cluster::image::{SYSTEMS, UNTESTED};
 use crate::cluster::{InstanceGroup, Launch, Role};
-use crate::observed::{Catalogue, Image, MachineType};
+use crate::observed::{AccountPlan, Catalogue, Image, MachineType};
 use crate::plan::builder::Builder;
 
 /// What surely is another system, as AWS bills it (`PlatformDetails`).
@@ -135,8 +135,13 @@ pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
     if standard > u64::from(NEW_ACCOUNT) {
         said.push(format!("a new account may run {NEW_ACCOUNT} (quota L-1216C47A)"));
     }
-    if !left_out.is_empty() {
-        said.push(format!("an account on AWS's free plan cannot run {}", left_out.join(", ")));
+    let who = match catalogue.account_plan {
+        AccountPlan::Unknown => Some("an account on AWS's free plan"),
+        AccountPlan::Free => Some("this account is on AWS's free plan, and"),
+        AccountPlan::Paid => None,
+    };
+    if let Some(who) = who.filter(|_| !left_out.is_empty()) {
+        said.push(format!("{who} cannot run {}, but can run {}", left_out.join(", "), AccountPlan::Free.machine_type()));
     }
     if !said.is_empty() {
         builder.plan.warnings.push(format!("this takes {all} vCPUs; {}", said.join("; ")));
