@@ -205,3 +205,13 @@ async fn whoever_creates_a_load_balancer_may_make_the_calls_of_elb() {
         assert!(policy.to_string().contains("ec2:ValidateSecurityGroupQuotasForInterface"), "{policy}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_denial_by_a_service_control_policy_names_the_limits_of_a_project() {
+    let message = "You are not authorized to perform this operation, with an explicit deny in a service control policy";
+    for (action, flags) in [("DescribeVpcs", ""), ("RunInstances", " --yes")] {
+        let desk = Desk::new();
+        desk.world.cloud.fail(When::Every(action.into()), Fault::refused("UnauthorizedOperation", message));
+        let _ = desk.run(&format!("{CREATE}{flags}")).await.says(&["one region: us-east-2", "advanced features"]);
+    }
+}

@@ -4,11 +4,16 @@ use crate::cloud::CloudError;
 use crate::cloud::calls::{CALLS, Grant, Part, Service};
 use crate::diagnostic::Diagnostic;
 
+/// AWS owns the service control policies of such an account, so no administrator can help.
+const PROJECTS: &str = "an account that AWS calls a project has one region: us-east-2, eu-north-1 or ap-southeast-2; \
+                        it needs its advanced features activated for other regions, Spot Instances and OIDC providers";
+
 /// Adds the policy that allows the call, and what to do.
 pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
     if error.message.contains("service control policy") || error.message.contains("explicit deny") {
         let next = format!("no further policy overrides that; ask the account's administrator to permit {}", error.action);
-        return diagnostic.next(next);
+        let is_of_organization = error.message.contains("service control policy");
+        return if is_of_organization { diagnostic.row("note", PROJECTS) } else { diagnostic }.next(next);
     }
     // One call can need several actions, such as iam:PassRole for a launch. AWS names the one that is missing.
     let named = error.message.split_once("not authorized to perform: ").and_then(|(_, rest)| rest.split([' ', '.']).next());
