@@ -10,13 +10,13 @@ use crate::diagnostic::Diagnostic;
 use crate::run::keys::outdate_copies;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
-use crate::store::{ClusterStore, Held, ObjectError, StoreError};
+use crate::store::{CheckedByListing, ClusterStore, Held, ObjectError, StoreError};
 
 pub struct MoveRequest {
-    pub name: String,
-    pub from: Env,
-    pub to: Env,
-    pub create_bucket: bool,
+    name: String,
+    from: Env,
+    to: Env,
+    create_bucket: bool,
 }
 
 /// What a move does, or did.
@@ -48,6 +48,12 @@ fn refuse<T>(what: impl Into<String>, next: impl Into<String>) -> Result<T, Oper
 }
 
 impl MoveRequest {
+    pub fn new(name: String, from: Env, mut to: Env, create_bucket: bool) -> Self {
+        // The bucket may be new, whoever created it.
+        to.objects = Arc::new(CheckedByListing(to.objects));
+        Self { name, from, to, create_bucket }
+    }
+
     /// The dry run.
     pub async fn prepare(&self) -> Result<Move, OperationError> {
         let Self { name, from, to, create_bucket } = self;
@@ -78,6 +84,9 @@ impl MoveRequest {
         let mut warnings = vec![];
         if exists && to.objects.keeps_history().await == Some(false) && !create_bucket {
             warnings.push(format!("{new} keeps no versions: a damaged state could not be restored from it"));
+        }
+        if !exists {
+            warnings.push("S3 may miss objects of a new versioned bucket for 15 minutes; wait that long after the move".into());
         }
         if from.objects.bucket().is_some() && from.objects.keeps_history().await != Some(false) {
             warnings.push(format!("earlier versions of the keys stay in {old} until you delete them"));

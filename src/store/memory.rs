@@ -48,6 +48,8 @@ pub struct MemoryObjects {
 struct Inner {
     objects: BTreeMap<String, Object>,
     is_public: bool,
+    reads: u64,
+    misses_every: Option<u64>,
     versions: u64,
     writes: u64,
     faults: HashMap<u64, Fault>,
@@ -80,6 +82,11 @@ impl MemoryObjects {
     /// Opens the store to everybody, or closes it.
     pub fn set_public(&self, is_public: bool) {
         self.inner().is_public = is_public;
+    }
+
+    /// Every so many reads find nothing, as in a bucket whose versioning is new; `None` ends it.
+    pub fn miss_every(&self, reads: Option<u64>) {
+        self.inner().misses_every = reads;
     }
 
     /// How many writes and deletes were asked for.
@@ -193,7 +200,9 @@ impl Objects for MemoryObjects {
         let now = self.clock.now();
         let mut inner = self.inner();
         inner.arrive(now);
-        Ok(inner.objects.get(key).cloned())
+        inner.reads += 1;
+        let misses = inner.misses_every.is_some_and(|every| inner.reads.is_multiple_of(every));
+        Ok(inner.objects.get(key).filter(|_| !misses).cloned())
     }
 
     async fn put(&self, key: &str, bytes: Vec<u8>, condition: Condition) -> Result<Version, ObjectError> {

@@ -20,6 +20,7 @@ mod foreign;
 mod forget;
 mod gitignore;
 mod key;
+mod listed;
 pub mod location;
 pub mod lock;
 #[cfg(any(test, feature = "stand-ins"))]
@@ -42,6 +43,7 @@ pub use file::FileObjects;
 pub use foreign::foreign;
 pub use key::check_key;
 pub(crate) use key::folder_of;
+pub use listed::CheckedByListing;
 pub use location::Location;
 pub use lock::{Hold, Lock, Owner};
 #[cfg(any(test, feature = "stand-ins"))]

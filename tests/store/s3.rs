@@ -389,12 +389,11 @@ async fn public() {
 }
 
 async fn created() {
-    let server =
-        Server::start(|_, request| if request.is("put") { found("\"one\"", b"") } else { error(404, "NoSuchBucket", "none") })
-            .await;
+    // The first attempt of each setting does not find the new bucket.
+    let server = Server::start(|n, _| if n % 2 == 1 { found("\"one\"", b"") } else { error(404, "NoSuchBucket", "none") }).await;
     server.objects(None).await.create().await.expect("create");
-    let puts: Vec<_> = server.seen().into_iter().filter(|request| request.is("put")).collect();
-    let settings = ["", "<BlockPublicPolicy>true", "<Status>Enabled", "<SSEAlgorithm>AES256"];
+    let puts: Vec<_> = server.seen().into_iter().skip(1).step_by(2).collect();
+    let settings = ["", "<BlockPublicPolicy>true", "<SSEAlgorithm>AES256", "<Status>Enabled"];
     assert_eq!(puts.len(), settings.len());
     assert!(puts.iter().zip(settings).all(|(put, setting)| String::from_utf8_lossy(&put.body).contains(setting)));
 

@@ -11,7 +11,7 @@ pub async fn run(session: &Session<'_>, command: StateCommand) -> Result<u8, Ref
     let StateCommand::Move { cluster, to, create_bucket, yes } = command;
     let from = session.env().await?;
     let name = from.name(session.cluster(cluster.as_deref()).as_deref()).await?;
-    let request = MoveRequest { name, from, to: session.env_at(&to).await?, create_bucket };
+    let request = MoveRequest::new(name, from, session.env_at(&to).await?, create_bucket);
     let moved = if yes { request.apply().await? } else { request.prepare().await? };
     session.show(&moved, || page(session, &moved, yes))?;
     let (name, to) = (&moved.cluster, word(&moved.to));

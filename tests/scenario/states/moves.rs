@@ -79,3 +79,16 @@ async fn a_move_replaces_only_an_earlier_copy() {
     team.apply("one", MOVE).await;
     let _ = team.run("two", "update --detailed-exitcode").await.expect(0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_bucket_may_miss_objects_that_it_has() {
+    for every in 2..8 {
+        let team = Team::of(&rack("", &[], &[1], &[])).await;
+        let before = team.bucket("one").dump();
+        team.bucket("two").miss_every(Some(every));
+        team.apply("one", MOVE).await;
+        team.bucket("two").miss_every(None);
+        assert!(team.bucket("two").dump().keys().eq(before.keys()), "{every}");
+        let _ = team.run("two", "update --detailed-exitcode").await.expect(0);
+    }
+}

@@ -1,5 +1,7 @@
 //! The bucket of a store: whether it is public, and its creation.
 
+use std::time::Duration;
+
 use aws_sdk_s3::Client;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::types::{
@@ -66,17 +68,18 @@ impl S3Objects {
         let block = PublicAccessBlockConfiguration::builder().block_public_acls(true).ignore_public_acls(true);
         let block = block.block_public_policy(true).restrict_public_buckets(true).build();
         let call = client.put_public_access_block().bucket(&self.bucket).public_access_block_configuration(block);
-        call.send().await.map_err(|error| explain("s3:PutBucketPublicAccessBlock", &error))?;
-
-        let versioning = VersioningConfiguration::builder().status(BucketVersioningStatus::Enabled).build();
-        let call = client.put_bucket_versioning().bucket(&self.bucket).versioning_configuration(versioning);
-        call.send().await.map_err(|error| explain("s3:PutBucketVersioning", &error))?;
+        configure("s3:PutBucketPublicAccessBlock", || call.clone().send()).await?;
 
         let call = client
             .put_bucket_encryption()
             .bucket(&self.bucket)
             .set_server_side_encryption_configuration(self.choose_encryption());
-        call.send().await.map(drop).map_err(|error| explain("s3:PutEncryptionConfiguration", &error))
+        configure("s3:PutEncryptionConfiguration", || call.clone().send()).await?;
+
+        // Versioning comes last: while it spreads, S3 may miss what is new.
+        let versioning = VersioningConfiguration::builder().status(BucketVersioningStatus::Enabled).build();
+        let call = client.put_bucket_versioning().bucket(&self.bucket).versioning_configuration(versioning);
+        configure("s3:PutBucketVersioning", || call.clone().send()).await
     }
 
     fn choose_encryption(&self) -> Option<ServerSideEncryptionConfiguration> {
@@ -85,6 +88,22 @@ impl S3Objects {
             ServerSideEncryptionByDefault::builder().sse_algorithm(algorithm).set_kms_master_key_id(self.kms_key.clone());
         let rule = ServerSideEncryptionRule::builder().apply_server_side_encryption_by_default(default.build().ok()?);
         ServerSideEncryptionConfiguration::builder().rules(rule.build()).build().ok()
+    }
+}
+
+/// Sends a setting until S3 knows the new bucket, for about a minute.
+async fn configure<T, E, F>(action: &str, send: impl Fn() -> F) -> Result<(), ObjectError>
+where
+    E: ProvideErrorMetadata + std::error::Error + 'static,
+    F: Future<Output = Result<T, E>>,
+{
+    let mut pauses = (0..9).map(|attempt| Duration::from_millis(125 << attempt));
+    loop {
+        let Err(error) = send().await else { return Ok(()) };
+        match pauses.next().filter(|_| error.code() == Some("NoSuchBucket")) {
+            Some(pause) => tokio::time::sleep(pause).await,
+            None => return Err(explain(action, &error)),
+        }
     }
 }
 
