@@ -6,12 +6,14 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
-use super::ssh::{Call, Connection, Heard, Limits, Output, SshError, Stdin, Target};
+use super::ssh::{AGENT_NOT_CONNECTED, Call, Connection, Heard, Limits, Output, SshError, Stdin, Target};
 use super::{Permission, Refusal};
 use crate::clock::Clock;
 
 /// How long a machine may take to let us in.
 pub(super) const BOOT_LIMIT: Duration = Duration::from_secs(600);
+/// The same while its SSM agent is not connected. An agent that was denied once sleeps for up to 30 minutes.
+const AGENT_LIMIT: Duration = Duration::from_secs(35 * 60);
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
@@ -152,7 +154,8 @@ impl Line {
         // The permit of a connection that was lost goes back first, or a bastion's last one would be waited for forever.
         *slot = None;
         let permit = self.permit().await;
-        let deadline = self.after(BOOT_LIMIT);
+        let (of_boot, of_agent) = (self.after(BOOT_LIMIT), self.after(AGENT_LIMIT));
+        let deadline = |error: &SshError| if error.to_string().contains(AGENT_NOT_CONNECTED) { of_agent } else { of_boot };
         let mut pause = FIRST_PAUSE;
         loop {
             match Connection::open(self.target.clone(), self.limits).await {
@@ -161,7 +164,7 @@ impl Line {
                     *slot = Some(open.clone());
                     return Ok(open);
                 }
-                Err(error) if error.is_retryable() && self.clock.now() < deadline => {
+                Err(error) if error.is_retryable() && self.clock.now() < deadline(&error) => {
                     waiting(format!("SSH: {error}"));
                     self.clock.wait(pause).await;
                     pause = (pause * 2).min(LONGEST_PAUSE);

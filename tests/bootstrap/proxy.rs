@@ -53,6 +53,7 @@ async fn an_allowed_command_carries_pinned_connections_and_leaves_no_process() {
     let error = Connection::open(find_target(&command, "i-0b").await.unwrap(), limits()).await.err().unwrap();
     let text = error.to_string();
     assert!(error.is_retryable() && text.contains("TargetNotConnected: i-0b") && !text.contains('\x1b'), "{text}");
+    assert!(text.contains("30 minutes"), "{text}");
 
     let started = std::fs::read_to_string(&pids).unwrap();
     let is_any_running = || started.split_whitespace().any(is_running);

@@ -9,6 +9,8 @@ if [ "$2" != i-0a ]; then
   printf '\033[31mTargetNotConnected: %s\n' "$2" >&2
   exit 254
 fi
+# The Session Manager plugin greets before SSH's banner.
+printf '\nStarting session with SessionId: alice-0123456789abcdef0\n'
 exec 3<>"/dev/tcp/127.0.0.1/$3"
 cat <&3 &
 cat >&3

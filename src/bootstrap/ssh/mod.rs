@@ -31,6 +31,7 @@ pub use error::SshError;
 pub use hostkey::{fingerprint, is_public_key};
 pub use known::known_keys;
 pub use pair::usable;
+pub use proxy::AGENT_NOT_CONNECTED;
 
 use crate::secret::Secret;
 

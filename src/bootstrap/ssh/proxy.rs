@@ -14,6 +14,8 @@ use super::wire::Wire;
 /// Leads the command's process group, and terminates that when its own stdin closes. So no process is left, even if kubewright is
 /// killed. The first second lets the command close its session.
 const WATCHDOG: &str = "trap '' TERM HUP; read -r line; sleep 1; kill -s TERM 0; sleep 1; kill -s KILL 0";
+/// What Session Manager answers for an instance whose agent has not registered.
+pub const AGENT_NOT_CONNECTED: &str = "TargetNotConnected";
 const STDERR_BYTES: usize = 4096;
 /// How long a command whose connection failed gets to say why.
 const STDERR_LIMIT: Duration = Duration::from_secs(1);
@@ -86,6 +88,9 @@ impl Proxy {
         let (stderr, _) = waited.unwrap_or_else(PoisonError::into_inner);
         match crate::clean::last_lines(stderr.tail.trim_ascii(), 3, &[]).join("; ").as_str() {
             "" => format!("{cause}; the proxy command `{}` printed no error", self.command),
+            printed if printed.contains(AGENT_NOT_CONNECTED) => format!(
+                "{printed} (the SSM agent can take 30 minutes to notice that its role allows it; restarting the agent is faster)"
+            ),
             printed => format!("{printed} (from the proxy command `{}`; {cause})", self.command),
         }
     }
