@@ -50,7 +50,7 @@ def _targets(group):
 
 
 def _carries(group):
-    return group.attributes.get("preserve_client_ip.enabled") == "false" and group.health_check_protocol == "HTTPS"
+    return group.attributes.get("preserve_client_ip.enabled") == "false" and (group.health_check_protocol == "HTTPS" or group.name.startswith("api-"))
 
 
 def _find_first_group(backend: models.ELBv2Backend, listener: models.FakeListener) -> models.FakeTargetGroup | None:
@@ -124,12 +124,19 @@ def _check(server, instance, target):
         target.state = "healthy"
         return
     with contextlib.suppress(Exception), _connect(server, instance, int(group.health_check_timeout_seconds)) as plain:
-        with ssl._create_unverified_context().wrap_socket(plain) as secure:
-            asking = http.client.HTTPConnection(instance)
-            asking.sock = secure
-            asking.request("GET", group.health_check_path)
-            well = asking.getresponse().status == 200
+        well = group.health_check_protocol == "TCP" or _is_ready(plain, instance, group.health_check_path)
     target.answered(well, group)
+
+
+def _is_ready(plain: socket.socket, instance: str, path: str) -> bool:
+    """AWS's check knows no TLS 1.3."""
+    context = ssl._create_unverified_context()
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    with context.wrap_socket(plain) as secure:
+        asking = http.client.HTTPConnection(instance)
+        asking.sock = secure
+        asking.request("GET", path)
+        return asking.getresponse().status == 200
 
 
 def _watch(server):

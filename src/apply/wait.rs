@@ -127,6 +127,12 @@ pub async fn target(world: &World, action: &str, group: &str, instances: &[Strin
         Ok(Err(format!("{} to be healthy at the load balancer ({})", instances.join(" or "), why)))
     })
     .await
+    .map_err(|failure| match failure {
+        Failure::Timeout(what) => {
+            Failure::Timeout(format!("{what}; if its API server is ready, set api.tcp_health_check = true"))
+        }
+        other => other,
+    })
 }
 
 /// Waits until the load balancer of the API is listed.

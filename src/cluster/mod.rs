@@ -166,6 +166,8 @@ pub struct Api {
     /// With one, `api.<name>` is its alias.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load_balancer: Option<Scheme>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tcp_health_check: bool,
 }
 
 /// Where the API's load balancer has its addresses.

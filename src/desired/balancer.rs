@@ -49,10 +49,15 @@ pub struct HealthCheck {
     pub thresholds: (i32, i32),
 }
 
-/// An API server that starts or ends takes connections, but is not ready.
-pub fn health_check() -> HealthCheck {
-    let (protocol, port, path) = ("HTTPS".into(), "traffic-port".into(), "/readyz".into());
-    HealthCheck { protocol, port, path, interval: 5, timeout: 4, thresholds: (2, 2) }
+/// HTTPS is better: an API server that starts or ends takes connections, but is not ready.
+/// But that check knows no TLS 1.3, and has no credentials.
+pub fn health_check(cluster: &Cluster) -> HealthCheck {
+    let has_flag = |name: &str, value: &str| cluster.components.api_server.extra_args.get(name).is_some_and(|set| set == value);
+    let is_tcp =
+        cluster.api.tcp_health_check || has_flag("tls-min-version", "VersionTLS13") || has_flag("anonymous-auth", "false");
+    let (protocol, path) = if is_tcp { ("TCP", "") } else { ("HTTPS", "/readyz") };
+    let port = "traffic-port".into();
+    HealthCheck { protocol: protocol.into(), port, path: path.into(), interval: 5, timeout: 4, thresholds: (2, 2) }
 }
 
 /// Attributes of the target group. Others are left as they are.

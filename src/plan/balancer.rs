@@ -56,14 +56,20 @@ fn new_group(builder: &mut Builder<'_>) {
     refuse_other(builder, "target group", builder.input.observed.target_groups.first().map(|other| &other.id));
     let (name, tags) = (balancer::name(&builder.input.cluster.name), tags::plain(&builder.tags(&GROUP, &[])));
     let calls = vec![
-        call(Elb::CreateGroup { name, vpc: builder.id_of(&ResourceId::Vpc), check: balancer::health_check(), tags }),
+        call(Elb::CreateGroup {
+            name,
+            vpc: builder.id_of(&ResourceId::Vpc),
+            check: balancer::health_check(builder.input.cluster),
+            tags,
+        }),
         call(Elb::SetAttributes { group: Ref::Id(GROUP), attributes: balancer::attributes() }),
     ];
     builder.add(create(GROUP, calls, vec![create_id(&ResourceId::Vpc)]));
 }
 
 fn group_settings(builder: &mut Builder<'_>, have: &TargetGroup) {
-    let (group, check, mut attributes) = (builder.id_of(&GROUP), balancer::health_check(), balancer::attributes());
+    let (group, check, mut attributes) =
+        (builder.id_of(&GROUP), balancer::health_check(builder.input.cluster), balancer::attributes());
     attributes.retain(|key, value| have.attributes.get(key) != Some(value));
     let is = |key| have.attributes.get(key).map_or("nothing", String::as_str);
     let mut drift: Vec<Drift> =
@@ -72,7 +78,8 @@ fn group_settings(builder: &mut Builder<'_>, have: &TargetGroup) {
         (!attributes.is_empty()).then(|| call(Elb::SetAttributes { group: group.clone(), attributes: attributes.clone() })),
     );
     if have.check != check {
-        drift.push(Drift::new(&GROUP, &have.name, "health check", "another one", format!("{} {}", check.protocol, check.path)));
+        let wanted = format!("{} {}", check.protocol, check.path);
+        drift.push(Drift::new(&GROUP, &have.name, "health check", "another one", wanted.trim_end()));
         calls.push(call(Elb::SetCheck { group, check }));
     }
     set(builder, GROUP, calls, drift, vec![]);
@@ -152,6 +159,7 @@ fn set(builder: &mut Builder<'_>, resource: ResourceId, calls: Vec<Call>, differ
         spec.zones() == cluster.zones()
             && spec.network.existing == cluster.network.existing
             && balancer::is_dual_stack(spec) == balancer::is_dual_stack(cluster)
+            && balancer::health_check(spec) == balancer::health_check(cluster)
     };
     let by_hand = builder.was_finished(&resource) && builder.applied().iter().all(asks_the_same);
     let mut action = Action {

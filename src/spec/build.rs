@@ -152,6 +152,7 @@ fn api(keys: &ApiKeys) -> Option<Api> {
         access: cidrs(&keys.access)?,
         endpoint,
         load_balancer: value(&keys.load_balancer),
+        tcp_health_check: value(&keys.tcp_health_check).unwrap_or_default(),
     })
 }
 

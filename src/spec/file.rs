@@ -203,6 +203,8 @@ table! {
         access: List<AnyCidr> = default([]) on Ec2;
         /// A Network Load Balancer (NLB) in front of the control-plane nodes, internet-facing or internal.
         load_balancer: Scheme = optional on Ec2;
+        /// The load balancer only opens a connection to check a node, instead of calling `/readyz` by HTTPS.
+        tcp_health_check: bool = default(false) on Ec2;
     }
 }
 

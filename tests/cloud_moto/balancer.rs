@@ -46,8 +46,8 @@ async fn life(script: &mut Script<'_>, zone: &str) {
     }
     look(script, "nothing yet", &name).await;
     let create = |check| Elb::CreateGroup { name: name.clone(), vpc: vpc.clone(), check, tags: tags.clone() };
-    let slower = HealthCheck { interval: 10, thresholds: (3, 4), ..health_check() };
-    let group = known(&edit(script, "a target group", create(health_check())).await);
+    let slower = HealthCheck { interval: 10, thresholds: (3, 4), ..health_check(&kubewright::cluster::Cluster::unknown("")) };
+    let group = known(&edit(script, "a target group", create(health_check(&kubewright::cluster::Cluster::unknown("")))).await);
     edit(script, "another of that name", create(slower.clone())).await;
     edit(script, "attributes", Elb::SetAttributes { group: group.clone(), attributes: attributes() }).await;
     let create = |scheme| Elb::CreateBalancer {

@@ -252,3 +252,17 @@ async fn a_delete_that_wrongly_answers_not_found_is_sent_again() {
         assert_eq!(world.cloud.log().iter().filter(|call| call.action.ends_with(action)).count(), 2, "{action}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_health_check_is_tcp_where_https_cannot_pass() {
+    let world = World::of(&balanced(SMALL)).await;
+    for (key, protocol) in [
+        ("api_server.extra_args.tls-min-version=VersionTLS13", "TCP"),
+        ("api_server.extra_args.tls-min-version=VersionTLS12", "HTTPS"),
+        ("api.tcp_health_check=true", "TCP"),
+    ] {
+        let _ = world.run(&["update", "--set", key, "--yes"]).await.expect(0).silent_about("by hand");
+        assert_eq!(world.cloud.edit(|account| group(account).check.protocol.clone()), protocol, "{key}");
+        leads_to_the_control_planes(&world).await;
+    }
+}

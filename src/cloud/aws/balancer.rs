@@ -24,7 +24,7 @@ macro_rules! checked {
         $request
             .health_check_protocol(ProtocolEnum::from($check.protocol.as_str()))
             .health_check_port(&$check.port)
-            .health_check_path(&$check.path)
+            .set_health_check_path(Some($check.path.clone()).filter(|path| !path.is_empty()))
             .health_check_interval_seconds($check.interval)
             .health_check_timeout_seconds($check.timeout)
             .healthy_threshold_count($check.thresholds.0)
@@ -92,7 +92,12 @@ impl AwsCloud {
             check: HealthCheck {
                 protocol: one.health_check_protocol().map(ToString::to_string).unwrap_or_default(),
                 port: one.health_check_port().unwrap_or_default().to_owned(),
-                path: one.health_check_path().unwrap_or_default().to_owned(),
+                // A check that became TCP may still show its old path.
+                path: one
+                    .health_check_path()
+                    .filter(|_| one.health_check_protocol() != Some(&ProtocolEnum::Tcp))
+                    .unwrap_or_default()
+                    .to_owned(),
                 interval: one.health_check_interval_seconds().unwrap_or_default(),
                 timeout: one.health_check_timeout_seconds().unwrap_or_default(),
                 thresholds: one.healthy_threshold_count().zip(one.unhealthy_threshold_count()).unwrap_or_default(),

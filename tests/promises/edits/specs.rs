@@ -110,6 +110,7 @@ pub const STRUCTURAL: &[&str] = &[
     "@nodes.tags = { team = 'green' }",
     "api.load_balancer = 'internal'",
     "-api.load_balancer",
+    "api.tcp_health_check = true",
     "api.dns_zone = 'k8s.example.com'",
     "network.nat = 'one'",
     "network.subnets = ['tag:two=yes']",

@@ -70,8 +70,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         existing: _,
         underlay: _,
     } = network;
-    // `balancer.rs` changes the last.
-    let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _ } = api;
+    // `balancer.rs` changes the last two.
+    let Api { dns_zone: _, sans: _, access: _, endpoint: _, load_balancer: _, tcp_health_check: _ } = api;
     let Ssh {
         proxy_command: _,
         user: _,
