@@ -177,6 +177,10 @@ pub fn class(code: &str, message: &str) -> Option<ErrorClass> {
         "InvalidChangeBatch" if message.contains("not found") || message.contains("do not match") => {
             return Some(ErrorClass::NotFound);
         }
+        // A new subnet's IPv6 range is still being associated.
+        "InvalidParameterValue" if message.contains("Cannot set assign-ipv6-address-on-creation") => {
+            return Some(ErrorClass::NotFound);
+        }
         // Load balancers learn of a new VPC, and of its internet gateway, after EC2.
         "InvalidSubnet" if message.contains("has no internet gateway") => return Some(ErrorClass::NotFound),
         "ValidationError" if message.contains("VPC ID") && message.contains("is not found") => return Some(ErrorClass::NotFound),

@@ -250,3 +250,11 @@ async fn only_a_dual_stack_cluster_has_the_calls_and_the_policy() {
         assert_eq!(ran.code == 0, is_dual, "{ran}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_subnet_gets_its_range_after_it_is_created() {
+    let world = World::new();
+    world.cloud.set_options(|options| options.ipv6_association = std::time::Duration::from_secs(20));
+    let _ = apply(&world, "create", &dual_stack(PRIVATE)).await.expect(0);
+    let _ = world.settled().await;
+}

@@ -62,6 +62,11 @@ impl World {
             Ipv6::AssignAddresses(subnet) => {
                 let id = known(subnet)?;
                 self.require_ipv6(id, "InvalidParameterValue")?;
+                if !self.is_older(id, "associated", self.options.ipv6_association) {
+                    let message = "Invalid value 'true' for assign-ipv6-address-on-creation. Cannot set \
+                                   assign-ipv6-address-on-creation to true unless the subnet has an IPv6 CIDR block associated with it.";
+                    return Err(Refusal::new("InvalidParameterValue", message));
+                }
                 self.subnets.get_mut(id).ok_or_else(|| not_found(id))?.assigns_ipv6 = true;
             }
         }

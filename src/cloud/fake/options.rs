@@ -18,6 +18,8 @@ pub struct Options {
     /// Listings that do not show a new object yet: EC2's eventual consistency.
     pub listing_lag: u32,
     pub delays: Delays,
+    /// Longest time until a new subnet's IPv6 range is associated.
+    pub ipv6_association: Duration,
     /// Time of each call, on tokio's clock; zero still lets other tasks run.
     pub latency: Duration,
     /// Longest time that a call may take besides; each call's own part is drawn.
@@ -58,6 +60,7 @@ impl Default for Options {
             reads_until_in_sync: 1,
             reads_until_console: 1,
             listing_lag: 0,
+            ipv6_association: Duration::ZERO,
             delays: Delays::default(),
             latency: Duration::ZERO,
             jitter: Duration::ZERO,
