@@ -235,6 +235,7 @@ calls! {
     ASSOCIATE_IAM_INSTANCE_PROFILE = Ec2 Change "AssociateIamInstanceProfile" Grant::Apart(Part::Machines);
 
     DESCRIBE_LOAD_BALANCERS = Elb Read "DescribeLoadBalancers" Grant::Apart(Part::ReadLeftovers);
+    DESCRIBE_LOAD_BALANCER_ATTRIBUTES = Elb Read "DescribeLoadBalancerAttributes" Grant::Apart(Part::ReadLeftovers);
     DESCRIBE_TAGS = Elb Read "DescribeTags" Grant::Apart(Part::ReadLeftovers);
     DESCRIBE_TARGET_GROUPS = Elb Read "DescribeTargetGroups" Grant::Apart(Part::ReadLeftovers);
     DESCRIBE_TARGET_HEALTH = Elb Read "DescribeTargetHealth" Grant::Apart(Part::ReadLeftovers);

@@ -122,6 +122,8 @@ pub trait Cloud: Send + Sync {
     async fn targets(&self, group: &str) -> Result<Vec<Target>, CloudError>;
     /// Load balancers and target groups in a VPC, with their tags. Only the target groups of this cluster are asked for their targets.
     async fn balancers(&self, vpc: &str, cluster: &str) -> Result<Vec<Balancer>, CloudError>;
+    /// Whether the load balancer with this ARN has deletion protection.
+    async fn is_protected(&self, balancer: &str) -> Result<bool, CloudError>;
     /// Volumes of the claims of a cluster, and their snapshots: two actions.
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>, CloudError>;
 

@@ -62,6 +62,7 @@ empty! {
     target_group(_: &str) -> Option<TargetGroup>;
     targets(_: &str) -> Vec<Target>;
     balancers(_: &str, _: &str) -> Vec<Balancer>;
+    is_protected(_: &str) -> bool;
     claimed(_: &str) -> Vec<Claimed>;
     scaling_groups(_: &Scope) -> Vec<ScalingGroup>;
     launch_templates(_: &Scope) -> Vec<LaunchTemplate>;

@@ -302,6 +302,10 @@ impl Cloud for Guarded {
         self.cloud.balancers(vpc, cluster).await
     }
 
+    async fn is_protected(&self, balancer: &str) -> Result<bool, CloudError> {
+        self.cloud.is_protected(balancer).await
+    }
+
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>, CloudError> {
         self.cloud.claimed(uid).await
     }

@@ -7,7 +7,7 @@ use kubewright::task::NodeTask;
 use serde_json::{Value, json};
 
 use super::desk::Desk;
-use crate::support::beside::with;
+use crate::support::beside::{balanced, balancers, with};
 use crate::support::world::*;
 
 const DELETE: [&str; 4] = ["delete", "cluster", NAME, "--yes"];
@@ -126,4 +126,26 @@ async fn the_first_cluster_gains_spot_a_login_and_an_ingress_by_edits() {
         assert!(policies.to_string().contains(statement), "{statement}");
     }
     let _ = desk.run("delete cluster dev --yes").await.expect(0).says(&["0 remain"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_load_balancer_with_deletion_protection_stops_a_delete_before_it_begins() {
+    let world = World::of(&balanced(&with("features.load_balancer_controller = true"))).await;
+    balancers(&world, "web", None);
+    let all = world.cloud.edit(|account| {
+        let of_service = account.balancers.iter().map(|(_, one)| &one.id).filter(|id| id.contains(":loadbalancer/"));
+        Vec::from_iter(of_service.chain(account.load_balancers.keys()).cloned())
+    });
+    assert_eq!(all.len(), 2);
+    for arn in all {
+        world.cloud.edit(|account| account.protected = [arn.clone()].into());
+        let before = world.cloud.snapshot();
+        for command in [&DELETE[..3], &DELETE] {
+            let _ = world.run(command).await.expect(5).says(&["has deletion protection", &format!("--load-balancer-arn {arn}")]);
+        }
+        assert_eq!(world.cloud.snapshot(), before);
+    }
+    world.cloud.edit(|account| account.protected.clear());
+    world.cloud.fail(When::Every("DescribeLoadBalancerAttributes".into()), Fault::refused("AccessDenied", "no"));
+    let _ = world.run(&DELETE).await.expect(0).says(&["deletion protection is not checked", "0 remain"]);
 }

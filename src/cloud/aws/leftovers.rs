@@ -98,6 +98,13 @@ impl AwsCloud {
         Ok(all)
     }
 
+    pub(super) async fn has_deletion_protection(&self, balancer: &str) -> Result<bool> {
+        let request = Client::new(&self.sdk).describe_load_balancer_attributes().load_balancer_arn(balancer);
+        let answer =
+            send(&self.pace, &calls::DESCRIBE_LOAD_BALANCER_ATTRIBUTES, Repeat::Harmless, || request.clone().send()).await?;
+        Ok(answer.attributes().iter().any(|one| one.key() == Some("deletion_protection.enabled") && one.value() == Some("true")))
+    }
+
     pub(super) async fn list_claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         let scope = Scope::Tag(tags::CLAIMED_IN.into(), uid.into());
         let volumes = self.ec2.describe_volumes().filters(scoped(&scope, "")).max_results(PAGE / 2);

@@ -261,6 +261,10 @@ impl Cloud for AwsCloud {
         self.list_balancers(vpc, cluster).await
     }
 
+    async fn is_protected(&self, balancer: &str) -> Result<bool> {
+        self.has_deletion_protection(balancer).await
+    }
+
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         self.list_claimed(uid).await
     }

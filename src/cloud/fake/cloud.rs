@@ -200,6 +200,10 @@ impl Cloud for FakeCloud {
         Ok(all)
     }
 
+    async fn is_protected(&self, balancer: &str) -> Result<bool> {
+        self.perform(&calls::DESCRIBE_LOAD_BALANCER_ATTRIBUTES.name(), None, |world| Ok(world.protected.contains(balancer))).await
+    }
+
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         self.also(&[&calls::DESCRIBE_SNAPSHOTS]).await?;
         self.perform("ec2:DescribeVolumes", None, |world| Ok(world.list_claimed(uid))).await

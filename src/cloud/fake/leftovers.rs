@@ -33,6 +33,10 @@ impl World {
     }
 
     pub(super) fn delete_leftover(&mut self, kind: Leftover, id: &str) -> Answer<Changed> {
+        if self.protected.contains(id) {
+            let message = format!("Load balancer '{id}' cannot be deleted because deletion protection is enabled");
+            return Err(Refusal::new("OperationNotPermitted", message));
+        }
         match kind {
             Leftover::BalancerGroup => return self.delete_security_group(&Ref::Known(id.to_owned())),
             Leftover::Volume | Leftover::VolumeSnapshot => self.claimed.retain(|one| one.id != id),

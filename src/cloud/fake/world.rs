@@ -130,6 +130,8 @@ pub struct World {
     pub scaling: super::FakeScaling,
     /// Descriptions of the interfaces of deleted balancers, with the time at which they go.
     pub(super) lingering: BTreeMap<String, Duration>,
+    /// ARNs of load balancers with deletion protection.
+    pub protected: BTreeSet<String>,
     /// Route 53 changes, with the reads until they are in sync.
     pub(super) record_changes: BTreeMap<String, u32>,
     /// Client token and action -> request, and the object that it made.
@@ -180,6 +182,7 @@ impl World {
             claimed: Vec::new(),
             scaling: Default::default(),
             lingering: BTreeMap::new(),
+            protected: BTreeSet::new(),
             record_changes: BTreeMap::new(),
             tokens: BTreeMap::new(),
             taken: BTreeMap::new(),

@@ -3,14 +3,17 @@
 use std::collections::BTreeSet;
 
 use super::Also;
-use crate::cloud::optional::if_allowed;
-use crate::cloud::{Cloud, CloudError, around};
+use crate::cloud::optional::{if_allowed, if_there};
+use crate::cloud::{Cloud, CloudError, around, calls};
+use crate::desired::Leftover;
 use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES, load_balancer_controller};
+use crate::diagnostic::Diagnostic;
 use crate::observe::{domains, scaling};
 use crate::observed::Observed;
 use crate::plan::scaling::strays;
 use crate::plan::{Plan, blockers, external_records, foreign_rules, going, leftovers};
 use crate::recorded::State;
+use crate::shell::word;
 
 /// Adds what kubewright has not made to a plan: what Kubernetes made, and what of others is in the way. Gives the proofs of the first.
 pub(super) async fn besides(
@@ -31,6 +34,7 @@ pub(super) async fn besides(
     let of_groups = observed.security_groups.iter().find(|group| own.contains(&group.id)).map(|group| &group.vpc);
     let shared = of_groups.or(observed.borrowed.vpc().map(|vpc| &vpc.id));
     let mut proven = BTreeSet::new();
+    let mut deleted = BTreeSet::from_iter(observed.load_balancers.iter().map(|one| one.id.clone()).filter(|id| own.contains(id)));
     if let Some(vpc) = own_vpc.as_ref().or(shared) {
         let (mut around, unknown) = around(cloud, vpc, &state.cluster).await?;
         // People run controllers of their own, with policies that may not know of balancers: these are in the way then.
@@ -39,6 +43,9 @@ pub(super) async fn besides(
         if let Some(balancers) = asked(has_controller, may_have, cloud.balancers(vpc, &state.cluster)).await? {
             let site = leftovers::Premises { state, vpc, is_own: own_vpc.is_some(), own: &own, balancers: &balancers };
             proven = leftovers::balancers(plan, &site, &mut around);
+            deleted.extend(
+                balancers.into_iter().filter(|one| one.kind == Leftover::Balancer && proven.contains(&one.id)).map(|one| one.id),
+            );
         }
         if own_vpc.is_some() {
             plan.blockers = blockers(state, &own, &around, vpc);
@@ -47,10 +54,36 @@ pub(super) async fn besides(
             plan.blockers = foreign_rules(&own, &around);
         }
     }
+    refuse_protected(cloud, plan, &deleted).await?;
     let claimed =
         asked(also.volumes || has(state.model.features.volumes, VOLUMES), is_unknown, cloud.claimed(&state.uid)).await?;
     leftovers::volumes(plan, &claimed.unwrap_or_default(), also.volumes);
     Ok(proven)
+}
+
+/// Load balancers are deleted after the machines, so one that refuses would be left behind, and billed.
+async fn refuse_protected(cloud: &dyn Cloud, plan: &mut Plan, balancers: &BTreeSet<String>) -> Result<(), CloudError> {
+    for arn in balancers {
+        match if_allowed(if_there(cloud.is_protected(arn).await))? {
+            Some(Some(true)) => {
+                let command = format!(
+                    "aws elbv2 modify-load-balancer-attributes --region {} --load-balancer-arn {} \
+                     --attributes Key=deletion_protection.enabled,Value=false",
+                    cloud.region(),
+                    word(arn)
+                );
+                let refusal = Diagnostic::new(format!("load balancer {arn} has deletion protection"));
+                plan.errors.push(refusal.next(format!("turn it off:  {command}")));
+            }
+            Some(_) => {}
+            None => {
+                let action = calls::DESCRIBE_LOAD_BALANCER_ATTRIBUTES.name();
+                plan.warnings.push(format!("deletion protection is not checked: these credentials may not call {action}"));
+                break;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Adds the records that external-dns made in these domains.
