@@ -83,16 +83,17 @@ fn group_own_records<'a>(plan: &Plan, records: &'a [RecordSet]) -> Vec<Vec<&'a R
         records.iter().filter(is_own).map(|owner| (key(owner.name.clone(), owner), vec![owner])).collect();
     let reserved = owned_names(&plan.cluster);
     for record in records.iter().filter(|record| record.kind != "TXT" && !reserved.contains(&record.name)) {
-        if let Some(group) = groups.get_mut(&key(name_owner(record), record)) {
+        let owner = name_owners(record).map(|name| key(name, record)).find(|owner| groups.contains_key(owner));
+        if let Some(group) = owner.and_then(|owner| groups.get_mut(&owner)) {
             group.insert(0, record);
         }
     }
     groups.into_values().collect()
 }
 
-/// The name of a record's ownership record. external-dns counts an alias of the type A as a CNAME.
-fn name_owner(record: &RecordSet) -> String {
-    let kind = if record.kind == "A" && record.alias_zone.is_some() { "CNAME" } else { &record.kind };
+/// The names that a record's ownership record can have. Before 0.22, external-dns counts an alias of the type A as a CNAME.
+fn name_owners(record: &RecordSet) -> impl Iterator<Item = String> {
+    let former = (record.kind == "A" && record.alias_zone.is_some()).then(|| "cname".to_owned());
     let name = record.name.strip_prefix("*.").map_or_else(|| record.name.clone(), |rest| format!("{WILDCARD}.{rest}"));
-    format!("{OWNER_PREFIX}{}.{name}", kind.to_ascii_lowercase())
+    former.into_iter().chain([record.kind.to_ascii_lowercase()]).map(move |kind| format!("{OWNER_PREFIX}{kind}.{name}"))
 }

@@ -29,7 +29,9 @@ fn plant_name(world: &World, zone: &str, name: &str, owner: &str) {
     let alias =
         RecordSet { ttl: 0, special: true, routing, alias_zone: Some("Z1".into()), ..build_record(name, "A", "alb.example") };
     let text = format!("heritage=external-dns,external-dns/owner={owner},external-dns/resource=ingress/shop/web");
-    let name = format!("external-dns-cname.{}", name.replace('*', "external-dns-wildcard"));
+    // From 0.22 on the type in that name is `a`.
+    let kind = if name.starts_with('1') { "a" } else { "cname" };
+    let name = format!("external-dns-{kind}.{}", name.replace('*', "external-dns-wildcard"));
     world.cloud.plant_record(zone, alias);
     world.cloud.plant_record(zone, build_record(&name, "TXT", &text));
 }
@@ -141,7 +143,7 @@ async fn a_load_balancer_with_deletion_protection_stops_a_delete_before_it_begin
         world.cloud.edit(|account| account.protected = [arn.clone()].into());
         let before = world.cloud.snapshot();
         for command in [&DELETE[..3], &DELETE] {
-            let _ = world.run(command).await.expect(5).says(&["has deletion protection", &format!("--load-balancer-arn {arn}")]);
+            let _ = world.run(command).await.expect(6).says(&["has deletion protection", &format!("--load-balancer-arn {arn}")]);
         }
         assert_eq!(world.cloud.snapshot(), before);
     }
