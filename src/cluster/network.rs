@@ -28,6 +28,24 @@ pub struct Network {
     pub underlay: Box<Underlay>,
 }
 
+impl super::Cluster {
+    /// Whether the pod network reaches the API by its internal name, and not by the Service `kubernetes`.
+    ///
+    /// Without kube-proxy, that Service needs the agent itself. And nothing masquerades Cilium's own requests, so they fail where the
+    /// kernel picks a source address that the API cannot answer: on a host with several interfaces, and with IPVS.
+    pub fn bypasses_api_service(&self) -> bool {
+        let may_pick_another_address = match self.platform {
+            super::Platform::Ec2(_) => self.has_proxy_mode("ipvs"),
+            super::Platform::Hosts => true,
+        };
+        !self.network.kube_proxy || (self.network.cni == Cni::Cilium && may_pick_another_address)
+    }
+
+    pub fn has_proxy_mode(&self, mode: &str) -> bool {
+        self.components.kube_proxy.get("mode").is_some_and(|set| set == mode)
+    }
+}
+
 /// The second ranges of a dual-stack cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ipv6Ranges {
@@ -38,12 +56,6 @@ pub struct Ipv6Ranges {
 impl Network {
     pub fn is_dual_stack(&self) -> bool {
         self.ipv6.is_some()
-    }
-
-    /// Whether the pod network reaches the API by its internal name, and not by the Service `kubernetes`. Without kube-proxy, that
-    /// Service needs the agent itself. With a named interface, Cilium's requests to it would have the address of the default route.
-    pub fn bypasses_api_service(&self) -> bool {
-        !self.kube_proxy || (self.cni == Cni::Cilium && self.underlay.interface.is_some())
     }
 
     /// IPv4 comes first, which makes it the primary family.

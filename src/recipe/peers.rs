@@ -39,7 +39,7 @@ pub(super) fn planes(list: &mut List, place: Place<'_>, restarts: bool) -> Resul
     let values = json!({
         "name": name,
         "lines": lines.join("\n"),
-        "updates_pods": network.bypasses_api_service(),
+        "updates_pods": place.cluster.bypasses_api_service(),
         "restarts_kube_proxy": restarts && network.kube_proxy,
     });
     list.add("endpoint", MINUTE, Work::Now(body("planes", values)?));

@@ -153,7 +153,7 @@ fn every_path_that_kubewright_renders_is_refused_and_no_secret_is_rendered() {
 
 #[test]
 fn cilium_reaches_the_api_by_name_only_where_its_service_would_not_work() {
-    for (keys, by_name) in [("", false), (", interface = 'wg0'", true), (", kube_proxy = false", true)] {
+    for (keys, by_name) in [("", true), (", interface = 'wg0'", true), (", kube_proxy = false", true)] {
         let files = rendered(&with(&format!("network = {{ cni = 'cilium'{keys} }}")).unwrap());
         let (_, values) = files.iter().find(|(path, _)| path.ends_with("/values.yaml")).unwrap();
         assert_eq!(String::from_utf8_lossy(values).contains("k8sServiceHost"), by_name, "{keys}");

@@ -228,7 +228,7 @@ pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
     let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.least()).sum();
     let is_dual_stack = cluster.network.is_dual_stack();
     let replaces_proxy = !cluster.network.kube_proxy;
-    let uses_api_name = cluster.network.bypasses_api_service();
+    let uses_api_name = cluster.bypasses_api_service();
     CiliumValues {
         kube_proxy_replacement: replaces_proxy,
         k8s_service_host: uses_api_name.then(|| cluster.api_internal_name()),

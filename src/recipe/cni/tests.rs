@@ -292,3 +292,12 @@ fn a_chart_is_installed_by_the_pinned_helm_and_by_no_other() {
     let (ok, said) = site.run(&cluster, Source::Download { release: &release, helm: &[strange] });
     assert!(!ok && said.contains("no helm for a machine") && site.calls().is_empty(), "{said}");
 }
+
+#[test]
+fn on_ec2_cilium_reaches_the_api_by_name_with_ipvs() {
+    for (mode, by_name) in [("iptables", false), ("nftables", false), ("ipvs", true)] {
+        let mut cluster = cluster(Cni::Cilium);
+        cluster.components.kube_proxy.insert("mode".into(), mode.into());
+        assert_eq!(read(&cluster, "values.yaml")["k8sServiceHost"].is_string(), by_name, "{mode}");
+    }
+}
