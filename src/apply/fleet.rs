@@ -54,10 +54,12 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
         inputs.cluster.has_etcd_apart().then(|| state.served(&inputs.cluster, Role::Etcd)).into_iter().flatten().collect();
     apart.sort_by_key(|(_, node, _)| node.phase);
     let etcd_machines = apart.into_iter().map(|(slot, ..)| slot.clone()).filter(|slot| !Slot::is_former(slot)).collect();
+    let mut cluster = inputs.cluster.clone();
+    cluster.network.underlay.found = state.hosts.values().filter_map(|known| known.host.interface.clone()).collect();
     Fleet {
         uid: state.uid.clone(),
         iam_arns: crate::desired::pod_roles::arns(&state.partition, &state.account),
-        cluster: inputs.cluster.clone(),
+        cluster,
         pki: inputs.pki.clone(),
         machines,
         ready_control_planes,

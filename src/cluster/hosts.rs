@@ -15,6 +15,9 @@ pub struct Host {
     pub bastion: Option<SshServer>,
     /// `None`: the host is asked for it.
     pub private_address: Option<String>,
+    /// The interface that had that address when the host was last asked. No spec has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interface: Option<String>,
     /// Beside those of its group. Its zone is one of them.
     pub labels: BTreeMap<String, String>,
 }
@@ -73,6 +76,9 @@ impl super::Cluster {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Underlay {
     pub interface: Option<String>,
+    /// The interfaces with the hosts' private addresses. They are filled in for the work on machines.
+    #[serde(skip)]
+    pub found: std::collections::BTreeSet<String>,
     pub mtu: Option<u32>,
     /// Units of systemd that start before the kubelet.
     pub after: Vec<String>,
@@ -80,7 +86,7 @@ pub struct Underlay {
 
 impl Underlay {
     pub fn is_tailscale(&self) -> bool {
-        self.interface.as_ref().is_some_and(|name| name.starts_with("tailscale"))
+        self.interface.iter().chain(&self.found).any(|name| name.starts_with("tailscale"))
     }
 }
 

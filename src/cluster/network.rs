@@ -111,6 +111,11 @@ impl Cni {
         }
     }
 
+    pub fn warn_of_tailscale(self) -> Option<&'static str> {
+        let text = "Cilium and Tailscale use the same packet marks, so pod traffic may be dropped; Calico and Flannel do not";
+        (self == Self::Cilium).then_some(text)
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Calico => "calico",

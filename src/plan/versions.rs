@@ -60,9 +60,8 @@ pub fn check(builder: &mut Builder<'_>) {
     }
 
     builder.plan.warnings.extend(warn_of_containerd_2(cluster, builder.input.previous));
-    if cluster.network.cni == Cni::Cilium && cluster.network.underlay.is_tailscale() {
-        let text = "Cilium and Tailscale use the same packet marks, so pod traffic may be dropped; Calico and Flannel do not";
-        builder.plan.warnings.push(text.into());
+    if cluster.network.underlay.is_tailscale() {
+        builder.plan.warnings.extend(cluster.network.cni.warn_of_tailscale().map(String::from));
     }
     if !cluster.groups.iter().any(|group| group.most() > 0 && group.takes_workloads()) {
         let text = "no node runs workloads, since control-plane nodes have a taint; add workers, or write run_workloads = true in \

@@ -103,7 +103,12 @@ impl HostReport {
         }
         match said.link(cluster, host) {
             Ok(link) => {
-                host.private_address = Some(link.address.clone());
+                (host.private_address, host.interface) = (Some(link.address.clone()), Some(link.interface.clone()));
+                if !asked.has_joined() && cluster.network.underlay.interface.is_none() && link.interface.starts_with("tailscale")
+                {
+                    self.warnings
+                        .extend(cluster.network.cni.warn_of_tailscale().map(|text| format!("host {}: {text}", asked.slot)));
+                }
                 for problem in said.list_ipv6_problems(cluster, link).into_iter().filter(|_| group.role.joins()) {
                     match asked.has_joined() {
                         true => self.warnings.push(format!("host {}: {}; {}", asked.slot, problem.what, problem.advice())),

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::cluster::{API_PORT, Cluster, Cni, Packages, Platform};
+use crate::cluster::{API_PORT, Cluster, Cni, Packages, Platform, Underlay};
 
 /// Name of the release's manifest beside the kustomization, which may name nothing outside of its folder.
 pub(crate) const MANIFEST: &str = "release.yaml";
@@ -113,9 +113,11 @@ pub(crate) fn calico(cluster: &Cluster) -> Settings {
         // Otherwise the first interface that looks right counts.
         json!({"name": "IP_AUTODETECTION_METHOD", "value": "kubernetes-internal-ip"}),
     ];
-    // Felix would take the MTU of Ethernet and Wi-Fi interfaces alone. Of the characters of such a name, only a dot means more.
-    let pattern = cluster.network.underlay.interface.as_ref().map(|name| format!("^{}$", name.replace('.', "\\.")));
-    env.extend(pattern.map(|pattern| json!({"name": "FELIX_MTUIFACEPATTERN", "value": pattern})));
+    env.push(json!({"name": "FELIX_MTUIFACEPATTERN", "value": match_interfaces(&cluster.network.underlay)}));
+    if cluster.has_proxy_mode("nftables") {
+        // Only from 3.32 on does Calico follow kube-proxy by itself.
+        env.push(json!({"name": "FELIX_NFTABLESMODE", "value": "Enabled"}));
+    }
     if cluster.network.underlay.is_tailscale() {
         // Tailscale has the packet marks 0x00ff0000, and kube-proxy 0xc000.
         env.extend(["FELIX_IPTABLESMARKMASK", "FELIX_NFTABLESMARKMASK"].map(|name| json!({"name": name, "value": "0xff003fff"})));
@@ -126,6 +128,18 @@ pub(crate) fn calico(cluster: &Cluster) -> Settings {
         metadata: Name { name: "calico-node", namespace: "kube-system" },
         rest: Rest::Spec(json!({"template": {"spec": {"containers": [{"name": "calico-node", "env": env}]}}})),
     }
+}
+
+/// The interfaces whose smallest MTU Felix takes. Its own pattern lacks tunnels, `enX0` of Xen and `end0` of boards.
+fn match_interfaces(underlay: &Underlay) -> String {
+    // Of the characters of such a name, only a dot means more.
+    let quote = |name: &String| name.replace('.', "\\.");
+    if let Some(name) = &underlay.interface {
+        return format!("^{}$", quote(name));
+    }
+    let is_plain = |name: &&String| name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    let found: String = underlay.found.iter().filter(is_plain).map(|name| format!("|{}$", quote(name))).collect();
+    format!("^((en|wl|ww|sl|ib)[PXcdopsvx]|eth|wlan|wwan{found})")
 }
 
 /// A second patch, for the network between hosts. Flannel would take the interface of the default route.

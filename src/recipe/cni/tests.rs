@@ -56,13 +56,15 @@ proptest! {
 
 #[test]
 fn calico_takes_the_mtu_of_a_tunnel_and_keeps_off_the_packet_marks_of_tailscale() {
-    for (interface, pattern, mask) in [
-        (None, None, None),
-        (Some("eth0.10"), Some("^eth0\\.10$"), None),
-        (Some("tailscale0"), Some("^tailscale0$"), Some("0xff003fff")),
+    for (interface, found, pattern, mask) in [
+        (None, None, Some("^((en|wl|ww|sl|ib)[PXcdopsvx]|eth|wlan|wwan)"), None),
+        (None, Some("tailscale0"), Some("^((en|wl|ww|sl|ib)[PXcdopsvx]|eth|wlan|wwan|tailscale0$)"), Some("0xff003fff")),
+        (Some("eth0.10"), None, Some("^eth0\\.10$"), None),
+        (Some("tailscale0"), None, Some("^tailscale0$"), Some("0xff003fff")),
     ] {
         let mut cluster = cluster(Cni::Calico);
         cluster.network.underlay.interface = interface.map(Into::into);
+        cluster.network.underlay.found.extend(found.map(String::from));
         let daemon = read(&cluster, "settings.yaml");
         let env = daemon["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
         let value = |name: &str| env.iter().find(|one| one["name"] == name).and_then(|one| one["value"].as_str());
@@ -299,5 +301,14 @@ fn on_ec2_cilium_reaches_the_api_by_name_with_ipvs() {
         let mut cluster = cluster(Cni::Cilium);
         cluster.components.kube_proxy.insert("mode".into(), mode.into());
         assert_eq!(read(&cluster, "values.yaml")["k8sServiceHost"].is_string(), by_name, "{mode}");
+    }
+}
+
+#[test]
+fn calico_uses_nftables_when_kube_proxy_does() {
+    for mode in ["iptables", "nftables"] {
+        let mut cluster = cluster(Cni::Calico);
+        cluster.components.kube_proxy.insert("mode".into(), mode.into());
+        assert_eq!(read(&cluster, "settings.yaml").to_string().contains("FELIX_NFTABLESMODE"), mode == "nftables");
     }
 }

@@ -29,6 +29,7 @@ pub(super) fn host(keys: &MachineKeys, group: &GroupKeys, ssh: &SshKeys) -> Opti
             host_keys: Vec::from_iter(value(&keys.host_key).map(|key| key.0)),
         },
         private_address: value(&keys.private_address).map(|address| address.0),
+        interface: None,
         labels: labels.chain(value(&keys.zone).map(|zone| (Host::ZONE.into(), zone.0))).collect(),
     })
 }
@@ -46,6 +47,7 @@ pub(super) fn endpoint(api: &ApiKeys) -> Option<Endpoint> {
 pub(super) fn underlay(network: &NetworkKeys) -> Option<Underlay> {
     Some(Underlay {
         interface: value(&network.interface).map(|name| name.0),
+        found: Default::default(),
         mtu: value(&network.mtu).map(|mtu| mtu.0),
         after: network.after.as_ref()?.value.values().map(|unit| unit.0.clone()).collect(),
     })
