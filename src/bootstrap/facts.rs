@@ -3,6 +3,7 @@
 mod host;
 mod ipv6;
 mod judge;
+mod kernel;
 mod programs;
 mod runtime;
 mod script;

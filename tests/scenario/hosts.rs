@@ -253,3 +253,26 @@ async fn a_lost_state_is_recovered_from_the_hosts() {
     let _ = world.settled().await;
     replay(&world.nodes.inner.asked(), &[]).unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_kernel_or_cpu_that_does_not_suit_is_named_only_where_it_matters() {
+    let (cilium, apparmor) = ("network.cni = 'cilium'", "fact apparmor Y\nfact kernel 6.17.2-1-pve\nfact runtime_version 1.7.24");
+    for (lines, keys, harmless, code, told) in [
+        ("fact btf no", "network = { cni = 'cilium', kube_proxy = false }", cilium, 5, "needs to replace kube-proxy"),
+        ("fact btf no", cilium, "", 0, "has no BTF"),
+        ("fact small_address_space yes", cilium, "network.cni = 'cilium'\ncilium.values.l7Proxy = false", 0, "Envoy crashes"),
+        ("fact x86_64_v2 no", "", cilium, 5, "lacks x86-64-v2"),
+        ("address 10.1.0.1 tailscale0 1280", cilium, "", 0, "same packet marks"),
+        (apparmor, "", "upstream", 0, "deny pods their Unix sockets"),
+    ] {
+        let world = World::new();
+        world.nodes.inner.tell("h1", lines);
+        let _ = world.run(&["create", "-f", &world.spec(&rack(keys, &[], &[1], &[4]))]).await.expect(code).says(&[told]);
+        let other = match harmless {
+            "upstream" => crate::scenario::runtimes::with(&rack("", &[], &[1], &[4]), "containerd-upstream"),
+            keys => rack(keys, &[], &[1], &[4]),
+        };
+        let ran = world.run(&["create", "-f", &world.spec(&other)]).await.expect(0);
+        assert!(!flat(&ran.out).contains(told), "{ran}");
+    }
+}

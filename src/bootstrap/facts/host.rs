@@ -151,11 +151,7 @@ impl HostFacts {
             format!("on the host:  sudo systemctl disable {swappers}"),
         );
         add(!units.is_empty(), format!("it has no unit {units}"), "install it, or correct network.after".into());
-        add(
-            self.said("vxlan") == "no" && cluster.network.cni != Cni::None && group.role.joins(),
-            "its kernel has no VXLAN, which the pod network needs".into(),
-            "install the kernel's extra modules (Ubuntu on a Raspberry Pi: linux-modules-extra-raspi), or another kernel".into(),
-        );
+        problems.extend(self.list_kernel_problems(cluster, group));
         problems.extend(self.containerd());
         problems.extend(self.other_containers(group));
         problems.extend(self.bundle(cluster, group));
@@ -224,6 +220,7 @@ impl HostFacts {
         ]
         .into_iter()
         .flatten()
+        .chain(self.list_kernel_warnings(cluster, group))
         .collect()
     }
 
