@@ -11,7 +11,7 @@ mod script;
 pub use host::HostFacts;
 pub use judge::{clock, judge, suits};
 use judge::{system_with, unknown};
-pub use programs::{advice, missing};
+pub use programs::{advice, missing, missing_tar};
 pub(super) use script::script;
 
 use std::collections::{BTreeMap, BTreeSet};

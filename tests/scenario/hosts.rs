@@ -276,3 +276,10 @@ async fn a_kernel_or_cpu_that_does_not_suit_is_named_only_where_it_matters() {
         assert!(!flat(&ran.out).contains(told), "{ran}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_control_plane_host_without_tar_is_named_before_a_restore_needs_it() {
+    let world = World::of(&rack("", &[], &[1], &[4])).await;
+    ["h1", "h4"].iter().for_each(|host| world.nodes.inner.tell(host, "fact lacks tar"));
+    let _ = world.settled().await.says(&["planes.h1: tar is missing"]).silent_about("h4: tar");
+}

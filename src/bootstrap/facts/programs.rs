@@ -33,7 +33,13 @@ pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: 
         Diagnostic::new("cri-dockerd is neither in the bundle nor on the machine, and Docker Engine needs it")
             .next("create the bundle again from this spec: kubewright bundle create -f FILE")
     });
-    WANTED.iter().filter(is_wanted).map(problem).chain(shim).collect()
+    WANTED.iter().filter(is_wanted).map(problem).chain(shim).chain(missing_tar(facts, "a bundle")).collect()
+}
+
+/// A minimal Rocky Linux or AlmaLinux has none.
+pub fn missing_tar(facts: &Facts, user: &str) -> Option<Diagnostic> {
+    let lacks = facts.lacks.iter().any(|program| program == "tar");
+    lacks.then(|| Diagnostic::new(format!("tar is missing, which {user} needs")).next("install the package tar on the machine"))
 }
 
 /// A runtime of another version than recommended; what an alias brings is in the plan already, unless the machine runs since an older version.
@@ -94,6 +100,12 @@ mod tests {
         }
         let (facts, cluster, group) = of("1.29.15", "fact lacks \n");
         assert_eq!(missing(&facts, &cluster, &group, |_| false), []);
+    }
+
+    #[test]
+    fn no_bundle_can_bring_the_tar_that_unpacks_it() {
+        let (facts, cluster, group) = of("1.34.2", "fact lacks tar \n");
+        assert_eq!(missing(&facts, &cluster, &group, |_| true)[0].what, "tar is missing, which a bundle needs");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::HostReport;
 use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
+use crate::bootstrap::facts::missing_tar;
 use crate::cluster::{Cluster, Host, InstanceGroup};
 use crate::diagnostic::Diagnostic;
 use crate::observed::SeenHost;
@@ -134,7 +135,9 @@ impl HostReport {
                 for problem in said.against_change(cluster, group) {
                     self.refuse(asked, &problem.what, problem.advice());
                 }
-                self.warnings.extend(said.containerd().map(|problem| of_host(format!("{}; {}", problem.what, problem.advice()))));
+                let tar = missing_tar(facts, "`etcd restore`").filter(|_| group.role.has_static_pods());
+                let problems = said.containerd().into_iter().chain(tar);
+                self.warnings.extend(problems.map(|problem| of_host(format!("{}; {}", problem.what, problem.advice()))));
             }
             None if is_ours && !is_known && said.has_joined() => {
                 let reset = remedy::reset(&host.way(), said.said("node"), &Fact::Known(false)).unwrap_or_default();
