@@ -133,7 +133,9 @@ impl EtcdWork {
             Self::Read { name, part, size } => script(json!({"name": name, "size": size, "skip": part.saturating_sub(1)})),
             Self::Drop { name } => script(json!({"name": name})),
             Self::Compact { revision } => asking(script(json!({"revision": revision}))?),
-            Self::Defrag | Self::Disarm => asking(script(json!({}))?),
+            Self::Defrag if fleet.cluster.has_etcd_apart() => asking(script(json!({"serves_api": false}))?),
+            Self::Defrag => asking(crate::recipe::steps::restart(&fleet.cluster)? + &script(json!({"serves_api": true}))?),
+            Self::Disarm => asking(script(json!({}))?),
             // Sent as a stream, by a command of its own.
             Self::Write { .. } => Ok("main() { :; }\n".into()),
             Self::Stage(stage) => {

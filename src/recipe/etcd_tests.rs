@@ -92,3 +92,18 @@ fn the_schedule_writes_to_no_bucket_that_anyone_can_read() {
         assert_eq!(run(&[], 1, &script).0, passes, "{public}");
     }
 }
+
+#[test]
+fn a_defragmentation_turns_clients_away_and_recognises_a_restart_by_the_kubelet() {
+    let step = body("etcd-defrag", json!({"serves_api": true})).unwrap();
+    let around = "others_work() { planes='a\nb'; }; close_door() { is_closed=yes; echo closed; }; open_door() { echo opened; }\n\
+                  within() { :; }; echo 1 >pid\nmain";
+    let programs = [("df", "echo 999999999"), ("pgrep", "cat pid"), ("sleep", "")];
+    for (defrag, passes, end) in
+        [("true", true, "opened\n"), ("echo Failed; false", false, "Failed\n"), ("echo 2 >pid; false", false, "shows\n")]
+    {
+        let here = format!("here() {{ [ $1 = defrag ] || return 1; {defrag}; }}\n");
+        let (passed, said) = run(&programs, 1, &format!("{step}{here}{around}"));
+        assert!(passed == passes && said.starts_with("closed\nopened\n") && said.ends_with(end), "{defrag}: {said}");
+    }
+}
