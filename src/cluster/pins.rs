@@ -122,7 +122,7 @@ projects! {
     [pin(29, "060A61C51B558A7F742B77AAC52FEB6B621E9F35")];
 
     CALICO = "Calico", GitTags("https://github.com/projectcalico/calico", "v"),
-    "manifests/calico-vxlan.yaml at the release's tag",
+    "manifests/calico-vxlan.yaml at the release's tag; for 3.33.0 as one public repository records it, which ships that file",
     [
         Pin {
             sha256: ["a88c69f912cd66242fa387a182e5e633ab8468aa626fde9f92526448671a9cbc"; 2],
@@ -141,6 +141,12 @@ projects! {
             images: &["quay.io/calico/cni:v3.32.1", "quay.io/calico/kube-controllers:v3.32.1", "quay.io/calico/node:v3.32.1"],
             tested: Some((34, 36)),
             ..pin(36, "v3.32.1")
+        },
+        Pin {
+            sha256: ["202d70b43e38b60ebc60736c96e64e6de683053aab2e89da84ea9d904a9ef24c"; 2],
+            images: &["quay.io/calico/calico:v3.33.0", "quay.io/calico/node:v3.33.0", "quay.io/calico/third-party-cni-plugins:v3.33.0"],
+            tested: Some((35, 37)),
+            ..pin(37, "v3.33.0")
         },
     ];
 

@@ -130,14 +130,23 @@ fn machines(news: &News, state: &State) -> Vec<String> {
     slots.into_iter().map(sentence).collect()
 }
 
-fn network(news: &News, cluster: &Cluster) -> Option<String> {
-    let cni = cluster.network.cni;
-    let runs = news.agents.get(match cni {
+/// The release of the pod network that runs; `None`: no control-plane node told.
+pub(crate) async fn ask_network_release(env: &Env, state: &State) -> Option<String> {
+    find_agents(&read(&ask_early(env, state).await?).unwrap_or_default(), state.model.network.cni).cloned()
+}
+
+fn find_agents(news: &News, cni: Cni) -> Option<&String> {
+    news.agents.get(match cni {
         Cni::Calico => "calico-node",
         Cni::Cilium => "cilium",
         Cni::Flannel => "kube-flannel-ds",
         Cni::None => return None,
-    })?;
+    })
+}
+
+fn network(news: &News, cluster: &Cluster) -> Option<String> {
+    let cni = cluster.network.cni;
+    let runs = find_agents(news, cni)?;
     let newest = cluster.network_pin()?.version;
     let is_older = inspect::release(runs)? < inspect::release(newest)?;
     let exits = cni == Cni::Cilium && inspect::release(runs)? < inspect::release(FIRST_CILIUM_FOR_LINUX_7_2)?;

@@ -1,7 +1,7 @@
 //! Another release of the pod network, where somebody asks for it.
 
 use crate::cluster::releases::NetworkRelease;
-use crate::cluster::{Cluster, Cni};
+use crate::cluster::{Cluster, Cni, KubernetesVersion};
 use crate::desired::customization::cilium_values;
 use crate::diagnostic::Diagnostic;
 use crate::plan::action::Work;
@@ -21,6 +21,16 @@ pub fn way(cluster: &Cluster) -> String {
         ),
         Cni::None => "follow the steps of the pod network that you installed".into(),
     }
+}
+
+/// For an upgrade to a minor of Kubernetes above those with which the running release was tested.
+pub fn warn_of_untested_hop(cluster: &Cluster, runs: &str, to: KubernetesVersion) -> Option<String> {
+    let project = cluster.network.cni.project()?;
+    let minor_of = |version: &str| Vec::from_iter(version.trim_start_matches('v').split('.').take(2)).join(".");
+    let (_, newest) = project.pins.iter().find(|pin| minor_of(pin.version) == minor_of(runs))?.tested?;
+    (to.minor > newest).then(|| {
+        format!("{} {runs} was tested only up to Kubernetes 1.{newest}; for a newer one, {}", project.name, way(cluster))
+    })
 }
 
 /// The spec's release and Cilium's values, after all other work on machines. A new cluster gets them when it is initialised.

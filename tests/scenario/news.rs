@@ -30,7 +30,9 @@ async fn a_newer_pin_of_containerd_is_told_and_drains_no_machine_until_that_is_a
     let hosts = crate::support::racks::rack("", &[], &[1], &[4]);
     for (spec, done) in [(SMALL, "1 created, 1 deleted"), (hosts.as_str(), "1 host refreshed")] {
         let world = World::of(&crate::scenario::runtimes::with(spec, "containerd-upstream")).await;
-        let [(plane, current), (worker, older)] = <[_; 2]>::try_from(Vec::from_iter(world.state().nodes)).unwrap();
+        let mut nodes = Vec::from_iter(world.state().nodes);
+        nodes.sort_by_key(|(slot, _)| slot.starts_with("nodes"));
+        let [(plane, current), (worker, older)] = <[_; 2]>::try_from(nodes).unwrap();
         let line = |instance: &str, version: &str| {
             let node = kubewright::desired::machines::node_name(instance);
             format!("{{\"runtime\": [\"{node}\", \"containerd://{version}\"]}}\n")
@@ -74,5 +76,15 @@ async fn an_older_pod_network_is_told_with_its_way_and_calico_is_not_upgraded() 
         assert_eq!(flat(&world.settled().await.to_string()).contains("exits on Linux 7.2"), cni == "cilium");
         let _ = world.run(&["update", "--new-network", "--yes"]).await.expect(code);
         assert_eq!(world.nodes.inner.tasks().contains(&(NodeTask::Network, PLANE.into())), code == 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_warns_when_it_leaves_the_range_of_the_pod_network_that_runs() {
+    let world = World::of(SMALL).await;
+    world.nodes.inner.answer(Query::News, PLANE, Ok("{\"agent\": [\"calico-node\", \"quay.io/calico/node:v3.31.2\"]}\n"));
+    for (to, warns) in [("1.35.12", false), ("1.36.8", true)] {
+        let ran = world.run(&["upgrade", "--to", to]).await.expect(0);
+        assert_eq!(flat(&ran.out).contains("was tested only up to Kubernetes 1.35"), warns, "{ran}");
     }
 }

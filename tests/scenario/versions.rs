@@ -54,7 +54,8 @@ async fn what_is_older_than_recommended_or_untested_is_told_and_hinders_nobody()
             &["release of Calico"],
         ),
         ("1.36.3", &["recommend 2.2.0"], &["release of Calico"]),
-        ("1.37.0", &["recommend 2.3.0", "no release of Calico that kubewright knows was tested with Kubernetes 1.37"], &[]),
+        ("1.37.0", &["recommend 2.3.0"], &["release of Calico"]),
+        ("1.38.0", &["no release of Calico that kubewright knows was tested with Kubernetes 1.38"], &[]),
     ] {
         let world = World::new();
         let spec = world.spec(&text.replace("1.34.2", version));

@@ -67,7 +67,7 @@ impl UpgradeRun<'_> {
                 (self.run.events)(Event::Note(format!("not served by {to} any more: {gone}")));
             }
             let patch = way.patch(number);
-            for text in patch.tells.into_iter().chain(way.runtimes.warn(to)) {
+            for text in patch.tells.into_iter().chain(way.warn(&registered, to)) {
                 (self.run.events)(Event::Note(text));
             }
             if replaces && number > 0 {

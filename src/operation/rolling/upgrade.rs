@@ -101,12 +101,20 @@ pub(super) struct Way {
     pub bundles: BTreeMap<KubernetesVersion, PathBuf>,
     pub apis: ApiUses,
     pub runtimes: RuntimeSupport,
+    /// The release of the pod network that runs.
+    network: Option<String>,
     /// One for each hop.
     pub patches: Vec<Patch>,
     pub view: View,
 }
 
 impl Way {
+    /// What runs on the machines and may not suit that version.
+    pub fn warn(&self, cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
+        let network = self.network.as_ref().and_then(|runs| crate::plan::pod_network::warn_of_untested_hop(cluster, runs, to));
+        self.runtimes.warn(to).into_iter().chain(network).collect()
+    }
+
     /// Why the hop of this number is not begun, for the sake of clients or of kubelets. One that was begun is finished: there is no way back.
     pub(super) fn lacks(&self, number: usize, registered: &Cluster, force: bool) -> Option<Diagnostic> {
         let to = *self.hops.get(number)?;
@@ -159,7 +167,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         changes.extend(opened.cluster.scaled().map(|(group, ..)| {
             format!("{}: a new launch template after the control-plane nodes; its machines {when}", group.name)
         }));
-        changes.extend(way.runtimes.warn(to));
+        changes.extend(way.warn(&opened.cluster, to));
         changes.append(&mut losses.warnings);
         let gone = way.apis.gone(&way.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
@@ -272,7 +280,8 @@ async fn way(
     let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&observer, state, &seen).await };
     let runtimes = ask_runtimes(&observer, state, &seen, &hops).await;
     let patches = patches(&view, cluster, &hops, &bundles, request.force);
-    Ok(Way { hops, applied: applied.kubernetes, bundles, apis, runtimes, patches, view })
+    let network = crate::observe::updates::ask_network_release(env, state).await;
+    Ok(Way { hops, applied: applied.kubernetes, bundles, apis, runtimes, network, patches, view })
 }
 
 /// Locks, settles what an earlier run left, and goes hop by hop until all is done, something blocks, or `stop` is cancelled.
