@@ -112,7 +112,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 9] = [
+pub const UPKEEP: [Upkeep; 10] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -122,6 +122,7 @@ pub const UPKEEP: [Upkeep; 9] = [
     ("systemd-networkd keeps pod routes, and cloud-init keeps the lines in /etc/hosts", Role::has_kubelet),
     ("machines of Auto Scaling groups join whether or not STS names their role's path", Role::serves_api),
     ("scheduled snapshots can be kept by age", Role::serves_api),
+    ("NetworkManager leaves the pod network alone on Debian and Ubuntu too", Role::has_kubelet),
 ];
 
 /// How far a machine can be maintained.
