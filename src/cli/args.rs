@@ -40,7 +40,7 @@ mod words;
 
 /// Kubernetes clusters on AWS or on your own machines, from one TOML file
 ///
-/// Every command that changes something is a dry run without --yes. No command prompts for input.
+/// A command that has --yes is a dry run without it. No command prompts for input.
 #[derive(Debug, Parser)]
 #[command(
     name = "kubewright",

@@ -20,7 +20,7 @@ use crate::support::lab::{Lab, wait};
 use crate::support::machine::machines;
 
 const README: &str = include_str!("../../README.md");
-const CREATE: &str = "kubewright create cluster dev --zones us-east-1a";
+const CREATE: &str = "kubewright create cluster dev";
 /// What names a mirror, or a file on it. The lab builds Cilium, Helm and containerd itself, so their checksums differ too.
 const MIRROR_KEYS: [&str; 13] = [
     "packages.containerd_mirror",
@@ -144,8 +144,13 @@ fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
 
 /// The lab stands in for `aws cloudformation deploy`. From here on, it denies what those policies do not allow.
 fn grant_permissions(cluster: &mut Cluster<'_>) {
-    let export = README.lines().find(|line| line.starts_with("kubewright export iam-policy")).expect("README's export");
-    type_from_readme(cluster, export.split('#').next().unwrap().trim(), &[]);
+    let export = include_str!("../../docs/aws.md").lines().find(|line| line.starts_with("kubewright export iam-policy dev"));
+    type_line(cluster, export.and_then(|line| line.split('#').next()).expect("the manual's export").trim(), &[]).expect(0);
+    deploy_stack(cluster);
+}
+
+/// `iam.json`, for the user alice, whose keys the cluster's commands then have.
+pub fn deploy_stack(cluster: &mut Cluster<'_>) {
     let keys = cluster.lab.json(&["iam", "user", "alice", "--stack", &cluster.path("iam.json")]);
     use_keys(cluster, &keys);
 }
