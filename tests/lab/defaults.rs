@@ -40,17 +40,24 @@ const MIRROR_KEYS: [&str; 13] = [
 
 type Keys = BTreeMap<String, Value>;
 
-pub fn first_cluster(lab: &Lab) {
-    let _restored = Restored(lab);
+pub fn provide_default_minor(lab: &Lab) -> &'static str {
     let version =
         VERSIONS.into_iter().find(|version| version.starts_with(&format!("1.{DEFAULT_MINOR}."))).expect("the default minor");
     provide(lab, version);
+    version
+}
+
+pub fn first_cluster(lab: &Lab) {
+    let _restored = Restored(lab);
+    let version = provide_default_minor(lab);
     let differences = list_differences(lab, version);
     let mut cluster = Cluster::real(lab, "dev", false);
     grant_permissions(&mut cluster);
     let before = account(lab);
 
-    type_from_readme(&cluster, CREATE, &[]).says(&["USD a month"]);
+    let plan = type_from_readme(&cluster, CREATE, &[]);
+    plan.says(&["USD a month"]);
+    assert!(!plan.out.contains("warning"), "{}", plan.out);
     let as_typed = type_from_readme(&cluster, CREATE, &["--dry-run"]).out;
     let differences: Vec<&str> = differences.iter().flat_map(|setting| ["--set", setting]).collect();
     type_from_readme(&cluster, &format!("{CREATE} --yes"), &differences).says(&["2 of 2 nodes joined"]);
@@ -108,15 +115,20 @@ pub fn grown_cluster(lab: &Lab) {
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
 }
 
-/// He has a directory of his own, without the state.
-fn assert_colleague_may_only_view(cluster: &Cluster<'_>) {
-    let mut colleague = Cluster::real(cluster.lab, "dev", false);
-    type_from_readme(cluster, "kubewright export kubeconfig", &["--login", "iam", "--kubeconfig", &colleague.path("kubeconfig")]);
+/// bob may only ask for tokens. He has a directory of his own, without the state.
+pub fn add_colleague(lab: &Lab) -> Cluster<'_> {
+    let mut colleague = Cluster::real(lab, "colleague", false);
     let policy =
         r#"{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sts:GetWebIdentityToken", "Resource": "*"}]}"#;
     fs::write(colleague.path("policy.json"), policy).unwrap();
-    let keys = cluster.lab.json(&["iam", "user", "bob", "--policy", &colleague.path("policy.json")]);
+    let keys = lab.json(&["iam", "user", "bob", "--policy", &colleague.path("policy.json")]);
     use_keys(&mut colleague, &keys);
+    colleague
+}
+
+fn assert_colleague_may_only_view(cluster: &Cluster<'_>) {
+    let colleague = add_colleague(cluster.lab);
+    type_from_readme(cluster, "kubewright export kubeconfig", &["--login", "iam", "--kubeconfig", &colleague.path("kubeconfig")]);
     type_line(&colleague, "kubectl get ingresses", &[]).expect(0).says(&["web.apps.k8s.example.com"]);
     type_line(&colleague, "kubectl get secrets", &[]).expect(1).says(&["iam:user/bob", "forbidden"]);
 }
@@ -127,7 +139,7 @@ fn type_from_readme(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     type_line(cluster, line, more).expect(0)
 }
 
-fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
+pub fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_kubewright")).parent().unwrap();
     let path = format!("PATH={}:{}/operator:/usr/bin:/bin", programs.display(), cluster.bundle().display());
     let kubeconfig = format!("KUBECONFIG={}", cluster.path("kubeconfig"));
@@ -172,7 +184,7 @@ fn read_lab_settings() -> Keys {
 }
 
 /// The values of `--set`. The first time, the mirror's programs are built, which takes many minutes.
-fn list_differences(lab: &Lab, version: &str) -> Vec<String> {
+pub fn list_differences(lab: &Lab, version: &str) -> Vec<String> {
     let mirrors = lab.command(&["mirror", "--kubernetes", version]).stderr(Stdio::inherit()).output().unwrap();
     let mut settings = vec![format!("kubernetes={version}")];
     settings.extend(Done::of(mirrors).expect(0).out.lines().map(str::to_owned));

@@ -39,6 +39,7 @@ mod permissions;
 mod pod_roles;
 mod private;
 mod probe;
+mod production;
 mod race;
 pub mod rack;
 mod rolling;
@@ -97,6 +98,7 @@ const TESTS: &[(&str, Test)] = &[
 /// Many minutes on real Kubernetes: `./test real`.
 const REAL: &[(&str, Test)] = &[
     ("the_first_cluster_of_the_readme_works_as_typed", defaults::first_cluster),
+    ("the_production_example_works_as_its_header_says", production::live),
     ("the_first_cluster_gains_spot_a_login_and_an_ingress_by_edits", defaults::grown_cluster),
     ("an_ingress_gets_an_alb_and_a_name_and_the_delete_leaves_neither", ingress::with_pod_roles),
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),

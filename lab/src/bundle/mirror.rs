@@ -23,7 +23,9 @@ pub fn publish(lab: &Lab, servers: &Servers, kubernetes: &str) -> Result<()> {
     addons::fill(lab, servers, &work, kubernetes)?;
     cilium::fill(lab, servers, &work)?;
     addons::fill_ingress(lab, servers, &work)?;
-    fs::copy(work.join("manifests/load-balancer-crds.yaml"), lab.packages().join("load-balancer-crds.yaml"))?;
+    for crds in ["load-balancer-crds", "volumesnapshotclasses", "volumesnapshotcontents", "volumesnapshots"] {
+        fs::copy(work.join(format!("manifests/{crds}.yaml")), lab.packages().join(format!("{crds}.yaml")))?;
+    }
     let mut digests = BTreeMap::new();
     for archive in fs::read_dir(work.join("images"))? {
         let (repository, digest) = publish_image(lab, &archive?.path())?;
