@@ -1,5 +1,6 @@
 //! Clusters that released versions made (`tests/released`): whoever updates kubewright finds them as they were, and has nothing to do.
 
+mod exports;
 mod fixtures;
 mod scaled;
 
@@ -45,7 +46,17 @@ const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
 ];
 
 /// One folder each.
-pub const CLUSTERS: [&str; 6] = ["0.1.0/public", "0.1.0/private", "e871d52/features", "e871d52/hosts", SCALED, STOPPED];
+pub const CLUSTERS: [&str; 9] = [
+    "0.1.0/public",
+    "0.1.0/private",
+    "e871d52/features",
+    "e871d52/hosts",
+    SCALED,
+    STOPPED,
+    "af822eb7/dual-stack",
+    "af822eb7/moved",
+    "af822eb7/adopted",
+];
 const SCALED: &str = "5f9f559/scaled";
 const STOPPED: &str = "5f9f559/stopped";
 
@@ -153,7 +164,7 @@ fn every_command_is_among_those_that_are_tried() {
 async fn only_those_on_hosts_are_left_to_kubeadm() {
     for of in CLUSTERS {
         let world = released(of).await;
-        let (before, is_on_hosts) = (world.dump().await, of.ends_with("/hosts"));
+        let (before, is_on_hosts) = (world.dump().await, !world.state().hosts.is_empty());
         let code = if is_on_hosts { 0 } else { 5 };
         let _ = world.run(&["unmanage", NAME]).await.expect(code);
         assert!(world.dump().await == before, "{of}: the dry run wrote");
@@ -248,7 +259,7 @@ async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    for version in ["0.1.0", "e871d52", "5f9f559"] {
+    for version in ["0.1.0", "e871d52", "5f9f559", "af822eb7"] {
         let allowed = allowed_by(version);
         let _ = all_commands(version, move |action| !allowed.contains(action)).await;
     }
