@@ -116,6 +116,8 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["recover"], 1),
     (&["create", "cluster", "-f", "SPEC"], 1),
     (&["create", "cluster", "-f", "OTHER"], 0),
+    // An adopted cluster is protected.
+    (&["update", "--set", "prevent_destroy=false", "--yes"], 0),
     (&["delete", "cluster", NAME], 0),
     (&["delete", "cluster", NAME, "--yes"], 0),
 ];
