@@ -27,10 +27,10 @@ impl Consoles for Console {
 }
 
 /// Real time, but waits take none: deadlines of ten minutes pass at once.
-struct Hurried(std::sync::Mutex<jiff::Timestamp>);
+pub struct Hurried(std::sync::Mutex<jiff::Timestamp>);
 
 impl Hurried {
-    fn new() -> Arc<Self> {
+    pub fn new() -> Arc<Self> {
         Self::ahead(0)
     }
 

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use kubewright::bootstrap::ssh::{Client, Connection, Known, SshError, Target};
 use kubewright::bootstrap::{Nodes, SshNodes};
-use kubewright::clock::{RandomIds, SystemClock};
-use kubewright::cluster::ProxyCommand;
+use kubewright::clock::{Clock, RandomIds, SystemClock};
+use kubewright::cluster::{Packages, ProxyCommand};
 use kubewright::pki::Pki;
 use kubewright::recipe::Machine;
+use kubewright::task::NodeTask;
 
-use crate::bootstrap::nodes::Console;
+use crate::bootstrap::nodes::{Console, Hurried};
 use crate::bootstrap::sshd::{Sshd, keygen, limits, public, user};
 use crate::support::fleet::{cluster, fleet, machine};
 
@@ -73,6 +74,27 @@ async fn an_allowed_command_carries_pinned_connections_and_leaves_no_process() {
     std::fs::write(&known_hosts, &client.known_hosts).unwrap();
     let output = Command::new("ssh").args(&client.arguments).arg("echo hello").output().unwrap();
     assert_eq!(output.stdout, b"hello\n", "{output:?}");
+}
+
+#[tokio::test]
+async fn a_sleeping_ssm_agent_is_awaited_longer_than_a_boot() {
+    let directory = tempfile::tempdir().unwrap();
+    let key = keygen(directory.path(), "id", "ed25519", "");
+    let script = directory.path().join("proxy.sh");
+    let command = format!("sh {} {{instance_id}}", script.display());
+    let mut spec = cluster(&public(&key), &key, Path::new("/nonexistent"));
+    spec.packages = Packages::Apt { mirror: None, signing_key: None, key_text: None };
+    spec.ssh.proxy_command = Some(ProxyCommand(command.clone()));
+    let pki = Pki::generate(jiff::Timestamp::now()).unwrap();
+    for (answer, minutes) in [("TargetNotConnected", 35), ("Connection refused", 10)] {
+        std::fs::write(&script, format!("echo {answer} >&2; exit 254")).unwrap();
+        let clock = Hurried::new();
+        let begun = clock.now();
+        let nodes = SshNodes::new(Arc::new(Console(None)), clock.clone(), Arc::new(RandomIds)).with_allowed_proxy(&command);
+        let machine = Machine { host_keys: vec![public(&key)], ..machine("a", "nodes", "i-0a", "127.0.0.9") };
+        let error = nodes.run(NodeTask::Prepare, "a", fleet(&spec, &pki, &[machine], &[]), Arc::new(|_| ())).await.unwrap_err();
+        assert_eq!(clock.now().duration_since(begun).as_mins(), minutes, "{error:?}");
+    }
 }
 
 #[test]
