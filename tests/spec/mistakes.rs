@@ -49,6 +49,12 @@ fn ports(entry: &'static str, says: &'static str) -> Case {
     case(Code::Ports, "cni = \"cilium\"", format!("cni = \"cilium\"\nports = [\"53/tcp\", {entry}]"), says, entry)
 }
 
+fn old_release(program: &str, version: &'static str, says: &'static str) -> Case {
+    let sum = "0".repeat(64);
+    let table = format!("[releases.{program}]\nversion = '{version}'\nsha256_amd64 = '{sum}'\nsha256_arm64 = '{sum}'\n");
+    case(Code::Addon, "[ssh]\n", table + "[ssh]\n", says, version)
+}
+
 const COUNT_CP: &str = "count = 3\nmachine_type = \"t3.medium\"";
 const BASTION: &str =
     "name = \"b\"\nrole = \"bastion\"\ncount = 1\nmachine_type = \"t3.micro\"\n[[instance_group]]\nname = \"nodes\"\n";
@@ -161,6 +167,9 @@ pub fn errors() -> Vec<Case> {
         case(WrongType, "schema = 1", "schema = true", "write schema = 1", "schema"),
         case(Host, cni, "cni = \"cilium\"\nmtu = 1400", "is for clusters on hosts", "mtu"),
         case(Packages, source, "source = \"bundle\"\nsigning_key_file = \"key\"", "a bundle has no signing key", "signing_key_file"),
+        old_release("helm", "3.7.2", "needs Helm 3.8.0 or newer"),
+        old_release("containerd", "1.7.29", "needs containerd 2.0.0 or newer"),
+        old_release("runc", "1.0.3", "needs runc 1.1.0 or newer"),
         case(Addon, ssh, "[features]\nargs.busybox.v = \"1\"\n[ssh]\n", "no feature runs", "args.busybox.v"),
         case(Addon, ssh, "[features]\nargs.external-dns.txt-owner-id = \"a\"\n[ssh]\n", "cannot be changed", "args.external-dns.txt-owner-id"),
         case(PodRole, ssh, "[features]\npod_roles = true\n[ssh]\n", "roles for controllers need", "pod_roles"),
