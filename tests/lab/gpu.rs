@@ -32,6 +32,7 @@ pub fn on_a_host(lab: &Lab) {
     cluster.assert_ready(2);
     let read_taints = || cluster.kubectl(&["get", "node", "nuc", "-o", "jsonpath={.spec.taints[*].key}"]);
     assert_eq!(read_taints().trim(), "nvidia.com/gpu");
+    assert!(cluster.kubectl(&["get", "daemonsets", "-A", "-o", "json"]).contains("--pass-device-specs=true"));
     let class = r#"--overrides={"spec": {"runtimeClassName": "nvidia"}}"#;
     cluster.kubectl(&["run", "try", &format!("--image={pause}"), class]);
     cluster.kubectl(&["wait", "--for=condition=Ready", "pod/try", "--timeout=90s"]);

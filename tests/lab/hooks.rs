@@ -7,6 +7,9 @@ use crate::support::cluster::{Cluster, MINIMAL, Spec};
 use crate::support::lab::Lab;
 use crate::support::machine::machines;
 
+/// needrestart would restart the unit of a script that upgrades a library.
+const WITHOUT_NEEDRESTART: &str = "test \"$NEEDRESTART_SUSPEND\" = 1";
+
 /// Each script notes that it ran, and what the machine had by then.
 fn script(name: &str, when: &str, more: &str) -> String {
     let has = "$(ls -d /etc/acme/deep/a /usr/bin/tree /etc/kubernetes/kubelet.conf 2>/dev/null | xargs -rn1 basename | xargs)";
@@ -44,6 +47,7 @@ pub fn run_once_in_their_order(lab: &Lab) {
     with_debian(lab, &hosts);
     // The stand-in kubelet is called like its machine.
     hosts.iter().for_each(|host| drop(host.sh(&format!("hostname {}", host.slot))));
+    plane.sh("mkdir -p /etc/NetworkManager/conf.d");
     let (before, issue) = (inventory(plane), plane.sh("cat /etc/issue; sysctl -n net.core.somaxconn"));
     let base = two_hosts(&cluster).0;
     let files =
@@ -52,7 +56,7 @@ pub fn run_once_in_their_order(lab: &Lab) {
         let scripts =
             [script("late", "after-join", late), script("leave", "before-leave", ""), script("middle", "before-join", "sleep 3")];
         let base = base.replace("name = \"nodes\"", "name = \"nodes\"\nextra_packages = ['tree']");
-        Spec(format!("{base}{}{files}{}", script("first", "before-packages", ""), scripts.concat()))
+        Spec(format!("{base}{}{files}{}", script("first", "before-packages", WITHOUT_NEEDRESTART), scripts.concat()))
     };
     let all = format!("{files}[sysctls]\n'net.core.somaxconn' = 777\n");
     let ran = || hosts.each_ref().map(|host| host.sh("cat /var/tmp/ran; : >/var/tmp/ran"));
@@ -63,6 +67,7 @@ pub fn run_once_in_their_order(lab: &Lab) {
         plane.sh("stat -c %a /etc/acme/deep/a; cat /etc/acme/deep/a /etc/issue; sysctl -n net.core.somaxconn"),
         "600\nit's $ecretours\n777\n"
     );
+    plane.sh("grep -F 'interface-name:cali*' /etc/NetworkManager/conf.d/kubewright.conf");
     cluster.ok(&["update", "--detailed-exitcode"]);
 
     let failing = cluster.write("spec.toml", &with(&all, "echo \"no luck with $TOKEN\"; exit 3"));

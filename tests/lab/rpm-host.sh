@@ -14,5 +14,6 @@ printf '#!/bin/sh\necho Permissive >/run/selinux-mode\n' >/usr/local/bin/setenfo
 chmod +x /usr/local/bin/?etenforce
 systemctl start dbus firewalld
 systemctl stop containerd
-rm /usr/bin/apt* /usr/bin/dpkg* /usr/bin/containerd
+# A minimal Rocky Linux has no tar either.
+rm /usr/bin/apt* /usr/bin/dpkg* /usr/bin/containerd /usr/bin/tar
 ln -sf bash /usr/bin/sh

@@ -29,6 +29,9 @@ pack kubernetes kubelet 1.99.0
 mkdir -p root/usr/bin
 cp /usr/bin/containerd root/usr/bin/
 pack base containerd.io 1.6.20
+mkdir -p root/usr/bin
+cp /usr/bin/tar root/usr/bin/
+pack base tar 1.34
 pack base iptables 1.8.9
 pack base tree 2.1.0
 pack base system-release 9 'Provides: system-release(releasever) = 9'

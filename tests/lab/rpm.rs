@@ -58,8 +58,8 @@ pub fn hosts(lab: &Lab) {
     worker.listen(7777);
     assert!(plane.reaches(worker, 10250) && !plane.reaches(worker, 7777));
     for host in [plane, worker] {
-        let said =
-            host.sh("dnf -qy --disablerepo=dead upgrade; rpm -q kubelet tree containerd.io; getenforce; cat /etc/selinux/config");
+        let said = host
+            .sh("dnf -qy --disablerepo=dead upgrade; rpm -q kubelet tree tar containerd.io; getenforce; cat /etc/selinux/config");
         assert!(
             [&format!("kubelet-{}", lab.kubernetes()), "Permissive", "=permissive"].iter().all(|text| said.contains(text)),
             "{said}"
