@@ -97,6 +97,9 @@ pub fn real(trials: Vec<Trial>) -> Vec<Trial> {
 pub fn run(test: impl Fn(&Lab) + std::panic::RefUnwindSafe) -> Result<(), Failed> {
     let lab = Lab::of_environment()?;
     lab.reset();
+    if std::env::var_os("KUBEWRIGHT_PAUSE").is_some() {
+        pause_at_failure(lab.folder.join("paused"));
+    }
     let result = std::panic::catch_unwind(|| test(&lab));
     // Whatever a test leaves behind must not reach the next one, nor a person who looks at the lab afterwards.
     lab.reset();
@@ -104,6 +107,17 @@ pub fn run(test: impl Fn(&Lab) + std::panic::RefUnwindSafe) -> Result<(), Failed
         let text = panic.downcast_ref::<String>().cloned();
         Failed::from(text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default())
     })
+}
+
+/// A panic hook runs before the test's directories are dropped, so its state and its kubeconfig still exist.
+fn pause_at_failure(marker: PathBuf) {
+    std::panic::set_hook(Box::new(move |panic| {
+        eprintln!("{panic}\nThe machines stay until {} is removed.", marker.display());
+        std::fs::write(&marker, "").expect("the lab's folder");
+        while marker.exists() {
+            std::thread::sleep(Duration::from_secs(1));
+        }
+    }));
 }
 
 /// Runs to the end, but not for ever.
