@@ -45,6 +45,8 @@ pub fn with_stand_ins(lab: &Lab) {
     let [own, bare] = &hosts;
     own.sh("cp /usr/bin/containerd /usr/local/bin/ && ctr namespaces create moby");
     bare.sh("systemctl disable --now containerd && dpkg --purge containerd && ! command -v ctr");
+    // The stand-in kubelet is called like its machine.
+    hosts.iter().for_each(|host| drop(host.sh(&format!("hostname {}", host.slot))));
     let before = hosts.each_ref().map(inventory);
     applied(&cluster, "create", &with_upstream(&two_hosts(&cluster)), &[]).says(&["2 of 2 nodes joined"]);
     hosts.iter().for_each(|host| assert_serves(host, PINNED));

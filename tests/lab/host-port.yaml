@@ -1,6 +1,7 @@
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: { name: ports }
+# Elsewhere Pod Security forbids a hostPort.
+metadata: { name: ports, namespace: kube-system }
 spec:
   selector: { matchLabels: { app: ports } }
   template:
