@@ -37,9 +37,11 @@ pub(super) fn carry_over<'a>(
     for (keys, group) in groups.iter_mut().zip(&named) {
         super::gpu::carry_over(import, cluster, group, keys);
     }
-    // kops installs containerd from its release too.
+    // kops installs containerd from its release too, unless it is told that the image has it.
+    let is_in_image = cluster.spec.take("containerd.skipInstall", Node::flag) == Some(true);
+    let containerd = if is_in_image { Runtime::Containerd } else { Runtime::UpstreamContainerd };
     for keys in groups.iter_mut().filter_map(Value::as_object_mut).filter(|keys| keys.get("role") != Some(&json!("bastion"))) {
-        keys.entry("runtime").or_insert(Runtime::UpstreamContainerd.as_str().into());
+        keys.entry("runtime").or_insert(containerd.as_str().into());
     }
     import.draft.set("instance_group", groups);
     named

@@ -220,6 +220,17 @@ pub(super) const MACHINES: &[Rule] = &[
         "version runc.version",
         differs("containerd and runc are kubewright's pinned releases; [releases] names others"),
     ),
+    (
+        "containerd.",
+        "packages runc.packages",
+        missing("machines download from GitHub; set packages.containerd_mirror and [releases]"),
+    ),
+    ("containerd.", "registryMirrors", missing("no mirror serves every registry; name each registry in [[registries]]")),
+    (
+        "containerd.",
+        "configOverride configAdditions",
+        missing("[containerd] sets fields of its config.toml, and [[registries]] its mirrors"),
+    ),
     ("containerd.", "*", missing("[containerd] sets fields of its config.toml")),
     ("kubelet.", "anonymousAuth=false authenticationTokenWebhook=true authorizationMode=Webhook", DROPPED),
     (

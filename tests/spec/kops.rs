@@ -67,6 +67,7 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
         ("cloudLabels: {Team: 7, kubernetes.io/cluster/shop: owned}", "", "/tags", json!({"Team": "7"})),
         ("containerd: {registryMirrors: {docker.io: ['https://m.example.com']}}", "", "/registries/0/name", json!("docker.io")),
         ("clusterAutoscaler: {enabled: false, expander: random}", "minSize: 4", "/instance_group/1/count", json!(4)),
+        ("containerd: {skipInstall: true}", "", "/instance_group/0/runtime", json!("containerd")),
         ("containerRuntime: crio", "", "/instance_group/0/runtime", json!("cri-o")),
         ("", "image: 137112412989/al2023-ami-2023.6.1-kernel-6.1-x86_64", "/instance_group/1/image", json!("amazon-linux-2023")),
         ("", "image: 792107900819/Rocky-9-EC2-Base-9.5-20241118.0.aarch64", "/instance_group/1/image", json!("rocky-9")),
@@ -218,6 +219,20 @@ fn a_range_or_spot_instances_make_an_auto_scaling_group_where_one_can_work() {
     assert!(of(CLUSTER).spec.contains("scale = "));
     let too_old = of(&CLUSTER.replace("1.33", "1.29"));
     assert!(too_old.spec.contains("count = 1") && placed(&too_old).iter().any(|note| note.2 == "maxSize"));
+}
+
+#[test]
+fn a_source_of_containerd_or_of_images_points_to_its_own_key() {
+    for (field, key) in [
+        ("packages: {urlAmd64: 'https://a.example.com/c.tgz'}", "packages.containerd_mirror"),
+        ("runc: {packages: {urlAmd64: 'https://a.example.com/runc'}}", "packages.containerd_mirror"),
+        ("registryMirrors: {'*': ['https://a.example.com']}", "[[registries]]"),
+        ("registryMirrors: {'*': ['https://a.example.com'], quay.io: ['https://b.example.com']}", "[[registries]]"),
+        ("configOverride: 'version = 2'", "[[registries]]"),
+    ] {
+        let notes = with(&format!("containerd: {{{field}}}"), "").notes;
+        assert!(notes.iter().any(|note| note.text.contains(key)), "{field}: {notes:?}");
+    }
 }
 
 #[test]
