@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 pub mod authentication;
 mod charts;
 pub mod components;
+pub mod containerd;
 pub mod dns;
 pub mod events_etcd;
 mod existing;

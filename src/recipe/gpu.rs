@@ -44,9 +44,12 @@ mod tests {
     fn every_version_of_the_configuration_has_the_handler_beside_runc() {
         let (old, new) = ("io.containerd.grpc.v1.cri", "io.containerd.cri.v1.runtime");
         let cluster = crate::desired::fixture::cluster();
-        for (settings, plugins) in
-            [(json!({}), [old, new]), (json!({"oom_score": 1}), [old, old]), (json!({"version": 3}), [new, new])]
-        {
+        for (settings, plugins) in [
+            (json!({}), [old, new, new]),
+            (json!({"oom_score": 1}), [old; 3]),
+            (json!({"version": 3}), [new; 3]),
+            (json!({"version": 4}), [new; 3]),
+        ] {
             let configs = containerd_configs(&cluster, settings.as_object().unwrap(), Some(Gpu::Nvidia)).unwrap();
             for (text, plugin) in configs.iter().zip(plugins) {
                 let read: serde_json::Value = toml::from_str(text).unwrap();

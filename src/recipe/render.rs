@@ -56,11 +56,13 @@ pub fn render(cluster: &Cluster, machines: &[Machine], ca_cert: Option<&str>) ->
             Machines::Hosts(_) => {}
         }
         if group.settings.runtime.is_containerd() {
-            let [version_2, version_3] = containerd::containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)?;
+            let [version_2, version_3, version_4] =
+                containerd::containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)?;
             if group.settings.runtime == Runtime::Containerd {
                 put("etc/containerd/config.toml (containerd 1)", &version_2);
             }
             put("etc/containerd/config.toml (containerd 2)", &version_3);
+            put("etc/containerd/config.toml (containerd 2.3 and newer)", &version_4);
         }
         for file in (runtime::setup(group.settings.runtime).files)(cluster)? {
             put(file.path.trim_start_matches('/'), file.text.expose());

@@ -123,7 +123,7 @@ mod tests {
         for (minors, sums) in released {
             for cluster in minors.filter(|minor| KubernetesVersion::SUPPORTED_MINORS.contains(minor)).map(on_hosts) {
                 assert_eq!(
-                    containerd_sums(&cluster, &Default::default(), None).unwrap().map(|sum| sum[..8].to_owned()),
+                    containerd_sums(&cluster, &Default::default(), None).unwrap().map(|sum| sum[..8].to_owned())[..2],
                     sums,
                     "{}",
                     cluster.kubernetes

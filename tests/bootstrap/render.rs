@@ -124,7 +124,8 @@ fn what_is_laid_over_the_pod_network_is_a_file_of_the_first_control_plane() {
 #[test]
 fn containerd_reads_what_others_add_to_its_configuration() {
     let files = render(&spec(), &machines(), None).unwrap();
-    for (version, path) in [(2, "etc/containerd/config.toml (containerd 1)"), (3, "etc/containerd/config.toml (containerd 2)")] {
+    for (version, of) in [(2, "1"), (3, "2"), (4, "2.3 and newer")] {
+        let path = format!("etc/containerd/config.toml (containerd {of})");
         let config: toml::Table = text(&files, &format!("nodes-us-east-1a-1/{path}")).parse().unwrap();
         assert_eq!(config["version"].as_integer(), Some(version));
         assert_eq!(config["imports"].as_array().unwrap(), &["/etc/containerd/conf.d/*.toml".into()], "{path}");

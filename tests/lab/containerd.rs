@@ -50,6 +50,9 @@ pub fn with_stand_ins(lab: &Lab) {
     let before = hosts.each_ref().map(inventory);
     applied(&cluster, "create", &with_upstream(&two_hosts(&cluster)), &[]).says(&["2 of 2 nodes joined"]);
     hosts.iter().for_each(|host| assert_serves(host, PINNED));
+    // NVIDIA's operator writes a drop-in of the version that `containerd config dump` prints.
+    own.sh("cd /etc/containerd && mkdir conf.d && containerd config dump | grep ^version >conf.d/99-nvidia.toml");
+    own.sh("systemctl restart containerd && rm -r /etc/containerd/conf.d");
     cluster.ok(&["update", "--detailed-exitcode"]);
     let back = cluster.run(&["update", "-f", &cluster.write("own.toml", &two_hosts(&cluster))]).expect(5);
     back.says(&["nuc: containerd is missing"]);

@@ -31,7 +31,7 @@ impl Disk {
         }
         match task {
             NodeTask::Adopt | NodeTask::Prepare | NodeTask::Refresh | NodeTask::Upgrade | NodeTask::UpgradeFirst => {
-                let [config, _] = containerd_sums(&fleet.cluster, &Default::default(), None).unwrap_or_default();
+                let [config, ..] = containerd_sums(&fleet.cluster, &Default::default(), None).unwrap_or_default();
                 let owner = identity(&fleet.cluster, &fleet.pki).unwrap_or_default();
                 self.0 += &format!(
                     "fact cluster {owner}\nfact uid {}\nfact node {}\nfact containerd_config {config}\nfact reboot no\nfact swap 0\n",

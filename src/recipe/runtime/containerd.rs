@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Mirrored, OPEN_FILES, Setup, file};
 use crate::cluster::components::lay_over;
+use crate::cluster::containerd::file_version;
 use crate::cluster::{Cluster, Fields, Gpu, InstanceGroup, policy};
 use crate::digest::sha256;
 use crate::recipe::kubeadm::{File, Place};
@@ -30,21 +31,23 @@ fn mirrors(registries: &[Mirrored<'_>]) -> Result<Vec<File>, String> {
     registries.iter().map(one).collect()
 }
 
-/// `/etc/containerd/config.toml` for containerd 1.x and 2.x, with these settings of the spec.
-pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields, gpu: Option<Gpu>) -> Result<[String; 2], String> {
-    let values = json!({"pause": policy(cluster.kubernetes).sandbox_image(), "gpu_runtime": gpu.map(Gpu::runtime_path)});
-    let [v2, v3] = [render("containerd/v2.toml.j2", &values)?, render("containerd/v3.toml.j2", &values)?];
+/// `/etc/containerd/config.toml` for containerd 1, for 2.0 to 2.2, and for later ones, with these settings of the spec.
+pub(crate) fn containerd_configs(cluster: &Cluster, settings: &Fields, gpu: Option<Gpu>) -> Result<[String; 3], String> {
+    let render_version = |version: u64| {
+        let (pause, gpu_runtime) = (policy(cluster.kubernetes).sandbox_image(), gpu.map(Gpu::runtime_path));
+        let template = if version < 3 { "containerd/v2.toml.j2" } else { "containerd/v3.toml.j2" };
+        render(template, json!({"version": version, "pause": pause, "gpu_runtime": gpu_runtime}))
+    };
+    // Each gets its newest version, because containerd refuses a drop-in of a higher version than this file's.
     if settings.is_empty() {
-        return Ok([v2, v3]);
+        return Ok([render_version(2)?, render_version(3)?, render_version(4)?]);
     }
-    // containerd 2 reads both versions of the file, so the settings choose one.
-    let mut plugins = settings.get("plugins").and_then(Value::as_object).into_iter().flat_map(Fields::keys);
-    let is_v3 = settings.get("version").is_some_and(|version| version == 3) || plugins.any(|name| name.contains(".cri.v1."));
-    let mut fields: Fields = toml::from_str(if is_v3 { &v3 } else { &v2 }).map_err(|error| error.to_string())?;
+    // containerd reads the older versions too, so the settings choose one.
+    let mut fields: Fields = toml::from_str(&render_version(file_version(settings))?).map_err(|error| error.to_string())?;
     lay_over(&mut fields, settings);
     let text = toml::to_string(&fields).map_err(|error| format!("[containerd] of the spec cannot be written: {error}"))?;
     let text = format!("# Written by kubewright; changes are overwritten.\n{text}");
-    Ok([text.clone(), text])
+    Ok([text.clone(), text.clone(), text])
 }
 
 fn values(cluster: &Cluster, group: &InstanceGroup) -> Result<Value, String> {
@@ -62,7 +65,7 @@ pub(crate) fn containerd_settings(cluster: &Cluster, group: &InstanceGroup) -> R
 }
 
 /// Checksums of the configurations that containerd may have.
-pub(crate) fn containerd_sums(cluster: &Cluster, settings: &Fields, gpu: Option<Gpu>) -> Result<[String; 2], String> {
+pub(crate) fn containerd_sums(cluster: &Cluster, settings: &Fields, gpu: Option<Gpu>) -> Result<[String; 3], String> {
     Ok(containerd_configs(cluster, settings, gpu)?.map(sha256))
 }
 
