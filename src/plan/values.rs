@@ -1,5 +1,7 @@
 //! Values that Kubernetes or a machine would reject. The plan refuses them, not the loader, so that a stored spec always opens.
 
+mod containerd;
+
 use std::path::Path;
 
 use crate::cluster::components::AUDIT_LOGS;
@@ -34,6 +36,7 @@ pub(super) fn refuse_wrong(builder: &mut Builder<'_>) {
             builder.error(wrong.what, wrong.advice);
         }
     }
+    builder.plan.warnings.extend(containerd::warn_of_ignored_fields(cluster));
 }
 
 /// `minor` is only for the messages, which have to be equal before and after an upgrade.
@@ -47,6 +50,7 @@ fn find_wrong(cluster: &Cluster, minor: &str) -> Vec<WrongValue> {
     all.extend(check_anonymous_auth(cluster));
     all.extend(check_audit_log(cluster));
     all.extend(check_file_paths(cluster));
+    all.extend(containerd::find_wrong(cluster));
     all
 }
 

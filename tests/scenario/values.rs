@@ -10,6 +10,8 @@ use crate::support::beside::with;
 use crate::support::racks::rack;
 use crate::support::world::*;
 
+const MIRRORS: &str = "{'io.containerd.grpc.v1.cri'.registry.mirrors.'docker.io'.endpoint = ['https://a.example.com']}";
+
 async fn plan(world: &World, edits: &[&str]) -> Ran {
     let flags = edits.iter().flat_map(|edit| ["--set", *edit]);
     world.run(&Vec::from_iter(["update"].into_iter().chain(flags))).await
@@ -31,6 +33,8 @@ async fn a_value_that_would_be_rejected_is_refused_and_its_correction_is_taken()
         ("api_server.extra_args.disable-admission-plugins", "PersistentVolumeLabel", "Priority", "PersistentVolumeLabel"),
         ("api_server.extra_args.anonymous-auth", "False", "true", "probes"),
         ("api_server.extra_args.audit-log-path", "/var/log/kubernetes/audit.log", "/var/log/kubernetes/audit/a", "mount"),
+        ("containerd.plugins", MIRRORS, "{'io.containerd.grpc.v1.cri'.registry.mirrors = {}}", "[[registries]]"),
+        ("containerd.plugins", &MIRRORS.replace("grpc.v1.cri", "cri.v1.images"), "{}", "[[registries]]"),
         ("files", "{path = '/etc/default/kubelet', content = 'a'}", "{path = '/etc/default/own', content = 'a'}", "kubelet_args"),
     ] {
         let _ = plan(&world, &[&format!("{key}={wrong}")]).await.expect(5).says(&[says]);
@@ -39,6 +43,21 @@ async fn a_value_that_would_be_rejected_is_refused_and_its_correction_is_taken()
     for (read_only, code) in [(true, 5), (false, 0)] {
         let volume = format!("api_server.extra_volumes={{name = 'logs', host_path = '/logs', read_only = {read_only}}}");
         let _ = plan(&world, &[&volume, "api_server.extra_args.audit-log-path=/logs/a"]).await.expect(code);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn settings_that_containerd_2_rejects_or_ignores_are_named() {
+    let world = World::of(SMALL).await;
+    let upstream = "instance_group.nodes.runtime=containerd-upstream";
+    let shim = "containerd.plugins={'io.containerd.grpc.v1.cri'.containerd.runtimes.old.runtime_type = 'io.containerd.runc.v1'}";
+    let _ = plan(&world, &[shim]).await.expect(0).silent_about("may ignore");
+    let _ = plan(&world, &[shim, upstream]).await.expect(5).says(&["io.containerd.runc.v2"]);
+    let _ = plan(&world, &[shim, "containerd.version=3"]).await.expect(0).says(&["may ignore \"containerd\""]);
+    let sum = "0".repeat(64);
+    for (version, code) in [("2.2.9", 5), ("2.3.0", 0)] {
+        let release = format!("releases.containerd={{version = '{version}', sha256_amd64 = '{sum}', sha256_arm64 = '{sum}'}}");
+        let _ = plan(&world, &[upstream, &release, "containerd.version=4"]).await.expect(code);
     }
 }
 
