@@ -63,7 +63,7 @@ impl Doomed {
 
 /// The plan of `delete cluster`: everything that carries the uid, whether recorded or not, and the cluster's records.
 pub fn delete(cluster: &str, uid: &str, region: &str, recorded: &State, observed: &Observed) -> Plan {
-    let found = Found::new(observed, uid, recorded);
+    let found = Found::by_tags(observed, uid, recorded);
     let mut doomed: Vec<Doomed> = found
         .all()
         .into_iter()
@@ -91,7 +91,7 @@ pub fn delete(cluster: &str, uid: &str, region: &str, recorded: &State, observed
 
 /// The cluster's VPC, and the ids of all that goes with it or is ending already.
 pub fn going(uid: &str, recorded: &State, observed: &Observed) -> (Option<String>, BTreeSet<String>) {
-    let found = Found::new(observed, uid, recorded);
+    let found = Found::by_tags(observed, uid, recorded);
     let ending = leaving(observed, uid).into_iter().map(|doomed| doomed.id);
     let groups = observed.scaling_groups.iter().filter(|group| !found.strangers.contains(&group.name.as_str()));
     let members = groups.flat_map(|group| &group.members).map(|member| member.id.clone());

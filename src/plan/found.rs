@@ -119,6 +119,8 @@ struct Known<'a> {
     uid: &'a str,
     by_id: BTreeMap<&'a str, &'a ResourceId>,
     attempts: BTreeSet<&'a str>,
+    /// The attempts of open intents, if an instance that is not recorded needs one of them.
+    launches: Option<BTreeSet<&'a str>>,
 }
 
 impl<'a> Known<'a> {
@@ -130,7 +132,17 @@ impl<'a> Known<'a> {
             uid,
             by_id: own.map(|(resource, record)| (record.id.as_str(), resource)).collect(),
             attempts: attempts.filter(|attempt| !attempt.is_empty()).collect(),
+            launches: None,
         }
+    }
+
+    fn is_foreign(&self, resource: &ResourceId, attempt: Option<&str>) -> bool {
+        // A state that records nothing is being recovered, and a person confirms what is found.
+        if self.by_id.is_empty() {
+            return false;
+        }
+        let launches = self.launches.as_ref().filter(|_| matches!(resource, ResourceId::Instance(_)));
+        attempt.is_none_or(|attempt| self.attempts.contains(attempt) || launches.is_some_and(|open| !open.contains(attempt)))
     }
 
     /// Live objects of one kind that are the cluster's, by resource. The recorded one stands first, whatever became of its
@@ -148,9 +160,8 @@ impl<'a> Known<'a> {
                 continue;
             }
             let attempt = object.tags().get(tags::ATTEMPT).map(String::as_str);
-            let copied = !self.by_id.is_empty() && attempt.is_none_or(|attempt| self.attempts.contains(attempt));
             match object.tags().get(tags::RESOURCE).map(|text| text.parse::<ResourceId>()) {
-                Some(Ok(resource)) if !copied => found.entry(resource).or_default().push(object),
+                Some(Ok(resource)) if !self.is_foreign(&resource, attempt) => found.entry(resource).or_default().push(object),
                 _ => strangers.push(object.id()),
             }
         }
@@ -188,8 +199,18 @@ pub struct Found<'a> {
 }
 
 impl<'a> Found<'a> {
+    /// Machines get secrets, so an instance counts only if it is recorded or an open intent has launched it.
     pub fn new(observed: &'a Observed, uid: &str, recorded: &State) -> Self {
-        let known = Known::new(uid, recorded);
+        let launches = Some(recorded.intents.keys().map(String::as_str).collect());
+        Self::sort_all(observed, &Known { launches, ..Known::new(uid, recorded) })
+    }
+
+    /// Also the instances that another copy of the state may have launched. No work may be sent to those.
+    pub fn by_tags(observed: &'a Observed, uid: &str, recorded: &State) -> Self {
+        Self::sort_all(observed, &Known::new(uid, recorded))
+    }
+
+    fn sort_all(observed: &'a Observed, known: &Known<'_>) -> Self {
         let mut strangers = vec![];
         Self {
             vpcs: known.sort(&observed.vpcs, &mut strangers),

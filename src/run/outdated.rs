@@ -75,7 +75,7 @@ impl Evidence {
         if state.applied == 0 {
             return None;
         }
-        let found = Found::new(&self.unstamped, &state.uid, state);
+        let found = Found::by_tags(&self.unstamped, &state.uid, state);
         let (resource, id, ..) = found.all().into_iter().find(|(resource, id, _, is_twin)| {
             let is_recorded = state.resources.get(*resource).is_some_and(|record| record.id == *id);
             let is_intended = state.intents.values().any(|intent| intent.resource == **resource);

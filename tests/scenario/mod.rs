@@ -79,6 +79,7 @@ mod status;
 mod store;
 mod takeover;
 mod terraform;
+mod trust;
 mod unknown;
 mod upgrade;
 mod upgrade_apis;

@@ -132,6 +132,13 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     page.labelled(2, 10, "uid", vec![recovery.uid.clone().into()]);
     page.labelled(2, 10, "spec", vec![format!("revision {}", recovery.state.revision).into()]);
     page.labelled(2, 10, "found", vec![found.into()]);
+    if matches!(recovery.state.model.platform, Platform::Ec2(_)) && !done {
+        let advice = "anybody can set tags, and these will get the cluster's secrets; check that they are yours";
+        page.labelled(2, 10, "instances", vec![advice.into()]);
+        for (slot, node) in &recovery.state.nodes {
+            page.labelled(2, 10, "", vec![format!("{}  {slot}", node.instance).into()]);
+        }
+    }
     if let Some(why) = &recovery.damaged {
         page.labelled(2, 10, "damaged", vec![format!("the existing state: {why}").into()]);
     }

@@ -1,0 +1,45 @@
+//! Who gets the cluster's secrets, and who keeps a way in.
+
+use kubewright::store::{Condition, Objects};
+
+use crate::support::world::*;
+
+const PLANE: &str = "control-plane-us-east-1a-1";
+
+/// Launches a copy of the control-plane node behind kubewright's back, with these tags in place of its own.
+fn plant_copy(world: &World, tags: &[(&str, &str)]) -> String {
+    let (own, id) = (world.instance(PLANE), "i-ffffffffffffffff0".to_owned());
+    world.cloud.edit(|account| {
+        let mut copy = account.instances[&own].clone();
+        copy.seen.id.clone_from(&id);
+        (copy.seen.private_address, copy.seen.public_address) = (Some("10.20.0.99".into()), Some("192.0.2.99".into()));
+        copy.seen.tags.extend(tags.iter().map(|(key, value)| (format!("kubewright.io/{key}"), (*value).to_owned())));
+        account.instances.insert(id.clone(), copy);
+    });
+    id
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_instance_that_no_intent_launched_fills_no_slot() {
+    for slot in [PLANE, "control-plane-us-east-1a-2", "nodes-us-east-1a-2"] {
+        let world = World::of(SMALL).await;
+        let foreign = plant_copy(&world, &[("attempt", &"0".repeat(32)), ("resource", &format!("instance/{slot}"))]);
+        for (group, count) in [("control-plane", "3"), ("nodes", "2")] {
+            let _ = world.run(&["scale", group, "--count", count, "--yes"]).await.expect(0).says(&[&foreign, "left alone"]);
+        }
+        let nodes = world.state().nodes;
+        assert!(nodes.len() == 5 && nodes.values().all(|node| node.instance != foreign), "{slot}: {nodes:?}");
+        assert!(world.cloud.edit(|account| account.instances[&foreign].seen.runs()), "{slot}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn recover_lists_the_instances_that_it_would_trust() {
+    let world = World::of(SMALL).await;
+    let nodes = world.state().nodes;
+    for key in world.dump().await.into_keys().filter(|key| key.contains("state.json")) {
+        world.memory().delete(&key, Condition::Always).await.unwrap();
+    }
+    let _ =
+        world.run(&["recover", NAME]).await.expect(0).says(&Vec::from_iter(nodes.values().map(|node| node.instance.as_str())));
+}
