@@ -1,6 +1,6 @@
 //! Runs the graph: every action as soon as all that it waits for is done.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::StreamExt;
@@ -8,11 +8,12 @@ use futures::stream::FuturesUnordered;
 use tokio::sync::{RwLock, Semaphore};
 
 use crate::apply::event::{Event, Failure};
+use crate::apply::fleet::addresses;
 use crate::apply::graph::Graph;
 use crate::apply::work::{self, Performed, Shared};
-use crate::apply::world::{Addresses, NodeInputs, World};
+use crate::apply::world::{NodeInputs, World};
 use crate::desired::ResourceId;
-use crate::observed::{Instance, Observed};
+use crate::observed::Observed;
 use crate::plan::{Action, Plan, Work};
 use crate::task::NodeTask;
 
@@ -87,7 +88,7 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
         balancer: Default::default(),
         ipv6_range: Default::default(),
         spot: observed.instances.iter().map(|instance| (instance.id.clone(), instance.spot)).collect(),
-        addresses: RwLock::new(addresses(observed, &world)),
+        addresses: RwLock::new(addresses(&world.record.state(), &observed.instances)),
         world: Arc::clone(&world),
         inputs,
     });
@@ -174,18 +175,4 @@ async fn timed(shared: Arc<Shared>, action: Action) -> (Action, Result<Performed
     let result = work::perform(&shared, &action).await;
     let seconds = shared.world.clock.now().duration_since(begun).as_secs_f64();
     (action, result, seconds)
-}
-
-fn addresses(observed: &Observed, world: &World) -> Addresses {
-    let state = world.record.state();
-    let by_id: BTreeMap<&str, &Instance> = observed.instances.iter().map(|instance| (instance.id.as_str(), instance)).collect();
-    state
-        .resources
-        .iter()
-        .filter(|(resource, _)| matches!(resource, ResourceId::Instance(_)))
-        .filter_map(|(resource, record)| {
-            let instance = by_id.get(record.id.as_str())?;
-            Some((resource.clone(), (instance.private_address.clone(), instance.public_address.clone())))
-        })
-        .collect()
 }

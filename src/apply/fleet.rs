@@ -110,10 +110,14 @@ fn place<'a>(cluster: &'a Cluster, slot: &str) -> Option<(&'a InstanceGroup, Str
     Some((cluster.group(&slot.group)?, slot.zone))
 }
 
-/// Where the machines are that live now.
-pub fn addresses(instances: &[Instance]) -> Addresses {
-    let resource = |instance: &Instance| instance.tags.get(tags::RESOURCE).and_then(|text| text.parse::<ResourceId>().ok());
-    let live = instances.iter().filter(|instance| instance.is_live());
-    live.filter_map(|instance| Some((resource(instance)?, (instance.private_address.clone(), instance.public_address.clone()))))
+/// Where the recorded machines are now. They are matched by id, because a copy of an instance has its tags.
+pub fn addresses(state: &State, instances: &[Instance]) -> Addresses {
+    let by_id: BTreeMap<&str, &Instance> = instances.iter().map(|instance| (instance.id.as_str(), instance)).collect();
+    let machines = state.resources.iter().filter(|(resource, _)| matches!(resource, ResourceId::Instance(_)));
+    machines
+        .filter_map(|(resource, record)| {
+            let instance = by_id.get(record.id.as_str())?;
+            Some((resource.clone(), (instance.private_address.clone(), instance.public_address.clone())))
+        })
         .collect()
 }

@@ -41,7 +41,8 @@ async fn ask(env: &Env, state: &State, observed: Option<&Observed>, query: Query
     let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
     let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
     let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-    let fleet = Arc::new(fleet_of(state, &inputs, &observed.map(|observed| addresses(&observed.instances)).unwrap_or_default()));
+    let fleet =
+        Arc::new(fleet_of(state, &inputs, &observed.map(|observed| addresses(state, &observed.instances)).unwrap_or_default()));
     let nodes = env.nodes(env.cloud_of(state).await.map_err(|error| error.to_string())?);
     let planes = fleet.ready_control_planes.iter().filter_map(|slot| fleet.machines.get(slot));
     let running = planes.filter(|machine| {

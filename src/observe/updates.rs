@@ -80,7 +80,7 @@ pub(crate) async fn outdated(
 async fn ask(env: &Env, state: &State, observed: &Observed, patience: Duration) -> Result<Vec<String>, OperationError> {
     let Some(pki) = stored_pki(&env.store(&state.cluster)?).await? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(&observed.instances)));
+    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(state, &observed.instances)));
     let nodes = env.nodes(env.cloud_of(state).await?);
     let each = fleet.ready_control_planes.iter().chain(&fleet.etcd_machines).map(async |slot| {
         tokio::select! {

@@ -277,7 +277,7 @@ async fn without_zone(env: &Env, state: &State, keys: &Pki) -> Result<Option<(St
     let instances = account::machines(cloud.as_ref(), state).await?;
     let mut state = state.clone();
     state.nodes.retain(|_, node| instances.iter().any(|instance| instance.id == node.instance && instance.runs()));
-    Ok(serving(&state, keys, &addresses(&instances)))
+    Ok(serving(&state, keys, &addresses(&state, &instances)))
 }
 
 /// A control plane whose API server answers, and the address that the API's name has for it.

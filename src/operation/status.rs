@@ -199,7 +199,7 @@ async fn certificates(env: &Env, state: &State, seen: Option<&Observed>, keys: &
     let Some(observed) = seen else { return Err("the machines' addresses are not known".into()) };
     let Some(pki) = keys.clone()? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
-    let mut fleet = fleet_of(state, &inputs, &addresses(&observed.instances));
+    let mut fleet = fleet_of(state, &inputs, &addresses(state, &observed.instances));
     let runs = |machine: &Machine| observed.instances.iter().any(|one| one.id == machine.instance && one.runs());
     let running: BTreeSet<String> = fleet.machines.values().filter(|machine| runs(machine)).map(|one| one.slot.clone()).collect();
     fleet.ready_control_planes.retain(|slot| running.contains(slot));

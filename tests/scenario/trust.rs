@@ -43,3 +43,16 @@ async fn recover_lists_the_instances_that_it_would_trust() {
     let _ =
         world.run(&["recover", NAME]).await.expect(0).says(&Vec::from_iter(nodes.values().map(|node| node.instance.as_str())));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_an_instance_does_not_lend_it_its_address() {
+    let world = World::of(SMALL).await;
+    plant_copy(&world, &[]);
+    let instances = world.cloud.edit(|account| Vec::from_iter(account.instances.values().map(|one| one.seen.clone())));
+    let state = world.state();
+    let found = kubewright::apply::addresses(&state, &instances);
+    assert_eq!(found.len(), 2);
+    for (resource, (private, _)) in found {
+        assert_eq!(private, state.resources[&resource].private_address, "{resource}");
+    }
+}

@@ -92,7 +92,7 @@ impl LiveCluster {
         let instances = account::machines(cloud.as_ref(), &state).await?;
         let pki = stored_pki(&store).await?.ok_or_else(|| OperationError::NoKeys { cluster: name.to_owned() })?;
         let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-        let mut fleet = fleet_of(&state, &inputs, &addresses(&instances));
+        let mut fleet = fleet_of(&state, &inputs, &addresses(&state, &instances));
         let live: BTreeSet<&str> = instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();
         // A host that is to leave counts no more, so that a restore can do without a dead one.
         let is_wanted = |machine: &Machine| match state.model.platform {

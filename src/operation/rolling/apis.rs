@@ -72,7 +72,7 @@ pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Diagnostic>
 
 /// Asks every API server, since each one counts for itself.
 pub(super) async fn asked(observer: &Observer<'_>, state: &State, seen: &Seen) -> ApiUses {
-    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(&seen.instances)));
+    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(state, &seen.instances)));
     let planes = live_planes(&fleet, &seen.instances);
     let each = planes.iter().map(|slot| async { (slot.clone(), observer.ask(Query::Deprecated, slot, &fleet).await) });
     let (now, mut all) = (super::observer::now(observer.env), ApiUses::default());

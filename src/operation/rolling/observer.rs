@@ -86,7 +86,7 @@ impl Observer<'_> {
             }
         };
         let (instances, records) = futures::try_join!(account::machines(self.cloud.as_ref(), state), records)?;
-        let fleet = Arc::new(fleet_of(state, &self.inputs, &addresses(&instances)));
+        let fleet = Arc::new(fleet_of(state, &self.inputs, &addresses(state, &instances)));
         let planes = live_planes(&fleet, &instances);
         let (answering, silent) = self.apis(&state.cluster, &planes, &fleet).await?;
         let now = now(self.env);

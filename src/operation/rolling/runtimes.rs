@@ -76,7 +76,7 @@ pub(super) async fn ask_runtimes(
         let is_old = group.image_alias().and_then(containerd_of).is_some_and(|(major, ..)| major < 2);
         if is_old { &mut support.lacking } else { &mut support.unknown }.insert(group.name.clone());
     }
-    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(&seen.instances)));
+    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(state, &seen.instances)));
     let staying = fleet.machines.iter().filter_map(|(slot, machine)| {
         Some((slot, fleet.group_of(machine).filter(is_packaged).filter(|group| !is_replaced(group))?))
     });

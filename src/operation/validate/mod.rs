@@ -148,7 +148,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
         // In the middle of an upgrade one is drained and serves.
         in_place: true,
     };
-    let mut fleet = fleet_of(&state, &inputs, &addresses(&observed.instances));
+    let mut fleet = fleet_of(&state, &inputs, &addresses(&state, &observed.instances));
     with_scaled(&mut fleet, &scaled);
     observed.instances.extend(scaled);
     let fleet = Arc::new(fleet);
