@@ -112,7 +112,7 @@ impl SshNodes {
             return Ok(line.clone());
         }
         if let Some(host) = &machine.host {
-            let target = self.host_target(host, &fleet.cluster.ssh).await;
+            let target = self.host_target(host, &fleet.cluster.ssh).await.map_err(|cause| Failure::at("ssh", cause))?;
             let line = Line::new(target, self.limits, self.clock.clone(), None).slower(fleet.cluster.timeout_factor);
             return Ok(locked(&self.lines)
                 .entry(place)

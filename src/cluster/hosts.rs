@@ -34,6 +34,15 @@ pub struct SshServer {
     pub explicit: Explicit,
 }
 
+impl SshServer {
+    /// Whether user and address are safe in a shell: `%r` and `%h` of a `ProxyCommand` are not quoted.
+    pub fn has_plain_names(&self) -> bool {
+        let is_plain =
+            |name: &str| !name.starts_with('-') && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+        is_plain(&self.user) && is_plain(&self.address)
+    }
+}
+
 /// Whether the spec itself says `root` and port 22. Only a default gives way to `~/.ssh/config`.
 #[derive(Clone, Copy, Debug, Default, Eq, Serialize, Deserialize)]
 pub struct Explicit {

@@ -12,6 +12,7 @@ use kubewright::cluster::{Packages, ProxyCommand};
 use kubewright::pki::Pki;
 use kubewright::recipe::Machine;
 use kubewright::task::NodeTask;
+use serde_json::json;
 
 use crate::bootstrap::nodes::{Console, Hurried};
 use crate::bootstrap::sshd::{Sshd, keygen, limits, public, user};
@@ -94,6 +95,25 @@ async fn a_sleeping_ssm_agent_is_awaited_longer_than_a_boot() {
         let machine = Machine { host_keys: vec![public(&key)], ..machine("a", "nodes", "i-0a", "127.0.0.9") };
         let error = nodes.run(NodeTask::Prepare, "a", fleet(&spec, &pki, &[machine], &[]), Arc::new(|_| ())).await.unwrap_err();
         assert_eq!(clock.now().duration_since(begun).as_mins(), minutes, "{error:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_host_of_the_state_brings_no_shell_syntax_to_a_proxy_command() {
+    let directory = tempfile::tempdir().unwrap();
+    let key = keygen(directory.path(), "id", "ed25519", "");
+    let spec = cluster(&public(&key), &key, Path::new("/nonexistent"));
+    let pki = Pki::generate(jiff::Timestamp::now()).unwrap();
+    let server = |user: &str, address: &str| json!({"user": user, "address": address, "port": 22, "host_keys": []});
+    let plain = server("admin", "127.0.0.9");
+    let wrong = ["a b", "a;id", "$(id)", "`id`", "-oa", "a\nb"].map(|text| [server(text, "127.0.0.9"), server("admin", text)]);
+    let pairs = wrong.as_flattened().iter().flat_map(|wrong| [(wrong, &plain), (&plain, wrong)]);
+    for (ssh, bastion) in pairs.chain([(&plain, &plain)]) {
+        let host = serde_json::from_value(json!({"name": "a", "ssh": ssh, "bastion": bastion, "labels": {}})).unwrap();
+        let machine = Machine { host: Some(host), ..machine("a", "nodes", "a", "127.0.0.9") };
+        let nodes = SshNodes::new(Arc::new(Console(None)), Hurried::new(), Arc::new(RandomIds));
+        let refusal = nodes.login_to("a", fleet(&spec, &pki, &[machine], &[])).await.err().unwrap_or_default();
+        assert_eq!(refusal.contains("no spec can have"), ssh != bastion, "{ssh} through {bastion}: {refusal}");
     }
 }
 

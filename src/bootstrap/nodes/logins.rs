@@ -32,12 +32,18 @@ impl SshNodes {
         (users.first().cloned().unwrap_or_default(), self.login(&own), Fallback { users, logins, proxy: vec![] })
     }
 
-    pub(super) async fn host_target(&self, host: &Host, ssh: &Ssh) -> Target {
+    pub(super) async fn host_target(&self, host: &Host, ssh: &Ssh) -> Result<Target, String> {
+        // The host may come from the state, which no loader of specs has checked.
+        if !host.ssh.has_plain_names() || host.bastion.as_ref().is_some_and(|bastion| !bastion.has_plain_names()) {
+            return Err(
+                "the state has a user or an address for this host that no spec can have; find out who changed the state".into()
+            );
+        }
         let mut target = self.server(&host.ssh, "host_key", ssh).await;
         if let Some(bastion) = &host.bastion {
             target.through = Some(Box::new(self.server(bastion, "bastion_host_key", ssh).await));
         }
-        target
+        Ok(target)
     }
 
     /// A host or its bastion as the spec has it, completed by the configuration of OpenSSH's client. `key` pins its host key in a spec.
