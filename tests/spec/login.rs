@@ -55,3 +55,22 @@ fn a_group_without_its_providers_prefix_is_a_warning() {
         assert_eq!(found.list.iter().any(|problem| problem.message.contains("`oidc:admins`")), is_warned);
     }
 }
+
+#[test]
+fn a_provider_that_could_claim_the_names_of_others_is_a_warning() {
+    let rest = format!("login.iam = [{{ arn = 'arn:aws:iam::123456789012:role/a', groups = ['platform'] }}]\n{MINIMAL}");
+    for (users, groups, warning) in [
+        ("b:", "oidc:", Some("the groups of another one")),
+        ("b:", "oidc:b:", Some("the groups of another one")),
+        ("oidc:b:", "b:", Some("the users of another one")),
+        ("b:", "plat", Some("groups of login.iam")),
+        ("b:", "b:", None),
+    ] {
+        let other =
+            format!("issuer = 'https://b.example', client_id = 'a', username_prefix = '{users}', groups_prefix = '{groups}'");
+        let found = problems(load_login(&format!("oidc = [{{ PROVIDER }}, {{ {other} }}]"), &rest));
+        let messages = found.render(400, false);
+        assert_eq!(found.errors(), 0, "{messages}");
+        assert!(warning.map_or(!messages.contains("could name"), |text| messages.contains(text)), "{users} {groups}: {messages}");
+    }
+}

@@ -19,6 +19,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     check_oidc(&login.value, findings);
     check_bindings(&login.value, findings);
     warn_of_missing_prefixes(&login.value, findings);
+    warn_of_shared_names(&login.value, findings);
 }
 
 fn refuse(findings: &mut Findings, span: &Span, message: &str) {
@@ -88,6 +89,35 @@ fn warn_of_missing_prefixes(login: &LoginKeys, findings: &mut Findings) {
         if !of_iam.contains(name) && !prefixes.iter().any(|prefix| name.starts_with(*prefix)) {
             let message = format!("no login has this group; a provider's group would be {}", quoted(&format!("{first}{name}")));
             findings.warning(&group.span, Fault::new(Code::Login, message));
+        }
+    }
+}
+
+/// A provider can claim every name that begins with its prefix. It is no error, because two providers may share their groups on purpose.
+fn warn_of_shared_names(login: &LoginKeys, findings: &mut Findings) {
+    let providers = Vec::from_iter(login.oidc.iter().flat_map(|list| list.value.values()));
+    let lists = login.iam.iter().flat_map(|list| list.value.values()).flat_map(|keys| &keys.groups);
+    let of_iam = Vec::from_iter(lists.flat_map(|list| list.value.values()));
+    for (index, keys) in providers.iter().enumerate() {
+        let (Some(issuer), Some(users), Some(groups)) = (&keys.issuer, &keys.username_prefix, &keys.groups_prefix) else {
+            continue;
+        };
+        let (users, groups) = (&users.value.0, &groups.value.0);
+        let others = || providers.iter().enumerate().filter(|(other, _)| *other != index).map(|(_, other)| other);
+        // Equal prefixes of users are an error.
+        let names_users = others()
+            .flat_map(|other| &other.username_prefix)
+            .any(|other| other.value.0 != *users && other.value.0.starts_with(users));
+        let names_groups = others().flat_map(|other| &other.groups_prefix).any(|other| other.value.0.starts_with(groups));
+        let names_iam_groups = of_iam.iter().any(|group| group.0.starts_with(groups));
+        let cases = [
+            (names_users, "the users of another one", "username_prefix"),
+            (names_groups, "the groups of another one", "groups_prefix"),
+            (names_iam_groups, "groups of login.iam", "groups_prefix"),
+        ];
+        for (_, whose, key) in cases.into_iter().filter(|(applies, ..)| *applies) {
+            let message = format!("this provider could name {whose}; give it a `{key}` with which those do not begin");
+            findings.warning(&issuer.span, Fault::new(Code::Login, message));
         }
     }
 }
