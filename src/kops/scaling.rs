@@ -16,7 +16,23 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, named: &[Name
     for (keys, named) in groups.iter_mut().filter_map(Value::as_object_mut).zip(named) {
         scale_group(import, named, keys, has_autoscaler);
     }
+    drop_hop_limits(import, named, &mut groups);
     import.draft.set("instance_group", groups);
+}
+
+/// The role of a group with `scale` makes its holder a Node, and other workers may share that role.
+fn drop_hop_limits(import: &mut Import, named: &[Named<'_>], groups: &mut [Value]) {
+    let profile = |group: &Value| group.get("instance_profile").and_then(Value::as_str).map(str::to_owned);
+    let scaled = Vec::from_iter(groups.iter().filter(|group| group.get("scale").is_some()).map(profile));
+    for (group, named) in
+        groups.iter_mut().zip(named).filter(|(group, named)| named.role == "node" && scaled.contains(&profile(group)))
+    {
+        let limit = group.as_object_mut().and_then(|keys| keys.remove("metadata_hop_limit"));
+        if limit.is_some_and(|limit| !limit.is_null()) {
+            let text = "beside `scale` it is 1, so pods cannot use the machine's role; give them [[pod_roles]]";
+            import.note(Kind::Missing, named.object, HOP_LIMIT, text);
+        }
+    }
 }
 
 /// Gives workers `scale` in place of `count`, where they have a range, several types or Spot Instances.
@@ -54,10 +70,6 @@ fn scale_group(import: &mut Import, named: &Named<'_>, keys: &mut Map<String, Va
     if !types.is_empty() {
         keys.remove("machine_type");
         keys.insert("machine_types".into(), types.into());
-    }
-    if keys.remove("metadata_hop_limit").is_some_and(|limit| !limit.is_null()) {
-        let text = "with `scale` it is 1, so pods cannot use the machine's role; give them [[pod_roles]]";
-        import.note(Kind::Missing, object, HOP_LIMIT, text);
     }
 }
 

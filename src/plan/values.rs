@@ -50,6 +50,7 @@ fn find_wrong(cluster: &Cluster, minor: &str) -> Vec<WrongValue> {
     all.extend(check_anonymous_auth(cluster));
     all.extend(check_audit_log(cluster));
     all.extend(check_file_paths(cluster));
+    all.extend(check_hop_limits(cluster));
     all.extend(containerd::find_wrong(cluster));
     all
 }
@@ -121,4 +122,22 @@ fn check_file_paths(cluster: &Cluster) -> Vec<WrongValue> {
         }
     }
     all
+}
+
+/// The API server takes every instance with the role of an Auto Scaling group for a Node, also one of a group with a `count`.
+fn check_hop_limits(cluster: &Cluster) -> Vec<WrongValue> {
+    let workers = cluster.launches().filter(|(group, _)| group.role == Role::Node && group.scaling().is_none());
+    let open_to_pods = workers.filter(|(_, launch)| launch.metadata_hop_limit > 1);
+    open_to_pods
+        .filter_map(|(group, launch)| {
+            let (scaled, ..) = cluster.scaled().find(|(_, other, _)| other.instance_profile == launch.instance_profile)?;
+            Some(WrongValue {
+                what: format!(
+                    "instance group {}: a metadata_hop_limit above 1 lets every pod act as its Node, because the group shares its role with {}",
+                    group.name, scaled.name
+                ),
+                advice: "remove `metadata_hop_limit`, or give the group its own `instance_profile`".into(),
+            })
+        })
+        .collect()
 }

@@ -10,6 +10,7 @@ use kubewright::observed::KmsKey;
 use crate::support::beside::scaled;
 use crate::support::world::{NAME, SMALL, World, changes, edit, name_of};
 
+const COUNTED: &str = "[[instance_group]]\nname = 'fixed'\nrole = 'node'\ncount = 1\nmachine_type = 't3.large'\n";
 const GROUP: &str = "nodes.demo.k8s.example.com";
 
 /// The machines of the group `nodes` that have joined.
@@ -95,6 +96,7 @@ async fn a_group_that_cannot_work_is_refused_with_the_way_out() {
         (edit(&scaled(1, 5), "1.34.2", "1.29.4"), "Kubernetes 1.30 or newer"),
         (scaled(1, 300), "network.pods"),
         (with("metadata_hop_limit = 2"), "remove `metadata_hop_limit`"),
+        (with(&format!("{COUNTED}metadata_hop_limit = 2")), "shares its role with nodes"),
         (with("instance_profile = 'own'"), "aws iam get-instance-profile"),
         (format!("api_server.extra_args.oidc-client-id = 'a'\n{}", scaled(1, 5)), "oidc"),
         (scaled(1, 5), "aws iam enable-outbound-web-identity-federation"),

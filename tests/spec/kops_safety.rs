@@ -87,6 +87,17 @@ fn pods_do_not_get_the_role_of_the_control_plane() {
 }
 
 #[test]
+fn pods_of_counted_workers_do_not_get_the_role_of_scaled_ones() {
+    let counted = group("a", "Node", "  instanceMetadata: {httpPutResponseHopLimit: 2}\n");
+    for (field, limit) in [("  minSize: 1\n  maxSize: 3\n", Value::Null), ("", json!(2))] {
+        let imported = imported(&format!("{CLUSTER}{counted}{}{}", group("b", "Node", field), group("m", "Master", ""))).unwrap();
+        let spec: Value = toml::from_str(&imported.spec).unwrap();
+        let own = spec["instance_group"].as_array().unwrap().iter().find(|group| group["name"] == "a").unwrap();
+        assert_eq!(own["metadata_hop_limit"], limit, "{}", imported.spec);
+    }
+}
+
+#[test]
 fn no_public_address_and_no_bastion_appears_unasked() {
     let (private, plane) = (CLUSTER.replace("Public", "Private"), group("m", "Master", ""));
     for text in [
