@@ -52,6 +52,7 @@ pub fn live(lab: &Lab) {
 
     assert_is_private_and_balanced(&cluster);
     assert_controllers_have_own_roles(&cluster);
+    assert_controllers_cannot_reach_the_control_plane(&cluster);
     assert_page_is_served(&cluster, version);
     assert_developer_may_only_edit_apps(&cluster);
     plane(lab).sh("systemctl start kubewright-snapshot || { journalctl -u kubewright-snapshot >&2; false; }");
@@ -105,6 +106,14 @@ fn assert_controllers_have_own_roles(cluster: &Cluster<'_>) {
     let path = r#"'jsonpath={.items[*].spec.containers[*].env[?(@.name=="AWS_ROLE_ARN")].value}'"#;
     let roles = kubectl(cluster, &format!("get pods --namespace kube-system --output {path}"));
     assert_eq!(std::collections::BTreeSet::from_iter(roles.split_whitespace()).len(), 4, "{roles}");
+}
+
+fn assert_controllers_cannot_reach_the_control_plane(cluster: &Cluster<'_>) {
+    for (account, request) in [("ebs-csi-node", "patch nodes"), ("aws-load-balancer-controller", "update configmaps")] {
+        let line =
+            format!("kubectl auth can-i {request} --namespace kube-system --as system:serviceaccount:kube-system:{account}");
+        assert_eq!(type_line(cluster, &line, &[]).out.trim(), "no", "{account}");
+    }
 }
 
 /// The page is a key of an etcd whose data are on a PVC.

@@ -21,7 +21,10 @@ use fixtures::{files, folder, restore_released};
 /// What a plan may want of a cluster that an earlier version has finished: how the action's id begins, and why it was put right. **This is the one
 /// place for it.** New machines are never right, nor is one that is behind.
 const PUT_RIGHT: &[(&str, &str)] = &[
-    ("add-ons ", "cluster-autoscaler did not balance groups, and pods with a role and a repeated variable were denied"),
+    (
+        "add-ons ",
+        "cluster-autoscaler did not balance groups, pods with a role and a repeated variable were denied, and controllers had too many rights",
+    ),
     ("rules security-group/control-plane", "control-plane nodes took nothing from other machines but what was listed"),
     ("permissions iam-role/control-plane", "the cloud controller lacked actions that ELB calls in its name"),
     ("publish oidc-provider/", "the discovery document lacked the claims aud and iat"),
