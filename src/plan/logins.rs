@@ -22,6 +22,13 @@ pub fn authorize(builder: &mut Builder<'_>) {
             });
         }
     }
+    let scaled = Vec::from_iter(cluster.scaled().map(|(group, ..)| group.name.as_str())).join(", ");
+    if !scaled.is_empty() && details.iter().any(|line| line.starts_with('-')) {
+        builder
+            .plan
+            .warnings
+            .push(format!("the machines of {scaled} accept a removed SSH key until rolling-update replaces them"));
+    }
     if !manages_login_key(builder) && state.model.ssh.key().public != cluster.ssh.key().public {
         let old = short(&state.model.ssh.public_key);
         builder

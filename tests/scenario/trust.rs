@@ -2,6 +2,7 @@
 
 use kubewright::store::{Condition, Objects};
 
+use crate::support::beside::scaled;
 use crate::support::world::*;
 
 const PLANE: &str = "control-plane-us-east-1a-1";
@@ -54,5 +55,20 @@ async fn a_copy_of_an_instance_does_not_lend_it_its_address() {
     assert_eq!(found.len(), 2);
     for (resource, (private, _)) in found {
         assert_eq!(private, state.resources[&resource].private_address, "{resource}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_machines_that_keep_a_removed_ssh_key_are_named() {
+    let with_key = |spec: &str| edit(spec, "[ssh]", &format!("[ssh]\nauthorized_keys = ['{OTHER_KEY}']"));
+    let (counted, scaled) = (SMALL.to_owned(), scaled(1, 3));
+    for (before, after, is_named) in [
+        (with_key(&scaled), scaled.clone(), true),
+        (scaled.clone(), with_key(&scaled), false),
+        (with_key(&counted), counted, false),
+    ] {
+        let world = World::of(&before).await;
+        let plan = flat(&world.run(&["update", "-f", &world.spec(&after)]).await.expect(0).to_string());
+        assert_eq!(plan.contains("machines of nodes accept a removed SSH key until rolling-update"), is_named, "{plan}");
     }
 }
