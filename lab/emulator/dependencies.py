@@ -75,6 +75,17 @@ def _release_address(original):
     return wrapped
 
 
+def _create_nat_gateway(original):
+    """AWS names the gateway in the description of its interface."""
+
+    def wrapped(self, *args, **kwargs):
+        gateway = original(self, *args, **kwargs)
+        gateway._eni.description = f"Interface for NAT Gateway {gateway.id}"
+        return gateway
+
+    return wrapped
+
+
 def _delete_nat_gateway(original):
     """moto leaves the gateway's interface and its hold on the address behind."""
 
@@ -98,6 +109,7 @@ def install():
         "delete_vpc": _delete_vpc,
         "detach_internet_gateway": _detach_internet_gateway,
         "release_address": _release_address,
+        "create_nat_gateway": _create_nat_gateway,
         "delete_nat_gateway": _delete_nat_gateway,
     }.items():
         setattr(EC2Backend, name, wrap(getattr(EC2Backend, name)))
