@@ -52,6 +52,7 @@ pub fn with_stand_ins(lab: &Lab) {
     hosts.iter().for_each(|host| assert_serves(host, PINNED));
     // NVIDIA's operator writes a drop-in of the version that `containerd config dump` prints.
     own.sh("cd /etc/containerd && mkdir conf.d && containerd config dump | grep ^version >conf.d/99-nvidia.toml");
+    assert!(!own.sh("ctr deprecations list").contains("bin_dir"));
     own.sh("systemctl restart containerd && rm -r /etc/containerd/conf.d");
     cluster.ok(&["update", "--detailed-exitcode"]);
     let back = cluster.run(&["update", "-f", &cluster.write("own.toml", &two_hosts(&cluster))]).expect(5);
