@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::process::Stdio;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use kubewright::cluster::pins::{CILIUM, CLOUD_CONTROLLER, CONTAINERD, DEFAULT_MINOR, EBS_DRIVER, HELM, RUNC};
 use toml::{Table, Value};
@@ -11,7 +11,6 @@ use toml::{Table, Value};
 use crate::lab::account::account;
 use crate::lab::containerd::assert_runtimes;
 use crate::lab::ingress::{assert_ingress_is_served, plant_foreign_records};
-use crate::lab::live::LONG;
 use crate::lab::minors::{Restored, VERSIONS, provide};
 use crate::lab::workloads::shop;
 use crate::support::beside::grow_first_cluster;
@@ -21,6 +20,8 @@ use crate::support::machine::machines;
 
 const README: &str = include_str!("../../README.md");
 const CREATE: &str = "kubewright create cluster dev";
+/// On two processors, the create of `production.toml` takes more than a quarter of an hour.
+const LONGEST: Duration = Duration::from_secs(2400);
 /// What names a mirror, or a file on it. The lab builds Cilium, Helm and containerd itself, so their checksums differ too.
 const MIRROR_KEYS: [&str; 13] = [
     "packages.containerd_mirror",
@@ -148,7 +149,7 @@ pub fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
     command.args(more).envs(cluster.env.iter().cloned()).current_dir(cluster.folder.path());
     let [out, err] = ["out", "err"].map(|name| File::create(cluster.path(name)).unwrap());
     let begun = Instant::now();
-    let status = wait(&mut command.stdin(Stdio::null()).stdout(out).stderr(err).spawn().unwrap(), LONG);
+    let status = wait(&mut command.stdin(Stdio::null()).stdout(out).stderr(err).spawn().unwrap(), LONGEST);
     println!("{line}: {:.0?}", begun.elapsed());
     let [out, err] = ["out", "err"].map(|name| fs::read_to_string(cluster.path(name)).unwrap());
     Done { code: status.code(), out, err }

@@ -45,7 +45,7 @@ pub fn live(lab: &Lab) {
     fs::write(cluster.path("iam.json"), type_from_header(&cluster, "export iam-policy", &["--user", "alice"]).out).unwrap();
     deploy_stack(&mut cluster);
     type_from_header(&cluster, "create cluster", &[]).says(&["Nothing was changed"]);
-    type_from_header(&cluster, "create cluster", &["--yes"]).says(&["3 of 3 nodes joined"]);
+    type_from_header(&cluster, "create cluster", &["--yes"]).says(&["4 of 4 nodes joined"]);
     type_from_header(&cluster, "export kubeconfig", &[]);
     fs::copy(cluster.path("team.yaml"), cluster.path("kubeconfig")).unwrap();
     run(&cluster, "validate --wait 15m");
@@ -56,13 +56,15 @@ pub fn live(lab: &Lab) {
     assert_page_is_served(&cluster, version);
     assert_developer_may_only_edit_apps(&cluster);
     plane(lab).sh("systemctl start kubewright-snapshot || { journalctl -u kubewright-snapshot >&2; false; }");
-    run(&cluster, "etcd list").says(&["scheduled"]);
+    run(&cluster, "etcd list").says(&["on schedule"]);
     run(&cluster, "update -f clusters/production.toml --detailed-exitcode");
 
     let delete = format!("delete cluster {} --volumes --purge --yes", cluster.name);
-    type_line(&cluster, &format!("kubewright {delete} {STATE}"), &[]).says(&["prevent_destroy"]);
+    type_line(&cluster, &format!("kubewright {delete} {STATE}"), &[]).expect(6).says(&["prevent_destroy"]);
     run(&cluster, "update --set prevent_destroy=false --yes");
-    run(&cluster, &delete).says(&["of PVC apps/data", "of external-dns", "0 remain"]);
+    let deleted = run(&cluster, &delete);
+    deleted.says(&["of PVC apps/data", "of external-dns", "0 remain"]);
+    assert!(!deleted.out.contains("in the way"), "{}", deleted.out);
     remove_buckets(lab);
     list_resources().assert_same_as(&before);
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
