@@ -123,16 +123,16 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     let kinds = recovery.kinds();
     let found = kinds.iter().map(|(kind, number)| count(*number, kind)).collect::<Vec<_>>().join(", ");
     let title = if done { "The state was rebuilt" } else { "The state can be rebuilt" };
-    let place = match recovery.state.model.platform {
-        Platform::Ec2(_) => format!("account {}", recovery.account.id),
-        Platform::Hosts => "on hosts".into(),
+    let (place, is_by_tags) = match recovery.state.model.platform {
+        Platform::Ec2(_) => (format!("account {}", recovery.account.id), true),
+        Platform::Hosts => ("on hosts".into(), false),
     };
     page.flow(0, 2, vec![format!("{title}: {}  {place}", recovery.cluster).into()]);
     page.labelled(2, 10, "state", vec![recovery.location.clone().into()]);
     page.labelled(2, 10, "uid", vec![recovery.uid.clone().into()]);
     page.labelled(2, 10, "spec", vec![format!("revision {}", recovery.state.revision).into()]);
     page.labelled(2, 10, "found", vec![found.into()]);
-    if matches!(recovery.state.model.platform, Platform::Ec2(_)) && !done {
+    if is_by_tags && !done {
         let advice = "anybody can set tags, and these will get the cluster's secrets; check that they are yours";
         page.labelled(2, 10, "instances", vec![advice.into()]);
         for (slot, node) in &recovery.state.nodes {

@@ -5,7 +5,6 @@ use serde_json::Value;
 use super::WrongValue;
 use crate::cluster::containerd::{file_version, list_plugins};
 use crate::cluster::{Cluster, Fields, InstanceGroup, Runtime};
-use crate::inspect::release;
 
 const OLD_PLUGIN: &str = "io.containerd.grpc.v1.cri";
 /// The fields that have stayed in that plugin in version 3 of the file.
@@ -58,7 +57,8 @@ fn check_shims(settings: &Fields) -> Option<WrongValue> {
 
 fn check_version(cluster: &Cluster, settings: &Fields) -> Option<WrongValue> {
     let (version, program) = (file_version(settings), cluster.containerd_release().version);
-    (version > 3 && release(&program) < release("2.3.0")).then(|| WrongValue {
+    let is_before_2_3 = program.split('.').filter_map(|number| number.parse::<u32>().ok()).take(2).lt([2, 3]);
+    (version > 3 && is_before_2_3).then(|| WrongValue {
         what: format!("containerd {program} cannot read version {version} of its configuration, which [containerd] sets"),
         advice: "write version = 3".into(),
     })
