@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::desired::{ResourceId, tags};
+use crate::cluster::Role;
+use crate::desired::scaling::FIRST_SLOT;
+use crate::desired::{ResourceId, Slot, tags};
 use crate::observed::{
     Address, IamRole, Instance, InstanceProfile, InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, NatGateway, Observed,
     OidcProvider, RouteTable, ScalingGroup, SecurityGroup, Subnet, Tags, TargetGroup, Vpc,
@@ -119,8 +121,8 @@ struct Known<'a> {
     uid: &'a str,
     by_id: BTreeMap<&'a str, &'a ResourceId>,
     attempts: BTreeSet<&'a str>,
-    /// The attempts of open intents, if an instance that is not recorded needs one of them.
-    launches: Option<BTreeSet<&'a str>>,
+    /// The state that has to vouch for an instance that is not recorded. `None`: its tags are enough.
+    voucher: Option<&'a State>,
 }
 
 impl<'a> Known<'a> {
@@ -132,17 +134,20 @@ impl<'a> Known<'a> {
             uid,
             by_id: own.map(|(resource, record)| (record.id.as_str(), resource)).collect(),
             attempts: attempts.filter(|attempt| !attempt.is_empty()).collect(),
-            launches: None,
+            voucher: None,
         }
     }
 
-    fn is_foreign(&self, resource: &ResourceId, attempt: Option<&str>) -> bool {
+    fn is_foreign(&self, resource: &ResourceId, id: &str, attempt: Option<&str>) -> bool {
         // A state that records nothing is being recovered, and a person confirms what is found.
         if self.by_id.is_empty() {
             return false;
         }
-        let launches = self.launches.as_ref().filter(|_| matches!(resource, ResourceId::Instance(_)));
-        attempt.is_none_or(|attempt| self.attempts.contains(attempt) || launches.is_some_and(|open| !open.contains(attempt)))
+        let Some(attempt) = attempt.filter(|attempt| !self.attempts.contains(attempt)) else { return true };
+        let (Some(state), ResourceId::Instance(slot)) = (self.voucher, resource) else { return false };
+        // A listing that lags makes a run drop the record of an instance, but not that of its node.
+        let is_node = state.nodes.get(slot).is_some_and(|node| node.instance == id);
+        !(state.intents.contains_key(attempt) || is_node || is_of_detached_worker(state, slot))
     }
 
     /// Live objects of one kind that are the cluster's, by resource. The recorded one stands first, whatever became of its
@@ -159,10 +164,10 @@ impl<'a> Known<'a> {
             if object.tags().get(tags::CLUSTER_UID).map(String::as_str) != Some(self.uid) {
                 continue;
             }
-            let attempt = object.tags().get(tags::ATTEMPT).map(String::as_str);
+            let (id, attempt) = (object.id(), object.tags().get(tags::ATTEMPT).map(String::as_str));
             match object.tags().get(tags::RESOURCE).map(|text| text.parse::<ResourceId>()) {
-                Some(Ok(resource)) if !self.is_foreign(&resource, attempt) => found.entry(resource).or_default().push(object),
-                _ => strangers.push(object.id()),
+                Some(Ok(resource)) if !self.is_foreign(&resource, id, attempt) => found.entry(resource).or_default().push(object),
+                _ => strangers.push(id),
             }
         }
         for twins in found.values_mut() {
@@ -173,6 +178,12 @@ impl<'a> Known<'a> {
         }
         found
     }
+}
+
+/// No intent launches the members of an Auto Scaling group. One that has left it gets such a slot, and is only drained and terminated.
+fn is_of_detached_worker(state: &State, slot: &str) -> bool {
+    let is_of_workers = |slot: &Slot| state.model.group(&slot.group).is_none_or(|group| group.role == Role::Node);
+    Slot::read(slot, &state.region).is_some_and(|slot| slot.n >= FIRST_SLOT && is_of_workers(&slot))
 }
 
 /// All kinds at once.
@@ -201,8 +212,7 @@ pub struct Found<'a> {
 impl<'a> Found<'a> {
     /// Machines get secrets, so an instance counts only if it is recorded or an open intent has launched it.
     pub fn new(observed: &'a Observed, uid: &str, recorded: &State) -> Self {
-        let launches = Some(recorded.intents.keys().map(String::as_str).collect());
-        Self::sort_all(observed, &Known { launches, ..Known::new(uid, recorded) })
+        Self::sort_all(observed, &Known { voucher: Some(recorded), ..Known::new(uid, recorded) })
     }
 
     /// Also the instances that another copy of the state may have launched. No work may be sent to those.
