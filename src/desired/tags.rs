@@ -19,6 +19,8 @@ pub const CONTENT: &str = "kubewright.io/content";
 
 /// On the control plane's security group: which state changed the cluster last.
 pub const STATE: &str = "kubewright.io/state";
+/// Beside it: the spec's `prevent_destroy`, for a delete that has no state.
+pub const PREVENT_DESTROY: &str = "kubewright.io/prevent-destroy";
 /// Name of an instance's group.
 pub const GROUP: &str = "kubewright.io/instance-group";
 

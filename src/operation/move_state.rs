@@ -38,6 +38,8 @@ struct Stored {
 }
 
 impl Lockable for Stored {
+    const TAKES_OVER: bool = true;
+
     fn store(&self) -> &ClusterStore {
         &self.store
     }

@@ -51,7 +51,7 @@ impl Env {
             }
             let result = work(LockedRun { env: env.clone(), lock, events, stop, begun }, seen).await;
             if S::TRUSTS_STATE {
-                Box::pin(stamper.finish()).await;
+                Box::pin(stamper.finish(S::TAKES_OVER)).await;
             }
             result
         };

@@ -18,6 +18,8 @@ use std::mem::discriminant;
 pub(crate) trait Lockable {
     /// Whether the command acts on what the state says, so that an old copy must be refused.
     const TRUSTS_STATE: bool = true;
+    /// Whether it outdates the copies of the state without changing the cluster.
+    const TAKES_OVER: bool = false;
 
     fn store(&self) -> &ClusterStore;
 

@@ -26,6 +26,8 @@ const STAMPED_HOSTS: usize = 8;
 #[derive(Default)]
 pub(crate) struct Evidence {
     pub stamp: Option<Stamp>,
+    /// The account records `prevent_destroy = true`.
+    pub is_protected: bool,
     /// The stamp is that of another cluster, which has the name now.
     is_of_successor: bool,
     /// Of a cluster that only released versions have changed, the machines have to tell.
@@ -46,9 +48,10 @@ impl Evidence {
             named.partition(|group| group.tags.get(tags::CLUSTER_UID) == Some(&state.uid) || is_recorded(group));
         let is_of_successor = own.is_empty();
         let groups = if is_of_successor { others } else { own };
+        let is_protected = groups.iter().any(|group| group.tags.get(tags::PREVENT_DESTROY).is_some_and(|value| value == "true"));
         let stamp = groups.into_iter().filter_map(read_tag).max_by_key(|stamp| stamp.serial);
         let instances = if stamp.is_none() { observed.instances.clone() } else { vec![] };
-        Self { stamp, is_of_successor, unstamped: Observed { instances, ..Observed::default() }, ..Self::default() }
+        Self { stamp, is_protected, is_of_successor, unstamped: Observed { instances, ..Observed::default() }, ..Self::default() }
     }
 
     pub fn of_hosts<'a>(stamps: impl Iterator<Item = &'a str>) -> Self {

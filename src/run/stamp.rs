@@ -53,6 +53,9 @@ impl Stamper {
         let Some(held) = self.hold.latest_state() else { return Ok(()) };
         let evidence = self.env.read_evidence(&held.state).await?;
         self.env.refuse_contradicted(&held, &evidence).await?;
+        if let Some(stamp) = &evidence.stamp {
+            self.hold.note_stamp(stamp);
+        }
         *self.progress.lock().await = Progress { start: Some(held), evidence, ..Progress::default() };
         Ok(())
     }
@@ -86,23 +89,27 @@ impl Stamper {
         if !progress.has_stamped && held.serial() > start.serial() {
             progress.has_stamped = true;
             // The end of the run tries again, and warns.
-            let _ = Box::pin(self.write_stamp(&held, &progress.evidence.silent)).await;
+            let _ = Box::pin(self.write_stamp(&held.state, &self.make_stamp(&held), &progress.evidence.silent)).await;
         }
     }
 
-    /// A run that has changed neither the cluster nor its spec leaves backups of the state valid.
-    pub async fn finish(&self) {
+    /// A run that has changed neither the cluster nor its spec leaves all copies of the state valid, wherever it ran.
+    /// `takes_over`: the command itself outdates them.
+    pub async fn finish(&self, takes_over: bool) {
         let progress = self.progress.lock().await;
         let Some(held) = self.hold.latest_state() else { return };
-        let is_due = match (&progress.start, &progress.evidence.stamp) {
-            (Some(start), _) if start.serial() == held.serial() => false,
-            (Some(start), Some(stamp)) => {
-                let has_moved = stamp.location != self.make_stamp(&held).location;
-                progress.has_changed || start.state.revision != held.state.revision || has_moved || held.outgrows(stamp)
-            }
-            (None, _) | (_, None) => true,
+        let is_idle = |start: &Held| !takes_over && !progress.has_changed && start.state.revision == held.state.revision;
+        let stamp = match (&progress.start, &progress.evidence.stamp) {
+            (Some(start), _) if start.serial() == held.serial() => return,
+            // Copies descend from the state before this run's writes.
+            (Some(start), None) if is_idle(start) => self.make_stamp(start),
+            (Some(start), Some(stamp)) if is_idle(start) && !held.replaces(stamp) => match held.state.model.platform {
+                Platform::Ec2(_) if progress.evidence.is_protected != held.state.model.prevent_destroy => stamp.clone(),
+                Platform::Ec2(_) | Platform::Hosts => return,
+            },
+            _ => self.make_stamp(&held),
         };
-        if is_due && let Err(error) = self.write_stamp(&held, &progress.evidence.silent).await {
+        if let Err(error) = self.write_stamp(&held.state, &stamp, &progress.evidence.silent).await {
             let what = "warning: the cluster was not stamped, so an older copy of the state may not be refused";
             (self.env.lock.report)(&format!("{what}: {}", crate::clean::line(&error.to_string())));
         }
@@ -112,16 +119,15 @@ impl Stamper {
         held.stamp(&self.env.by, &self.env.objects.location())
     }
 
-    async fn write_stamp(&self, held: &Held, silent: &BTreeSet<String>) -> Result<(), OperationError> {
+    async fn write_stamp(&self, state: &State, stamp: &Stamp, silent: &BTreeSet<String>) -> Result<(), OperationError> {
         if self.hold.confirm().await.is_err() {
             // The run reports that itself, and its successor stamps.
             return Ok(());
         }
-        let stamp = self.make_stamp(held);
-        match held.state.model.platform {
-            Platform::Ec2(_) => self.write_tag(&held.state, &stamp).await,
+        match state.model.platform {
+            Platform::Ec2(_) => self.write_tags(state, stamp).await,
             Platform::Hosts => {
-                let answers = self.env.exchange_stamps(&held.state, Some(&stamp), silent).await?;
+                let answers = self.env.exchange_stamps(state, Some(stamp), silent).await?;
                 let is_stamped = answers.iter().any(|(_, answer)| answer.is_ok());
                 match answers.into_iter().find_map(|(_, answer)| answer.err()) {
                     Some(error) if !is_stamped => Err(OperationError::Node(Box::new(error))),
@@ -131,13 +137,12 @@ impl Stamper {
         }
     }
 
-    async fn write_tag(&self, state: &State, stamp: &Stamp) -> Result<(), OperationError> {
+    async fn write_tags(&self, state: &State, stamp: &Stamp) -> Result<(), OperationError> {
         let Some(group) = state.resources.get(&ResourceId::SecurityGroup(Role::ControlPlane)) else { return Ok(()) };
         let cloud = Guarded::by(self.env.cloud_of(state).await?, self.hold.clone());
-        let change = Change::CreateTags {
-            resource: Ref::Known(group.id.clone()),
-            tags: [(tags::STATE.to_owned(), stamp.to_string())].into(),
-        };
+        let tags = [(tags::STATE, stamp.to_string()), (tags::PREVENT_DESTROY, state.model.prevent_destroy.to_string())];
+        let tags = tags.map(|(key, value)| (key.to_owned(), value)).into();
+        let change = Change::CreateTags { resource: Ref::Known(group.id.clone()), tags };
         let mut pauses = PAUSES.into_iter();
         loop {
             let Err(error) = cloud.change(&change).await else { return Ok(()) };

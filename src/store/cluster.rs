@@ -1,7 +1,7 @@
 //! One cluster in a store: its state, written only by compare-and-swap.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::descent::Descent;
 use super::envelope::{Document, Unreadable};
@@ -42,9 +42,9 @@ pub struct ClusterStore {
     pub(super) latest: Option<Latest>,
 }
 
-/// The newest state that a run has read or written.
+/// The newest state that a run has read or written, and the serial of the stamp that it has found.
 #[derive(Clone, Default)]
-pub(super) struct Latest(Arc<Mutex<Option<Arc<Held>>>>);
+pub(super) struct Latest(Arc<Mutex<Option<Arc<Held>>>>, pub Arc<OnceLock<u64>>);
 
 impl Latest {
     pub fn get(&self) -> Option<Arc<Held>> {
@@ -74,6 +74,11 @@ pub struct Held {
 }
 
 impl Held {
+    /// A state that is only planned with.
+    pub fn unsaved(state: State) -> Self {
+        Self { state, version: None, lineage: String::new(), serial: 0, descent: Descent::default(), unanswered: vec![], size: 0 }
+    }
+
     /// None until the first save.
     pub fn version(&self) -> Option<&Version> {
         self.version.as_ref()
@@ -152,6 +157,7 @@ impl ClusterStore {
         if held.state.cluster != self.cluster {
             return Err(self.unreadable(Unreadable::OtherCluster(held.state.cluster.clone())));
         }
+        held.descent.stamped = self.latest.as_ref().and_then(|latest| latest.1.get().copied());
         loop {
             let bytes =
                 self.render(&held.lineage, held.serial + 1, Some(&held.state), &mut held.descent, &mut held.unanswered)?;

@@ -47,20 +47,25 @@ pub(super) struct Descent {
     runs: Vec<(u64, String)>,
     /// The last of them is this one.
     has_written: bool,
+    /// The serial of the cluster's stamp. Its run is not forgotten, however many runs without a change follow.
+    pub stamped: Option<u64>,
 }
 
 impl Descent {
     pub fn parse(write_id: &str) -> Self {
         let entries = write_id.split(' ').filter_map(|entry| entry.split_once(':'));
         let runs = entries.filter_map(|(serial, run)| Some((serial.parse().ok()?, run.to_owned())));
-        Self { runs: runs.collect(), has_written: false }
+        Self { runs: runs.collect(), ..Self::default() }
     }
 
     /// The write id for this serial.
     pub fn name_write(&mut self, serial: u64, fresh: String) -> String {
         if !std::mem::replace(&mut self.has_written, true) {
             self.runs.push((serial, shorten(&fresh)));
-            self.runs.drain(..self.runs.len().saturating_sub(RUNS));
+            while self.runs.len() > RUNS {
+                let is_stamped = self.stamped.and_then(|serial| self.find_run(serial)) == self.runs.first().map(|(_, run)| run);
+                self.runs.remove(usize::from(is_stamped));
+            }
         }
         self.runs.iter().fold(fresh, |id, (first, run)| format!("{id} {first}:{run}"))
     }
@@ -102,9 +107,9 @@ impl Held {
         }
     }
 
-    /// Whether this state is about to forget the run of a stamp, which has to be renewed before that.
-    pub fn outgrows(&self, stamp: &Stamp) -> bool {
-        self.descent.runs.iter().filter(|(first, _)| *first > stamp.serial).count() >= RUNS / 2
+    /// Whether this state was rebuilt after that stamp was written.
+    pub fn replaces(&self, stamp: &Stamp) -> bool {
+        !stamp.run.is_empty() && self.descent.find_run(stamp.serial).is_none()
     }
 
     /// Makes a state that was rebuilt from the cluster the successor of the stamped one.

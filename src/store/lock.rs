@@ -298,6 +298,11 @@ impl Hold {
         store.latest = (store.location() == self.store.location()).then(|| self.latest.clone());
     }
 
+    /// The states that this run writes remember the run of this stamp.
+    pub fn note_stamp(&self, stamp: &super::Stamp) {
+        self.latest.1.get_or_init(|| stamp.serial);
+    }
+
     /// The newest of those.
     pub fn latest_state(&self) -> Option<Arc<Held>> {
         self.latest.get()

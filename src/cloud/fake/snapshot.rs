@@ -117,7 +117,8 @@ fn line<const N: usize>(kind: &str, id: &str, parts: [&dyn Display; N], tags: &T
         let _ = write!(text, " {part}");
     }
     // The stamp follows the state's serial, which differs between runs that leave the same cluster.
-    for (key, value) in tags.iter().filter(|(key, _)| *key != crate::desired::tags::STATE) {
+    let of_stamp = [crate::desired::tags::STATE, crate::desired::tags::PREVENT_DESTROY];
+    for (key, value) in tags.iter().filter(|(key, _)| !of_stamp.contains(&key.as_str())) {
         let _ = write!(text, " {key}={value}");
     }
     text

@@ -85,6 +85,29 @@ async fn any_change_outdates_a_backup_and_a_run_without_one_does_not() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_number_of_runs_without_a_change_locks_out_the_original() {
+    for (small, large) in specs() {
+        for is_stamped in [true, false] {
+            let team = Team::of(&small).await;
+            let groups = |account: &mut kubewright::cloud::fake::World| {
+                account
+                    .security_groups
+                    .values_mut()
+                    .for_each(|group| group.tags.retain(|key, _| is_stamped || key != tags::STATE))
+            };
+            team.world.cloud.edit(groups);
+            team.copy("one", "drill").await;
+            for _ in 0..20 {
+                team.apply("drill", "update").await;
+            }
+            let _ = team.run("one", "validate").await.expect(0);
+            team.apply("one", &format!("update -f {}", team.world.spec(&large))).await;
+            team.refuses("drill", "update --yes").await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn every_earlier_version_in_the_bucket_is_refused() {
     for (small, large) in specs() {
         let team = Team::of(&small).await;
