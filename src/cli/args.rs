@@ -214,7 +214,7 @@ pub enum SchemaOf {
 
 /// Delete a cluster or an instance group, or replace one instance
 ///
-/// Without a state, the cluster's resources are found by their tags. `delete instance` takes an instance id, a Node or a name
+/// If the state is lost, the cluster's resources are found by their tags. `delete instance` takes an instance id, a Node or a name
 /// from `get instances`, and replaces that machine by the rules of a rolling update. `delete ig` drains the group first.
 #[derive(Debug, Args)]
 #[command(
@@ -239,6 +239,9 @@ pub struct DeleteArgs {
     /// Forget unreachable hosts without resetting them
     #[arg(long)]
     pub abandon: bool,
+    /// Delete it by its tags, although its last state cannot be checked from here
+    #[arg(long)]
+    pub state_lost: bool,
 }
 
 /// List clusters, instance groups or instances, or print the stored spec

@@ -3,6 +3,10 @@
 mod besides;
 mod hosts;
 mod scripts;
+mod stateless;
+
+pub use stateless::OpenStore;
+pub(super) use stateless::by_tags;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,15 +16,13 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::resume::{adopt, look_up};
 use crate::apply::{self, Event, Failure, MemoryRecord, Outcome, Record, Sink};
 use crate::cloud::optional::or_poorer;
-use crate::cloud::{Calls, Cloud, ErrorClass, Scope};
+use crate::cloud::{Calls, Cloud, Scope};
 use crate::cluster::Platform;
-use crate::desired::dns::owner_uid;
-use crate::desired::{ResourceId, tags};
+use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::{observe, observe_settled};
-use crate::observed::{Account, Observed, meant};
+use crate::observed::{Account, Observed};
 use crate::plan::external_records::list_domains;
-use crate::plan::found::objects;
 use crate::plan::{Blocker, Plan, Verb, delete};
 use crate::recorded::State;
 use crate::run::lock::unless_stopped;
@@ -38,6 +40,8 @@ pub struct Also {
     pub volumes: bool,
     /// The record of dead hosts, which are not reset.
     pub dead_hosts: bool,
+    /// A cluster whose state cannot be checked from here.
+    pub with_lost_state: bool,
 }
 
 /// A plan that takes a cluster away.
@@ -65,6 +69,8 @@ pub struct DeleteReport {
     pub kept_snapshots: Option<(usize, String)>,
     /// What Kubernetes made and is still in the account, or hosts that were not reset.
     pub kept_objects: Vec<Blocker>,
+    /// What others have in the cluster's network.
+    pub blockers: Vec<Blocker>,
     pub on_hosts: bool,
     pub calls: Calls,
     pub seconds: f64,
@@ -77,8 +83,8 @@ struct Opened {
     cloud: Arc<dyn Cloud>,
     account: Account,
     zone: String,
-    /// The cluster is deleted: the store has only the history of its spec, or what an interrupted delete left.
-    only_history: bool,
+    /// Why only entries of the store are deleted: the history of a spec, or what an interrupted delete left.
+    only_history: Option<&'static str>,
 }
 
 impl Lockable for Opened {
@@ -91,8 +97,8 @@ impl Lockable for Opened {
     }
 }
 
-/// `purge`: a cluster of which only the history of its spec is left is as good as an empty one.
-async fn open(env: &Env, name: &str, purge: bool) -> Result<Opened, OperationError> {
+/// With `--purge`, a cluster of which only the history of its spec is left is as good as an empty one.
+async fn open(env: &Env, name: &str, also: Also, open_store: &impl OpenStore) -> Result<Opened, OperationError> {
     let store = env.store(name)?;
     if let Some(mut held) = store.load().await? {
         match held.state.model.platform {
@@ -105,7 +111,7 @@ async fn open(env: &Env, name: &str, purge: bool) -> Result<Opened, OperationErr
         let (cloud, account) = env.account_of(&held.state.model.platform, &held.state.region).await?;
         same_account(&held.state, &account)?;
         let zone = held.state.model.api.dns_zone.clone();
-        return Ok(Opened { store, state: held.state.clone(), held: Some(held), cloud, account, zone, only_history: false });
+        return Ok(Opened { store, state: held.state.clone(), held: Some(held), cloud, account, zone, only_history: None });
     }
     let on_hosts = hosts::was_on_hosts(&store).await?;
     if on_hosts && store.has_lost_state().await? {
@@ -114,66 +120,23 @@ async fn open(env: &Env, name: &str, purge: bool) -> Result<Opened, OperationErr
     }
     let (cloud, account) = if on_hosts { env.account_of(&Platform::Hosts, "").await? } else { env.account_in(None).await? };
     let (uid, zone, only_history) = match by_tags(env, cloud.as_ref(), name).await {
-        Ok((uid, zone)) => (uid, zone, false),
         // A fresh uid is on nothing: there is only the history to delete.
+        Ok(found) if also.history && !also.with_lost_state && found.is_successor(env, &store).await? => {
+            (env.ids.fresh(), String::new(), Some("the account has another cluster of this name, which is left alone"))
+        }
+        Ok(found) => {
+            Box::pin(found.refuse_guarded(env, &store, also.with_lost_state, open_store)).await?;
+            (found.uid, found.zone, None)
+        }
         Err(OperationError::UnknownCluster { .. })
-            if store.has_remains().await? || purge && !store.revisions().await?.is_empty() =>
+            if store.has_remains().await? || also.history && !store.revisions().await?.is_empty() =>
         {
-            (env.ids.fresh(), String::new(), true)
+            (env.ids.fresh(), String::new(), Some("nothing of it is left in the account"))
         }
         Err(error) => return Err(error),
     };
     let state = stand_in(name, &uid, &account);
     Ok(Opened { store, held: None, state, cloud, account, zone, only_history })
-}
-
-/// Finds the one uid that carries the name, and the hosted zone that may hold its records.
-pub(super) async fn by_tags(env: &Env, cloud: &dyn Cloud, name: &str) -> Result<(String, String), OperationError> {
-    let observed = observe(cloud, &Scope::Name(name.to_owned()), "", name, None).await?;
-    let mut uids = uids(&observed);
-    let (mut zone, mut marks) = (String::new(), BTreeSet::new());
-    let labels: Vec<&str> = name.split('.').collect();
-    for from in 0..labels.len().saturating_sub(1) {
-        let suffix = labels.get(from..).unwrap_or_default().join(".");
-        let zones = cloud.hosted_zones(&suffix).await?;
-        // Zones of one name each hold their own records.
-        for found in &zones {
-            let records = match cloud.records(&found.id, name).await {
-                // A policy for one zone shows no other one.
-                Err(error) if error.class == ErrorClass::Denied && zones.len() > 1 => continue,
-                answer => answer?,
-            };
-            // The mark of the records is the first thing that a create makes, and has no tags.
-            let before = marks.len();
-            marks.extend(records.iter().flat_map(|record| &record.values).filter_map(|value| owner_uid(name, value)));
-            if marks.len() > before {
-                zone = if meant(&zones) == Some(found) { suffix.clone() } else { found.id.clone() };
-            }
-        }
-        if !zones.is_empty() {
-            if marks.is_empty() {
-                zone = suffix;
-            }
-            break;
-        }
-    }
-    uids.extend(marks);
-    let mut uids = uids.into_iter();
-    match (uids.next(), uids.next()) {
-        (Some(uid), None) => Ok((uid, zone)),
-        (None, _) => Err(env.nowhere(name).await?),
-        (Some(one), Some(two)) => Err(OperationError::Failed(format!(
-            "the account holds two clusters named {name} (uids {one} and {two}); restore the state of one of them first"
-        ))),
-    }
-}
-
-fn uids(observed: &Observed) -> BTreeSet<String> {
-    objects(observed)
-        .into_iter()
-        .filter(|object| object.live())
-        .filter_map(|object| object.tags().get(tags::CLUSTER_UID).cloned())
-        .collect()
 }
 
 /// A state for a cluster that the store does not know; its model is never read.
@@ -184,8 +147,13 @@ fn stand_in(name: &str, uid: &str, account: &Account) -> State {
 }
 
 /// The dry run.
-pub async fn prepare_delete(env: &Env, name: &str, also: Also) -> Result<DeletePrepared, OperationError> {
-    let opened = open(env, name, also.history).await?;
+pub async fn prepare_delete(
+    env: &Env,
+    name: &str,
+    also: Also,
+    open_store: &impl OpenStore,
+) -> Result<DeletePrepared, OperationError> {
+    let opened = open(env, name, also, open_store).await?;
     env.refuse_outdated(name).await?;
     Ok(make_plan(env, &opened, &opened.state, also).await?.0)
 }
@@ -214,23 +182,22 @@ async fn plan_on_ec2(
         observe(cloud, &scope, &opened.zone, &state.cluster, Some(state)).await?
     };
     let mut plan = delete(&state.cluster, &state.uid, &state.region, state, &observed);
-    let leftovers = Box::pin(besides::besides(cloud, &mut plan, state, &observed, also)).await?;
+    let (leftovers, in_use) = Box::pin(besides::besides(cloud, &mut plan, state, &observed, also)).await?;
+    in_use.spare(&mut plan);
     besides::add_records(cloud, &mut plan, &list_domains(state, &observed)).await?;
     if opened.held.is_none() {
         let (_, unlisted) = or_poorer(futures::try_join!(cloud.role_names(), cloud.provider_arns()))?;
         let recover = format!("kubewright recover {} -f FILE", state.cluster);
         plan.warnings.extend(unlisted.map(|why| format!("{why}; if the spec has iam.issuer, first run `{recover}`")));
     }
-    if opened.only_history {
-        plan.warnings.push("nothing of it is left in the account; only its entries in the state store are deleted".into());
-    }
+    plan.warnings.extend(opened.only_history.map(|why| format!("{why}; only its entries in the state store are deleted")));
     if let Some(defect) = plan.check().first() {
         return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
     }
     let prepared = DeletePrepared {
         plan,
         account: opened.account.clone(),
-        from_tags: opened.held.is_none() && !opened.only_history,
+        from_tags: opened.held.is_none() && opened.only_history.is_none(),
         calls: cloud.calls(),
         seconds: env.clock.now().duration_since(begun).as_secs_f64(),
         location: opened.store.location(),
@@ -244,11 +211,12 @@ pub async fn apply_delete(
     env: &Env,
     name: &str,
     also: Also,
+    open_store: &impl OpenStore,
     events: Sink,
     stop: CancellationToken,
     on_plan: &(dyn Fn(&DeletePrepared) + Sync),
 ) -> Result<DeleteReport, OperationError> {
-    let open = async |env: &Env| open(env, name, also.history).await;
+    let open = async |env: &Env| open(env, name, also, open_store).await;
     env.locked(&events, &stop, open, async |run, opened| locked(run, opened, name, also, on_plan).await).await
 }
 
@@ -367,6 +335,7 @@ async fn locked(
         kept_snapshots,
         on_hosts: prepared.plan.on_hosts,
         kept_objects: prepared.plan.kept,
+        blockers: prepared.plan.blockers,
         calls: opened.cloud.calls(),
         seconds: run.seconds(),
     })

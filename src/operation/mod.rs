@@ -39,7 +39,7 @@ pub use adopt::{Adoption, apply_adoption, prepare_adoption};
 pub use bake::{Baked, apply_bake, prepare_bake};
 pub use bundle::{BundleRequest, create_bundle};
 pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, certs_status, renew_certs};
-pub use delete::{Also, DeletePrepared, DeleteReport, apply_delete, prepare_delete};
+pub use delete::{Also, DeletePrepared, DeleteReport, OpenStore, apply_delete, prepare_delete};
 pub use dump::{Dumped, dump};
 pub use etcd::{
     Defrag, DefragMember, EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_defrag, apply_restore,

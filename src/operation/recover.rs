@@ -206,7 +206,7 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
         }
         (None, Platform::Ec2(_)) => {
             let observed = settled(env, cloud.as_ref(), cluster).await?;
-            let (uid, _) = by_tags(env, cloud.as_ref(), &cluster.name).await?;
+            let uid = by_tags(env, cloud.as_ref(), &cluster.name).await?.uid;
             let now = env.clock.now().to_string();
             state.uid.clone_from(&uid);
             reconcile(&mut state, &observed, &uid, &now);

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::desired::Peer;
-use crate::observed::{Around, Guest, GuestKind, NetworkInterface, SecurityGroup};
+use crate::desired::{Peer, tags};
+use crate::observed::{Around, Guest, GuestKind, NetworkInterface, SecurityGroup, Tags};
 use crate::recorded::State;
 
 /// One thing that stands in the way of a delete.
@@ -53,10 +53,14 @@ pub fn blockers(state: &State, own: &BTreeSet<String>, around: &Around, vpc: &st
     let is_own = |id: &String| own.contains(id);
     let runs = around.interfaces.iter().any(|interface| interface.instance.as_ref().is_some_and(is_own));
     let foreign: Vec<&NetworkInterface> = around.interfaces.iter().filter(|interface| !is_of(interface, own)).collect();
-    let mut found: Vec<Blocker> = vec![];
+    // Another cluster is one blocker, and nothing of it is offered for deletion.
+    let is_others = |tags: &Tags| name_other_cluster(tags, &state.cluster).is_some();
+    let all_tags = around.security_groups.iter().map(|one| &one.tags).chain(around.subnets.iter().map(|one| &one.tags));
+    let clusters: BTreeSet<&str> = all_tags.filter_map(|tags| name_other_cluster(tags, &state.cluster)).collect();
+    let mut found: Vec<Blocker> = clusters.into_iter().map(of_cluster).collect();
     for interface in &foreign {
-        // That of an endpoint goes with it.
-        if around.guests.iter().any(|guest| interface.description.ends_with(&guest.id)) {
+        let is_of_cluster = around.security_groups.iter().any(|one| interface.groups.contains(&one.id) && is_others(&one.tags));
+        if is_of_cluster || is_of_endpoint(interface, around) {
             continue;
         }
         let blocker = of_interface(interface, place, runs);
@@ -65,7 +69,8 @@ pub fn blockers(state: &State, own: &BTreeSet<String>, around: &Around, vpc: &st
             found.push(blocker);
         }
     }
-    let groups = around.security_groups.iter().filter(|group| group.name != "default" && !is_own(&group.id));
+    let groups =
+        around.security_groups.iter().filter(|group| group.name != "default" && !is_own(&group.id) && !is_others(&group.tags));
     for group in groups {
         let holder = foreign.iter().find(|interface| interface.groups.contains(&group.id));
         let holder = holder.map(|interface| of_interface(interface, place, runs)).filter(|holder| holder.whose == BY_KUBERNETES);
@@ -80,11 +85,11 @@ pub fn blockers(state: &State, own: &BTreeSet<String>, around: &Around, vpc: &st
         whose: String::new(),
         next: format!("aws ec2 delete-{} --{option} {id}", kind.replace(' ', "-")),
     };
-    let subnets = around.subnets.iter().filter(|subnet| !is_own(&subnet.id));
+    let subnets = around.subnets.iter().filter(|subnet| !is_own(&subnet.id) && !is_others(&subnet.tags));
     found.extend(subnets.map(|subnet| simple("subnet", "subnet-id", &subnet.id)));
     // The main table goes with the VPC.
     let is_main = |table: &&crate::observed::RouteTable| table.associations.iter().any(|one| one.subnet.is_none());
-    let tables = around.route_tables.iter().filter(|table| !is_own(&table.id) && !is_main(table));
+    let tables = around.route_tables.iter().filter(|table| !is_own(&table.id) && !is_main(table) && !is_others(&table.tags));
     found.extend(tables.map(|table| simple("route table", "route-table-id", &table.id)));
     found
 }
@@ -117,16 +122,39 @@ fn is_of(interface: &NetworkInterface, own: &BTreeSet<String>) -> bool {
     interface.instance.as_ref().is_some_and(|instance| own.contains(instance)) || own.contains(described)
 }
 
+/// That of an endpoint goes with it.
+fn is_of_endpoint(interface: &NetworkInterface, around: &Around) -> bool {
+    around.guests.iter().any(|guest| interface.description.ends_with(&guest.id))
+}
+
+/// An instance, or a database, function or load balancer that AWS runs for somebody. Those of Kubernetes end with their cluster.
+pub(super) fn is_foreign_machine(interface: &NetworkInterface, own: &BTreeSet<String>, around: &Around) -> bool {
+    let is_of_service = interface.description.strip_prefix("ELB ").is_some_and(|name| name.split('/').any(is_of_kubernetes));
+    let is_attached = interface.instance.is_some() || interface.requester.is_some();
+    is_attached && !is_of(interface, own) && !is_of_service && !is_of_endpoint(interface, around)
+}
+
+/// By kubewright's tag, or by the one with which Kubernetes and other provisioners mark what a cluster owns.
+fn name_other_cluster<'a>(object_tags: &'a Tags, own: &str) -> Option<&'a str> {
+    let prefix = tags::of_kubernetes("");
+    let owner = object_tags.iter().filter(|(_, value)| *value == "owned").find_map(|(key, _)| key.strip_prefix(&prefix));
+    object_tags.get(tags::CLUSTER).map(String::as_str).or(owner).filter(|name| *name != own)
+}
+
+fn of_cluster(name: &str) -> Blocker {
+    let next = "run this delete again once that cluster has left the VPC".into();
+    Blocker { kind: "cluster".into(), id: name.into(), whose: String::new(), next }
+}
+
 fn of_interface(interface: &NetworkInterface, place: &Place<'_>, runs: bool) -> Blocker {
     if let Some(name) = interface.description.strip_prefix("ELB ").filter(|name| is_plain(name)) {
         return of_load_balancer(name, place, runs);
     }
     let id = &interface.id;
     let (whose, next) = match (&interface.instance, &interface.requester) {
+        // Nobody knows what runs on it, so the advice is not to terminate it.
         (Some(instance), _) => {
-            // The cluster's own instances were left out before.
-            let terminate = crate::remedy::terminate(instance, &crate::remedy::Fact::Known(false));
-            (format!("of instance {instance}"), terminate.unwrap_or_default())
+            (format!("of instance {instance}"), format!("aws ec2 describe-instances --instance-ids {instance}"))
         }
         // AWS deletes it with what it belongs to, and lets nobody else do so.
         (None, Some(_)) if !interface.description.is_empty() => {

@@ -15,8 +15,10 @@ use crate::plan::zone::{Tie, tie};
 use crate::plan::{ActionId, ActionKind, balancer, dns, roles, scaling};
 use crate::recorded::State;
 
+mod in_use;
 mod surplus;
 
+pub use in_use::InUse;
 pub use surplus::surplus;
 
 /// One object to delete.

@@ -197,20 +197,16 @@ async fn a_load_balancer_in_the_way_is_6_and_only_what_it_holds_stays() {
     });
     let all = world.shape().values().sum::<usize>();
     let ran = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(6);
-    let ran = ran.says(&[
-        "cannot be deleted: network interface eni-0d2 is in use",
-        "ELB app/shop-frontend/a1b2c3 (created by amazon-elb), not created by kubewright",
-        "kubewright delete cluster demo.k8s.example.com --yes",
-    ]);
+    let ran = ran.says(&["by load balancer shop-frontend", "run the same command again once nothing else uses them"]);
     let left = world.shape();
-    for gone in ["instance", "key-pair", "internet-gateway"] {
+    for gone in ["instance", "key-pair"] {
         assert_eq!(left.get(gone), None, "{gone} could go\n{ran}");
     }
-    assert!(left.values().sum::<usize>() * 2 < all && left["subnet"] == 1 && left["vpc"] == 1, "{left:?}\n{ran}");
+    assert!(left.values().sum::<usize>() < all && left["internet-gateway"] == 1 && left["vpc"] == 1, "{left:?}\n{ran}");
     let _ = world.run(&["get", "clusters"]).await.expect(0).says(&[NAME]);
 
     // Still in the way: the same answer, nothing more is lost.
-    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(6).says(&["eni-0d2"]);
+    let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(6).says(&["shop-frontend"]);
     world.cloud.edit(|account| account.interfaces.clear());
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
     assert_eq!(world.cloud.snapshot(), empty);

@@ -11,9 +11,10 @@ use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::Page;
-use crate::operation::{Also, DeletePrepared, apply_delete, prepare_delete};
+use crate::operation::{Also, DeletePrepared, OpenStore, apply_delete, prepare_delete};
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
+use crate::store::Location;
 
 pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
     if names_group(&args.words) {
@@ -23,8 +24,8 @@ pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal>
         && noun == "instance"
     {
         let machine = machine.first().ok_or_else(|| Refusal::Usage("which machine? write: delete instance ID".into()))?;
-        if args.purge || args.volumes || args.abandon {
-            return Err(Refusal::Usage("--purge, --volumes and --abandon are for `delete cluster`".into()));
+        if args.purge || args.volumes || args.abandon || args.state_lost {
+            return Err(Refusal::Usage("--purge, --volumes, --abandon and --state-lost are for `delete cluster`".into()));
         }
         return super::rolling::delete_instance(session, machine, args.force, args.yes).await;
     }
@@ -34,9 +35,10 @@ pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal>
     let name = name(session, &args)?;
     let purge = if args.purge { " --purge" } else { "" };
     let volumes = if args.volumes { " --volumes" } else { "" };
-    let also = Also { history: args.purge, volumes: args.volumes, dead_hosts: args.abandon };
+    let also = Also { history: args.purge, volumes: args.volumes, dead_hosts: args.abandon, with_lost_state: args.state_lost };
+    let state_lost = if args.state_lost { " --state-lost" } else { "" };
     let abandon = if args.abandon { " --abandon" } else { "" };
-    let command = format!("kubewright delete cluster {name}{purge}{volumes}{abandon} --yes");
+    let command = format!("kubewright delete cluster {name}{purge}{volumes}{abandon}{state_lost} --yes");
     let env = session.env().await?;
     let done = if args.yes {
         apply(session, &env, &name, also, &command).await
@@ -67,6 +69,10 @@ fn name(session: &Session<'_>, args: &DeleteArgs) -> Result<String, Refusal> {
     given.ok_or_else(|| Refusal::Usage("which cluster? write: delete cluster NAME".into()))
 }
 
+fn open_store(session: &Session<'_>) -> impl OpenStore {
+    async |location: &Location| session.env_at(location).await
+}
+
 fn page(session: &Session<'_>, prepared: &DeletePrepared) -> Page {
     let width = session.ui.width();
     let mut page = Page::new(width);
@@ -93,14 +99,14 @@ fn page(session: &Session<'_>, prepared: &DeletePrepared) -> Page {
 }
 
 async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &str) -> Result<u8, Refusal> {
-    let prepared = prepare_delete(env, name, also).await?;
+    let prepared = prepare_delete(env, name, also, &open_store(session)).await?;
     session.show(&json::plan(&prepared.plan, &prepared.location, prepared.calls.reads), || page(session, &prepared))?;
     if !prepared.plan.errors.is_empty() {
         session.say("Nothing was changed.");
         return Ok(exit::DELETE_BLOCKED);
     }
     let stays = prepared.plan.blockers.first().map(|blocker| if blocker.is_rule() { "that security group" } else { "the VPC" });
-    let remark = stays.map(|what| format!("everything except {what}, which other resources block"));
+    let remark = stays.map(|what| format!("{what} stays, with all that other resources use"));
     session.next("Nothing was changed. To delete:", command, remark.as_deref());
     Ok(exit::DONE)
 }
@@ -117,7 +123,8 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
             *planned = Some(json::plan(&prepared.plan, &prepared.location, prepared.calls.reads));
         }
     };
-    let work = apply_delete(env, name, also, progress.sink(), stop.clone(), &on_plan);
+    let open_store = open_store(session);
+    let work = apply_delete(env, name, also, &open_store, progress.sink(), stop.clone(), &on_plan);
     let done = session.interruptible(&progress, &stop, work).await;
     progress.end();
     let Some(done) = done else {

@@ -163,7 +163,11 @@ pub fn left_behind(report: &DeleteReport) -> Option<Diagnostic> {
     }
     let mut diagnostic = Diagnostic::new("objects that carry the cluster's tags remain in the account");
     diagnostic.rows = report.remaining.iter().take(20).map(|id| ("left".to_owned(), id.clone())).collect();
-    Some(diagnostic.next("run the same command again"))
+    for blocker in report.blockers.iter().take(5) {
+        diagnostic = diagnostic.row("in use", format!("by {} {} {}", blocker.kind, blocker.id, blocker.whose).trim_end());
+    }
+    let when = if report.blockers.is_empty() { "" } else { " once nothing else uses them" };
+    Some(diagnostic.next(format!("run the same command again{when}")))
 }
 
 /// `Next:  kubewright validate demo.k8s.example.com`. A command is never broken over two lines: it is there to be copied.

@@ -11,20 +11,24 @@ use crate::diagnostic::Diagnostic;
 use crate::observe::{domains, scaling};
 use crate::observed::Observed;
 use crate::plan::scaling::strays;
-use crate::plan::{Plan, blockers, external_records, foreign_rules, going, leftovers};
+use crate::plan::{InUse, Plan, blockers, external_records, foreign_rules, going, leftovers};
 use crate::recorded::State;
 use crate::shell::word;
 
-/// Adds what kubewright has not made to a plan: what Kubernetes made, and what of others is in the way. Gives the proofs of the first.
+/// Adds what kubewright has not made to a plan: what Kubernetes made, and what of others is in the way.
+/// Returns the proofs of the first, and what the others use.
 pub(super) async fn besides(
     cloud: &dyn Cloud,
     plan: &mut Plan,
     state: &State,
     observed: &Observed,
     also: Also,
-) -> Result<BTreeSet<String>, CloudError> {
+) -> Result<(BTreeSet<String>, InUse), CloudError> {
     let (own_vpc, mut own) = going(&state.uid, state, observed);
     let (mut launched, templates) = futures::try_join!(scaling::instances(cloud, state), scaling::their_templates(cloud, state))?;
+    // Interfaces may outlive these for a moment.
+    let ending = launched.iter().map(|one| &one.id).chain(observed.nat_gateways.iter().map(|one| &one.id));
+    let ending: Vec<String> = ending.chain(state.resources.values().map(|record| &record.id)).cloned().collect();
     launched.retain(|instance| strays::is_of_karpenter(instance) && own.insert(instance.id.clone()));
     strays::add(plan, &launched, &templates);
     let has = |feature: bool, addon: &str| feature || state.addons.contains_key(addon);
@@ -33,7 +37,7 @@ pub(super) async fn besides(
     let is_unknown = state.model.is_unknown();
     let of_groups = observed.security_groups.iter().find(|group| own.contains(&group.id)).map(|group| &group.vpc);
     let shared = of_groups.or(observed.borrowed.vpc().map(|vpc| &vpc.id));
-    let mut proven = BTreeSet::new();
+    let (mut proven, mut in_use) = (BTreeSet::new(), InUse::default());
     let mut deleted = BTreeSet::from_iter(observed.load_balancers.iter().map(|one| one.id.clone()).filter(|id| own.contains(id)));
     if let Some(vpc) = own_vpc.as_ref().or(shared) {
         let (mut around, unknown) = around(cloud, vpc, &state.cluster).await?;
@@ -47,6 +51,7 @@ pub(super) async fn besides(
                 balancers.into_iter().filter(|one| one.kind == Leftover::Balancer && proven.contains(&one.id)).map(|one| one.id),
             );
         }
+        in_use = InUse::find(state, observed, &around, &own.iter().cloned().chain(ending).collect());
         if own_vpc.is_some() {
             plan.blockers = blockers(state, &own, &around, vpc);
             plan.warnings.extend(unknown);
@@ -58,7 +63,7 @@ pub(super) async fn besides(
     let claimed =
         asked(also.volumes || has(state.model.features.volumes, VOLUMES), is_unknown, cloud.claimed(&state.uid)).await?;
     leftovers::volumes(plan, &claimed.unwrap_or_default(), also.volumes);
-    Ok(proven)
+    Ok((proven, in_use))
 }
 
 /// Load balancers are deleted after the machines, so one that refuses would be left behind, and billed.

@@ -124,3 +124,39 @@ async fn a_group_that_the_clusters_rules_name_goes_after_them() {
     world.cloud.plant(&delete).unwrap();
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn another_cluster_in_the_vpc_keeps_its_way_out_and_is_not_offered_for_deletion() {
+    for (spec, topology) in [(SMALL, "public"), (PRIVATE, "private")] {
+        let world = World::of(&spec.replace("prevent_destroy = true", "")).await;
+        let network = |world: &World| {
+            let subnet = id(world, "subnet/us-east-1a");
+            world.cloud.edit(|account| {
+                let is_its = |table: &&kubewright::observed::RouteTable| {
+                    table.associations.iter().any(|one| one.subnet.as_ref() == Some(&subnet))
+                };
+                account.route_tables.values().find(is_its).map(|table| table.routes.clone())
+            })
+        };
+        let before = (network(&world), world.shape());
+        let tags = Tags::from([("kubewright.io/cluster".into(), "jade".into())]);
+        let (name, description) = ("node.jade".to_owned(), "nodes".to_owned());
+        let group = made(&world, &Change::CreateSecurityGroup { vpc: known(&world, "vpc"), name, description, tags });
+        world.cloud.plant_interface(NetworkInterface {
+            id: "eni-0d2".into(),
+            subnet: id(&world, "subnet/us-east-1a"),
+            groups: vec![group],
+            description: String::new(),
+            instance: Some("i-0d2".into()),
+            requester: None,
+        });
+        for (flag, code) in [("-v", 0), ("--yes", 6), ("--yes", 6)] {
+            let ran = world.run(&["delete", "cluster", NAME, flag]).await.expect(code);
+            let _ = ran.says(&["cluster jade", "because other machines use them"]).silent_about("aws ec2");
+        }
+        let left = world.shape();
+        assert!(before.0.is_some() && network(&world) == before.0, "{topology}");
+        assert_eq!((left.get("instance"), left.get("internet-gateway")), (None, Some(&1)), "{topology}");
+        assert_eq!(left.get("nat-gateway"), before.1.get("nat-gateway").and(Some(&1)), "{topology}");
+    }
+}
