@@ -116,7 +116,7 @@ pub fn removed(action: &Action) -> Option<&str> {
 
 /// The task of a machine that has joined, if the spec has hooks of `before-leave` for its group.
 pub fn leaving(cluster: &Cluster, state: &State, slot: &str) -> Option<Action> {
-    state.nodes.get(slot).filter(|node| node.phase >= NodePhase::Serving)?;
+    state.nodes.get(slot).filter(|node| node.phase >= NodePhase::Serving && !node.is_known_only_by_tags())?;
     let group = Slot::read(slot, cluster.region())?.group;
     let hooks = cluster.hooks.iter().filter(|hook| hook.when == When::BeforeLeave && hook.is_for(&group));
     let details: Vec<String> = hooks.map(ToString::to_string).collect();

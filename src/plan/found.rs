@@ -211,6 +211,7 @@ pub struct Found<'a> {
 
 impl<'a> Found<'a> {
     /// Machines get secrets, so an instance counts only if it is recorded or an open intent has launched it.
+    /// The exception is a detached worker, to which nothing is sent.
     pub fn new(observed: &'a Observed, uid: &str, recorded: &State) -> Self {
         Self::sort_all(observed, &Known { voucher: Some(recorded), ..Known::new(uid, recorded) })
     }

@@ -38,7 +38,9 @@ pub fn closed_slots(found: &Found<'_>, recorded: &State) -> BTreeSet<Slot> {
 
 /// Slots of live instances.
 pub fn taken_slots(found: &Found<'_>) -> BTreeSet<Slot> {
-    found.instances.iter().filter_map(|(resource, twins)| slot_of(resource, twins.first()?)).collect()
+    let slots = found.instances.iter().filter_map(|(resource, twins)| slot_of(resource, twins.first()?));
+    // Tags are enough for a detached worker's slot, so it never counts as a machine of the spec.
+    slots.filter(|slot| slot.n < crate::desired::scaling::FIRST_SLOT).collect()
 }
 
 /// The slot that an instance lives in.

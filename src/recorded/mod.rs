@@ -296,6 +296,11 @@ impl Node {
         }
     }
 
+    /// No run has joined it, and the cluster has not vouched for it. Scripts may hold secrets, so it gets none when it leaves.
+    pub fn is_known_only_by_tags(&self) -> bool {
+        self.adopted && self.marks.is_none()
+    }
+
     /// Whether it may have a Node or a member of etcd: a run can be killed in the middle of a join.
     pub fn may_have_joined(&self) -> bool {
         self.adopted || self.phase >= NodePhase::Prepared

@@ -35,6 +35,15 @@ async fn an_instance_that_no_intent_launched_fills_no_slot() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_slot_of_a_detached_worker_is_no_way_in() {
+    let world = World::of(SMALL).await;
+    let foreign = plant_copy(&world, &[("attempt", &"0".repeat(32)), ("resource", "instance/nodes-us-east-1a-10001")]);
+    let _ = world.run(&["scale", "nodes", "--count", "2", "--yes"]).await.expect(0);
+    let asked = world.nodes.inner.asked();
+    assert!(asked.iter().all(|one| one.instance != foreign || one.task.is_about_machine()), "{asked:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn recover_lists_the_instances_that_it_would_trust() {
     let world = World::of(SMALL).await;
     let nodes = world.state().nodes;
