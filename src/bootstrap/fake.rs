@@ -1,5 +1,6 @@
 //! [`Nodes`] that remember what they were asked, for tests of what calls them.
 
+mod applied;
 mod hosts;
 mod keys;
 mod kubeadm;
@@ -45,6 +46,7 @@ struct Inner {
     /// By name.
     hosts: BTreeMap<String, hosts::Disk>,
     keys: keys::KeyFiles,
+    journals: applied::Journals,
     /// Answers to `Query::Kubeadm`, by address.
     kubeadm: BTreeMap<String, String>,
     queries: usize,
@@ -101,7 +103,7 @@ impl FakeNodes {
 
     /// Nodes of their own, which start equal.
     pub fn fork(&self) -> Self {
-        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, kubeadm, .. } = &*self.lock();
+        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, journals, kubeadm, .. } = &*self.lock();
         let inner = Inner {
             tasks: tasks.clone(),
             faults: faults.clone(),
@@ -111,6 +113,7 @@ impl FakeNodes {
             etcd: etcd.clone(),
             hosts: hosts.clone(),
             keys: keys.clone(),
+            journals: journals.clone(),
             kubeadm: kubeadm.clone(),
             ..Inner::default()
         };
@@ -304,6 +307,9 @@ impl Nodes for FakeNodes {
             }
             Query::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, new.as_ref()),
             Query::Ipv6Address => "fd00:1::1".into(),
+            Query::Applied => {
+                fleet.machines.get(slot).map(|machine| inner.journals.answer(&inner.tasks, &fleet, machine)).unwrap_or_default()
+            }
             Query::Keys => inner.keys.read(&fleet, &instance),
             Query::Kubeadm => fleet.machines.get(slot).map(|machine| kubeadm::answer(&inner, machine)).unwrap_or_default(),
             Query::KubeadmKeys(_) => inner.keys.read_kubeadm(&fleet, &instance),
@@ -379,6 +385,7 @@ impl Nodes for FakeNodes {
         }
         if fault.is_none() {
             inner.keys.write(task, &fleet, slot);
+            machine.into_iter().for_each(|machine| inner.journals.write(task, &fleet, machine));
         }
         drop(inner);
         match fault {

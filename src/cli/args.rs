@@ -330,6 +330,9 @@ pub struct RecoverArgs {
     /// Restore the last intact state that the store keeps, instead of rebuilding it from tags
     #[arg(long, conflicts_with = "file")]
     pub previous: bool,
+    /// Also record these instances, which have the cluster's tags but have not joined it; they get its secrets
+    #[arg(long, value_name = "ID", value_delimiter = ',', conflicts_with = "previous")]
+    pub trust: Vec<String>,
     /// Write the recovered state
     #[arg(short, long)]
     pub yes: bool,

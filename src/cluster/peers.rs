@@ -13,6 +13,12 @@ pub struct Peers {
     pub loopback: Option<String>,
 }
 
+impl Peers {
+    pub fn addresses(&self) -> impl Iterator<Item = &String> {
+        self.planes.iter().chain(&self.etcd).chain(&self.loopback)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registry {
     /// As images name it: `docker.io`.

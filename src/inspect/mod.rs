@@ -5,6 +5,7 @@ use serde::Deserialize;
 use crate::clean::line as clean;
 use crate::cluster::KubernetesVersion;
 
+mod applied;
 mod budgets;
 pub mod cause;
 mod certificates;
@@ -26,6 +27,7 @@ pub mod secrets;
 mod vitals;
 mod volumes;
 
+pub use applied::Applied;
 pub use budgets::{Kept, kept};
 pub use certificates::certificates;
 pub use deprecated::{Api, Deprecated};
@@ -92,7 +94,9 @@ pub enum Query {
     Stamp(Option<String>),
     /// The key files of a control-plane node, for `recover`. The answer is a secret.
     Keys,
-    /// The same for `adopt`, with the EncryptionConfiguration at this path.
+    /// What the machine has of the spec, for `recover`: [`Applied`].
+    Applied,
+    /// The same as [`Self::Keys`] for `adopt`, with the EncryptionConfiguration at this path.
     KubeadmKeys(Option<String>),
     /// The settings that an adopted host has, and those that it would get: [`Differences`].
     Differences,

@@ -1,7 +1,10 @@
 //! Recover: a state for a cluster whose own is lost, damaged or older than the cluster, from the tags of what the account holds.
 
 mod hosts;
+mod instances;
 mod keys;
+mod next_update;
+mod running;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,23 +12,19 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use self::keys::Keys;
-use crate::apply::resume::reconcile;
-use crate::apply::{Addresses, NodeInputs, Sink, fleet_of};
-use crate::cloud::{Cloud, CloudError, Scope};
-use crate::cluster::{Cluster, Marks, Platform, Role};
-use crate::desired::machines::node_name;
-use crate::desired::{ResourceId, Slot, tags};
-use crate::inspect::{self, Etcd, News, Query};
-use crate::observe::account::observe;
-use crate::observed::{Account, Instance, Observed, meant};
-use crate::operation::delete::by_tags;
-use crate::plan::images;
-use crate::recorded::{NodePhase, PinnedImage, Recorded, Run, State};
+use self::running::Running;
+use crate::apply::Sink;
+use crate::cloud::Cloud;
+use crate::cluster::{Cluster, Platform};
+use crate::desired::Slot;
+use crate::observed::Account;
+use crate::recorded::{Run, State};
 use crate::run::keys::restore_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError, SpecFile};
+use crate::spec::{Assignment, assign};
 use crate::store::{ClusterStore, Earlier, Stamp, StoreError};
 
 /// What would be, or was, recorded.
@@ -42,9 +41,17 @@ pub struct Recovery {
     pub set_aside: Option<String>,
     /// Machines of which nobody could be asked whether they had joined: `update` looks at each.
     pub unknown: Vec<String>,
+    /// Instances with the cluster's tags that have not joined it and that nobody has confirmed, with the slots that they claim.
+    pub left_out: BTreeMap<String, String>,
+    /// What is recorded in place of the spec's values, as `KEY=VALUE`.
+    pub corrections: Vec<String>,
+    /// What the next update would remove or refuse.
+    pub next_update: Vec<String>,
     /// The state that changed the cluster last.
     pub stamp: Option<Stamp>,
     keys: Option<Keys>,
+    /// With the corrections.
+    spec: Vec<u8>,
 }
 
 impl Recovery {
@@ -79,6 +86,8 @@ struct Opened {
     /// A state that stays, because only its keys are lost.
     intact: Option<State>,
     is_outdated: bool,
+    /// The revision that an earlier recovery has stored. It was never applied.
+    recovered: Option<u32>,
     cloud: Arc<dyn Cloud>,
     account: Account,
 }
@@ -91,30 +100,37 @@ impl Lockable for Opened {
     }
 }
 
-/// The current state is never replaced.
-async fn open(env: &Env, cluster: &Cluster) -> Result<Opened, OperationError> {
+/// The current state is never replaced, unless a recovery has made it and this one knows better.
+async fn open(env: &Env, sources: &Sources) -> Result<Opened, OperationError> {
+    let cluster = &sources.spec.cluster;
     let store = env.store(&cluster.name)?;
-    let (mut intact, mut is_outdated) = (None, false);
+    let (mut intact, mut is_outdated, mut recovered) = (None, false, None);
     let damaged = match store.load().await {
         Ok(None) => None,
         Ok(Some(mut held)) => {
             let outdated = env.read_evidence(&held.state).await?.contradict(&held);
             is_outdated = outdated.is_some();
-            if !is_outdated {
+            let is_recovered =
+                held.state.last_run.as_ref().is_some_and(|run| run.command.split(' ').any(|word| word == "recover"));
+            let is_repeated = is_recovered
+                && (!sources.trusted.is_empty() || store.number_of(&sources.spec.bytes).await?.0 != held.state.revision);
+            recovered = is_repeated.then_some(held.state.revision);
+            if !is_outdated && !is_repeated {
                 if held.state.nodes.is_empty() || keys::read_stored(&store).await?.is_some() {
                     return Err(OperationError::NothingToRecover { name: cluster.name.clone(), location: store.location() });
                 }
                 env.locate(&store, Some(&mut held.state), None).await?;
                 intact = Some(held.state);
             }
-            outdated.map(|why| format!("it is older than the cluster: {why}"))
+            let earlier = is_repeated.then(|| "it is that of an earlier `recover`".to_owned());
+            outdated.map(|why| format!("it is older than the cluster: {why}")).or(earlier)
         }
         // A newer kubewright's state is not damaged, although this one cannot read it.
         Err(StoreError::State { why, .. }) if why.is_damage() => Some(why.to_string()),
         Err(error) => return Err(error.into()),
     };
     let (cloud, account) = env.account_of(&cluster.platform, cluster.region()).await?;
-    Ok(Opened { store, damaged, intact, is_outdated, cloud, account })
+    Ok(Opened { store, damaged, intact, is_outdated, recovered, cloud, account })
 }
 
 /// The specs that the store has registered, the newest first, for those who have no file.
@@ -132,18 +148,20 @@ pub struct Sources {
     pub spec: SpecFile,
     /// The revision before it: what it had set and the newer one no longer names is still ours to take away.
     pub before: Option<(u32, Cluster)>,
+    /// Ids of instances that a person has confirmed.
+    pub trusted: Vec<String>,
 }
 
 /// The dry run: looks, and writes nothing.
 pub async fn prepare_recover(env: &Env, sources: &Sources) -> Result<Recovery, OperationError> {
-    let opened = open(env, &sources.spec.cluster).await?;
+    let opened = open(env, sources).await?;
     look(env, &opened, sources).await
 }
 
 /// Looks under the lock, and records what was found.
 pub async fn apply_recover(env: &Env, sources: &Sources) -> Result<Recovery, OperationError> {
     let (events, stop): (Sink, _) = (Arc::new(|_| {}), CancellationToken::new());
-    let open = async |env: &Env| open(env, &sources.spec.cluster).await;
+    let open = async |env: &Env| open(env, sources).await;
     env.locked(&events, &stop, open, async |run, opened| locked(run, &opened, sources).await).await
 }
 
@@ -162,7 +180,7 @@ async fn locked(run: LockedRun<'_>, opened: &Opened, sources: &Sources) -> Resul
     if opened.damaged.is_some() {
         recovery.set_aside = opened.store.set_aside().await?;
     }
-    let revision = opened.store.register(&sources.spec.bytes).await?;
+    let revision = opened.store.register(&recovery.spec).await?;
     recovery.state.revision = revision;
     let mut held = opened.store.first(recovery.state.clone()).await?;
     if let Some(stamp) = &recovery.stamp {
@@ -184,180 +202,78 @@ pub async fn restore_previous(env: &Env, name: &str) -> Result<Earlier, Operatio
     env.under_lock(&store, &CancellationToken::new(), async |_, _| Ok(store.restore_previous().await?)).await
 }
 
+/// What the account or the hosts have told.
+#[derive(Default)]
+struct Findings {
+    evidence: Evidence,
+    keys: Option<Keys>,
+    running: Running,
+    unknown: Vec<String>,
+    left_out: BTreeMap<String, String>,
+}
+
 async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery, OperationError> {
-    let spec = &sources.spec;
-    let Opened { store, cloud, account, .. } = opened;
-    let cluster = &spec.cluster;
-    let (number, _) = store.number_of(&spec.bytes).await?;
-    let mut state = State::new(cluster.clone(), "", &account.id, &account.partition);
-    state.revision = number;
-    if let Some((number, model)) = &sources.before {
+    let Opened { store, account, .. } = opened;
+    let mut spec = sources.spec.clone();
+    spec.cluster.schedule = env.locate(store, None, Some(&spec)).await?.cluster.and_then(|located| located.schedule);
+    let mut state = State::new(spec.cluster.clone(), "", &account.id, &account.partition);
+    if let Some((number, model)) = sources.before.as_ref().filter(|(number, _)| opened.recovered != Some(*number)) {
         state.applied = *number;
         state.applied_model = Some(model.clone());
     }
     state.last_run = Some(Run { finished: true, ..env.begin(0) });
-    let (unknown, stamp, keys) = match (&opened.intact, &cluster.platform) {
+    let findings = match (&opened.intact, &spec.cluster.platform) {
         (Some(intact), _) => {
             state.clone_from(intact);
-            (vec![], None, keys::find(env, opened, intact).await?)
+            Findings { keys: keys::find(env, opened, intact).await?, ..Findings::default() }
         }
-        (None, Platform::Hosts) => {
-            Box::pin(hosts::from_hosts(env, opened, &mut state)).await.map(|(stamp, keys)| (vec![], stamp, keys))?
-        }
-        (None, Platform::Ec2(_)) => {
-            let observed = settled(env, cloud.as_ref(), cluster).await?;
-            let uid = by_tags(env, cloud.as_ref(), &cluster.name).await?.uid;
-            let now = env.clock.now().to_string();
-            state.uid.clone_from(&uid);
-            reconcile(&mut state, &observed, &uid, &now);
-            state.stopped = is_stopped(&state, &observed).then(|| env.clock.now());
-            association(&mut state, &observed, &now);
-            state.images = pinned(cloud.as_ref(), cluster, &observed.instances).await?;
-            let keys = keys::find(env, opened, &state).await?;
-            let unknown = phases(env, opened, &mut state, &observed, keys.as_ref()).await?;
-            (unknown, Evidence::of_account(&observed, &state).stamp, keys)
-        }
+        (None, Platform::Hosts) => Box::pin(hosts::from_hosts(env, opened, &mut state)).await?,
+        (None, Platform::Ec2(_)) => Box::pin(instances::from_tags(env, opened, &sources.trusted, &mut state)).await?,
     };
+    let corrections = correct_spec(&mut state, &findings);
+    let edits: Result<Vec<_>, _> = corrections.iter().map(|edit| Assignment::set(edit)).collect();
+    if !corrections.is_empty() {
+        spec.bytes = edits.and_then(|edits| assign(&spec.bytes, &edits)).map_err(OperationError::Failed)?.0;
+    }
+    let mut next_update = vec![];
+    if opened.intact.is_none() {
+        state.revision = store.number_of(&spec.bytes).await?.0;
+        if let Some(keys) = &findings.keys {
+            let (nodes, fleet) = (env.nodes(Arc::clone(&opened.cloud)), running::build_fleet(&state, &keys.pki));
+            Box::pin(running::record_applied(nodes.as_ref(), &fleet, &mut state)).await;
+        }
+        next_update = Box::pin(next_update::describe(env, opened, &state, &findings.running)).await;
+    }
     Ok(Recovery {
-        cluster: cluster.name.clone(),
+        cluster: spec.cluster.name.clone(),
         uid: state.uid.clone(),
         account: account.clone(),
         location: store.location(),
         state,
         damaged: opened.damaged.clone(),
         set_aside: None,
-        unknown,
-        stamp,
-        keys,
+        unknown: findings.unknown,
+        left_out: findings.left_out,
+        corrections,
+        next_update,
+        stamp: findings.evidence.stamp,
+        keys: findings.keys,
+        spec: spec.bytes,
     })
 }
 
-/// A listing by tag may lag behind: what counts is the second of two that agree, a settle window apart.
-async fn settled(env: &Env, cloud: &dyn Cloud, cluster: &Cluster) -> Result<Observed, CloudError> {
-    let scope = Scope::Name(cluster.name.clone());
-    let zone = &cluster.api.dns_zone;
-    let mut last = observe(cloud, &scope, zone, &cluster.name, None).await?;
-    // The machines of Auto Scaling groups come and go, and are not recorded.
-    let recordable = |observed: &Observed| {
-        let mut observed = observed.clone();
-        observed.instances.retain(|one| one.tags.contains_key(tags::CLUSTER_UID));
-        observed.scaling_groups.iter_mut().for_each(|group| (group.desired, group.members) = Default::default());
-        observed
-    };
-    // An account that keeps changing is taken as it was last. The next update adopts what is missing.
-    for _ in 0..20 {
-        env.clock.wait(env.settle).await;
-        let again = observe(cloud, &scope, zone, &cluster.name, None).await?;
-        if recordable(&again) == recordable(&last) {
-            return Ok(again);
-        }
-        last = again;
+/// Takes from the cluster what no update could put right afterwards. Returns the edits of the spec, as `--set` takes them.
+fn correct_spec(state: &mut State, findings: &Findings) -> Vec<String> {
+    let version = findings.running.version.filter(|running| *running != state.model.kubernetes);
+    let protects = findings.evidence.is_protected && !state.model.prevent_destroy;
+    for model in state.applied_model.iter_mut().chain([&mut state.model]) {
+        model.kubernetes = findings.running.version.unwrap_or(model.kubernetes);
+        model.prevent_destroy |= protects;
+        model.components.signed_kubelets &= !findings.running.is_self_signed;
     }
-    Ok(last)
-}
-
-/// Whether `stop` has parked the cluster. Otherwise its machines would count as dead.
-fn is_stopped(state: &State, observed: &Observed) -> bool {
-    let is_stopped = |id: &String| observed.instances.iter().any(|instance| instance.id == *id && instance.is_stopped());
-    !state.nodes.is_empty() && state.nodes.values().all(|node| is_stopped(&node.instance))
-}
-
-/// Nobody knows after a lost state who associated the VPC with a private zone. The association counts as the cluster's, and ends with it.
-fn association(state: &mut State, observed: &Observed, now: &str) {
-    let private = meant(&observed.hosted_zones).filter(|zone| zone.private);
-    if let (true, Some(zone)) = (state.resources.contains_key(&ResourceId::Vpc), private) {
-        let record = Recorded { id: zone.id.clone(), created: now.to_owned(), ..Recorded::default() };
-        state.resources.insert(ResourceId::ZoneAssociation, record);
-    }
-}
-
-/// The images that machines run on stay those of their groups: an alias must not be looked up again because a state was lost.
-async fn pinned(
-    cloud: &dyn Cloud,
-    cluster: &Cluster,
-    instances: &[Instance],
-) -> Result<BTreeMap<String, PinnedImage>, CloudError> {
-    let mut used = BTreeMap::new();
-    for (group, launch) in cluster.launches() {
-        let of_group = |instance: &&Instance| {
-            instance.is_live()
-                && instance.tags.get(tags::GROUP) == Some(&group.name)
-                && (instance.machine_type == launch.machine_type || group.scaling().is_some())
-        };
-        if let Some(instance) = instances.iter().find(of_group) {
-            used.insert(images::key(launch), instance.image.clone());
-        }
-    }
-    let mut ids: Vec<String> = used.values().cloned().collect();
-    ids.dedup();
-    let known = if ids.is_empty() { vec![] } else { cloud.images_by_id(&ids).await? };
-    let pin = |id: &String| {
-        let image = known.iter().find(|image| image.id == *id)?;
-        Some(PinnedImage {
-            id: image.id.clone(),
-            name: image.name.clone(),
-            architecture: image.architecture.clone(),
-            root_device: image.root_device.clone(),
-            gpus: None,
-        })
-    };
-    Ok(used.into_iter().filter_map(|(key, id)| Some((key, pin(&id)?))).collect())
-}
-
-/// Which machines have joined, as the first control plane that answers tells it. Gives those of which nothing is known.
-async fn phases(
-    env: &Env,
-    opened: &Opened,
-    state: &mut State,
-    observed: &Observed,
-    keys: Option<&Keys>,
-) -> Result<Vec<String>, OperationError> {
-    let planes: Vec<String> =
-        state.nodes.keys().filter(|slot| role(state, observed, slot).is_some_and(Role::serves_api)).cloned().collect();
-    let Some(pki) = keys.map(|keys| keys.pki.clone()).filter(|_| !planes.is_empty()) else { return Ok(vec![]) };
-    state.trust = pki.trust();
-    let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-    let fleet = Arc::new(fleet_of(state, &inputs, &Addresses::new()));
-    let nodes = env.nodes(Arc::clone(&opened.cloud));
-    for machine in fleet.machines.values().filter(|machine| fleet.group_of(machine).is_some_and(|group| group.role == Role::Etcd))
-    {
-        let members =
-            nodes.ask(Query::Etcd, &machine.slot, Arc::clone(&fleet)).await.ok().and_then(|said| Etcd::parse(&said).members);
-        for member in members.into_iter().flatten().filter(|member| !member.learner) {
-            state
-                .nodes
-                .values_mut()
-                .filter(|node| node_name(&node.instance) == member.name)
-                .for_each(|node| node.phase = NodePhase::Joined);
-        }
-    }
-    // What Nodes were given, as far as revisions tell: without it no change of it would ever be planned.
-    let applied = state.applied_model.as_ref().unwrap_or(&state.model);
-    let given = |instance: &Instance| {
-        let group = instance.tags.get(tags::GROUP)?;
-        Some((instance.id.clone(), applied.group(group).or(state.model.group(group))?.marks()))
-    };
-    let mut given: BTreeMap<String, Marks> = observed.instances.iter().filter_map(given).collect();
-    for plane in &planes {
-        let Ok(said) = nodes.ask(Query::Nodes, plane, Arc::clone(&fleet)).await else { continue };
-        let Ok(seen) = inspect::nodes(&said) else { continue };
-        for node in state.nodes.values_mut() {
-            if seen.iter().any(|seen| seen.ready && seen.name == node_name(&node.instance)) {
-                node.phase = NodePhase::Joined;
-                node.marks = given.remove(&node.instance);
-            }
-        }
-        // No spec tells that a cluster was made with kubelets that sign for themselves.
-        if nodes.ask(Query::News, plane, Arc::clone(&fleet)).await.is_ok_and(|said| News::parse(&said).self_signed) {
-            state.applied_model.iter_mut().chain([&mut state.model]).for_each(|model| model.components.signed_kubelets = false);
-        }
-        return Ok(vec![]);
-    }
-    Ok(state.nodes.keys().cloned().collect())
-}
-
-fn role(state: &State, observed: &Observed, slot: &str) -> Option<Role> {
-    let id = &state.nodes.get(slot)?.instance;
-    let group = observed.instances.iter().find(|instance| instance.id == *id)?.tags.get(tags::GROUP)?;
-    Some(state.model.group(group)?.role)
+    version
+        .map(|version| format!("kubernetes={version}"))
+        .into_iter()
+        .chain(protects.then(|| "prevent_destroy=true".into()))
+        .collect()
 }

@@ -130,6 +130,10 @@ pub fn upkeep(builder: &mut Builder<'_>) {
             );
             let new = UPKEEP.iter().skip(has as usize).filter(|(_, is_for)| is_for(machine.role));
             maintain.details = new.map(|(text, _)| (*text).to_owned()).collect();
+            if has == 0 && recorded.is_some_and(|node| node.adopted) {
+                maintain.details =
+                    vec!["timers and defaults of this version, which the recovered state does not know it to have".into()];
+            }
             if builder.migration(slot).is_some() {
                 maintain.details = vec![
                     "timers renew certificates and the keys of apt repositories, and note on the Node when it needs a reboot"

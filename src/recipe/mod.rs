@@ -57,7 +57,7 @@ pub use scaling::programs::{Launcher, pack_cas};
 pub use scaling::revision::bootstrap_revision;
 #[cfg(feature = "stand-ins")]
 pub use task::script_of;
-pub(crate) use task::steps_of;
+pub(crate) use task::{query_applied, steps_of};
 pub use user_data::{user_data, user_data_for};
 
 use std::collections::BTreeMap;

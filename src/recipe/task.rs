@@ -1,10 +1,13 @@
 //! The steps of any task on any machine: those of a Node, and what a host, a machine of etcd or a registry adds.
 
+use serde_json::{Value, json};
+
 use super::kubeadm::Place;
 use super::node::steps;
 use super::steps::{List, Step};
 use super::{Bundle, Fleet, addons, customization, hosts, members, peers, registries};
 use crate::cluster::{Machines, When};
+use crate::inspect::Applied;
 use crate::task::NodeTask;
 
 pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
@@ -58,6 +61,32 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     Ok(list.0)
 }
 
+/// The script of [`crate::inspect::Query::Applied`]. A task whose secrets are not set counts as not done.
+pub(crate) fn query_applied(fleet: &Fleet, place: Place<'_>) -> Result<String, String> {
+    let describe = |task: NodeTask, steps: Vec<Step>| {
+        let describe_step = |step: Step| json!({"name": step.name, "hashes": ([vec![step.hash], step.released].concat())});
+        json!({"name": task.as_str(), "steps": Vec::from_iter(steps.into_iter().map(describe_step))})
+    };
+    let mut tasks = Vec::from_iter(
+        Applied::TASKS.into_iter().filter_map(|task| Some(describe(task, steps_of(task, fleet, place, None).ok()?))),
+    );
+    // A join writes the logins by a step of its own, and a later change by `Login`.
+    let mut at_join = List(vec![]);
+    if super::authentication::write_file(&mut at_join, place).is_ok() {
+        let mut never_changed = describe(NodeTask::Login, at_join.0);
+        if let Some(steps) = never_changed.get_mut("steps").and_then(Value::as_array_mut) {
+            steps.push(json!({"name": "login", "hashes": [""]}));
+        }
+        tasks.push(never_changed);
+    }
+    let peers = &place.machine.peers;
+    let values = json!({
+        "tasks": tasks, "api_name": place.cluster.api_internal_name(), "serves_api": place.group.role.serves_api(),
+        "has_planes": !peers.planes.is_empty(), "has_etcd": !peers.etcd.is_empty(),
+    });
+    super::steps::body("applied", values)
+}
+
 /// A step with its prelude, for tests that run it against real programs. It defines `main`, and does not call it.
 #[cfg(feature = "stand-ins")]
 pub fn script_of(task: NodeTask, fleet: &Fleet, slot: &str, name: &str) -> Result<String, String> {
@@ -66,7 +95,7 @@ pub fn script_of(task: NodeTask, fleet: &Fleet, slot: &str, name: &str) -> Resul
     let machine = fleet.machines.get(slot).ok_or("there is no such machine")?;
     let group = fleet.group_of(machine).ok_or("there is no such group")?;
     let steps = steps_of(task, fleet, Place { cluster: &fleet.cluster, group, machine }, None)?;
-    let prelude = body("prelude", serde_json::json!({"step": name, "hash": "", "run": "test", "take": "yes", "factor": 1}))?;
+    let prelude = body("prelude", json!({"step": name, "hash": "", "run": "test", "take": "yes", "factor": 1}))?;
     match steps.into_iter().find(|step| step.name == name).map(|step| step.work) {
         Some(Work::Now(script) | Work::Unit(script)) => Ok(format!("{prelude}own\n{script}")),
         _ => Err(format!("the task has no script {name}")),

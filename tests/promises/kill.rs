@@ -99,7 +99,8 @@ async fn recovered(life: Life, calm: &Calm, call: usize, at: At) -> Result<(), S
     let file = args.iter().position(|word| word == "-f").map(|at| args[at + 1].clone());
     // The registered one names a key of the home in which the life began.
     let file = file.or_else(|| life.registered().map(|spec| rig.world.spec(&spec)));
-    let mut words = vec!["recover", NAME, "--yes"];
+    let instances = rig.list_instances();
+    let mut words = vec!["recover", NAME, "--trust", &instances, "--yes"];
     if let Some(file) = &file {
         words.extend(["-f", file]);
     }

@@ -207,7 +207,12 @@ impl StateMachineTest for Machine {
                 let spec = reference.exists.expect("a cluster").spec();
                 let file = real.rig.world.spec(&spec);
                 real.rig.lose(&["state.json"]).await;
-                match real.rig.run(&["recover", NAME, "-f", &file, "--yes"], Script::default()).await.0 {
+                match real
+                    .rig
+                    .run(&["recover", NAME, "-f", &file, "--trust", &real.rig.list_instances(), "--yes"], Script::default())
+                    .await
+                    .0
+                {
                     Ended::Code(ran) if ran.code == 0 => {}
                     // A crash before anything was made.
                     Ended::Code(ran) if ran.code == 1 && ran.err.contains("there is no cluster") => {}

@@ -104,6 +104,11 @@ impl Rig {
         Self { world, elsewhere, without: Without::Nothing, runs: AtomicU64::new(start.runs) }
     }
 
+    /// All instances of the account, as `recover --trust` takes them. Those that a killed run has launched have not joined.
+    pub fn list_instances(&self) -> String {
+        self.world.cloud.edit(|account| account.instances.keys().fold("none".to_owned(), |all, id| format!("{all},{id}")))
+    }
+
     /// Whose objects' names end so are gone from the store.
     pub async fn lose(&self, names: &[&str]) {
         for key in self.world.dump().await.into_keys().filter(|key| names.iter().any(|name| key.ends_with(name))) {

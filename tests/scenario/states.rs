@@ -5,6 +5,7 @@ mod files;
 mod keys;
 mod kubeconfigs;
 mod moves;
+mod recovery;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -55,6 +55,22 @@ async fn recover_lists_the_instances_that_it_would_trust() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn recover_records_an_instance_that_has_not_joined_only_by_its_id() {
+    for slot in [PLANE, "control-plane-us-east-1a-2", "nodes-us-east-1a-1", "nodes-us-east-1a-2"] {
+        let world = World::of(SMALL).await;
+        let foreign = plant_copy(&world, &[("attempt", &"0".repeat(32)), ("resource", &format!("instance/{slot}"))]);
+        let is_recorded = || world.state().nodes.values().any(|node| node.instance == foreign);
+        world.memory().delete(&format!("{NAME}/state.json"), Condition::Always).await.unwrap();
+        let _ = world.run(&["recover", NAME, "--yes"]).await.expect(0).says(&[&format!("--trust {foreign}")]);
+        assert!(!is_recorded(), "{slot}");
+        if slot.ends_with('2') {
+            let _ = world.run(&["recover", NAME, "--trust", &foreign, "--yes"]).await.expect(0);
+            assert!(is_recorded(), "{slot}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_copy_of_an_instance_does_not_lend_it_its_address() {
     let world = World::of(SMALL).await;
     plant_copy(&world, &[]);

@@ -110,6 +110,13 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             let group = fleet.group_of(machine).ok_or("the spec lacks its instance group")?;
             return crate::recipe::adoption::compare(crate::recipe::kubeadm::Place { cluster: &fleet.cluster, group, machine });
         }
+        Query::Applied => {
+            let group = fleet.group_of(machine).ok_or("the spec lacks its instance group")?;
+            return crate::recipe::query_applied(
+                fleet,
+                crate::recipe::kubeadm::Place { cluster: &fleet.cluster, group, machine },
+            );
+        }
         Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return with_certificates("all-certificates"),

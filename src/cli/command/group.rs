@@ -49,8 +49,8 @@ fn list_edits(args: &CreateArgs) -> Result<Vec<Assignment>, String> {
 
 pub async fn delete(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
     let name = args.words.get(1).ok_or_else(|| Refusal::Usage("which instance group? write: delete ig GROUP".into()))?;
-    if args.force || args.purge || args.volumes || args.abandon {
-        return Err(Refusal::Usage("--force, --purge, --volumes and --abandon are not for `delete ig`".into()));
+    if args.force || args.purge || args.volumes || args.abandon || args.state_lost {
+        return Err(Refusal::Usage("--force, --purge, --volumes, --abandon and --state-lost are not for `delete ig`".into()));
     }
     let env = session.env().await?;
     let stored = registered(&env, session.cluster(None).as_deref(), None).await?;

@@ -22,7 +22,8 @@ pub async fn run(session: &Session<'_>, args: RecoverArgs) -> Result<u8, Refusal
     if args.previous {
         return previous(session, &env, given, args.yes).await;
     }
-    let sources = sources(session, &env, given, args.file.as_deref()).await?;
+    let sources = Sources { trusted: args.trust.clone(), ..sources(session, &env, given, args.file.as_deref()).await? };
+    let trust = if args.trust.is_empty() { String::new() } else { format!(" --trust {}", word(args.trust.join(","))) };
     let file = args.file.as_ref().map(|file| format!(" -f {}", word(file.display()))).unwrap_or_default();
     let name = sources.spec.cluster.name.clone();
     let recovery = if args.yes { apply_recover(&env, &sources).await? } else { prepare_recover(&env, &sources).await? };
@@ -30,7 +31,7 @@ pub async fn run(session: &Session<'_>, args: RecoverArgs) -> Result<u8, Refusal
     match args.yes {
         true => session.next("Next:", &format!("kubewright update {name}"), Some("shows what is missing or differs")),
         false => {
-            session.next("Nothing was changed. To record this:", &format!("kubewright recover {name}{file} --yes"), None);
+            session.next("Nothing was changed. To record this:", &format!("kubewright recover {name}{file}{trust} --yes"), None);
         }
     }
     Ok(exit::DONE)
@@ -91,7 +92,7 @@ async fn sources(session: &Session<'_>, env: &Env, given: Option<&str>, file: Op
     // One that cannot be read here any more is only not used.
     let before = registered.iter().find(|(_, bytes)| *bytes != spec.bytes);
     let before = before.and_then(|(number, bytes)| Some((*number, of_store(env, &name, bytes, &files).ok()?.cluster)));
-    Ok(Sources { spec, before })
+    Ok(Sources { spec, before, trusted: vec![] })
 }
 
 /// What the spec points to is looked up from here: where it was written, the store does not know.
@@ -113,6 +114,9 @@ fn value(recovery: &Recovery, done: bool) -> serde_json::Value {
         "damaged": recovery.damaged,
         "set_aside": recovery.set_aside,
         "unknown_machines": recovery.unknown,
+        "left_out": recovery.left_out,
+        "corrections": recovery.corrections,
+        "next_update": recovery.next_update,
         "keys_from": recovery.keys_from(),
         "recorded": done,
     })
@@ -132,12 +136,21 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     page.labelled(2, 10, "uid", vec![recovery.uid.clone().into()]);
     page.labelled(2, 10, "spec", vec![format!("revision {}", recovery.state.revision).into()]);
     page.labelled(2, 10, "found", vec![found.into()]);
-    if is_by_tags && !done {
+    if is_by_tags {
         let advice = "anybody can set tags, and these will get the cluster's secrets; check that they are yours";
         page.labelled(2, 10, "instances", vec![advice.into()]);
         for (slot, node) in &recovery.state.nodes {
             page.labelled(2, 10, "", vec![format!("{}  {slot}", node.instance).into()]);
         }
+    }
+    for (instance, slot) in &recovery.left_out {
+        let text =
+            format!("{instance} has the tags of {slot}, but has not joined; if it is yours, repeat this with --trust {instance}");
+        page.labelled(2, 10, "left out", vec![text.into()]);
+    }
+    for edit in &recovery.corrections {
+        let text = format!("the cluster has {edit}, so the stored spec gets that; write it into your file too");
+        page.labelled(2, 10, "differs", vec![text.into()]);
     }
     if let Some(why) = &recovery.damaged {
         page.labelled(2, 10, "damaged", vec![format!("the existing state: {why}").into()]);
@@ -164,9 +177,13 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
         page.labelled(2, 10, "warning", vec![text.into()]);
     }
     if !recovery.unknown.is_empty() {
+        let (machines, version) = (count(recovery.unknown.len(), "machine"), recovery.state.model.kubernetes);
         let text =
-            format!("no control-plane node answers; update will check {} itself", count(recovery.unknown.len(), "machine"));
+            format!("no control-plane node answers; update will check {machines} itself, and Kubernetes {version} is assumed");
         page.labelled(2, 10, "unknown", vec![text.into()]);
+    }
+    for line in &recovery.next_update {
+        page.labelled(2, 10, "warning", vec![format!("the next update {line}").into()]);
     }
     page
 }

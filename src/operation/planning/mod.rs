@@ -138,7 +138,13 @@ struct Read {
     newer: Vec<String>,
 }
 
-async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State) -> Result<Read, OperationError> {
+async fn read(
+    env: &Env,
+    opened: &Opened,
+    request: &UpdateRequest,
+    state: &State,
+    purpose: Purpose,
+) -> Result<Read, OperationError> {
     let Opened { cloud, cluster, .. } = opened;
     let is_new = opened.held.is_none();
     let scope = if is_new { Scope::Name(cluster.name.clone()) } else { Scope::Uid(state.uid.clone()) };
@@ -170,7 +176,7 @@ async fn read(env: &Env, opened: &Opened, request: &UpdateRequest, state: &State
     if is_new {
         refuse_other_cluster(env, &observed, cluster, &opened.account)?;
     }
-    if let Some(held) = opened.held.as_ref().filter(|_| env.hold.is_none()) {
+    if let Some(held) = opened.held.as_ref().filter(|_| env.hold.is_none() && purpose != Purpose::Recovery) {
         // A listing by uid does not show a later cluster of the same name.
         let evidence = if observed.security_groups.is_empty() {
             env.read_evidence(state).await?
@@ -191,6 +197,8 @@ pub(super) enum Purpose {
     Apply,
     /// A rolling update or an upgrade. It has refusals of its own, and does not join a reinstalled host again.
     Roll,
+    /// The dry run of a state that `recover` has not stored yet. It takes the place of the stamped one.
+    Recovery,
 }
 
 pub(super) async fn make_plan(
@@ -210,15 +218,15 @@ pub(super) async fn make_plan(
         // Somebody waits for a dry run, so SSH and AWS are asked at the same time.
         Platform::Ec2(_) if purpose == Purpose::DryRun => {
             let asking = async { Ok(Box::pin(api::list_node_labels(env, &state, None)).await) };
-            let (account, labels) = futures::try_join!(read(env, opened, request, &state), asking)?;
+            let (account, labels) = futures::try_join!(read(env, opened, request, &state, purpose), asking)?;
             early_labels = api::runs_as_recorded(&state, &account.observed).then_some(labels);
             account
         }
-        Platform::Ec2(_) => read(env, opened, request, &state).await?,
+        Platform::Ec2(_) => read(env, opened, request, &state, purpose).await?,
         Platform::Hosts => {
             let survey = Box::pin(gather_facts(env, Some(cluster), purpose != Purpose::Roll, &mut state)).await?;
             // Also under the lock: a new spec may reach hosts that the state alone does not.
-            if let Some(held) = &opened.held {
+            if let Some(held) = opened.held.as_ref().filter(|_| purpose != Purpose::Recovery) {
                 env.refuse_contradicted(held, &survey.evidence()).await?;
             }
             let HostReport { observed, errors, warnings, .. } = survey;

@@ -1,22 +1,20 @@
 //! The state of a cluster on hosts, from what they have noted.
 
-use super::Opened;
-use super::keys::{self, Keys};
+use std::sync::Arc;
+
+use super::running::{Running, build_fleet};
+use super::{Findings, Opened, keys};
+use crate::cloud::none::NoAccount;
 use crate::cluster::Marks;
 use crate::desired::Slot;
 use crate::observe::hosts::gather_facts;
 use crate::recipe::steps::identity;
 use crate::recorded::{NodePhase, State};
 use crate::run::{Env, OperationError};
-use crate::store::Stamp;
 use crate::task::upkeep;
 
 /// Each host has the cluster's uid, and a journal that tells how far it came. One that says nothing counts as joined, so that it leaves as such.
-pub(super) async fn from_hosts(
-    env: &Env,
-    opened: &Opened,
-    state: &mut State,
-) -> Result<(Option<Stamp>, Option<Keys>), OperationError> {
+pub(super) async fn from_hosts(env: &Env, opened: &Opened, state: &mut State) -> Result<Findings, OperationError> {
     let cluster = state.model.clone();
     let mut survey = gather_facts(env, Some(&cluster), false, state).await?;
     let has_name = survey.facts.values().any(|said| said.facts.cluster.split(' ').next() == Some(cluster.name.as_str()));
@@ -51,5 +49,9 @@ pub(super) async fn from_hosts(
         }
     }
     state.resources.values_mut().for_each(|record| record.complete = true);
-    Ok((survey.evidence().stamp, keys))
+    let running = match &keys {
+        Some(keys) => Running::ask(env.nodes(Arc::new(NoAccount)).as_ref(), &build_fleet(state, &keys.pki)).await,
+        None => Running::default(),
+    };
+    Ok(Findings { evidence: survey.evidence(), keys, running, ..Findings::default() })
 }

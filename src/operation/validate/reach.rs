@@ -21,7 +21,9 @@ impl Examination<'_> {
             }
         };
         for machine in self.fleet.machines.values() {
-            if self.state.nodes.get(&machine.slot).is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
+            // A recovered state does not know the peers of a machine that did not answer.
+            let known = self.state.nodes.get(&machine.slot).filter(|node| !node.adopted || node.peers != Default::default());
+            if known.is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
                 let what = format!("{} points to machines that do not serve the API", machine.slot);
                 problems.push(Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name)));
             }

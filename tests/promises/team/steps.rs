@@ -52,7 +52,8 @@ impl Team {
             ("follow", "advice") => self.follow_advice().await?,
             ("lose", "state") => {
                 self.rig.lose(&["state.json"]).await;
-                self.run_checked(&format!("recover {NAME} --yes"), Script::default()).await?;
+                self.run_checked(&format!("recover {NAME} --trust {} --yes", self.rig.list_instances()), Script::default())
+                    .await?;
             }
             ("kill", _) => {
                 let script = self.plan_kill(command, argument.parse().unwrap()).await;
