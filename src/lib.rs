@@ -11,7 +11,7 @@
 //! [`recipe`] has for them. [`rolling`] decides the next step of a rolling update. [`observe`] reads the world, [`run`] holds the lock and
 //! the environment, [`operation`] has one module for each command, and [`cli`] one thin file.
 //!
-//! Invariants, kept by `tests/architecture`: `spec`, `cluster`, `desired`, `observed`, `recorded`, `plan` and `rolling` contain no
+//! Invariants, kept by `tests/architecture`: `spec`, `cluster`, `desired`, `observed`, `recorded`, `plan`, `rolling` and `ownership` contain no
 //! `async`, no clock and no file access, and import nothing from the modules below them.
 
 #![forbid(unsafe_code)]
@@ -35,6 +35,7 @@ pub mod kubeadm;
 pub mod observe;
 pub mod observed;
 pub mod operation;
+pub mod ownership;
 pub mod pki;
 pub mod plan;
 pub mod recipe;

@@ -223,6 +223,8 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         }
     }
     scripts += &crate::recipe::adoption::compare(place)?;
+    scripts +=
+        &steps::body("answer", json!({"unit": place.machine.slot, "number": place.machine.node, "answer": place.machine.node}))?;
     for work in works(place.machine) {
         let (slot, machine) = (&place.machine.slot, place.machine);
         let machines = [(slot.clone(), machine.clone())].into();
@@ -236,6 +238,9 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
             ready_control_planes: vec![slot.clone()],
         };
         scripts += &work.body(&fleet, slot)?;
+        if matches!(work, super::EtcdWork::Stop) {
+            scripts += &crate::recipe::query_applied(&fleet, place)?;
+        }
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;

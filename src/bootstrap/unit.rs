@@ -9,6 +9,7 @@ use super::run::{Run, SHORT};
 use super::ssh::Output;
 use crate::clean;
 use crate::inspect::cause;
+use crate::ownership;
 use crate::recipe::steps::{Step, Work};
 use crate::secret::Secret;
 
@@ -40,6 +41,7 @@ impl Run<'_> {
             loop {
                 let said = String::from_utf8_lossy(&output.stdout).into_owned();
                 let (first, rest) = said.split_once('\n').unwrap_or((&said, ""));
+                let mut answer = String::new();
                 match first.split_once(' ').unwrap_or((first, "")) {
                     ("done", status) => {
                         self.report_warnings(rest);
@@ -51,6 +53,11 @@ impl Run<'_> {
                         poll = self.part("poll", json!({"unit": unit, "awaits_member": false}))?;
                     }
                     ("running", _) => self.tell_progress(rest),
+                    ("asks", _) => {
+                        let (number, question) = rest.split_once('\n').unwrap_or_default();
+                        answer =
+                            self.part("answer", json!({"unit": unit, "number": number, "answer": ownership::answer(question)}))?;
+                    }
                     ("gone", _) => break,
                     _ => return Err(self.explain(&step.name, step.command, &output, Vec::new())),
                 }
@@ -63,7 +70,7 @@ impl Run<'_> {
                     );
                     return Err(Failure { log, command: step.command, ..Failure::at(&step.name, cause) });
                 }
-                output = line.script(ROOT, &poll, SHORT, &self.waiting()).await?;
+                output = line.script(ROOT, &(answer + &poll), SHORT, &self.waiting()).await?;
             }
             (self.events)(NodeEvent::Warning(format!(
                 "step {} vanished from the node (a reboot?); starting it again",

@@ -20,6 +20,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("task.rs", &["cluster"]),
     ("recorded", &["cluster", "desired", "change", "task"]),
     ("remedy.rs", &[]),
+    ("ownership", &[]),
     ("plan", &["diagnostic", "remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
     ("rolling", &["diagnostic", "cluster", "desired"]),
 ];

@@ -193,3 +193,34 @@ ledgers_of_released_versions_are_understood() {
   expect_maps kept=theirs
   expect "$(kube get secrets --output='jsonpath={..labels.name}')" '^shop$'
 }
+
+# write_issuer NAME: its CRD is a template, as cert-manager's are.
+write_issuer() {
+  write_chart route host
+  { cat route/crds/a.yaml && print_map issuer '{{ default "ours" .Values.a }}'; } | write_plain_chart "$1"
+}
+
+expect_releases() { expect "$(/usr/bin/helm --kubeconfig "$ADMIN" list --all-namespaces | awk 'NR > 1 { print $2 "/" $1 }' | xargs)" "^$1\$"; }
+
+a_chart_moves_with_its_crds_or_stays() {
+  write_issuer issuer
+  write_issuer certificates
+  passes issuer
+  uid=$(kube get crds --output='jsonpath={..uid}')
+  passes certificates
+  expect_releases default/certificates
+  passes issuer
+
+  kube create namespace taken
+  print_map issuer theirs | kube create --namespace=taken --filename=-
+  TARGET=taken fails_with 'nothing was uninstalled.* ConfigMap taken/issuer' issuer
+  TARGET=other VALUES='a: "["' fails_with 'nothing was uninstalled' issuer
+  expect_releases default/issuer
+  TARGET=other passes issuer
+  expect_releases other/issuer
+
+  passes
+  fails_with 'routes.example.com;.*take_over = true' certificates
+  TAKE_OVER=yes passes certificates
+  expect "$(kube get crds --output='jsonpath={..uid}')" "^$uid\$"
+}

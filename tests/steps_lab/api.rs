@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
 
 use kubewright::cluster::pod_roles::PodRole;
 use kubewright::pki::Pki;
@@ -20,24 +22,31 @@ pub fn trials() -> Vec<Trial> {
         trial("a_refused_pod_is_the_cause", false),
         trial("a_restore_lets_api_servers_reach_kubelets", false),
         trial("a_manifest_takes_only_what_is_its_own", false),
-    ];
-    trials.extend(real(vec![
         trial("crds_of_enabled_subcharts_are_upgraded", true),
         trial("a_chart_takes_only_what_is_its_own", true),
+        trial("a_chart_moves_with_its_crds_or_stays", true),
         trial("a_crd_has_one_owner", true),
-        trial("login_follows_the_spec_without_a_restart", false),
-        trial("login_fails_while_an_issuer_is_down", false),
         trial("a_refused_uninstall_can_be_reverted", true),
         trial("only_webhooks_that_leave_are_deleted", true),
         trial("ledgers_of_released_versions_are_understood", true),
+    ];
+    trials.extend(real(vec![
+        trial("login_follows_the_spec_without_a_restart", false),
+        trial("login_fails_while_an_issuer_is_down", false),
     ]));
     trials
 }
 
-/// The Helm on the PATH, or else the lab's, which takes minutes to build.
+/// The Helm on the PATH, or conda-forge's, or else the lab's, which takes minutes to build.
 fn find_helm(lab: &Lab) -> PathBuf {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).map(|directory| directory.join("helm")).find(|helm| helm.is_file()).unwrap_or_else(|| {
+    let (path, prefix) = (std::env::var_os("PATH").unwrap_or_default(), lab.folder.join("cache/conda-forge/helm"));
+    let find =
+        || std::env::split_paths(&path).chain([prefix.join("bin")]).map(|one| one.join("helm")).find(|helm| helm.is_file());
+    let install = || {
+        let words = "create --yes --quiet --no-deps --override-channels --channel conda-forge kubernetes-helm>=3.17,<4 --prefix";
+        Command::new("micromamba").args(words.split(' ')).arg(&prefix).status().ok().and_then(|_| find())
+    };
+    find().or_else(install).unwrap_or_else(|| {
         assert!(lab.command(&["bundle", "--kubernetes", &lab.kubernetes(), "--company"]).status().unwrap().success());
         lab.folder.join(format!("bundle-company-{}/bin/helm", lab.kubernetes()))
     })
@@ -68,5 +77,22 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
         source("tests/steps_lab/addons.sh")? + "start_api_server"
     };
     let script = format!("{}\n{cases}\n{name}", source("tests/steps_lab/api.sh")?);
-    Ok(run_on_machine(&lab.folder.join("cache/base"), directory.path(), &script)?)
+    std::thread::scope(|scope| {
+        let case = scope.spawn(|| run_on_machine(&lab.folder.join("cache/base"), directory.path(), &script));
+        while !case.is_finished() {
+            answer_question(directory.path())?;
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Ok(case.join().unwrap()?)
+    })
+}
+
+/// Does what a run does while it follows the step.
+fn answer_question(directory: &Path) -> std::io::Result<()> {
+    let at = |ending: &str| directory.join("step").with_extension(ending);
+    let Ok(text) = fs::read_to_string(at("question")) else { return Ok(()) };
+    let (number, question) = text.split_once('\n').unwrap();
+    fs::write(at("answering"), format!("{number}\n{}", kubewright::ownership::answer(question)))?;
+    fs::remove_file(at("question"))?;
+    fs::rename(at("answering"), at("answer"))
 }

@@ -2,6 +2,8 @@
 # The cases of api.rs. They run on a machine of machine.sh, below the definitions of the step `add-ons`.
 # shellcheck source=/dev/null
 . /mnt/add-ons
+# api.rs answers the questions of the step.
+export BASE=/mnt/step
 
 eventually() {
   for _ in $(seq 240); do
@@ -40,7 +42,7 @@ END
     --disable-admission-plugins=ServiceAccount "$@" >/tmp/api.log 2>&1 &
   eventually api_ready
   cd /tmp || exit
-  touch applied objects releases names
+  touch applied objects releases names fresh
 }
 
 # admit SPEC: prints the variables and the mounts of each container of such a pod.
