@@ -112,7 +112,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 10] = [
+pub const UPKEEP: [Upkeep; 11] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -123,6 +123,10 @@ pub const UPKEEP: [Upkeep; 10] = [
     ("machines of Auto Scaling groups join whether or not STS names their role's path", Role::serves_api),
     ("scheduled snapshots can be kept by age", Role::serves_api),
     ("NetworkManager leaves the pod network alone on Debian and Ubuntu too", Role::has_kubelet),
+    (
+        "service accounts cannot change the labels that kubewright trusts, and only the spec says where snapshots go",
+        Role::serves_api,
+    ),
 ];
 
 /// How far a machine can be maintained.

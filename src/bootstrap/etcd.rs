@@ -162,7 +162,8 @@ impl EtcdWork {
                     json!({"rotated": rotated, "path": file.path, "keys": file.text.expose(), "member": member, "serves": serves}),
                 )?)
             }
-            Self::Tidy { live } => script(json!({"live": format!(" {} ", live.join(" "))})),
+            Self::Tidy { live } => Ok(crate::recipe::confinement::render_function(&fleet.cluster)?
+                + &script(json!({"live": format!(" {} ", live.join(" "))}))?),
             Self::Register => script(json!({})),
             Self::Node { node, control_plane } => script(json!({"node": node, "control_plane": control_plane})),
             Self::LabelIpv6 { node, address } => crate::recipe::ipv6::render_label(node, address),

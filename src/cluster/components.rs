@@ -41,6 +41,8 @@ pub struct Components {
     pub signed_kubelets: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hardening_off: Vec<super::Hardening>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reserves_control_plane: bool,
     /// Where kubeadm's images come from, if not from registry.k8s.io.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_repository: Option<String>,

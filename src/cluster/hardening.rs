@@ -20,6 +20,9 @@ pub enum Hardening {
 }
 
 impl Hardening {
+    /// The first minor that serves ValidatingAdmissionPolicies.
+    pub const POLICIES_SINCE: u32 = 30;
+
     pub const ALL: [Self; 10] = [
         Self::AuditLog,
         Self::PodSecurity,

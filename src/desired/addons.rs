@@ -17,6 +17,7 @@ pub mod load_balancer_controller;
 mod local_volumes;
 mod metrics_server;
 mod pod_roles;
+mod reserved_nodes;
 mod schedule;
 mod volume_snapshots;
 mod volumes;
@@ -26,6 +27,7 @@ pub use built_in::{BuiltIn, Controller, Image, Policy, Precondition, Users};
 /// In the order in which they are applied. Pod roles come before all that has pods.
 pub const BUILT_IN: &[BuiltIn] = &[
     bindings::ADDON,
+    reserved_nodes::ADDON,
     schedule::ADDON,
     pod_roles::ADDON,
     cloud_controller::ADDON,

@@ -74,6 +74,8 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         // It is among the API server's flags.
         events_etcd: _,
         hardening_off,
+        // It is an add-on.
+        reserves_control_plane: _,
         // These cannot be changed.
         image_repository: _,
         without_node_cidrs: _,

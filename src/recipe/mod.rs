@@ -8,6 +8,7 @@ pub mod bundle;
 pub(crate) mod cas;
 pub(crate) mod certificates;
 pub mod cni;
+pub(crate) mod confinement;
 mod coredns;
 mod customization;
 #[cfg(test)]

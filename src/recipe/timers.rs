@@ -23,7 +23,11 @@ pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> 
         return Ok(());
     }
     list.add("defaults", 2 * MINUTE, Work::Now(super::runtime::containerd::defaults(place)?));
-    timers(list, place.cluster, place.group.role)
+    timers(list, place.cluster, place.group.role)?;
+    if place.group.role.serves_api() {
+        super::confinement::add_step(list, place.cluster)?;
+    }
+    Ok(())
 }
 
 /// Defines `approve`.

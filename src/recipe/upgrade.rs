@@ -13,7 +13,7 @@ use super::members;
 use super::packages::{apt_packages, bundled, pull};
 use super::runtime::InstalledRelease;
 use super::steps::{List, MINUTE, Work, body, kubelet};
-use crate::cluster::{Cluster, Cni, Packages, Role};
+use crate::cluster::{Cluster, Cni, Hardening, Packages, Role};
 
 /// Programs that follow kubeadm.
 const LATER: [&str; 2] = ["kubelet", "kubectl"];
@@ -92,6 +92,9 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
             Work::Now(format!("{}# {version}\n", body("api", json!({"own": kubeadm::own_server(place.machine)}))?)),
         );
         super::coredns::follow_kubeadm(list, place)?;
+        if cluster.kubernetes.minor == Hardening::POLICIES_SINCE {
+            super::confinement::add_step(list, cluster)?;
+        }
     }
     list.add("programs", 15 * MINUTE, programs);
     let ready = cluster.network.cni != Cni::None;

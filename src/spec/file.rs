@@ -81,7 +81,7 @@ table! {
         node_ports: NodePortKeys = default({}) on Ec2;
         /// Where kubeadm, the kubelet and the other binaries come from.
         packages: PackageKeys = default({});
-        /// Parts of kubewright's hardening to turn off.
+        /// Parts of kubewright's hardening to turn off or on.
         hardening: HardeningKeys = default({});
         /// Extra settings for kube-apiserver.
         api_server: ComponentKeys = default({});

@@ -17,6 +17,7 @@ use crate::support::beside::grow_first_cluster;
 use crate::support::cluster::{Cluster, Done};
 use crate::support::lab::{Lab, wait};
 use crate::support::machine::machines;
+use crate::support::worker_rights;
 
 const README: &str = include_str!("../../README.md");
 const CREATE: &str = "kubewright create cluster dev";
@@ -70,6 +71,8 @@ pub fn first_cluster(lab: &Lab) {
     cluster.kubectl(&["apply", "-f", &cluster.path("shop.yaml")]);
     shop(&cluster, "put", r#"{"key": "b3JkZXI=", "value": "cGFpZA=="}"#, "revision");
     type_from_readme(&cluster, "kubewright update -f dev.toml", &[]).says(&["No changes"]);
+    let rights = type_line(&cluster, "sh -c", &[worker_rights::SCRIPT]).expect(0).out;
+    worker_rights::assert_only_listed_rights(&rights, &["kubelet", "cilium", "kube-proxy", "coredns", "ebs-csi-node"]);
 
     let old = machines(lab);
     type_from_readme(&cluster, "kubewright rolling-update", &["--all", "--yes"]);

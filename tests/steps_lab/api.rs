@@ -1,4 +1,4 @@
-//! Steps against a real API server and etcd, without controllers or nodes. The cases are the functions of `api.sh`, `addons.sh` and `login.sh`.
+//! Steps against a real API server and etcd, without controllers or nodes. The cases are the functions of `api.sh`, `addons.sh`, `trust.sh` and `login.sh`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use kubewright::cluster::pod_roles::PodRole;
+use kubewright::cluster::{Cluster, Gpu};
 use kubewright::pki::Pki;
 use kubewright::recipe::script_of;
 use kubewright::task::NodeTask;
@@ -14,6 +15,7 @@ use libtest_mimic::{Failed, Trial};
 use crate::steps_lab::run_on_machine;
 use crate::support::fleet::{cluster, fleet, machine};
 use crate::support::lab::{Lab, real};
+use crate::support::worker_rights;
 
 pub fn trials() -> Vec<Trial> {
     let trial = |name: &'static str, needs_helm| Trial::test(format!("api::{name}"), move || run_case(name, needs_helm));
@@ -22,6 +24,8 @@ pub fn trials() -> Vec<Trial> {
         trial("a_refused_pod_is_the_cause", false),
         trial("a_restore_lets_api_servers_reach_kubelets", false),
         trial("a_manifest_takes_only_what_is_its_own", false),
+        trial("trust_a_worker_owns_only_itself", false),
+        trial("trust_a_tenant_reaches_no_reserved_node", false),
         trial("crds_of_enabled_subcharts_are_upgraded", true),
         trial("a_chart_takes_only_what_is_its_own", true),
         trial("a_chart_moves_with_its_crds_or_stays", true),
@@ -68,11 +72,17 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
     let fleet =
         fleet(&cluster, &Pki::generate(jiff::Timestamp::now())?, &[machine("a", "control-plane", "i-1", "10.20.0.4")], &[]);
     fs::write(at("add-ons"), script_of(NodeTask::Addons, &fleet, "a", "add-ons")?)?;
+    let confine = script_of(NodeTask::Maintain, &fleet, "a", "confine-workers")?;
     let source = |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
-    fs::write(at("etcd-tidy"), source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none"))?;
+    fs::write(at("etcd-tidy"), confine.clone() + &source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none"))?;
     let cases = if name.starts_with("login_") {
         super::login::write_steps(directory.path(), &cluster)?;
         source("tests/steps_lab/login.sh")?
+    } else if name.starts_with("trust_") {
+        write_manifests(directory.path(), cluster)?;
+        confine
+            + &source("tests/steps_lab/trust.sh")?
+            + "start_api_server --authorization-mode=Node --enable-admission-plugins=NodeRestriction"
     } else {
         source("tests/steps_lab/addons.sh")? + "start_api_server"
     };
@@ -83,8 +93,36 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
             answer_question(directory.path())?;
             std::thread::sleep(Duration::from_millis(20));
         }
-        Ok(case.join().unwrap()?)
-    })
+        Ok::<_, Failed>(case.join().unwrap()?)
+    })?;
+    if name == "trust_a_worker_owns_only_itself" {
+        let expected = ["kubelet", "calico-node", "ebs-csi-node", "metrics-server", "local-path-helper", "nvidia-device-plugin"];
+        worker_rights::assert_only_listed_rights(&fs::read_to_string(at("rights"))?, &expected);
+    }
+    Ok(())
+}
+
+/// Those of all built-in add-ons.
+fn write_manifests(directory: &Path, mut cluster: Cluster) -> Result<(), Failed> {
+    let features = serde_json::json!({
+        "cloud_controller": true, "volumes": true, "volume_snapshots": true, "metrics_server": true, "local_volumes": "/srv",
+        "cluster_autoscaler": true, "load_balancer_controller": true, "external_dns": ["example.com"],
+    });
+    cluster.features = serde_json::from_value(features)?;
+    cluster.components.reserves_control_plane = true;
+    cluster.groups.iter_mut().for_each(|group| group.settings.gpu = Some(Gpu::Nvidia));
+    fs::create_dir(directory.join("manifests"))?;
+    for (name, text) in kubewright::recipe::addons::rendered(&cluster)?.into_iter().filter(|(name, _)| !name.contains("values")) {
+        // Custom resources and webhooks would need their controllers.
+        let is_wanted = |object: &&str| {
+            !["kind: VolumeSnapshotClass", "WEBHOOK_", "kind: APIService"].iter().any(|word| object.contains(word))
+        };
+        fs::write(
+            directory.join("manifests").join(name),
+            Vec::from_iter(text.split("\n---\n").filter(is_wanted)).join("\n---\n"),
+        )?;
+    }
+    Ok(fs::write(directory.join("worker-rights.sh"), worker_rights::SCRIPT)?)
 }
 
 /// Does what a run does while it follows the step.

@@ -15,4 +15,5 @@ pub mod size;
 mod specs;
 pub mod suites;
 pub mod sweep;
+pub mod worker_rights;
 pub mod world;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::built_in::{BuiltIn, Image, Users};
-use crate::cluster::{Cluster, pins};
+use crate::cluster::{Cluster, Role, pins};
 
 pub const ADDON: BuiltIn = BuiltIn {
     name: "features.local_volumes",
@@ -24,5 +24,6 @@ pub const ADDON: BuiltIn = BuiltIn {
 fn build_values(cluster: &Cluster, _uid: &str) -> Value {
     let path = &cluster.features.local_volumes;
     let config = json!({"nodePathMap": [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": [path]}]});
-    json!({"config": config.to_string()})
+    let taints = cluster.groups_of(Role::ControlPlane).flat_map(|group| &group.taints).map(|taint| &taint.key);
+    json!({"config": config.to_string(), "taints": Vec::from_iter(taints)})
 }

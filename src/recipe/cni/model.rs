@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cluster::{API_PORT, Cluster, Cni, Packages, Platform, Underlay};
+use crate::recipe::confinement;
 
 /// Name of the release's manifest beside the kustomization, which may name nothing outside of its folder.
 pub(crate) const MANIFEST: &str = "release.yaml";
@@ -232,14 +233,17 @@ struct Envoy {
 
 #[derive(Serialize)]
 struct Operator {
-    /// Two never share a machine: with one machine the second would stay pending.
+    /// Two never share a machine, and the control plane may shrink to one. Nodes get their pod ranges without it.
     replicas: u32,
     image: Image,
+    /// It reads all Secrets, so it runs on no worker.
+    #[serde(rename = "nodeSelector")]
+    node_selector: serde_json::Value,
+    tolerations: serde_json::Value,
 }
 
 pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
     let image = Image { use_digest: matches!(cluster.packages, Packages::Apt { .. }) };
-    let machines: u32 = cluster.groups.iter().filter(|group| group.role.joins()).map(|group| group.least()).sum();
     let is_dual_stack = cluster.network.is_dual_stack();
     let replaces_proxy = !cluster.network.kube_proxy;
     let uses_api_name = cluster.bypasses_api_service();
@@ -257,7 +261,12 @@ pub(crate) fn cilium(cluster: &Cluster) -> CiliumValues {
         hubble: Enabled { enabled: false },
         image,
         envoy: Envoy { image },
-        operator: Operator { replicas: machines.clamp(1, 2), image },
+        operator: Operator {
+            replicas: 1,
+            image,
+            node_selector: confinement::select_control_plane(),
+            tolerations: confinement::list_operator_tolerations(cluster),
+        },
         mtu: cluster.network.underlay.mtu,
     }
 }

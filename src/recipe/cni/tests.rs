@@ -95,7 +95,7 @@ fn cilium_keeps_kube_proxy_and_fits_on_one_machine() {
     let values = read(&one, "values.yaml");
     assert_eq!(values["kubeProxyReplacement"], false);
     assert_eq!((&values["tunnelProtocol"], &values["tunnelPort"]), (&json!("vxlan"), &json!(8472)));
-    assert_eq!((&values["operator"]["replicas"], &values["image"]["useDigest"]), (&json!(2), &json!(true)));
+    assert_eq!((&values["operator"]["replicas"], &values["image"]["useDigest"]), (&json!(1), &json!(true)));
     one.groups.truncate(1);
     one.groups[0].set_slot_count(1);
     one.groups.push(fixture::group("bastion", Role::Bastion, 1, "t3.micro", &one.zones()[..1]));

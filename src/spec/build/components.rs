@@ -37,6 +37,7 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
         signed_kubelets: false,
         without_node_cidrs: lacks_node_cidrs(&spec.network.as_ref()?.value, findings),
         hardening_off: list_turned_off(&spec.hardening.as_ref()?.value),
+        reserves_control_plane: super::value(&spec.hardening.as_ref()?.value.reserve_control_plane)?,
         image_repository: read_image_repository(&spec.packages.as_ref()?.value, findings),
     })
 }

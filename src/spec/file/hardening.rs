@@ -25,5 +25,7 @@ table! {
         kubelet_limits: bool = default(true);
         /// The cluster signs the serving certificates of kubelets, and API servers verify them.
         verify_kubelets: bool = default(true);
+        /// Only `kube-system` and labelled namespaces may run pods on control-plane nodes, unless their group runs workloads.
+        reserve_control_plane: bool = default(false);
     }
 }

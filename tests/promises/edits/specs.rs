@@ -187,6 +187,7 @@ pub const OTHERS: &[&str] = &[
     "dns.resources = { requests = { cpu = '1', memory = '1Gi' }, limits = { cpu = '2', memory = '2Gi' } }",
     "hardening = { audit_log = false, pod_security = false, deny_external_ips = false, strong_tls = false, disable_profiling = false }",
     "hardening = { short_tokens = false, collect_pods = false, seccomp = false, kubelet_limits = false, verify_kubelets = false }",
+    "hardening.reserve_control_plane = true",
     "api_server.inline_files.a = 'a'; controller_manager.inline_files.a = 'a'; scheduler.inline_files.a = 'a'",
     "patches = [{ target = 'kubeletconfiguration', content = 'maxPods: 50' }]",
     "@nodes.patches = [{ target = 'kubeletconfiguration', content = 'maxPods: 50' }]",

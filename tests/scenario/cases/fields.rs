@@ -53,6 +53,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         // No key of a spec.
         signed_kubelets: _,
         hardening_off: _,
+        reserves_control_plane: _,
         image_repository: _,
         without_node_cidrs: _,
         events_etcd: _,
