@@ -2,14 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Content, Destination, Extras, Hook, HookAction, InstanceGroup, MachineFile, When};
+use crate::cluster::{
+    Bucket, Cluster, Content, Destination, Extras, Hook, HookAction, InstanceGroup, MachineFile, Schedule, When,
+};
 use crate::desired::machines::digest;
 
 const PROXY_CA: &str = "/usr/local/share/ca-certificates/kubewright-proxy.crt";
 /// The timer of scheduled snapshots reads it.
 pub const SNAPSHOT_KEYS: &str = "/var/lib/kubewright/snapshot-keys";
+/// It reads this too. A ConfigMap would let whoever writes that have all of etcd.
+pub const SNAPSHOT_DESTINATION: &str = "/var/lib/kubewright/snapshot-destination";
 
 /// The files that other keys of the spec need, then the spec's own files and scripts.
 pub fn hooks(cluster: &Cluster, group: &InstanceGroup) -> Vec<Hook> {
@@ -23,8 +27,32 @@ pub fn hooks(cluster: &Cluster, group: &InstanceGroup) -> Vec<Hook> {
         Some(Destination::S3 { credentials_env, .. }) => Some(file(SNAPSHOT_KEYS, "0600", Content::Env(credentials_env.clone()))),
         Some(Destination::Directory(_)) | None => None,
     };
+    let place = locate_snapshots(cluster).filter(|_| group.role.serves_api()).map(|settings| {
+        file(SNAPSHOT_DESTINATION, "0600", Content::Text(format!("{}\n", settings.into_iter().collect::<Value>())))
+    });
     let own = cluster.hooks.iter().filter(|hook| hook.is_for(&group.name)).cloned();
-    ca.into_iter().chain(keys).chain(own).filter(|_| group.role.has_kubelet()).collect()
+    ca.into_iter().chain(keys).chain(place).chain(own).filter(|_| group.role.has_kubelet()).collect()
+}
+
+/// Where scheduled snapshots go, as the settings of their timer. `None`: nowhere.
+pub fn locate_snapshots(cluster: &Cluster) -> Option<Vec<(&'static str, String)>> {
+    let Schedule { bucket, to, .. } = cluster.schedule.as_ref()?;
+    let in_bucket = |bucket: &Bucket, region: &str| {
+        let key = bucket.kms_key.clone().unwrap_or_default();
+        vec![
+            ("region", region.to_owned()),
+            ("bucket", bucket.name.clone()),
+            ("folder", bucket.snapshots(&cluster.name)),
+            ("key", key),
+        ]
+    };
+    Some(match to {
+        None => in_bucket(bucket.as_ref()?, cluster.region()),
+        Some(Destination::Directory(path)) => vec![("directory", format!("{path}/{}/etcd", cluster.name))],
+        Some(Destination::S3 { bucket, endpoint, region, .. }) => {
+            in_bucket(bucket, region).into_iter().chain(endpoint.clone().map(|url| ("endpoint", url))).collect()
+        }
+    })
 }
 
 fn destination<'a>(cluster: &'a Cluster, group: &InstanceGroup) -> Option<&'a Destination> {

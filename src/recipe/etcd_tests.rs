@@ -38,7 +38,7 @@ fn a_restore_disarms_the_alarm_and_makes_room_for_a_snapshot_that_needs_it() {
 
 #[test]
 fn the_schedule_keeps_the_last_snapshot_of_each_day() {
-    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-"})).unwrap();
+    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-", "destination": "place"})).unwrap();
     let ids = program.lines().find(|line| line.starts_with("ids()")).unwrap();
     let (_, pruning) = program.split_once("say \"stored snapshot $id\"").unwrap();
     for (days, kept) in [("", "0410"), ("2", "0220 0320 0410")] {
@@ -50,6 +50,20 @@ fn the_schedule_keeps_the_last_snapshot_of_each_day() {
         );
         let twice = Vec::from_iter(kept.split(' ').flat_map(|id| [id, id])).join(" ");
         assert_eq!(run(&[], 1, &script), (true, twice + "\n"));
+    }
+}
+
+#[test]
+fn the_schedule_takes_no_destination_from_the_cluster() {
+    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-", "destination": "place"})).unwrap();
+    let (settings, _) = program.split_once("member=$(").unwrap();
+    let cluster =
+        r#"kube() { echo '{"endpoint":"https://other","bucket":"other","directory":"/etc","mark":"/../a","every":"60"}'; }"#;
+    let print = "for key in endpoint bucket directory mark every; do echo $key=$(setting $key); done | xargs";
+    for (place, expected) in
+        [("", ""), (r#"echo '{"bucket":"own"}' >place"#, "endpoint= bucket=own directory= mark=..a every=60\n")]
+    {
+        assert_eq!(run(&[], 1, &format!("{cluster}\n{place}\n{settings}{print}")), (true, expected.into()));
     }
 }
 
@@ -82,7 +96,7 @@ fn a_container_counts_only_if_it_is_newer_than_its_manifest() {
 
 #[test]
 fn the_schedule_writes_to_no_bucket_that_anyone_can_read() {
-    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-"})).unwrap();
+    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-", "destination": "place"})).unwrap();
     let check = &program[program.find("refuse_public()").unwrap()..program.find("DIR=$DIR/schedule").unwrap()];
     for (public, passes) in [("nothing", true), ("p/demo/state.json", false), ("p/demo/etcd/1.json", false)] {
         let script = format!(

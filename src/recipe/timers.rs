@@ -7,7 +7,7 @@ use super::packages::NEWEST_MINOR;
 use super::steps::{List, MINUTE, Work, body, etcd_tool, updates};
 use super::template::render;
 use crate::cluster::{Machines, Role, SNAPSHOT_PART};
-use crate::desired::customization::SNAPSHOT_KEYS;
+use crate::desired::customization::{SNAPSHOT_DESTINATION, SNAPSHOT_KEYS};
 
 pub(super) const PROGRAMS: &str = "/usr/local/lib/kubewright";
 /// The label with a machine's address. The admission plugin NodeRestriction keeps kubelets from setting labels of this prefix.
@@ -54,7 +54,10 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
         let script = program("admin")?
             + &body("etcdctl", json!({}))?
             + &etcd_tool()?
-            + &render("snapshot.sh.j2", json!({"part": SNAPSHOT_PART, "keys": SNAPSHOT_KEYS}))?;
+            + &render(
+                "snapshot.sh.j2",
+                json!({"part": SNAPSHOT_PART, "keys": SNAPSHOT_KEYS, "destination": SNAPSHOT_DESTINATION}),
+            )?;
         timers.push(timer("snapshot", "Saves etcd where the spec schedules that", 120, &script));
         timers.extend(build_dns_timer(cluster)?);
     }

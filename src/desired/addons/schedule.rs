@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::built_in::{BuiltIn, Policy, Precondition};
-use crate::cluster::{Bucket, Cluster, Destination, Schedule};
+use crate::cluster::{Cluster, Schedule};
+use crate::desired::customization::locate_snapshots;
 use crate::desired::roles::{actions, allow};
 
 pub const ADDON: BuiltIn = BuiltIn {
@@ -23,25 +24,9 @@ pub const ADDON: BuiltIn = BuiltIn {
     users: None,
 };
 
-/// `None`: snapshots have no place to go.
+/// `None`: snapshots have no place to go. Only the timers of earlier versions read that place from here.
 fn build_settings(cluster: &Cluster, uid: &str) -> Option<Value> {
-    let Schedule { every, bucket, to } = cluster.schedule.as_ref()?;
-    let in_bucket = |bucket: &Bucket, region: &str| {
-        let key = bucket.kms_key.clone().unwrap_or_default();
-        vec![
-            ("region", region.to_owned()),
-            ("bucket", bucket.name.clone()),
-            ("folder", bucket.snapshots(&cluster.name)),
-            ("key", key),
-        ]
-    };
-    let place = match to {
-        None => in_bucket(bucket.as_ref()?, cluster.region()),
-        Some(Destination::Directory(path)) => vec![("directory", format!("{path}/{}/etcd", cluster.name))],
-        Some(Destination::S3 { bucket, endpoint, region, .. }) => {
-            in_bucket(bucket, region).into_iter().chain(endpoint.clone().map(|url| ("endpoint", url))).collect()
-        }
-    };
+    let (every, place) = (cluster.schedule.as_ref()?.every, locate_snapshots(cluster)?);
     let general = [
         ("every", every.to_string()),
         ("kept", cluster.snapshots_kept.to_string()),
