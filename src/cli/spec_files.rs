@@ -23,6 +23,10 @@ impl SpecFiles for DiskFiles {
         if bytes.len() as u64 > MAX_BYTES { Err("it is larger than 1 MiB".into()) } else { Ok(utf8(bytes)) }
     }
 
+    fn resolve_links(&self, path: &Path) -> Option<PathBuf> {
+        path.canonicalize().ok()
+    }
+
     fn home(&self) -> Option<PathBuf> {
         std::env::home_dir().filter(|home| !home.as_os_str().is_empty())
     }
@@ -58,6 +62,10 @@ impl SpecFiles for OwnFiles<'_> {
             Some(bytes) if self.prefers_registered => Ok(bytes.clone()),
             registered => DiskFiles.read(path).or_else(|why| registered.cloned().ok_or(why)),
         }
+    }
+
+    fn resolve_links(&self, path: &Path) -> Option<PathBuf> {
+        DiskFiles.resolve_links(path).filter(|_| !(self.prefers_registered && self.registered.contains_key(path)))
     }
 
     fn home(&self) -> Option<PathBuf> {

@@ -6,6 +6,7 @@ use crate::diagnostic::Diagnostic;
 use crate::plan::action::Work;
 use crate::plan::addons;
 use crate::plan::builder::Builder;
+use crate::plan::{Action, Plan};
 use crate::task::{Needs, NodeTask};
 
 /// The flags of `update` that change a plan. The default asks for nothing extra and refuses nothing extra.
@@ -38,6 +39,8 @@ pub struct Findings {
     pub unreadable_bundle: Option<String>,
     /// Why the bundle cannot install containerd. It matters if a machine joins.
     pub unbundled_runtime: Option<Diagnostic>,
+    /// The names of all variables that the spec reads.
+    pub variables: Vec<(Needs, String)>,
     /// Secrets that are not in the environment. They matter if they would be sent.
     pub unset_variables: Vec<(Needs, String)>,
     /// What add-ons need and the bundle lacks. It matters if add-ons are applied.
@@ -98,4 +101,20 @@ pub(super) fn add_findings(builder: &mut Builder<'_>) {
         plan.warnings.extend(findings.unbundled_addons.clone());
     }
     plan.warnings.extend(findings.warnings.iter().cloned());
+    name_variables(plan, &findings.variables);
+}
+
+/// Whoever writes the spec or the state chooses which of the operator's variables go to machines, so the first action that sends one names it.
+fn name_variables(plan: &mut Plan, variables: &[(Needs, String)]) {
+    let mut named = BTreeSet::new();
+    for (needs, name) in variables {
+        let sends = |action: &&mut Action| matches!(action.work, Work::Node { task, .. } if task.needs(*needs));
+        let Some(action) = plan.actions.iter_mut().find(sends).filter(|_| named.insert(name)) else { continue };
+        action.details.push(format!("sends the value of your variable {name}"));
+        if ["AWS_", "KUBEWRIGHT_"].iter().any(|prefix| name.starts_with(prefix)) {
+            plan.warnings.push(format!(
+                "the spec sends your variable {name} to machines; variables of such names hold your own credentials"
+            ));
+        }
+    }
 }

@@ -56,37 +56,46 @@ pub(super) fn credentials(registry: &Registry) -> Result<Option<Secret>, String>
     registry.credentials_env.as_ref().map(|name| pair(name, &format!("USER:PASSWORD of registry {}", registry.name))).transpose()
 }
 
-/// Every secret of a spec, or why it cannot be read, with the work that needs it.
-fn all(cluster: &Cluster) -> Vec<(Needs, Result<Secret, String>)> {
-    let logins = cluster.registries.iter().filter_map(|registry| credentials(registry).transpose());
-    let mut all: Vec<_> = logins.map(|login| (Needs::Registries, login)).collect();
+/// Every secret of a spec, or why it cannot be read, with the work that needs it and its variable.
+fn all(cluster: &Cluster) -> Vec<(Needs, &str, Result<Secret, String>)> {
+    let logins = cluster.registries.iter().filter_map(|one| one.credentials_env.as_deref().zip(credentials(one).transpose()));
+    let mut all: Vec<_> = logins.map(|(name, login)| (Needs::Registries, name, login)).collect();
     if let Some(name) = cluster.proxy.as_ref().and_then(|proxy| proxy.credentials_env.as_ref()) {
         let has_controller = crate::desired::addons::list_enabled(cluster).any(|addon| addon.controller.is_some());
         let needs = [Needs::Customization].into_iter().chain(has_controller.then_some(Needs::Addons));
-        all.extend(needs.map(|needs| (needs, pair(name, "USER:PASSWORD of the proxy"))));
+        all.extend(needs.map(|needs| (needs, name.as_str(), pair(name, "USER:PASSWORD of the proxy"))));
     }
     if let Some(Destination::S3 { credentials_env, .. }) = cluster.schedule.as_ref().and_then(|schedule| schedule.to.as_ref()) {
-        all.push((Needs::Customization, pair(credentials_env, "ACCESS_KEY_ID:SECRET_ACCESS_KEY of the snapshots' bucket")));
+        all.push((
+            Needs::Customization,
+            credentials_env,
+            pair(credentials_env, "ACCESS_KEY_ID:SECRET_ACCESS_KEY of the snapshots' bucket"),
+        ));
     }
     for hook in &cluster.hooks {
         let needs = if hook.when == When::BeforeLeave { Needs::Leaving } else { Needs::Customization };
-        all.extend(hook.variables().iter().map(|name| (needs, Secrets::Read.variable(name, hook))));
+        all.extend(hook.variables().iter().map(|name| (needs, name.as_str(), Secrets::Read.variable(name, hook))));
     }
-    let mut add = |needs, values: &Values, user: &str| {
-        all.extend(values.env.values().map(|name| (needs, Secrets::Read.variable(name, user))));
-    };
-    add(Needs::Cilium, &cluster.cilium, "Cilium");
+    let mut charts: Vec<(Needs, &Values, String)> = vec![(Needs::Cilium, &cluster.cilium, "Cilium".into())];
     for addon in &cluster.addons {
         if let Manifest::Chart(chart) = &addon.manifest {
-            add(Needs::Addons, &chart.values, &format!("add-on {}", addon.name));
+            charts.push((Needs::Addons, &chart.values, format!("add-on {}", addon.name)));
         }
+    }
+    for (needs, values, user) in charts {
+        all.extend(values.env.values().map(|name| (needs, name.as_str(), Secrets::Read.variable(name, &user))));
     }
     all
 }
 
+/// The names of the variables that a spec reads, with the work that sends them.
+pub fn list_variables(cluster: &Cluster) -> Vec<(Needs, String)> {
+    all(cluster).into_iter().map(|(needs, name, _)| (needs, name.to_owned())).collect()
+}
+
 /// What is wrong with the variables that cannot be read.
 pub fn unset(cluster: &Cluster) -> Vec<(Needs, String)> {
-    all(cluster).into_iter().filter_map(|(needs, secret)| Some((needs, secret.err()?))).collect()
+    all(cluster).into_iter().filter_map(|(needs, _, secret)| Some((needs, secret.err()?))).collect()
 }
 
 /// What no output may show: each secret, and a password also by itself and as a URL has it.
@@ -96,5 +105,5 @@ pub fn hidden(cluster: &Cluster) -> Vec<Secret> {
         let encoded = password.as_ref().map(|password| utf8_percent_encode(password, NON_ALPHANUMERIC).to_string());
         [Some(secret), password.map(Secret::new), encoded.map(Secret::new)]
     };
-    all(cluster).into_iter().filter_map(|(_, secret)| secret.ok()).flat_map(forms).flatten().collect()
+    all(cluster).into_iter().filter_map(|(.., secret)| secret.ok()).flat_map(forms).flatten().collect()
 }

@@ -315,6 +315,19 @@ fn signing_key(at: &At<PathText>, around: &Surroundings, findings: &mut Findings
     None
 }
 
+/// The same of a file whose content goes into the state and onto machines. A review of the spec's directory does not show one outside of it.
+pub(super) fn resolve_content(path: &PathText, span: &Span, around: &Surroundings, findings: &mut Findings) -> Option<PathBuf> {
+    let found = resolve(path, span, around, findings)?;
+    let real = around.files.resolve_links(&found).zip(around.files.resolve_links(around.base));
+    if let Some((file, _)) = real.filter(|(file, directory)| !file.starts_with(directory)) {
+        let file = quoted(&file.display().to_string());
+        let message =
+            format!("this reads {file} from outside the spec's directory; its content goes into the state and onto machines");
+        findings.warning(span, Fault::new(Code::Path, message));
+    }
+    Some(found)
+}
+
 pub(super) fn resolve(path: &PathText, span: &Span, around: &Surroundings, findings: &mut Findings) -> Option<PathBuf> {
     let found = place(&path.0, around.base, around.files.home().as_deref());
     if found.is_none() {

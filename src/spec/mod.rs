@@ -51,6 +51,10 @@ pub const MAX_BYTES: u64 = 1 << 20;
 pub trait SpecFiles {
     /// Contents of a file. The error is the reason in plain words, without the path.
     fn read(&self, path: &Path) -> Result<Vec<u8>, String>;
+    /// Where a file or a directory really is, with all links resolved; `None`: it is not read from this machine's disk.
+    fn resolve_links(&self, _path: &Path) -> Option<PathBuf> {
+        None
+    }
     /// The home folder, for paths that begin with `~/`.
     fn home(&self) -> Option<PathBuf>;
     /// The private key that somebody has named in the place of the spec's.

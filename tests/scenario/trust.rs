@@ -97,3 +97,29 @@ async fn the_machines_that_keep_a_removed_ssh_key_are_named() {
         assert_eq!(plan.contains("machines of nodes accept a removed SSH key until rolling-update"), is_named, "{plan}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_file_from_outside_and_the_operators_variables_are_named() {
+    let world = World::new();
+    std::os::unix::fs::symlink("../other/VERSION", world.home.path().join("clusters/link")).unwrap();
+    for (source, is_outside) in [("patch.yaml", false), ("../other/VERSION", true), ("link", true), ("~/other/VERSION", true)] {
+        for table in ["[[files]]\npath = '/etc/a'\nsource", "[[scripts]]\nname = 'a'\nfile"] {
+            let spec = world.spec(&format!("{SMALL}\n{table} = '{source}'\n"));
+            let out = world.home.path().join("rendered");
+            let (streams, captured) = kubewright::cli::ui::Streams::captured();
+            assert_eq!(kubewright::cli::run(&["render", "-f", &spec, "--out", out.to_str().unwrap()], streams, &world).await, 0);
+            assert_eq!(
+                flat(&captured.err.text()).contains("other/VERSION\" from outside"),
+                is_outside,
+                "{}",
+                captured.err.text()
+            );
+        }
+    }
+    for (variable, is_own) in [("PATH", false), ("AWS_SECRET_ACCESS_KEY", true), ("KUBEWRIGHT_SSH_PASSPHRASE", true)] {
+        let spec = world.spec(&format!("{SMALL}\n[[files]]\npath = '/etc/a'\ncontent_env = '{variable}'\n"));
+        let ran =
+            world.run(&["create", "cluster", "-f", &spec]).await.says(&[&format!("sends the value of your variable {variable}")]);
+        assert_eq!(flat(&ran.out).contains("hold your own credentials"), is_own, "{ran}");
+    }
+}

@@ -45,7 +45,7 @@ fn write(folder: &Path, path: &str, bytes: &[u8]) -> Result<(), Refusal> {
     }
     let whole = folder.join(inside);
     let made = whole.parent().map_or(Ok(()), std::fs::create_dir_all);
-    let written = made.and_then(|()| OutputFile::reserve(&whole, 0o666)?.write(&String::from_utf8_lossy(bytes)));
+    let written = made.and_then(|()| OutputFile::reserve(&whole, 0o600)?.write(&String::from_utf8_lossy(bytes)));
     written
         .map_err(|error| Diagnostic::new(format!("{} cannot be written", whole.display())).row("why", error.to_string()).into())
 }

@@ -13,7 +13,7 @@ use crate::plan::{Findings, Plan};
 use crate::recipe::addons::unbundled;
 use crate::recipe::cni::find_unbundled_release;
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
-use crate::recipe::secrets::unset;
+use crate::recipe::secrets::{list_variables, unset};
 use crate::recipe::{Bundle, bootstrap_revision};
 use crate::recorded::State;
 use crate::run::keys::stored_pki;
@@ -67,6 +67,7 @@ pub(super) async fn gather(
             Packages::Apt { .. } => None,
         },
         unbundled_runtime: find_unbundled_runtime(cluster),
+        variables: list_variables(cluster),
         unset_variables: unset(cluster),
         unbundled_addons: if cluster.features == Default::default() && cluster.addons.is_empty() {
             None

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::components::{fields, text, yaml};
 use super::features::LONGEST;
-use super::{Surroundings, resolve, value};
+use super::{Surroundings, value};
 use crate::cluster::{Chart, ChartSource, Fields, Values};
 use crate::digest::sha256;
 use crate::spec::file::{AddonKeys, SpecFile};
@@ -40,7 +40,7 @@ pub(super) fn chart(keys: &AddonKeys, around: &Surroundings, findings: &mut Find
 }
 
 fn archive(at: &At<ChartName>, pinned: Option<&str>, around: &Surroundings, findings: &mut Findings) -> Option<Vec<u8>> {
-    let reason = match around.files.read(&resolve(&PathText(at.value.0.clone()), &at.span, around, findings)?) {
+    let reason = match around.files.read(&super::resolve_content(&PathText(at.value.0.clone()), &at.span, around, findings)?) {
         Ok(bytes) if !bytes.starts_with(&GZIP) => "it is not a packaged chart, as `helm package` writes it".into(),
         Ok(bytes) if bytes.len() > LONGEST => "it has more than 256 KiB; name its repository or its URL instead".into(),
         Ok(bytes) if pinned.is_some_and(|sum| sum != sha256(&bytes)) => format!("its checksum is {}", sha256(&bytes)),
@@ -76,7 +76,7 @@ fn values(
 }
 
 fn values_file(at: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Option<String> {
-    let read = text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around).and_then(|text| {
+    let read = text(&super::resolve_content(&at.value, &at.span, around, findings)?, LONGEST, around).and_then(|text| {
         let refusal = match yaml(&text)?.as_slice() {
             [] | [Value::Null] => None,
             [Value::Object(values)] => secret(values),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::{Surroundings, resolve, value};
+use super::{Surroundings, value};
 use crate::cluster::{Cni, Component, Components, Fields, Hardening, HostPath, NodeSettings, Patch, RuntimeSources};
 use crate::spec::file::{ComponentKeys, GroupKeys, HardeningKeys, HostPathKeys, NetworkKeys, PackageKeys, PatchKeys, SpecFile};
 use crate::spec::place::At;
@@ -159,9 +159,11 @@ fn patches(list: &Option<At<List<PatchKeys>>>, around: &Surroundings, findings: 
 
 fn patch(keys: &PatchKeys, around: &Surroundings, findings: &mut Findings) -> Option<Patch> {
     let (name, span, read) = match (&keys.file, &keys.content) {
-        (Some(at), None) => {
-            (quoted(&at.value.0), &at.span, text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around))
-        }
+        (Some(at), None) => (
+            quoted(&at.value.0),
+            &at.span,
+            text(&super::resolve_content(&at.value, &at.span, around, findings)?, LONGEST, around),
+        ),
         (None, Some(at)) => ("in `content`".into(), &at.span, Ok(at.value.0.clone())),
         // A value of a wrong type has been reported.
         (None, None) if findings.has_errors() => return None,
@@ -185,7 +187,7 @@ fn patch(keys: &PatchKeys, around: &Surroundings, findings: &mut Findings) -> Op
 }
 
 fn file(at: &At<PathText>, around: &Surroundings, findings: &mut Findings) -> Option<String> {
-    let reason = match text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around) {
+    let reason = match text(&super::resolve_content(&at.value, &at.span, around, findings)?, LONGEST, around) {
         Ok(text) if has_private_key(&text) => "it holds a private key".into(),
         Ok(text) => return Some(text),
         Err(reason) => reason,

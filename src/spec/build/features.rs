@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::components::text;
 use super::resources::{build_resources, check_limits};
-use super::{Surroundings, resolve, sorted, value};
+use super::{Surroundings, sorted, value};
 use crate::cluster::pod_roles::{Issuer, PodRole};
 use crate::cluster::{Addon, Destination, Features, Iam, Manifest, Schedule, TakeOver};
 use crate::spec::file::{AddonKeys, EtcdKeys, FeatureKeys, PodRoleKeys, SpecFile};
@@ -105,7 +105,7 @@ fn manifest(keys: &AddonKeys, around: &Surroundings, findings: &mut Findings) ->
         return super::charts::chart(keys, around, findings).map(|chart| Manifest::Chart(Box::new(chart)));
     }
     let Some(at) = &keys.file else { return Some(Manifest::Url { url: value(&keys.url)?.0, sha256: value(&keys.sha256)?.0 }) };
-    let read = text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around).and_then(|text| {
+    let read = text(&super::resolve_content(&at.value, &at.span, around, findings)?, LONGEST, around).and_then(|text| {
         let documents = super::components::yaml(&text)?;
         let objects: Vec<&Value> = documents.iter().filter(|document| !document.is_null()).collect();
         if objects.is_empty() {

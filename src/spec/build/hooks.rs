@@ -68,7 +68,7 @@ fn given(
 ) -> Option<String> {
     let (span, what, read) = match (path, inline) {
         (Some(at), _) => {
-            let read = text(&resolve(&at.value, &at.span, around, findings)?, LONGEST, around);
+            let read = text(&super::resolve_content(&at.value, &at.span, around, findings)?, LONGEST, around);
             (&at.span, format!("the file {}", quoted(&at.value.0)), read)
         }
         (None, Some(at)) => (&at.span, "this text".to_owned(), Ok(at.value.0.clone())),
