@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from actions import Fields
+from iam_neighbour import Neighbour
 from iam_simulator import ACCOUNT, Policies, Question, Simulator
 
 BOUNDARY_KEY = "iam:PermissionsBoundary"
@@ -115,13 +116,17 @@ def main(script: str, log: str, directory: str, user: str | None = None) -> int:
     entries = [json.loads(line) for line in Path(log).read_text().splitlines()]
     entries = [entry for entry in entries if user is None or entry.get("stack_user", user) == user]
     check = Check(Simulator(script), Path(directory))
+    neighbour = Neighbour(check.simulator, Path(directory) / "..")
     for entry in entries:
         check.judge(entry, is_strict=user is not None)
+        check.faults.update(neighbour.judge(entry))
+    check.faults.update(neighbour.try_samples())
     if user and not check.asked:
         check.faults.add(f"{user} has made no request, or was not created with --stack")
     check.try_forbidden()
     check.report()
     counts = f"{len(entries)} distinct requests with {len(check.asked)} actions, and {len(FORBIDDEN)} forbidden ones"
+    counts += f", and put {neighbour.judged} changes to another cluster's policies"
     print(f"iam-simulate judged {counts}: {len(check.faults)} faults.")
     return 1 if check.faults else 0
 

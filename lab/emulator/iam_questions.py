@@ -138,7 +138,10 @@ class Questions:
                     found[f"{kind}/{match[0]}"] = match[0]
             except moto("ec2.exceptions").EC2ClientError:
                 continue
-        return {self._arn("ec2", name): _resource_tags("ec2", dict(ec2.tags.get(one, {}))) for name, one in found.items()}
+        owned = {one: ec2.amis.get(one) or ec2.snapshots.get(one) for one in found.values()}
+        owners = {one: {"ec2:Owner": image.owner_id} if image else {} for one, image in owned.items()}
+        keys = {one: _resource_tags("ec2", dict(ec2.tags.get(one, {}))) | owners[one] for one in owners}
+        return {self._arn("ec2", name): keys[one] for name, one in found.items()}
 
     def _launch(self, named: Fields, overrides: Fields) -> Iterator[Question]:
         try:
@@ -209,6 +212,8 @@ class Questions:
         roles = [role for role in list(iam.roles.values()) if role.name == params.get("RoleName")]
         boundary = params.get("PermissionsBoundary") or next((role.permissions_boundary_arn for role in roles), None)
         keys = self.tags | ({"iam:PermissionsBoundary": boundary} if boundary else {})
+        if not self.operation.startswith("Create") and "InstanceProfileName" not in params:
+            keys |= _resource_tags("iam", {key: tag["Value"] for role in roles for key, tag in list(role.tags.items())})
         if name := params.get("InstanceProfileName"):
             arns = self._locate("instance-profile", name, iam.instance_profiles.get(name))
         elif name := params.get("RoleName"):

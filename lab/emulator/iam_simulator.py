@@ -54,6 +54,7 @@ class Simulator:
             return self.verdicts[known]
 
     def _simulate(self, policies: Policies, action: str, arn: str, keys: Fields) -> str:
+        keys = keys | {"aws:PrincipalAccount": ACCOUNT}
         request = {"action": action, "resource": {"resource": arn, "accountId": ACCOUNT}, "contextVariables": keys}
         simulation: Fields = {
             "request": request | {"principal": f"arn:aws:iam::{ACCOUNT}:user/caller"},

@@ -29,6 +29,7 @@ const FILES: &[(&str, &str)] = &[
     ("api_request.py", include_str!("../emulator/api_request.py")),
     ("iam_audit.py", include_str!("../emulator/iam_audit.py")),
     ("iam_check.py", include_str!("../emulator/iam_check.py")),
+    ("iam_neighbour.py", include_str!("../emulator/iam_neighbour.py")),
     ("iam_questions.py", include_str!("../emulator/iam_questions.py")),
     ("iam_simulator.py", include_str!("../emulator/iam_simulator.py")),
     ("account_defaults.py", include_str!("../emulator/account_defaults.py")),

@@ -1,6 +1,7 @@
 //! The IAM policies of whoever runs kubewright, made from the list of its calls. The first is for every cluster, the others for features.
 
 pub mod denial;
+mod isolation;
 pub mod packing;
 pub mod tailored;
 
@@ -27,7 +28,6 @@ pub fn iam_policy(bucket: Option<&str>, hosted_zone: &str) -> Value {
 }
 
 fn ec2_statements() -> Vec<Value> {
-    let requested = json!({ "Null": { format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false" } });
     let mut statements = vec![allow("Everywhere", names(|grant| matches!(grant, Grant::Everywhere(_))), json!("*"), None)];
     statements.push(allow("Prices", BILLING.map(String::from).into(), json!("*"), None));
     let mut creating = Vec::new();
@@ -35,7 +35,7 @@ fn ec2_statements() -> Vec<Value> {
         let Grant::Creates { made, from } = call.grant else { continue };
         creating.push(call.action);
         let action = || vec![call.name()];
-        statements.push(allow(&format!("{}Made", call.action), action(), arns(made), Some(requested.clone())));
+        statements.push(allow(&format!("{}Made", call.action), action(), arns(made), Some(is_requested())));
         if !from.is_empty() {
             statements.push(allow(&format!("{}From", call.action), action(), arns(from), None));
         }
@@ -104,12 +104,11 @@ pub fn balancer_policy() -> Value {
         .chain(elb_calls());
     // ELB creates its own role with an account's first load balancer, in the caller's name.
     let of_service = json!({"StringEquals": {"iam:AWSServiceName": "elasticloadbalancing.amazonaws.com"}});
-    let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
     let in_create = json!({"Null": {"elasticloadbalancing:CreateAction": "false"}});
     document(vec![
         allow("Read", reads.collect(), json!("*"), None),
         allow("ServiceRole", vec!["iam:CreateServiceLinkedRole".into()], json!("*"), Some(of_service)),
-        allow("Make", of(Part::MakeApi), own(), Some(requested)),
+        allow("Make", of(Part::MakeApi), own(), Some(is_requested())),
         allow("TagWhenCreating", vec![calls::ADD_TAGS.name()], own(), Some(in_create)),
         allow("Owned", [of(Part::Api), of(Part::Balancers)].concat(), own(), has(tags::CLUSTER_UID)),
         allow("Listeners", vec![calls::DELETE_LISTENER.name()], own(), None),
@@ -118,12 +117,11 @@ pub fn balancer_policy() -> Value {
 
 /// For dual-stack clusters.
 pub fn ipv6_policy() -> Value {
-    let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
     let in_create = json!({"StringEquals": {"ec2:CreateAction": calls::CREATE_EGRESS_ONLY_GATEWAY.action}});
     document(vec![
         allow("Read", vec![calls::DESCRIBE_EGRESS_ONLY_GATEWAYS.name()], json!("*"), None),
         allow("RangeFrom", vec![calls::CREATE_VPC.name()], arns(&["ipv6pool-ec2"]), None),
-        allow("Make", of(Part::MakeIpv6), arns(&["egress-only-internet-gateway"]), Some(requested)),
+        allow("Make", of(Part::MakeIpv6), arns(&["egress-only-internet-gateway"]), Some(is_requested())),
         allow("MakeIn", of(Part::MakeIpv6), arns(&["vpc"]), has(tags::CLUSTER_UID)),
         allow("TagWhenCreating", vec![calls::CREATE_TAGS.name()], json!("*"), Some(in_create)),
         allow("Owned", of(Part::Ipv6), json!("*"), has(tags::CLUSTER_UID)),
@@ -134,7 +132,6 @@ pub fn ipv6_policy() -> Value {
 pub fn scaling_policy(cluster: &str) -> Value {
     let groups = json!(format!("arn:*:autoscaling:*:*:autoScalingGroup:*:autoScalingGroupName/*.{cluster}"));
     let launched = arns(&["instance", "network-interface", "snapshot", "spot-instances-request", "volume"]);
-    let requested = json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}});
     let in_create =
         json!({"StringEquals": {"ec2:CreateAction": [calls::CREATE_LAUNCH_TEMPLATE.action, calls::CREATE_IMAGE.action]}});
     let from_template = json!({"ArnLike": {"ec2:LaunchTemplate": "arn:*:ec2:*:*:launch-template/*"}});
@@ -145,9 +142,9 @@ pub fn scaling_policy(cluster: &str) -> Value {
     document(vec![
         allow("Read", of(Part::ReadScaling), json!("*"), None),
         allow("ServiceRole", vec!["iam:CreateServiceLinkedRole".into()], json!("*"), Some(of_service)),
-        allow("Make", of(Part::MakeScaling), json!("*"), Some(requested.clone())),
+        allow("Make", of(Part::MakeScaling), json!("*"), Some(is_requested())),
         // Auto Scaling has no key for "while creating". Without the name, any group could be tagged and then changed.
-        allow("TagNewGroups", vec![calls::TAG_SCALING_GROUP.name()], groups, Some(requested)),
+        allow("TagNewGroups", vec![calls::TAG_SCALING_GROUP.name()], groups, Some(is_requested())),
         allow("TagWhenCreating", vec![calls::CREATE_TAGS.name()], json!("*"), Some(in_create)),
         allow("Launch", vec![calls::RUN_INSTANCES.name()], launched, Some(from_template)),
         allow("LaunchFrom", vec![calls::RUN_INSTANCES.name()], arns(&["launch-template"]), has(tags::CLUSTER_UID)),
@@ -166,6 +163,11 @@ pub fn issuer_policy(provider: &str, bucket: &str, keys: &str) -> Value {
         allow("Provider", of(Part::Provider), json!(format!("arn:*:iam::*:oidc-provider/{provider}")), None),
         allow("Documents", objects.into(), json!(format!("arn:*:s3:::{bucket}/{keys}")), None),
     ])
+}
+
+/// The condition of a create.
+fn is_requested() -> Value {
+    json!({"Null": {format!("aws:RequestTag/{}", tags::CLUSTER_UID): "false"}})
 }
 
 fn has(tag: &str) -> Option<Value> {

@@ -2,7 +2,7 @@
 //!
 //! Whoever may write a role's policy gets whatever its boundary allows. So this one allows what kubewright's features need, and
 //! what the spec adds. It covers features that are off too, so that switching one on needs no administrator.
-//! Only the domains of external-dns cannot be known beforehand.
+//! The exceptions are the domains of external-dns, which cannot be known beforehand, and ECR, which has the images of the whole account.
 
 use serde_json::{Value, json};
 
@@ -54,7 +54,7 @@ pub fn spec_statements(cluster: &Cluster) -> Vec<Value> {
 
 /// `state` is the state store, if that is a bucket.
 pub fn policy(cluster: &Cluster, state: Option<&Bucket>) -> Value {
-    let mut statements = vec![reads()];
+    let mut statements = vec![reads(cluster.features.ecr)];
     statements.extend(controllers(&cluster.name));
     statements.extend(groups(&cluster.name));
     statements.extend(state.into_iter().flat_map(|bucket| snapshots(bucket, &cluster.name)));
@@ -67,7 +67,7 @@ pub fn policy(cluster: &Cluster, state: Option<&Bucket>) -> Value {
 }
 
 /// `ec2:Describe*` would include the user data of every instance.
-fn reads() -> Value {
+fn reads(pulls_from_ecr: bool) -> Value {
     let of_ec2 = "DescribeAvailabilityZones DescribeImages DescribeInstances DescribeInstanceTypes DescribeLaunchTemplateVersions
         DescribeRegions DescribeRouteTables DescribeSecurityGroups DescribeSnapshots DescribeSubnets DescribeVolume* DescribeVpcs
         GetInstanceTypesFromInstanceRequirements";
@@ -76,7 +76,7 @@ fn reads() -> Value {
         super::roles::elb_calls(),
         actions("autoscaling", "Describe*"),
         actions("elasticloadbalancing", "Describe*"),
-        actions("ecr", "BatchCheckLayerAvailability BatchGetImage GetAuthorizationToken GetDownloadUrlForLayer"),
+        if pulls_from_ecr { super::roles::ecr_calls() } else { vec![] },
     ];
     allow("Read", all.concat(), json!("*"), None)
 }

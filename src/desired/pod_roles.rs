@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::cluster::pod_roles::{Issuer, PodRole};
-use crate::desired::addons::{BuiltIn, Policy, list_enabled};
+use crate::desired::addons::{BuiltIn, list_enabled};
 use crate::desired::machines::digest;
 use crate::desired::roles::{PATH, Permissions, document};
 
@@ -50,10 +50,8 @@ fn build_role(cluster: &Cluster, account: &str, uid: &str, partition: &str) -> O
     let of_spec = cluster.iam.pod_roles.iter().find(|role| role.account == account).cloned();
     let Some(policy) = find_controller(cluster, account).and_then(|addon| addon.policy) else { return of_spec };
     let mut role = of_spec.unwrap_or_default();
-    match policy {
-        Policy::Managed(name) => role.policies.push(format!("arn:{partition}:iam::aws:policy/{name}")),
-        Policy::Inline { statements, .. } => role.statements.extend(statements(cluster, uid, partition)),
-    }
+    role.policies.extend(policy.managed.map(|name| format!("arn:{partition}:iam::aws:policy/{name}")));
+    role.statements.extend((policy.statements)(cluster, uid, partition));
     role.policies.sort();
     role.policies.dedup();
     Some(role)

@@ -13,6 +13,9 @@ pub const POLICY: &str = "kubewright";
 /// Bastions never have one.
 pub const ROLES: [Role; 2] = [Role::ControlPlane, Role::Node];
 
+/// The beginning of the `Sid` of those statements that keep the EBS driver from the volumes of others.
+pub const DENIES_OTHER_VOLUMES: &str = "OtherVolumes";
+
 /// Where the statements for Auto Scaling groups stand among those of add-ons.
 const POSITION_OF_SCALING: u8 = 3;
 
@@ -60,22 +63,16 @@ pub fn managed(cluster: &Cluster, role: Role, partition: &str) -> Vec<String> {
         Role::Node => cluster.iam.node_policies.clone(),
         Role::Bastion | Role::Etcd => vec![],
     };
-    for policy in list_addon_policies(cluster, role) {
-        if let Policy::Managed(name) = policy {
-            all.push(format!("arn:{partition}:iam::aws:policy/{name}"));
-        }
-    }
+    let of_addons = list_addon_policies(cluster, role).filter_map(|policy| policy.managed);
+    all.extend(of_addons.map(|name| format!("arn:{partition}:iam::aws:policy/{name}")));
     all
 }
 
 /// The inline policy; `None`: it has none.
 pub fn policy(cluster: &Cluster, role: Role, uid: &str, partition: &str) -> Option<Value> {
     let mut parts = vec![(POSITION_OF_SCALING, super::scaling::statements(cluster, role, uid))];
-    for policy in list_addon_policies(cluster, role) {
-        if let Policy::Inline { position, statements } = policy {
-            parts.push((position, statements(cluster, uid, partition)));
-        }
-    }
+    parts
+        .extend(list_addon_policies(cluster, role).map(|policy| (policy.position, (policy.statements)(cluster, uid, partition))));
     parts.sort_by_key(|(position, _)| *position);
     let mut statements: Vec<Value> = parts.into_iter().flat_map(|(_, part)| part).collect();
     statements.extend(own_statements(cluster, role));
@@ -96,8 +93,17 @@ fn own_statements(cluster: &Cluster, role: Role) -> Vec<Value> {
         Role::Node => &cluster.iam.node_statements,
         Role::Bastion | Role::Etcd => return vec![],
     };
-    let pulls = actions("ecr", "BatchCheckLayerAvailability BatchGetImage GetAuthorizationToken GetDownloadUrlForLayer");
-    cluster.features.ecr.then(|| allow("PullsFromEcr", pulls, json!("*"), None)).into_iter().chain(of_spec.clone()).collect()
+    cluster
+        .features
+        .ecr
+        .then(|| allow("PullsFromEcr", ecr_calls(), json!("*"), None))
+        .into_iter()
+        .chain(of_spec.clone())
+        .collect()
+}
+
+pub fn ecr_calls() -> Vec<String> {
+    actions("ecr", "BatchCheckLayerAvailability BatchGetImage GetAuthorizationToken GetDownloadUrlForLayer")
 }
 
 pub fn document(statements: Vec<Value>) -> Value {
@@ -123,15 +129,24 @@ pub fn elb_calls() -> Vec<String> {
     actions("ec2", names)
 }
 
-/// Whether a released version wrote `have` in place of `wanted`. Those lacked some of [`elb_calls`], and that is no drift.
-pub fn is_as_released(have: &Value, wanted: &Value) -> bool {
-    let without_elb_calls = |policy: &Value| {
-        let mut policy = policy.clone();
-        let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
-        for list in statements.filter_map(|statement| statement.get_mut("Action")?.as_array_mut()) {
+/// Whether a released version wrote `have` in place of `wanted`, which is no drift. Those lacked some of [`elb_calls`], and all [`DENIES_OTHER_VOLUMES`].
+pub fn is_as_released(have: Option<&Value>, wanted: &Value) -> bool {
+    let list_released = |policy: Option<&Value>| {
+        let mut statements = policy.and_then(|policy| policy.get("Statement")?.as_array().cloned()).unwrap_or_default();
+        statements.retain(|statement| !denies_other_volumes(statement));
+        for list in statements.iter_mut().filter_map(|statement| statement.get_mut("Action")?.as_array_mut()) {
             list.retain(|action| elb_calls().iter().all(|call| action != call));
         }
-        policy
+        statements
     };
-    without_elb_calls(have) == without_elb_calls(wanted)
+    list_released(have) == list_released(Some(wanted))
+}
+
+fn denies_other_volumes(statement: &Value) -> bool {
+    statement.get("Sid").and_then(Value::as_str).is_some_and(|sid| sid.starts_with(DENIES_OTHER_VOLUMES))
+}
+
+/// Whether this inline policy keeps the EBS driver from the volumes of others.
+pub fn has_volume_denial(policy: Option<&Value>) -> bool {
+    policy.and_then(|policy| policy.get("Statement")?.as_array()).is_some_and(|all| all.iter().any(denies_other_volumes))
 }

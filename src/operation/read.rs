@@ -39,7 +39,12 @@ pub async fn clusters(env: &Env) -> Result<Vec<ClusterSummary>, OperationError> 
     let mut out = vec![];
     for name in names(env.objects.as_ref()).await? {
         let store = env.store(&name)?;
-        let locked_by = store.lock_status().await?.map(|lock| lock.by);
+        // The policy of one cluster does not read the others.
+        let Ok(lock) = store.lock_status().await else {
+            out.push(unreadable(name, "unreadable", None));
+            continue;
+        };
+        let locked_by = lock.map(|lock| lock.by);
         let row = match store.load().await {
             Ok(Some(held)) => summary(&held.state, locked_by),
             Ok(None) => unreadable(name, "not applied", locked_by),

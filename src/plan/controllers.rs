@@ -41,12 +41,15 @@ fn warn_of_boundary(builder: &mut Builder<'_>) {
     if cluster.features.load_balancer_controller && before.is_none_or(|before| !before.load_balancer_controller) {
         needs.push("the statement IngressChanges");
     }
+    if cluster.features.ecr && before.is_some_and(|before| !before.ecr) {
+        needs.push("the actions of ECR");
+    }
     let is_new = |domain: &&String| before.is_none_or(|before| !before.external_dns.contains(domain));
     needs.extend(cluster.features.external_dns.iter().filter(is_new).map(String::as_str));
     if !needs.is_empty() {
         let needs = needs.join(" and ");
         builder.plan.warnings.push(format!(
-            "the new controllers work only if the permissions boundary has {needs}; `export iam-policy` prints one that does"
+            "the new features work only if the permissions boundary has {needs}; `export iam-policy` prints one that does"
         ));
     }
 }

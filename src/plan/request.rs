@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::diagnostic::Diagnostic;
-use crate::plan::action::Work;
+use crate::plan::action::{Action, Plan, Work};
 use crate::plan::addons;
 use crate::plan::builder::Builder;
-use crate::plan::{Action, Plan};
 use crate::task::{Needs, NodeTask};
 
 /// The flags of `update` that change a plan. The default asks for nothing extra and refuses nothing extra.

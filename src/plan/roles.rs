@@ -203,12 +203,21 @@ pub(super) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec
     if all.is_empty() {
         return;
     }
-    let is_older =
-        matches!((all.as_slice(), &have.policy), ([Iam::PutPolicy(wanted)], Some(have)) if roles::is_as_released(have, wanted));
+    let is_older = matches!(all.as_slice(), [Iam::PutPolicy(wanted)] if roles::is_as_released(have.policy.as_ref(), wanted));
+    let gains_denial = all.iter().any(|edit| matches!(edit, Iam::PutPolicy(wanted) if roles::has_volume_denial(Some(wanted))));
+    if gains_denial
+        && !roles::has_volume_denial(have.policy.as_ref())
+        && builder.input.previous.is_some_and(|before| before.features.volumes)
+    {
+        builder.plan.warnings.push(format!(
+            "the EBS driver loses its access to volumes and snapshots without the tag {}=owned; tag those that you have imported",
+            crate::desired::tags::of_kubernetes(&builder.input.cluster.name)
+        ));
+    }
     let by_hand = !is_older
         && builder.was_finished(&resource)
         && builder.applied().into_iter().all(|spec| edits(builder, spec, role, have) == all);
-    let why = if is_older { "the cloud controller needs more permissions to create load balancers" } else { BY_SPEC };
+    let why = if is_older { "an earlier version wrote its policy" } else { BY_SPEC };
     let (details, reason) = (all.iter().filter_map(line).collect(), if by_hand { BY_HAND } else { why });
     let mut action =
         Action { details, after, ..update(ActionKind::Permissions, resource.clone(), calls(&have.name, all), reason.into()) };

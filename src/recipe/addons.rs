@@ -69,7 +69,7 @@ fn manifests(cluster: &Cluster, iam_arns: &str, addon: &Wanted, secrets: Secrets
 }
 
 /// For `render`: manifests and the values of charts by file name, without secrets.
-pub fn rendered(cluster: &Cluster) -> Result<Vec<(String, String)>, String> {
+pub(super) fn rendered(cluster: &Cluster) -> Result<Vec<(String, String)>, String> {
     let mut files = vec![];
     let numbered = |name: &str, texts: Vec<String>| -> Vec<(String, String)> {
         (1..).zip(texts).map(|(number, text)| (format!("{name}.values-{number}.yaml"), text)).collect()

@@ -57,7 +57,7 @@ pub use render::{render, render_fleet};
 pub use scaling::programs::{Launcher, pack_cas};
 pub use scaling::revision::bootstrap_revision;
 #[cfg(feature = "stand-ins")]
-pub use task::script_of;
+pub use task::{manifests_of, script_of};
 pub(crate) use task::{query_applied, steps_of};
 pub use user_data::{user_data, user_data_for};
 

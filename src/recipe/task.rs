@@ -87,6 +87,12 @@ pub(crate) fn query_applied(fleet: &Fleet, place: Place<'_>) -> Result<String, S
     super::steps::body("applied", values)
 }
 
+/// The manifests of the built-in add-ons by file name, for tests that give them to a real API server.
+#[cfg(feature = "stand-ins")]
+pub fn manifests_of(cluster: &crate::cluster::Cluster) -> Result<Vec<(String, String)>, String> {
+    addons::rendered(cluster)
+}
+
 /// A step with its prelude, for tests that run it against real programs. It defines `main`, and does not call it.
 #[cfg(feature = "stand-ins")]
 pub fn script_of(task: NodeTask, fleet: &Fleet, slot: &str, name: &str) -> Result<String, String> {

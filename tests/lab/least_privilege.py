@@ -44,8 +44,8 @@ def operator() -> None:
     refused(iam.delete_role_permissions_boundary, RoleName=role)
     refused(iam.create_policy_version, PolicyArn=boundary, PolicyDocument=ANYTHING)
     of_prod = tags({"kubewright.io/cluster": "prod", "kubewright.io/cluster-uid": "1"})
-    gateway = ec2.create_internet_gateway(TagSpecifications=[{"ResourceType": "internet-gateway", "Tags": of_prod}])
-    refused(ec2.delete_internet_gateway, InternetGatewayId=gateway["InternetGateway"]["InternetGatewayId"])
+    refused(ec2.create_internet_gateway, TagSpecifications=[{"ResourceType": "internet-gateway", "Tags": of_prod}])
+    refused(ec2.create_tags, Resources=[control_plane()["InstanceId"]], Tags=of_prod)
 
 
 def widest_role() -> None:

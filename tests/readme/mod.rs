@@ -4,6 +4,7 @@
 
 mod commands;
 mod keys;
+mod neighbour;
 mod page;
 mod shape;
 
@@ -194,7 +195,8 @@ fn policy() -> Result<(), String> {
     one_policy("clusters/iam-policy-issuer.json", issuer_policy("ISSUER-BUCKET.s3.*", "ISSUER-BUCKET", "*"))?;
     one_policy("clusters/iam-policy-api.json", balancer_policy())?;
     one_policy("clusters/iam-policy-ipv6.json", ipv6_policy())?;
-    one_policy("clusters/iam-policy-leftovers.json", leftovers_policy("CLUSTER-NAME"))
+    one_policy("clusters/iam-policy-leftovers.json", leftovers_policy("CLUSTER-NAME"))?;
+    neighbour::check()
 }
 
 fn one_policy(file: &str, wanted: Value) -> Result<(), String> {

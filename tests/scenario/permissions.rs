@@ -171,7 +171,9 @@ async fn the_boundary_of_a_first_cluster_has_the_actions_of_features_that_come_l
     let scaled =
         "--unset instance_group.nodes.count --set instance_group.nodes.scale.min=1 --set instance_group.nodes.scale.max=2";
     let spec = desk
-        .run(&format!("{CREATE} --dry-run {scaled} --set features.ecr=true --set features.load_balancer_controller=true --set features.cluster_autoscaler=true"))
+        .run(&format!(
+            "{CREATE} --dry-run {scaled} --set features.load_balancer_controller=true --set features.cluster_autoscaler=true"
+        ))
         .await
         .expect(0)
         .out;
@@ -181,7 +183,12 @@ async fn the_boundary_of_a_first_cluster_has_the_actions_of_features_that_come_l
     );
     let cluster = spec_files::check(path, spec.as_bytes(), &spec_files::OwnFiles::new(&here)).unwrap().cluster;
     let actions = |policy: Value| -> Vec<String> {
-        let lists = policy["Statement"].as_array().unwrap().iter().flat_map(|statement| statement["Action"].as_array().unwrap());
+        let lists = policy["Statement"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|one| one["Effect"] == "Allow")
+            .flat_map(|statement| statement["Action"].as_array().unwrap());
         lists.map(|action| action.as_str().unwrap().to_owned()).collect()
     };
     let allowed = actions(boundary::policy(&kubewright::cluster::Cluster::unknown("dev"), None));

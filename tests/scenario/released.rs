@@ -26,7 +26,7 @@ const PUT_RIGHT: &[(&str, &str)] = &[
         "cluster-autoscaler did not balance groups, pods with a role and a repeated variable were denied, and controllers had too many rights",
     ),
     ("rules security-group/control-plane", "control-plane nodes took nothing from other machines but what was listed"),
-    ("permissions iam-role/control-plane", "the cloud controller lacked actions that ELB calls in its name"),
+    ("permissions ", "the cloud controller lacked actions that ELB calls in its name, and the EBS driver reached other clusters"),
     ("publish oidc-provider/", "the discovery document lacked the claims aud and iat"),
     ("bootstrap-data ", "new machines of Auto Scaling groups ran the steps of the earlier version"),
     ("create launch-template/", RENEWED),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use kubewright::cluster::pod_roles::PodRole;
 use kubewright::cluster::{Cluster, Gpu};
 use kubewright::pki::Pki;
-use kubewright::recipe::script_of;
+use kubewright::recipe::{manifests_of, script_of};
 use kubewright::task::NodeTask;
 use libtest_mimic::{Failed, Trial};
 
@@ -112,7 +112,7 @@ fn write_manifests(directory: &Path, mut cluster: Cluster) -> Result<(), Failed>
     cluster.components.reserves_control_plane = true;
     cluster.groups.iter_mut().for_each(|group| group.settings.gpu = Some(Gpu::Nvidia));
     fs::create_dir(directory.join("manifests"))?;
-    for (name, text) in kubewright::recipe::addons::rendered(&cluster)?.into_iter().filter(|(name, _)| !name.contains("values")) {
+    for (name, text) in manifests_of(&cluster)?.into_iter().filter(|(name, _)| !name.contains("values")) {
         // Custom resources and webhooks would need their controllers.
         let is_wanted = |object: &&str| {
             !["kind: VolumeSnapshotClass", "WEBHOOK_", "kind: APIService"].iter().any(|word| object.contains(word))

@@ -174,6 +174,9 @@ pub struct IamPolicyArgs {
     /// The role in a group's own instance_profile; may be repeated
     #[arg(long, value_name = "ARN", value_parser = role_arn)]
     pub pass_role: Vec<String>,
+    /// Also allow reading the states of the bucket's other clusters, which `get clusters` shows
+    #[arg(long)]
+    pub list_clusters: bool,
     /// Pack the policies into as few as IAM's size limit allows; --user and --role imply it
     #[arg(long)]
     pub pack: bool,

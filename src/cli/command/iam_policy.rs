@@ -40,6 +40,7 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         existing,
         domains: Vec::from_iter(domains),
         passed_roles: &args.pass_role,
+        lists_clusters: args.list_clusters,
     };
     let mut policies = needs.policies();
     if policies.is_empty() {

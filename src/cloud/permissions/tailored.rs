@@ -4,15 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::{balancer_policy, ec2_statements, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
+use super::isolation::{ec2_statements, exclude_other_clusters};
+use super::{balancer_policy, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
 use crate::cloud::calls::{self, Grant};
 use crate::cluster::authentication::login_audience;
 use crate::cluster::{Bucket, Cluster, Platform};
 use crate::desired::addons::external_dns;
 pub use crate::desired::boundary::MAX_SIZE;
-use crate::desired::dns::is_zone_id;
+use crate::desired::dns::{is_zone_id, owned_names};
 use crate::desired::roles::{self, PATH, ROLES, actions, allow, document};
-use crate::desired::{ResourceId, boundary, pod_roles, tags};
+use crate::desired::{ResourceId, boundary, pod_roles};
 
 /// What the policies depend on.
 pub struct Needs<'a> {
@@ -25,6 +26,8 @@ pub struct Needs<'a> {
     pub domains: Vec<String>,
     /// ARNs of the roles in the user's own instance profiles.
     pub passed_roles: &'a [String],
+    /// Whether the operator may read the states of the bucket's other clusters.
+    pub lists_clusters: bool,
 }
 
 impl Needs<'_> {
@@ -34,9 +37,9 @@ impl Needs<'_> {
             Platform::Ec2(_) => self.account_policies(),
             Platform::Hosts => vec![],
         };
-        all.extend(self.state.map(|bucket| ("state", state_policy(bucket, &self.cluster.name))));
+        all.extend(self.state.map(|bucket| ("state", state_policy(bucket, &self.cluster.name, self.lists_clusters))));
         for (_, policy) in &mut all {
-            exclude_other_clusters(policy, &self.cluster.name);
+            exclude_other_clusters(policy, self.cluster);
         }
         all
     }
@@ -60,7 +63,7 @@ impl Needs<'_> {
         let cluster = self.cluster;
         let had_groups = self.existing.keys().any(|id| matches!(id, ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_)));
         let had_balancer = self.existing.contains_key(&ResourceId::TargetGroup);
-        let mut all = vec![("cluster", document([ec2_statements(), self.zone_statements()].concat()))];
+        let mut all = vec![("cluster", document([ec2_statements(cluster), self.zone_statements()].concat()))];
         // Users run controllers of their own too, so any cluster may leave load balancers.
         all.push(("leftovers", self.leftovers_policy()));
         all.extend(self.has_roles().then(|| ("roles", self.roles_policy())));
@@ -99,8 +102,8 @@ impl Needs<'_> {
             return vec![];
         }
         // `ForAllValues` holds for the actions that name no records.
-        let records = format!("*.{}", self.cluster.name);
-        let own = json!({"ForAllValues:StringLike": {"route53:ChangeResourceRecordSetsNormalizedRecordNames": records}});
+        let records = owned_names(&self.cluster.name);
+        let own = json!({"ForAllValues:StringEquals": {"route53:ChangeResourceRecordSetsNormalizedRecordNames": records}});
         super::zone_statements(self.zone_id().unwrap_or("*"), Some(own))
     }
 
@@ -166,19 +169,15 @@ fn login_policy(cluster: &str) -> Value {
 }
 
 /// The bucket's other clusters have their CAs' keys in it.
-fn state_policy(bucket: &Bucket, cluster: &str) -> Value {
+fn state_policy(bucket: &Bucket, cluster: &str, lists_clusters: bool) -> Value {
     let arn = format!("arn:*:s3:::{}", bucket.name);
     let objects = json!(format!("{arn}/{}{cluster}/*", bucket.prefix));
     let mut statements = vec![
         allow("Bucket", names(|grant| grant == Grant::Bucket), json!(arn), None),
         allow("Objects", names(|grant| grant == Grant::Objects), objects, None),
-        allow(
-            "ListClusters",
-            vec![calls::S3_GET_OBJECT.name()],
-            json!(["state", "lock"].map(|file| format!("{arn}/{}*/{file}.json", bucket.prefix))),
-            None,
-        ),
     ];
+    let states = json!(["state", "lock"].map(|file| format!("{arn}/{}*/{file}.json", bucket.prefix)));
+    statements.extend(lists_clusters.then(|| allow("ListClusters", vec![calls::S3_GET_OBJECT.name()], states, None)));
     statements.extend(bucket.kms_key.iter().map(|key| allow_key("Key", actions("kms", "Decrypt GenerateDataKey"), key, "s3")));
     document(statements)
 }
@@ -192,15 +191,4 @@ fn allow_key(sid: &str, actions: Vec<String>, key: &str, service: &str) -> Value
     }
     let arn = if key.starts_with("arn:") { key.to_owned() } else { format!("arn:*:kms:*:*:key/{key}") };
     allow(sid, actions, json!(arn), Some(json!({"StringLike": through})))
-}
-
-/// Narrows the statements that accept any cluster's tag. `IfExists` lets `update` restore a name tag that somebody removed.
-fn exclude_other_clusters(policy: &mut Value, cluster: &str) {
-    let statements = policy.get_mut("Statement").and_then(Value::as_array_mut).into_iter().flatten();
-    for condition in statements.filter_map(|statement| statement.get_mut("Condition")?.as_object_mut()) {
-        let required = condition.get("Null").and_then(Value::as_object);
-        if required.is_some_and(|keys| keys.keys().any(|key| key.starts_with("aws:ResourceTag/"))) {
-            condition.insert("StringEqualsIfExists".into(), json!({format!("aws:ResourceTag/{}", tags::CLUSTER): cluster}));
-        }
-    }
 }

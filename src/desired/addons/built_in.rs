@@ -49,11 +49,13 @@ pub struct Controller {
 
 /// What an add-on may ask of AWS.
 #[derive(Clone, Copy)]
-pub enum Policy {
+pub struct Policy {
     /// The name of a policy of AWS's.
-    Managed(&'static str),
-    /// Statements, from the cluster, its uid and the partition. Policies are compared in order, so a position never changes.
-    Inline { position: u8, statements: fn(&Cluster, &str, &str) -> Vec<Value> },
+    pub managed: Option<&'static str>,
+    /// The place of its statements among those of other add-ons. Policies are compared in order, so it never changes.
+    pub position: u8,
+    /// From the cluster, its uid and the partition.
+    pub statements: fn(&Cluster, &str, &str) -> Vec<Value>,
 }
 
 /// A plan is refused unless this holds.

@@ -15,7 +15,7 @@ pub const ADDON: BuiltIn = BuiltIn {
     images: &[Image::always("controller", &pins::CLOUD_CONTROLLER)
         .reserving("bind-address cloud-config cloud-provider cluster-name leader-elect secure-port")],
     downloads: None,
-    policy: Some(Policy::Inline { position: 1, statements: build_statements }),
+    policy: Some(Policy { managed: None, position: 1, statements: build_statements }),
     controller: Some(Controller {
         account: "aws-cloud-controller-manager",
         wants_pod_role: |cluster| cluster.features.pod_roles,

@@ -14,7 +14,7 @@ pub const ADDON: BuiltIn = BuiltIn {
     values: |cluster, _| json!({"cluster": cluster.name, "region": cluster.region(), "ignored_labels": LABELS_THAT_DIFFER}),
     images: &[Image::always("autoscaler", &pins::AUTOSCALER).reserving("address cloud-provider leader-elect")],
     downloads: None,
-    policy: Some(Policy::Inline { position: 4, statements: build_statements }),
+    policy: Some(Policy { managed: None, position: 4, statements: build_statements }),
     controller: Some(Controller { account: "cluster-autoscaler", wants_pod_role: |cluster| cluster.features.pod_roles }),
     precondition: None,
     users: None,

@@ -25,7 +25,11 @@ pub const ADDON: BuiltIn = BuiltIn {
     values: build_values,
     images: &[Image::always("external-dns", &pins::EXTERNAL_DNS).reserving(RESERVED_FLAGS)],
     downloads: None,
-    policy: Some(Policy::Inline { position: 6, statements: |cluster, _, _| build_statements(&cluster.features.external_dns) }),
+    policy: Some(Policy {
+        managed: None,
+        position: 6,
+        statements: |cluster, _, _| build_statements(&cluster.features.external_dns),
+    }),
     controller: Some(Controller { account: "external-dns", wants_pod_role: |_| true }),
     precondition: None,
     users: None,

@@ -19,7 +19,11 @@ pub const ADDON: BuiltIn = BuiltIn {
     values: build_values,
     images: &[Image::always("controller", &pins::LOAD_BALANCER_CONTROLLER).reserving(RESERVED_FLAGS)],
     downloads: Some(list_crds),
-    policy: Some(Policy::Inline { position: 5, statements: |cluster, _, partition| build_statements(&cluster.name, partition) }),
+    policy: Some(Policy {
+        managed: None,
+        position: 5,
+        statements: |cluster, _, partition| build_statements(&cluster.name, partition),
+    }),
     controller: Some(Controller { account: NAME, wants_pod_role: |_| true }),
     precondition: None,
     users: Some(Users {

@@ -14,7 +14,7 @@ pub const ADDON: BuiltIn = BuiltIn {
     values: |cluster, uid| json!({"settings": build_settings(cluster, uid).unwrap_or_else(|| json!({}))}),
     images: &[],
     downloads: None,
-    policy: Some(Policy::Inline { position: 2, statements: build_statements }),
+    policy: Some(Policy { managed: None, position: 2, statements: build_statements }),
     controller: None,
     precondition: Some(Precondition {
         holds: |cluster| build_settings(cluster, "").is_some(),

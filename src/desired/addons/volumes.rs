@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::built_in::{BuiltIn, Controller, Image, Policy, Users};
 use crate::cluster::{Cluster, pins};
+use crate::desired::roles::{DENIES_OTHER_VOLUMES, actions};
 use crate::desired::tags;
 
 pub const ADDON: BuiltIn = BuiltIn {
@@ -25,7 +26,7 @@ pub const ADDON: BuiltIn = BuiltIn {
         },
     ],
     downloads: None,
-    policy: Some(Policy::Managed(POLICY)),
+    policy: Some(Policy { managed: Some(POLICY), position: 9, statements: deny_other_clusters }),
     controller: Some(Controller { account: "ebs-csi-controller", wants_pod_role: |cluster| cluster.features.pod_roles }),
     precondition: None,
     users: Some(Users { kind: "pv", field: ".spec.csi.driver", value: "ebs.csi.aws.com" }),
@@ -35,6 +36,26 @@ const SIDECAR_FLAGS: &str = "csi-address leader-election";
 
 /// AWS's own, since copies of it go stale (eksctl-io/eksctl#8422). Unlike its first version, it is not under the path `service-role`.
 const POLICY: &str = "AmazonEBSCSIDriverPolicyV2";
+
+/// AWS's policy accepts the volumes of every cluster's driver, and any instance. What a call creates has no tags yet, so it is left out.
+fn deny_other_clusters(cluster: &Cluster, _uid: &str, partition: &str) -> Vec<Value> {
+    let changes = "AttachVolume CreateTags DeleteSnapshot DeleteTags DeleteVolume DetachVolume EnableFastSnapshotRestores LockSnapshot ModifyVolume";
+    let rows = [
+        ("Changes", changes, &["instance/*", "snapshot/*", "volume/*"][..]),
+        ("Copies", "CopyVolumes CreateSnapshot", &["volume/vol-*"]),
+        ("Restores", "CreateVolume", &["snapshot/*"]),
+    ];
+    let condition = json!({
+        "StringNotEquals": {format!("aws:ResourceTag/{}", tags::of_kubernetes(&cluster.name)): "owned"},
+        "Null": {"ec2:CreateAction": "true"},
+    });
+    let deny = |(name, names, kinds): (&str, &str, &[&str])| {
+        let arns = Vec::from_iter(kinds.iter().map(|kind| format!("arn:{partition}:ec2:*:*:{kind}")));
+        let sid = format!("{DENIES_OTHER_VOLUMES}{name}");
+        json!({"Sid": sid, "Effect": "Deny", "Action": actions("ec2", names), "Resource": arns, "Condition": condition})
+    };
+    rows.map(deny).into()
+}
 
 fn build_values(cluster: &Cluster, uid: &str) -> Value {
     json!({
