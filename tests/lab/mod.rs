@@ -32,6 +32,7 @@ mod joins;
 mod kubernetes;
 mod lifecycle;
 mod live;
+mod lock_out;
 mod members;
 mod minors;
 mod networks;
@@ -125,6 +126,7 @@ const REAL: &[(&str, Test)] = &[
     ("kubelets_that_sign_for_themselves_get_certificates_of_the_cluster", settings::signs),
     ("certificates_are_renewed_and_repaired_and_keys_are_rotated", certificates::last),
     ("the_cas_are_brought_and_rotated_without_a_failed_request_also_when_killed_in_each_phase", ca::rotates),
+    ("a_former_operator_is_locked_out_as_the_guide_says", lock_out::follows_the_guide),
     ("machines_join_and_settings_change_while_two_cas_are_trusted", ca::joins_meanwhile),
     ("auto_scaling_groups_and_pod_roles_follow_a_new_ca", scaling::follows_a_new_ca),
     ("a_cluster_is_restored_also_after_all_its_control_planes_were_lost", etcd::restores),

@@ -2,6 +2,7 @@
 
 mod copies;
 mod files;
+mod guards;
 mod keys;
 mod kubeconfigs;
 mod moves;
