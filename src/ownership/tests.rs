@@ -1,3 +1,5 @@
+//! Decisions, without a cluster. `tests/steps_lab/addons.sh` has those with a real API server.
+
 use serde_json::json;
 
 use super::answer;

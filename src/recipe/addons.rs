@@ -33,6 +33,12 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
     Ok(list.0)
 }
 
+/// What the ledger has after that step.
+#[cfg(any(test, feature = "stand-ins"))]
+pub(crate) fn list_digests(fleet: &Fleet) -> std::collections::BTreeMap<String, String> {
+    crate::desired::addons::digests(&fleet.cluster, &fleet.uid)
+}
+
 fn described(fleet: &Fleet, addon: &Wanted, secrets: Secrets) -> Result<Value, String> {
     let Wanted { name, digest, take_over, .. } = addon;
     Ok(match addon.manifests.as_slice() {

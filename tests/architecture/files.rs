@@ -14,6 +14,7 @@ const LONG: &[(&str, &str)] = &[
     ("lab/src/components/catalogue.rs", "one list, an entry for every Go module"),
     ("src/cloud/calls.rs", "one list, a line for every AWS action"),
     ("src/apply/tests.rs", "one rig, and the faults that it goes through"),
+    ("src/bootstrap/hostile.rs", "one list of hostile strings, and every script that they go through"),
     ("src/bootstrap/run.rs", "how each kind of step is carried out"),
     ("tests/promises/lives.rs", "one table, a row for every command that is killed"),
     ("tests/cli.rs", "one rig, and the commands"),

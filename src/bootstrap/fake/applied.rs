@@ -3,25 +3,26 @@
 use std::collections::BTreeMap;
 
 use super::Asked;
-use crate::desired::authentication::digest_logins;
-use crate::desired::customization::customized;
-use crate::desired::{addons, settings};
 use crate::inspect::Applied;
-use crate::recipe::{Fleet, Machine};
+use crate::recipe::{Fleet, Machine, addons};
 use crate::task::NodeTask;
 
 #[derive(Clone, Default)]
 pub(super) struct Journals {
-    /// By instance and task, a digest of what it was last given.
-    digests: BTreeMap<(String, NodeTask), Option<String>>,
+    /// By instance and task, what it was last given.
+    given: BTreeMap<(String, NodeTask), Option<String>>,
     addons: BTreeMap<String, String>,
 }
 
-fn digest(task: NodeTask, fleet: &Fleet, machine: &Machine) -> Option<String> {
+fn describe(task: NodeTask, fleet: &Fleet, machine: &Machine) -> Option<String> {
+    let cluster = &fleet.cluster;
     match task {
-        NodeTask::Customize => customized(&fleet.cluster, fleet.group_of(machine)?),
-        NodeTask::Registries => settings::registries(&fleet.cluster),
-        NodeTask::Login => digest_logins(&fleet.cluster),
+        NodeTask::Customize => Some(format!(
+            "{:?}",
+            (&cluster.hooks, &cluster.extras, &cluster.proxy, &cluster.schedule, &fleet.group_of(machine)?.extras)
+        )),
+        NodeTask::Registries => Some(format!("{:?}", cluster.registries)),
+        NodeTask::Login => Some(format!("{:?}", cluster.login)),
         _ => None,
     }
 }
@@ -29,16 +30,16 @@ fn digest(task: NodeTask, fleet: &Fleet, machine: &Machine) -> Option<String> {
 impl Journals {
     pub(super) fn write(&mut self, done: NodeTask, fleet: &Fleet, machine: &Machine) {
         for task in Applied::TASKS.into_iter().filter(|task| *task == done || done.joins()) {
-            self.digests.insert((machine.instance.clone(), task), digest(task, fleet, machine));
+            self.given.insert((machine.instance.clone(), task), describe(task, fleet, machine));
         }
         if done.applies_addons() {
-            self.addons = addons::digests(&fleet.cluster, &fleet.uid);
+            self.addons = addons::list_digests(fleet);
         }
     }
 
     pub(super) fn answer(&self, tasks: &[Asked], fleet: &Fleet, machine: &Machine) -> String {
         let is_done =
-            |task: &NodeTask| self.digests.get(&(machine.instance.clone(), *task)) == Some(&digest(*task, fleet, machine));
+            |task: &NodeTask| self.given.get(&(machine.instance.clone(), *task)) == Some(&describe(*task, fleet, machine));
         let done = Applied::TASKS.into_iter().filter(is_done).map(|task| format!("done {}\n", task.as_str()));
         let pointed = tasks.iter().rfind(|asked| {
             asked.instance == machine.instance && asked.succeeded == Some(true) && (asked.task.joins() || asked.task.points())
