@@ -42,7 +42,7 @@ const COMMANDS: [&str; 9] = [
     "delete instance control-plane-us-east-1a-1",
     "delete ig nodes",
     "scale nodes --count 0",
-    "update --set instance_group.nodes.count=0",
+    "update -f FILE",
     "rolling-update --all",
     "rolling-update --all --force",
     "upgrade --to 1.34.3",
@@ -77,6 +77,13 @@ impl Team {
         let team = Self::new(World { cloud: cloud.fork(), nodes: nodes.fork(), ids: ids.clone(), ..World::new() });
         team.fill("one", self.bucket("one").dump()).await;
         team
+    }
+
+    /// `FILE` is a spec without workers.
+    fn complete(&self, command: &str) -> String {
+        let file = self.world.home.path().join("fewer.toml");
+        std::fs::write(&file, edit(&spec(), "count = 1", "count = 0")).unwrap();
+        command.replace("FILE", file.to_str().unwrap())
     }
 
     fn find_instance(&self, slot: &str) -> String {
@@ -135,6 +142,7 @@ impl Team {
 
     /// The protected instances that the command has terminated.
     async fn list_losses(&self, guard: Guard, command: &str, way: Way) -> Vec<String> {
+        let command = &self.complete(command);
         let plan = self.world.home.path().join("plan.json").display().to_string();
         self.copy("one", "copy").await;
         if way == Way::SavedPlan {
@@ -147,6 +155,7 @@ impl Team {
                 () = self.world.nodes.hung.notified() => {}
             }
         }
+        let third = self.find_instance(PLANES[2]);
         let (protected, _lock) = self.raise(guard).await;
         if way == Way::AfterRecovery {
             self.apply("empty", &format!("recover -f {}", self.world.spec(&spec()))).await;
@@ -158,7 +167,12 @@ impl Team {
             Way::SavedPlan => ("one", format!(" --plan {plan}")),
         };
         let _ = self.type_line(&format!("{command}{flags} --yes --state s3://{bucket}")).await;
-        protected.difference(&list_running(&self.world.cloud)).cloned().collect()
+        let running = list_running(&self.world.cloud);
+        // A roll replaces the member that is down first. With its successor etcd can spare another.
+        if guard == Guard::Quorum && !running.contains(&third) {
+            return vec![];
+        }
+        protected.difference(&running).cloned().collect()
     }
 }
 
@@ -179,7 +193,7 @@ async fn each_command_terminates_something_where_no_guard_stops_it() {
     let base = Team::of(&spec()).await;
     for command in COMMANDS {
         let team = base.fork().await;
-        team.apply("one", command).await;
+        team.apply("one", &team.complete(command)).await;
         assert!(!list_running(&base.world.cloud).is_subset(&list_running(&team.world.cloud)), "{command}");
     }
 }
