@@ -155,7 +155,9 @@ pub struct Sources {
 /// The dry run: looks, and writes nothing.
 pub async fn prepare_recover(env: &Env, sources: &Sources) -> Result<Recovery, OperationError> {
     let opened = open(env, sources).await?;
-    look(env, &opened, sources).await
+    let mut recovery = look(env, &opened, sources).await?;
+    Box::pin(next_update::describe(env, &opened, &mut recovery)).await;
+    Ok(recovery)
 }
 
 /// Looks under the lock, and records what was found.
@@ -173,6 +175,8 @@ async fn locked(run: LockedRun<'_>, opened: &Opened, sources: &Sources) -> Resul
     if opened.intact.is_some() {
         return Ok(recovery);
     }
+    // Hosts are surveyed with the keys, so this comes after their restore.
+    Box::pin(next_update::describe(&run.env, opened, &mut recovery)).await;
     if opened.is_outdated {
         // A restore that the copy knows as unfinished would be continued, and discard all that was written since.
         opened.store.set_restore(None).await?;
@@ -235,15 +239,14 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
     if !corrections.is_empty() {
         spec.bytes = edits.and_then(|edits| assign(&spec.bytes, &edits)).map_err(OperationError::Failed)?.0;
     }
-    let mut next_update = vec![];
     if opened.intact.is_none() {
         state.revision = store.number_of(&spec.bytes).await?.0;
         if let Some(keys) = &findings.keys {
             let (nodes, fleet) = (env.nodes(Arc::clone(&opened.cloud)), running::build_fleet(&state, &keys.pki));
             Box::pin(running::record_applied(nodes.as_ref(), &fleet, &mut state)).await;
         }
-        next_update = Box::pin(next_update::describe(env, opened, &state, &findings.running)).await;
     }
+    let next_update = next_update::list_unmanaged_nodes(&state, &findings.running);
     Ok(Recovery {
         cluster: spec.cluster.name.clone(),
         uid: state.uid.clone(),

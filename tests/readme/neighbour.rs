@@ -16,7 +16,7 @@ pub fn check() -> Result<(), String> {
     let text = read(&path).replace("prod.k8s.example.com", "k8s.example.com").replace("apps.k8s.example.com", "apps.example.org");
     let text = text.replace("example-issuers/prod", "neighbour/issuer").replace("nat = ", "ipv6 = {}\nnat = ");
     let text = text.replace("dns_zone = \"k8s.example.com\"", "dns_zone = \"example.com\"");
-    let here = kubewright::run::Here { home: Some(root()), ..Default::default() };
+    let here = kubewright::run::Here { home: Some(root().into()), ..Default::default() };
     let loaded = spec_files::check(&path, text.as_bytes(), &WithAnyKey(OwnFiles::new(&here)));
     let cluster = loaded.map_err(|problems| problems.render(120, false))?.cluster;
     let state = Bucket { name: "kubewright-lab".into(), prefix: String::new(), kms_key: None };
@@ -39,5 +39,5 @@ pub fn check() -> Result<(), String> {
     if std::env::var_os("KUBEWRIGHT_WRITE").is_some() {
         std::fs::write(root().join(FILE), &wanted).map_err(|error| error.to_string())?;
     }
-    if read(&root().join(FILE)) == wanted { Ok(()) } else { Err(format!("{FILE} is out of date; KUBEWRIGHT_WRITE=1 writes it")) }
+    if read(FILE) == wanted { Ok(()) } else { Err(format!("{FILE} is out of date; KUBEWRIGHT_WRITE=1 writes it")) }
 }

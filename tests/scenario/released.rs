@@ -33,7 +33,6 @@ const PUT_RIGHT: &[(&str, &str)] = &[
     ("delete launch-template/", RENEWED),
     ("switch auto-scaling-group/", RENEWED),
     ("update auto-scaling-group/", RENEWED),
-    ("customize ", "a ConfigMap said where scheduled snapshots go"),
     ("maintain ", "security updates were held back for good, and certificates ended after a year"),
     ("rules security-group/node", "NodePorts and pods on the host network of other machines could not be reached"),
 ];

@@ -108,12 +108,7 @@ async fn a_file_from_outside_and_the_operators_variables_are_named() {
             let out = world.home.path().join("rendered");
             let (streams, captured) = kubewright::cli::ui::Streams::captured();
             assert_eq!(kubewright::cli::run(&["render", "-f", &spec, "--out", out.to_str().unwrap()], streams, &world).await, 0);
-            assert_eq!(
-                flat(&captured.err.text()).contains("other/VERSION\" from outside"),
-                is_outside,
-                "{}",
-                captured.err.text()
-            );
+            assert_eq!(flat(&captured.err.text()).contains("other/VERSION` from outside"), is_outside, "{}", captured.err.text());
         }
     }
     for (variable, is_own) in [("PATH", false), ("AWS_SECRET_ACCESS_KEY", true), ("KUBEWRIGHT_SSH_PASSPHRASE", true)] {

@@ -82,7 +82,7 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
         write_manifests(directory.path(), cluster)?;
         confine
             + &source("tests/steps_lab/trust.sh")?
-            + "start_api_server --authorization-mode=Node --enable-admission-plugins=NodeRestriction"
+            + "start_api_server --authorization-mode=Node --enable-admission-plugins=NodeRestriction --allow-privileged"
     } else {
         source("tests/steps_lab/addons.sh")? + "start_api_server"
     };

@@ -31,14 +31,14 @@ pub(super) fn ec2_statements(cluster: &Cluster) -> Vec<Value> {
     statements.push(allow("Revoke", revokes.into(), json!("*"), None));
     statements.push(allow("Make", creating, super::arns(&Vec::from_iter(kinds)), Some(super::is_requested())));
     for (number, (kinds, actions)) in sources.into_iter().enumerate() {
-        statements.push(allow(&format!("{MAKE_IN}{number}"), actions, super::arns(&kinds), None));
+        statements.push(allow(&format!("{MAKE_WITH}{number}"), actions, super::arns(&kinds), None));
     }
     statements.extend(allow_images(cluster));
     statements
 }
 
 /// The beginning of the `Sid` of statements for what a create only uses.
-const MAKE_IN: &str = "MakeIn";
+const MAKE_WITH: &str = "MakeWith";
 
 /// Whoever launches from an image or a snapshot reads it. Of the account's own, those that the spec names and those with the cluster's tag.
 fn allow_images(cluster: &Cluster) -> Vec<Value> {
@@ -70,7 +70,7 @@ pub(super) fn exclude_other_clusters(policy: &mut Value, cluster: &Cluster) {
         };
         let (creates, is_exact) = (has_key("Null", "aws:RequestTag/"), has_key("StringEquals", "aws:ResourceTag/"));
         let is_tagged_new = has_key("StringEquals", "ec2:CreateAction") || has_key("Null", "elasticloadbalancing:CreateAction");
-        let is_shared = sid(statement).starts_with("Images") || borrows && sid(statement).starts_with(MAKE_IN);
+        let is_shared = sid(statement).starts_with("Images") || borrows && sid(statement).starts_with(MAKE_WITH);
         let sets_tags = calls.iter().any(|call| call.action.starts_with("Tag") || call.action.ends_with("Tags"));
         if creates {
             add_condition(statement, "StringEquals", &of_request, &cluster.name);

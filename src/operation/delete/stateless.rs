@@ -132,11 +132,11 @@ impl TaggedCluster {
             }
             StampedState::Unknown(why) if !is_lost => {
                 let next = format!("name it with --state; if it is really lost:  kubewright delete cluster {name} --state-lost");
-                Diagnostic::new(format!("cluster {name} may still have a state")).row("why", why).next(next)
+                Diagnostic::new(format!("cluster {name} may still have a state: {why}")).next(next)
             }
             StampedState::Lost | StampedState::Unknown(_) => return Ok(()),
         };
-        Err(OperationError::Refused(vec![refusal.row("left", "nothing was changed")]))
+        Err(OperationError::Refused(vec![refusal]))
     }
 
     async fn find_state(

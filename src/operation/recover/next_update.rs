@@ -2,20 +2,24 @@
 
 use std::sync::Arc;
 
-use super::Opened;
 use super::running::Running;
+use super::{Opened, Recovery};
 use crate::cluster::Platform;
 use crate::desired::machines::node_name;
 use crate::operation::planning::{Purpose, make_plan};
 use crate::operation::request::UpdateRequest;
 use crate::plan::{Action, Plan, Verb, Work};
 use crate::recorded::State;
-use crate::run::{Env, opened};
+use crate::run::{Env, OperationError, opened};
 use crate::store::Held;
 use crate::task::NodeTask;
 
 /// Each line continues "the next update".
-pub(super) async fn describe(env: &Env, opened: &Opened, state: &State, running: &Running) -> Vec<String> {
+pub(super) async fn describe(env: &Env, opened: &Opened, recovery: &mut Recovery) {
+    if opened.intact.is_some() {
+        return;
+    }
+    let state = &recovery.state;
     let recovered = opened::Opened {
         store: opened.store.clone(),
         held: Some(Held::unsaved(state.clone())),
@@ -28,20 +32,24 @@ pub(super) async fn describe(env: &Env, opened: &Opened, state: &State, running:
         given: Default::default(),
         limit: None,
     };
-    let mut lines = match make_plan(env, &recovered, &UpdateRequest::default(), state.clone(), Purpose::Recovery).await {
+    let lines = match make_plan(env, &recovered, &UpdateRequest::default(), state.clone(), Purpose::Recovery).await {
         Ok(prepared) => list_losses(&prepared.plan),
+        Err(OperationError::LostKeys { .. }) => vec!["can be planned only once --yes has stored the keys".into()],
         Err(error) => vec![format!("cannot be planned yet: {error}")],
     };
+    recovery.next_update.extend(lines);
+}
+
+pub(super) fn list_unmanaged_nodes(state: &State, running: &Running) -> Vec<String> {
     match state.model.platform {
         // Their instances have tags, or belong to an Auto Scaling group.
-        Platform::Ec2(_) => {}
+        Platform::Ec2(_) => vec![],
         Platform::Hosts => {
             let is_recorded = |name: &str| state.nodes.values().any(|node| node_name(&node.instance) == name);
             let others = running.nodes.iter().flatten().filter(|node| !is_recorded(&node.name));
-            lines.extend(others.map(|node| format!("does not manage the Node {}, because the spec has no such host", node.name)));
+            others.map(|node| format!("does not manage the Node {}, because the spec has no such host", node.name)).collect()
         }
     }
-    lines
 }
 
 fn list_losses(plan: &Plan) -> Vec<String> {

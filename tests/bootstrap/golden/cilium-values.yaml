@@ -8,4 +8,4 @@ k8s: {"requireIPv4PodCIDR":true}
 hubble: {"enabled":false}
 image: {"useDigest":true}
 envoy: {"image":{"useDigest":true}}
-operator: {"replicas":2,"image":{"useDigest":true}}
+operator: {"replicas":1,"image":{"useDigest":true},"nodeSelector":{"node-role.kubernetes.io/control-plane":""},"tolerations":[{"key":"node-role.kubernetes.io/control-plane","operator":"Exists"},{"key":"node.kubernetes.io/not-ready","operator":"Exists"},{"key":"node.cloudprovider.kubernetes.io/uninitialized","operator":"Exists"},{"key":"node.cilium.io/agent-not-ready","operator":"Exists"}]}

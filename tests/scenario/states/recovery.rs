@@ -42,7 +42,7 @@ async fn after_a_right_recovery_the_cluster_is_valid_and_nothing_is_planned() {
 #[tokio::test(start_paused = true)]
 async fn what_an_older_spec_would_lose_is_named_and_the_right_one_is_accepted_afterwards() {
     let rows = [
-        (SMALL.replace("count = 1", "count = 3"), SMALL.to_owned(), "deletes instance/control-plane-us-east-1a-3"),
+        (SMALL.replace("count = 1", "count = 3"), SMALL.to_owned(), "deletes instance/nodes-us-east-1a-3"),
         (scaled(1, 3), SMALL.to_owned(), "deletes auto-scaling-group/nodes"),
         (format!("{SMALL}{ADDON}"), SMALL.to_owned(), "removes the add-on extra"),
         (SMALL.replace("t3.medium", "t3.xlarge"), SMALL.to_owned(), "for replacement"),
