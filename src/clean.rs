@@ -1,6 +1,7 @@
 //! Text from outside, made fit for a terminal and a log.
 
 use crate::secret::Secret;
+use crate::suggestion::is_mark;
 
 /// Longest line that is kept, in characters.
 const WIDTH: usize = 400;
@@ -23,7 +24,7 @@ pub fn whole_line(text: &str) -> String {
             // A CSI or OSC sequence goes as a whole, so that its parameters do not stay behind as litter.
             '\u{1b}' => skip_sequence(&mut rest),
             '\t' => clean.push(' '),
-            _ if is_unfit(character) => {}
+            _ if is_unfit(character) || is_mark(character) => {}
             _ => clean.push(character),
         }
     }
@@ -39,7 +40,7 @@ pub fn is_unfit(character: char) -> bool {
 
 /// With a visible mark in the place of each of those.
 pub fn marked(text: &str) -> String {
-    text.chars().map(|character| if is_unfit(character) { '\u{fffd}' } else { character }).collect()
+    text.chars().map(|character| if is_unfit(character) || is_mark(character) { '\u{fffd}' } else { character }).collect()
 }
 
 fn skip_sequence(rest: &mut std::iter::Peekable<std::str::Chars<'_>>) {

@@ -47,12 +47,4 @@ impl Diagnostic {
     pub fn advice(&self) -> &str {
         self.next.as_deref().unwrap_or_default()
     }
-
-    /// Rewrites the details and the advice, for example to complete the commands in them.
-    #[must_use]
-    pub fn with(mut self, rewrite: impl Fn(&str) -> String) -> Self {
-        self.rows.iter_mut().for_each(|(_, text)| *text = rewrite(text));
-        self.next = self.next.as_deref().map(rewrite);
-        self
-    }
 }

@@ -48,4 +48,5 @@ pub mod secret;
 pub mod shell;
 pub mod spec;
 pub mod store;
+pub mod suggestion;
 pub mod task;

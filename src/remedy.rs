@@ -1,5 +1,7 @@
 //! Advice that destroys data or reboots a machine. It is worded nowhere else, and is given only for a fact that is known.
 
+use crate::suggestion::{Suggest, Suggestion};
+
 /// Something about a cluster that somebody has asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact<T> {
@@ -25,20 +27,22 @@ pub fn terminate(instance: &str, is_member: &Fact<bool>) -> Option<String> {
 }
 
 /// Replaces all that etcd holds with the newest snapshot.
-pub fn restore(cluster: &str, has_quorum: &Fact<bool>) -> Option<String> {
-    has_quorum.is(false).then(|| format!("kubewright etcd restore latest {cluster}"))
+pub fn restore(cluster: &str, has_quorum: &Fact<bool>) -> Option<Suggestion> {
+    has_quorum.is(false).then(|| Suggest::EtcdRestore.of(cluster).operand("latest"))
 }
 
 /// The warning of a plan that starts a new etcd, because no machine of the old one is left.
 pub fn restore_afterwards(cluster: &str, what: &str) -> String {
-    format!("{what}; restore the data right afterwards with `kubewright etcd restore latest {cluster} --yes`")
+    format!("{what}; restore the data right afterwards with `{}`", Suggest::EtcdRestore.of(cluster).operand("latest").yes())
 }
 
 /// What to do with an etcd that was just initialised empty. `snapshot` is the last one of the old etcd.
 pub fn refill_etcd(cluster: &str, snapshot: Option<&str>) -> String {
     match snapshot {
-        Some(id) => format!("kubewright etcd restore {id} {cluster} --yes"),
-        None => format!("no snapshot can be restored, so deploy your workloads again after:  kubewright update {cluster} --yes"),
+        Some(id) => Suggest::EtcdRestore.of(cluster).operand(id).yes().to_string(),
+        None => {
+            format!("no snapshot can be restored, so deploy your workloads again after:  {}", Suggest::Update.of(cluster).yes())
+        }
     }
 }
 

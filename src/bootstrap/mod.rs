@@ -37,6 +37,7 @@ use futures::future::BoxFuture;
 use crate::cluster::{Ssh, SshAddress};
 use crate::inspect;
 use crate::recipe::{Fleet, Machine};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// What a task tells while it runs.
@@ -188,7 +189,7 @@ pub trait Nodes: Send + Sync {
         }
         let ssh = &fleet.cluster.ssh;
         if ssh.proxy_command.is_some() {
-            return format!("kubewright ssh {} --name {} --", machine.instance, fleet.cluster.name);
+            return format!("{} --", Suggest::Ssh.of(&fleet.cluster.name).operand(&machine.instance));
         }
         let user = |machine: &Machine| fleet.users(machine).into_iter().next().unwrap_or_default();
         let (port, colon_port) = match ssh.port {

@@ -17,7 +17,7 @@ pub use export::{
     CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, ImportKubeadmArgs, KubeconfigArgs, LoginMethod,
     TerraformArgs,
 };
-pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops};
+pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops, list_spec_flags};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};

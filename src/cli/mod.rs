@@ -2,9 +2,6 @@
 //!
 //! [`ui`] is the only door to the terminal; [`outside`] is what commands take from the process.
 
-pub mod advice;
-#[cfg(test)]
-mod advice_tests;
 pub mod args;
 pub mod command;
 mod estimate;
@@ -24,8 +21,8 @@ pub mod ui;
 
 use std::ffi::OsString;
 
-use clap::Parser;
 use clap::error::{ContextKind, ErrorKind};
+use clap::{CommandFactory, FromArgMatches};
 use futures::future::LocalBoxFuture;
 
 use args::{Cli, Color, Command, LogFormat};
@@ -47,8 +44,9 @@ pub struct Parsed {
 /// Understands a command line, or answers it at once (help, version, wrong usage) with the exit code.
 pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Result<Parsed, u8> {
     let words: Vec<String> = args.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    let cli = match Cli::try_parse_from(&args) {
-        Ok(cli) => cli,
+    let parsed = Cli::command().try_get_matches_from(&args).and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
+    let (cli, matches) = match parsed {
+        Ok(parsed) => parsed,
         Err(error) => {
             // The groups are rendered only for a command line that runs nothing.
             let error = help::group_commands().try_get_matches_from(args).err().unwrap_or(error);
@@ -62,7 +60,8 @@ pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Re
     };
     let manners = Manners { colour, json_status: cli.global.log_format == LogFormat::Json };
     let ui = Ui::new(streams, manners, outside.clock());
-    let typed = Named { state: typed(&words, "--state"), option: typed(&words, "--name"), name: None };
+    let spec_flags = matches.subcommand_matches("create").map(args::list_spec_flags).unwrap_or_default();
+    let typed = Named { state: typed(&words, "--state"), option: typed(&words, "--name"), name: None, spec_flags };
     Ok(Parsed { cli, ui, command: words.iter().map(word).collect::<Vec<_>>().join(" "), typed })
 }
 
@@ -124,6 +123,7 @@ impl Parsed {
         let twice = typed.option.clone().zip(named.clone()).filter(|(option, word)| option != word);
         typed.name = named.or_else(|| typed.option.clone());
         let session = Session { global: cli.global, ui, outside, command, kind: kind::classify(&cli.command), typed };
+        session.ui.mean(|meant| *meant = session.meant());
         if let Some((option, word)) = twice {
             let refusal = Refusal::Usage(format!("two clusters are named, {word} and --name {option}: remove one of them"));
             session.complain(&refusal);

@@ -1,12 +1,12 @@
 //! What every command has: its flags, the door to the terminal, the world.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::advice::Meant;
 use crate::cli::args::{Global, Output};
 use crate::cli::outside::Outside;
 use crate::cli::progress::Progress;
@@ -18,6 +18,7 @@ use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
 use crate::spec::{Code, Loaded, Problems, Typed, place};
+use crate::suggestion::{Meant, unmarked};
 
 /// Why a command ended early.
 #[derive(Debug)]
@@ -60,6 +61,8 @@ pub struct Named {
     pub option: Option<String>,
     /// The same, or by a word of its own.
     pub name: Option<String>,
+    /// The flags from which `create cluster` writes a spec.
+    pub spec_flags: Vec<String>,
 }
 
 pub struct Session<'a> {
@@ -94,7 +97,7 @@ impl Session<'_> {
         if let Some(store) = self.outside.variable("KOPS_STATE_STORE").filter(|_| !is_chosen) {
             let own = crate::shell::word(format!("{}/kubewright", store.trim_end_matches('/')));
             self.say(&format!("KOPS_STATE_STORE is not read, so the state is in {}.", self.global.state));
-            self.next("To use that bucket:", &format!("export KUBEWRIGHT_STATE={own}"), None);
+            self.next("To use that bucket:", format!("export KUBEWRIGHT_STATE={own}"), None);
         }
     }
 
@@ -188,11 +191,12 @@ impl Session<'_> {
             Output::Table | Output::Wide | Output::Toml => self.ui.result(&page()),
             Output::Json => {
                 let text = serde_json::to_string_pretty(value).map_err(|error| failed(error.to_string()))?;
-                self.ui.data(&format!("{text}\n"));
+                self.ui.data(&format!("{}\n", unmarked(&text)));
             }
             Output::Yaml => {
                 // Through JSON, so that both forms have the same fields.
-                let value = serde_json::to_value(value).map_err(|error| failed(error.to_string()))?;
+                let value = serde_json::to_string(value).and_then(|text| serde_json::from_str(&unmarked(&text)));
+                let value: serde_json::Value = value.map_err(|error| failed(error.to_string()))?;
                 let text = serde_saphyr::to_string(&value).map_err(|error| failed(error.to_string()))?;
                 self.ui.data(&format!("{}\n", text.trim_end()));
             }
@@ -201,26 +205,24 @@ impl Session<'_> {
     }
 
     /// The last line: what to type next.
-    pub fn next(&self, label: &str, command: &str, remark: Option<&str>) {
+    pub fn next(&self, label: &str, command: impl Display, remark: Option<&str>) {
         let mut page = self.ui.page();
-        let meant = self.meant();
-        let remark = remark.map(|remark| meant.complete(remark));
-        outcome::next(&mut page, label, &meant.complete(command), remark.as_deref());
+        outcome::next(&mut page, label, &command.to_string(), remark);
         self.ui.status(&page);
     }
 
     /// What was typed to find the cluster, its state and files, and is needed again.
     pub fn meant(&self) -> Meant {
         let own = &self.global.own;
-        let state = self.typed.state.iter().map(|state| ("state", state.clone()));
-        let key = own.ssh_key.iter().map(|key| ("ssh-key", key.display().to_string()));
-        let bundles = own.bundles.iter().map(|bundle| ("bundle", bundle.display().to_string()));
-        Meant { options: state.chain(key).chain(bundles).collect(), cluster: self.typed.name.clone() }
+        let state = self.typed.state.iter().map(|state| ("--state", state.clone()));
+        let key = own.ssh_key.iter().map(|key| ("--ssh-key", key.display().to_string()));
+        let bundles = own.bundles.iter().map(|bundle| ("--bundle", bundle.display().to_string()));
+        Meant { options: state.chain(key).chain(bundles).collect(), cluster: self.typed.name.clone(), spec: vec![] }
     }
 
     pub fn say(&self, text: &str) {
         let mut page = self.ui.page();
-        page.flow(0, 2, vec![self.meant().complete(text).into()]);
+        page.flow(0, 2, vec![text.into()]);
         self.ui.status(&page);
     }
 
@@ -234,12 +236,8 @@ impl Session<'_> {
             Refusal::Spec(problems) => {
                 return self.ui.status_as_is(&problems.render(self.ui.width(), self.ui.colour_of_status()));
             }
-            Refusal::Operation(error) => {
-                diagnostic::diagnostic(&mut page, &Diagnostic::from(error).with(|text| self.meant().complete(text)))
-            }
-            Refusal::Diagnostic(what) => {
-                diagnostic::diagnostic(&mut page, &what.clone().with(|text| self.meant().complete(text)))
-            }
+            Refusal::Operation(error) => diagnostic::diagnostic(&mut page, &Diagnostic::from(error)),
+            Refusal::Diagnostic(what) => diagnostic::diagnostic(&mut page, what),
         }
         self.ui.status(&page);
     }

@@ -3,6 +3,7 @@
 //! Every span is cleaned when it is made, so that no text of AWS or of a node can move the cursor; ink becomes colour at the
 //! door only, so that widths are those of what a reader sees.
 
+use crate::suggestion::{is_mark, split_words, unmarked};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// What a span means. Colour repeats it and never says more than the words do.
@@ -31,7 +32,7 @@ impl Span {
     }
 
     pub fn width(&self) -> usize {
-        self.text.width()
+        columns(&self.text)
     }
 }
 
@@ -81,8 +82,10 @@ pub fn cut(text: &str, width: usize) -> String {
     out
 }
 
-/// A space at which no line is broken; an ordinary one for whoever copies it.
-pub const GLUE: &str = "\u{a0}";
+/// The marks around a suggestion are not printed.
+fn columns(text: &str) -> usize {
+    text.split(is_mark).map(UnicodeWidthStr::width).sum()
+}
 
 /// Text for one stream, laid out for a width.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,7 +121,7 @@ impl Page {
 
     /// One line as it is.
     pub fn line(&mut self, spans: Vec<Span>) {
-        self.lines.push(spans.into_iter().map(|span| Span { text: span.text.replace(GLUE, " "), ..span }).collect());
+        self.lines.push(spans);
     }
 
     /// Words, wrapped; the second and later lines stand at `hang`.
@@ -127,8 +130,8 @@ impl Page {
         let mut used = indent;
         let mut empty = true;
         for span in spans {
-            for word in span.text.split_inclusive(' ') {
-                let wide = word.trim_end().width();
+            for word in split_words(&span.text) {
+                let wide = columns(word.trim_end());
                 if !empty && used + wide > self.width {
                     self.lines.push(trimmed(std::mem::replace(&mut line, indented(hang))));
                     used = hang;
@@ -137,12 +140,11 @@ impl Page {
                 if empty && word.trim().is_empty() {
                     continue;
                 }
-                used += word.width();
+                used += columns(word);
                 empty = false;
-                let word = word.replace(GLUE, " ");
                 match line.last_mut() {
-                    Some(last) if last.ink == span.ink => last.text.push_str(&word),
-                    _ => line.push(Span { ink: span.ink, text: word }),
+                    Some(last) if last.ink == span.ink => last.text.push_str(word),
+                    _ => line.push(Span { ink: span.ink, text: word.to_owned() }),
                 }
             }
         }
@@ -198,7 +200,7 @@ impl Page {
             line.iter().for_each(|span| out.push_str(&span.text));
             out.push('\n');
         }
-        out
+        unmarked(&out)
     }
 }
 

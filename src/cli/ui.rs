@@ -9,6 +9,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::cli::text::{Ink, Page, Span, clean};
 use crate::clock::Clock;
+use crate::suggestion::{Meant, unmarked};
 
 /// Columns where the terminal does not say how wide it is, and on pipes.
 pub const WIDTH: usize = 80;
@@ -18,6 +19,8 @@ const NARROWEST: usize = 40;
 pub struct Streams {
     pub out: Box<dyn Write + Send>,
     pub err: Box<dyn Write + Send>,
+    /// Gets each suggested command once more, on a line of its own.
+    pub suggestions: Box<dyn Write + Send>,
     /// Whether colour suits the stream where the user did not say (`NO_COLOR`, `CLICOLOR`, `TERM` and the kind of stream).
     pub out_colour: bool,
     pub err_colour: bool,
@@ -40,6 +43,7 @@ impl Streams {
             height: size.map_or(24, |(_, height)| usize::from(height.0)),
             out: Box::new(out),
             err: Box::new(err),
+            suggestions: Box::new(std::io::sink()),
         }
     }
 
@@ -49,6 +53,7 @@ impl Streams {
         let streams = Self {
             out: Box::new(captured.out.clone()),
             err: Box::new(captured.err.clone()),
+            suggestions: Box::new(captured.suggestions.clone()),
             out_colour: false,
             err_colour: false,
             err_terminal: false,
@@ -63,6 +68,7 @@ impl Streams {
 pub struct Captured {
     pub out: Buffer,
     pub err: Buffer,
+    pub suggestions: Buffer,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -100,6 +106,8 @@ pub struct Ui(Arc<Inner>);
 struct Inner {
     out: Mutex<Box<dyn Write + Send>>,
     err: Mutex<Box<dyn Write + Send>>,
+    suggestions: Mutex<Box<dyn Write + Send>>,
+    meant: Mutex<Meant>,
     out_colour: bool,
     err_colour: bool,
     width: usize,
@@ -122,6 +130,8 @@ impl Ui {
         Self(Arc::new(Inner {
             out: Mutex::new(streams.out),
             err: Mutex::new(streams.err),
+            suggestions: Mutex::new(streams.suggestions),
+            meant: Mutex::default(),
             out_colour: manners.colour.unwrap_or(streams.out_colour),
             err_colour: manners.colour.unwrap_or(streams.err_colour),
             width: streams.width,
@@ -133,6 +143,20 @@ impl Ui {
             out_lost: AtomicBool::new(false),
             clock,
         }))
+    }
+
+    /// Changes what suggested commands are completed with.
+    pub fn mean(&self, change: impl FnOnce(&mut Meant)) {
+        change(&mut lock(&self.0.meant));
+    }
+
+    /// Every suggested command is printed through this.
+    fn complete(&self, text: &str) -> String {
+        let (whole, commands) = lock(&self.0.meant).complete(text);
+        for command in commands {
+            let _ = writeln!(lock(&self.0.suggestions), "{command}");
+        }
+        whole
     }
 
     pub fn page(&self) -> Page {
@@ -162,7 +186,7 @@ impl Ui {
 
     /// The result, for people.
     pub fn result(&self, page: &Page) {
-        self.write_out(&paint(page, self.0.out_colour));
+        self.write_out(&self.complete(&paint(page, self.0.out_colour)));
     }
 
     /// The result, for machines: as it is.
@@ -173,7 +197,7 @@ impl Ui {
     /// Something that was not asked for: progress, warnings, errors, what to type next.
     pub fn status(&self, page: &Page) {
         if self.0.json_status {
-            let message = page.plain();
+            let message = self.complete(&paint(page, false));
             let line = serde_json::json!({ "time": self.0.clock.now().to_string(), "message": message.trim_end() });
             self.write_err(&format!("{line}\n"));
         } else {
@@ -206,7 +230,7 @@ impl Ui {
         }
         let painted: Vec<String> =
             lines.iter().map(|line| line.iter().map(|span| painted(span, self.0.err_colour)).collect()).collect();
-        let text = painted.join("\n");
+        let text = unmarked(&painted.join("\n"));
         let bar = bar.get_or_insert_with(|| {
             let style = ProgressStyle::with_template("{msg}").unwrap_or_else(|_| ProgressStyle::default_spinner());
             live.add(ProgressBar::new_spinner().with_style(style))
@@ -240,6 +264,7 @@ impl Ui {
 
     /// Failures are ignored: there is nowhere left to report them.
     fn write_err(&self, text: &str) {
+        let text = self.complete(text);
         match &self.0.live {
             Some(live) if lock(&self.0.bar).is_some() => drop(live.println(text.trim_end_matches('\n'))),
             _ => {

@@ -9,21 +9,26 @@ use super::{Clock, Ids};
 /// Time that tokio counts, from a fixed moment: with tokio's clock paused, a run of minutes takes none.
 pub struct VirtualClock {
     begun: tokio::time::Instant,
+    start: Timestamp,
 }
 
 impl VirtualClock {
     /// Needs a tokio runtime.
     #[allow(clippy::new_without_default)]
     pub fn new() -> Self {
-        Self { begun: tokio::time::Instant::now() }
+        // 2026-01-01T00:00:00Z
+        Self::starting_at(Timestamp::from_second(1_767_225_600).unwrap_or_default())
+    }
+
+    pub fn starting_at(start: Timestamp) -> Self {
+        Self { begun: tokio::time::Instant::now(), start }
     }
 }
 
 #[async_trait::async_trait]
 impl Clock for VirtualClock {
     fn now(&self) -> Timestamp {
-        // 2026-01-01T00:00:00Z
-        Timestamp::from_second(1_767_225_600).unwrap_or_default() + self.begun.elapsed()
+        self.start + self.begun.elapsed()
     }
 
     async fn wait(&self, duration: Duration) {

@@ -1,5 +1,7 @@
 //! From what a failing command said to what is probably wrong.
 
+use crate::suggestion::Suggest;
+
 /// Told with the day, where the text has it.
 const ENDED: &str = "a certificate has expired";
 
@@ -111,7 +113,7 @@ pub fn obstacle(lines: &[String]) -> Option<Obstacle> {
 pub fn of(output: &[String], log: &[String]) -> Option<String> {
     // In a log these words prove nothing: they stay there after the alarm.
     if output.iter().any(|line| line.contains("database space exceeded")) {
-        return Some("etcd has reached its quota and takes no writes: run `kubewright etcd defrag`".into());
+        return Some(format!("etcd has reached its quota and takes no writes: run `{}`", Suggest::EtcdDefrag.of_this_cluster()));
     }
     guess(output).or_else(|| match (own_error(output), guess(log)) {
         (Some(error), Some(logged)) => Some(format!("{error}; the log shows: {logged}")),

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::diagnostic::Diagnostic;
+use crate::suggestion::Suggest;
 
 const DEFAULT_QUOTA: u64 = 2 << 30;
 /// The share of the quota, in percent, from which there is a warning.
@@ -34,7 +35,7 @@ pub fn quota_of(cluster: &Cluster) -> Option<u64> {
 /// The problem of a cluster with the alarm NOSPACE.
 pub fn full_etcd(cluster: &str) -> Diagnostic {
     Diagnostic::new("etcd has reached its quota (alarm NOSPACE) and takes no writes; no data is lost")
-        .next(format!("kubewright etcd defrag {cluster} --yes"))
+        .next(Suggest::EtcdDefrag.of(cluster).yes())
 }
 
 fn percent(bytes: u64, quota: u64) -> u64 {
@@ -45,15 +46,15 @@ impl Space {
     /// The command that gives the database room to double.
     pub fn raise_quota(self, cluster: &str) -> String {
         let quota = self.size.div_ceil(1 << 20).saturating_mul(2 << 20);
-        format!("kubewright update {cluster} --set etcd.extra_args.quota-backend-bytes={quota} --yes")
+        Suggest::Update.of(cluster).option("--set", format!("etcd.extra_args.quota-backend-bytes={quota}")).yes().to_string()
     }
 
     /// The warning of a database that is close to its quota.
     pub fn warn(self, cluster: &str, quota: Option<u64>) -> Option<String> {
         let quota = quota.filter(|quota| !self.is_full && percent(self.size, *quota) >= WARNING_PERCENT)?;
         let remedy = match percent(self.in_use, quota) {
-            share if share < RELIEF_PERCENT => format!("`kubewright etcd defrag {cluster}` brings it to about {share} %"),
-            _ => format!("delete objects and run `kubewright etcd defrag {cluster}`, or run `{}`", self.raise_quota(cluster)),
+            share if share < RELIEF_PERCENT => format!("`{}` brings it to about {share} %", Suggest::EtcdDefrag.of(cluster)),
+            _ => format!("delete objects and run `{}`, or run `{}`", Suggest::EtcdDefrag.of(cluster), self.raise_quota(cluster)),
         };
         Some(format!("etcd's database is at {} % of the spec's quota, at which writes stop; {remedy}", percent(self.size, quota)))
     }

@@ -11,6 +11,7 @@ use super::network::{Layout, refuses_public_address};
 use super::yaml::Node;
 use super::{Import, Kind, Object, cluster, merge_tables};
 use crate::cluster::{ImageAlias, Runtime};
+use crate::suggestion::Suggest;
 
 const LONGEST_NAME: usize = 40;
 pub(super) const HOP_LIMIT: &str = "instanceMetadata.httpPutResponseHopLimit";
@@ -186,7 +187,12 @@ fn count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u
     let (least, most) = (object.spec.take("minSize", Node::number), object.spec.take("maxSize", Node::number));
     let count = least.or(most).unwrap_or(default);
     if count == 0 && role == "control-plane" {
-        import.note(Kind::Differs, object, "minSize", "the group has 1 machine; `kubewright stop` parks a cluster");
+        import.note(
+            Kind::Differs,
+            object,
+            "minSize",
+            format!("the group has 1 machine; `{}` parks a cluster", Suggest::Stop.of_this_cluster()),
+        );
         return 1;
     }
     count

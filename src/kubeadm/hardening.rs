@@ -9,13 +9,15 @@ use crate::cluster::serving::VERIFIES;
 use crate::import::Kind;
 use crate::inspect::kubeadm::{API_SERVER, text};
 use crate::spec::Draft;
+use crate::suggestion::Suggest;
 
 /// The draft has the settings of all components by now.
 pub(super) fn turn_off(cluster: &KubeadmCluster, name: &str, draft: &mut Draft, notes: &mut Notes) {
     let writes_with = cluster.control_planes().next().and_then(|machine| machine.read.fact("encryption").lines().nth(1));
     if writes_with.is_none_or(|provider| provider == "identity") {
         let text = format!(
-            "Secrets are not encrypted in etcd; after the first update, run:  kubewright certs rotate encryption-key {name} --yes"
+            "Secrets are not encrypted in etcd; after the first update, run:  {}",
+            Suggest::RotateEncryptionKey.of(name).yes()
         );
         notes.add(Kind::Hardening, "", "encryption", &text);
     }

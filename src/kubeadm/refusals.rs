@@ -79,7 +79,7 @@ fn check_each(cluster: &KubeadmCluster, check: impl Fn(&KubeadmMachine) -> Vec<D
 
 fn check_installer(host: &KubeadmHost, own_identity: Option<&str>) -> Option<Diagnostic> {
     if !host.owner().is_empty() && Some(host.owner()) != own_identity {
-        let next = "name its state store with --state; if that is lost, see:  kubewright recover --help";
+        let next = "name its state store with --state; if that is lost, see `recover` in docs/recovery.md";
         return Some(refuse("kubewright already manages this cluster", "two states would undo each other's changes", next));
     }
     // A node of kubeadm may have leftovers of an earlier installer. Only kubespray runs kubeadm itself.

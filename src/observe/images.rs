@@ -6,6 +6,7 @@ use crate::cloud::Cloud;
 use crate::cluster::{Cluster, InstanceGroup};
 use crate::plan::images::key;
 use crate::recorded::State;
+use crate::suggestion::Suggest;
 
 /// By instance group, a warning about its image. `is_asked` takes a group and its image's id. It makes at most one call.
 pub async fn missing(
@@ -40,7 +41,7 @@ pub async fn missing(
 
 fn describe_missing(cluster: &str, group: &InstanceGroup, id: &str) -> String {
     let next = match group.image_alias() {
-        Some(_) => format!("`kubewright update {cluster} --new-images --yes` selects the newest one"),
+        Some(_) => format!("`{}` selects the newest one", Suggest::Update.of(cluster).flag("--new-images").yes()),
         None => "set another `image` in the spec".to_owned(),
     };
     format!(

@@ -14,6 +14,7 @@ use crate::plan::pod_network::way;
 use crate::recorded::{Node, State};
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};
+use crate::suggestion::Suggest;
 
 /// A dry run does not wait long for machines.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -53,7 +54,7 @@ pub(crate) async fn describe(
     let first = first.map(|until| match until > env.clock.now() {
         true => format!("Certificates of the control-plane nodes are valid until {}.", until.strftime("%F")),
         false => {
-            format!("Certificates expired on {}; `kubewright certs renew {}` renews them.", until.strftime("%F"), cluster.name)
+            format!("Certificates expired on {}; `{}` renews them.", until.strftime("%F"), Suggest::CertsRenew.of(&cluster.name))
         }
     });
     let news = read(&answers).unwrap_or_default();
@@ -69,7 +70,8 @@ pub(crate) async fn outdated(
     let news = read(&ask(env, state, observed, 12 * PATIENCE).await?).ok_or_else(|| {
         let name = &state.cluster;
         OperationError::Failed(format!(
-            "no control-plane node reports which machines are outdated; `kubewright validate {name}` says why"
+            "no control-plane node reports which machines are outdated; `{}` says why",
+            Suggest::Validate.of(name)
         ))
     })?;
     let each = state.nodes.iter().map(|(slot, node)| (node.instance.clone(), list_reasons(&news, &state.model, slot, node)));
@@ -125,7 +127,7 @@ fn machines(news: &News, state: &State) -> Vec<String> {
     };
     let sentence = |(reason, slots): (String, Vec<&str>)| {
         let who = if slots.len() <= NAMED { slots.join(", ") } else { format!("{} machines", slots.len()) };
-        format!("For {who} {reason}; `kubewright rolling-update {} --outdated` {verb} such machines.", state.cluster)
+        format!("For {who} {reason}; `{}` {verb} such machines.", Suggest::RollingUpdate.of(&state.cluster).flag("--outdated"))
     };
     slots.into_iter().map(sentence).collect()
 }

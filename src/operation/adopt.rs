@@ -20,6 +20,7 @@ use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError, SpecFile};
 use crate::store::{ClusterStore, Held};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// What an adoption does, or did.
@@ -68,7 +69,7 @@ async fn open(env: &Env, spec: &SpecFile) -> Result<Opened, OperationError> {
         None => drop(store.refuse_foreign().await?),
         Some((_, Some(Handover::Adopt))) => {}
         Some((_, Some(Handover::Unmanage))) => {
-            return Err(refuse(format!("`unmanage` of {name} is not finished"), format!("kubewright unmanage {name} --yes")));
+            return Err(refuse(format!("`unmanage` of {name} is not finished"), Suggest::Unmanage.of(name).yes().to_string()));
         }
         Some((state, None)) if state.is_migrating() && state.model == spec.cluster => {
             return Ok(Opened { store, held, survey: None });

@@ -21,6 +21,7 @@ use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, Target, open};
 use crate::run::{Env, OperationError};
 use crate::store::Recorder;
+use crate::suggestion::Suggest;
 
 /// What `templates/scaling/join.py` writes to the console.
 const SEALED: &str = "kubewright: this machine is ready to become an image";
@@ -162,7 +163,7 @@ async fn follow_image(world: &World, resource: &ResourceId, image: Image) -> Res
 }
 
 fn describe_unavailable(image: &Image, Baked { cluster, group, .. }: &Baked, region: &str) -> Diagnostic {
-    let (id, again) = (&image.id, format!("kubewright bake {group} --name {cluster} --yes"));
+    let (id, again) = (&image.id, Suggest::Bake.of(cluster).operand(group).yes().to_string());
     let what = format!("the image {id} of instance group {group}");
     if is_pending(image) {
         return Diagnostic::new(format!("{what} is still pending"))

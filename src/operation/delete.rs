@@ -30,6 +30,7 @@ use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError, same_account};
 use crate::store::{ClusterStore, Held, Recorder};
+use crate::suggestion::Suggest;
 
 /// What goes only where somebody asks for it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -116,7 +117,7 @@ async fn open(env: &Env, name: &str, also: Also, open_store: &impl OpenStore) ->
     let on_hosts = hosts::was_on_hosts(&store).await?;
     if on_hosts && store.has_lost_state().await? {
         let what = format!("the state of {name} is lost, and no account lists its hosts");
-        return Err(OperationError::Refused(vec![Diagnostic::new(what).next(format!("kubewright recover {name} --yes"))]));
+        return Err(OperationError::Refused(vec![Diagnostic::new(what).next(Suggest::Recover.of(name).yes())]));
     }
     let (cloud, account) = if on_hosts { env.account_of(&Platform::Hosts, "").await? } else { env.account_in(None).await? };
     let (uid, zone, only_history) = match by_tags(env, cloud.as_ref(), name).await {
@@ -187,7 +188,7 @@ async fn plan_on_ec2(
     besides::add_records(cloud, &mut plan, &list_domains(state, &observed)).await?;
     if opened.held.is_none() {
         let (_, unlisted) = or_poorer(futures::try_join!(cloud.role_names(), cloud.provider_arns()))?;
-        let recover = format!("kubewright recover {} -f FILE", state.cluster);
+        let recover = Suggest::Recover.of(&state.cluster).option("-f", "FILE").to_string();
         plan.warnings.extend(unlisted.map(|why| format!("{why}; if the spec has iam.issuer, first run `{recover}`")));
     }
     plan.warnings.extend(opened.only_history.map(|why| format!("{why}; only its entries in the state store are deleted")));

@@ -14,6 +14,7 @@ use crate::recorded::State;
 use crate::run::{Env, OperationError, SpecFile};
 use crate::spec::{Typed, tree, with_version};
 use crate::store::ClusterStore;
+use crate::suggestion::Suggest;
 
 /// Revisions that are read at the same time.
 const AT_ONCE: usize = 8;
@@ -125,9 +126,9 @@ pub(super) async fn describe_undone(store: &ClusterStore, state: &State, spec: &
             origin.map(|origin| format!(" ({} at {}: {})", origin.by, origin.at.strftime("%F %H:%M UTC"), origin.command));
         let what = format!("{} undoes the change of {} in revision {revision}", spec.file, keys.join(", "));
         warnings.push(format!(
-            "{what}{}; to keep it, start from:  kubewright get spec {}",
+            "{what}{}; to keep it, start from:  {}",
             whose.unwrap_or_default(),
-            state.cluster
+            Suggest::GetSpec.of(&state.cluster)
         ));
     }
     warnings
@@ -159,7 +160,7 @@ pub async fn earlier_spec(env: &Env, name: Option<&str>, to: Option<u32>) -> Res
     };
     let is_of_deleted_cluster = revision < state.first_revision();
     if revision == 0 || (is_of_deleted_cluster && to.is_none()) {
-        let refusal = Diagnostic::new(format!("{cluster} has no earlier revision")).next(format!("kubewright history {cluster}"));
+        let refusal = Diagnostic::new(format!("{cluster} has no earlier revision")).next(Suggest::History.of(&cluster));
         return Err(OperationError::Refused(vec![refusal]));
     }
     let (mut spec, version) = (store.revision(revision).await?, state.model.kubernetes);

@@ -11,6 +11,7 @@ use crate::run::keys::outdate_copies;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
 use crate::store::{CheckedByListing, ClusterStore, Held, ObjectError, StoreError};
+use crate::suggestion::Suggest;
 
 pub struct MoveRequest {
     name: String,
@@ -73,7 +74,10 @@ impl MoveRequest {
         }
         let needs_update = model.schedule.as_ref().is_some_and(|schedule| schedule.to.is_none());
         if needs_update && bucket.is_none() {
-            let next = format!("name a bucket with --to; or first:  kubewright update {name} --unset etcd.snapshot_every --yes");
+            let next = format!(
+                "name a bucket with --to; or first:  {}",
+                Suggest::Update.of(name).option("--unset", "etcd.snapshot_every").yes()
+            );
             return refuse("etcd.snapshot_every needs the state in a bucket", next);
         }
         let exists = to.objects.exists().await.map_err(|error| self.explain(error))?;

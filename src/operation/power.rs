@@ -23,6 +23,7 @@ use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, Target, open};
 use crate::run::{Env, OperationError};
 use crate::store::Recorder;
+use crate::suggestion::Suggest;
 
 /// The machines that are stopped or started.
 #[derive(Debug, Serialize)]
@@ -74,8 +75,8 @@ fn check_spot_instances(state: &State, observed: &Observed, running: bool) -> Re
         let (name, cluster) = (&group.name, &state.cluster);
         let what = format!("the Spot Instances of {name} cannot be stopped, and the cluster needs their disks");
         let next = match group.uses_spot() {
-            true => format!("kubewright update {cluster} --set instance_group.{name}.spot=false --yes"),
-            false => format!("kubewright rolling-update {cluster} --yes"),
+            true => Suggest::Update.of(cluster).option("--set", format!("instance_group.{name}.spot=false")).yes().to_string(),
+            false => Suggest::RollingUpdate.of(cluster).yes().to_string(),
         };
         return Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
     }

@@ -13,6 +13,7 @@ use crate::pki::Phase;
 use crate::run::keys::set_keyring;
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// What a rotation does, or did.
@@ -98,5 +99,5 @@ pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, Ope
     }
     let what =
         format!("a control-plane node is joining, leaving or missing: {} serve, the spec has {wanted}", site.planes().len());
-    Err(OperationError::Refused(vec![Diagnostic::new(what).next(format!("kubewright status {name}"))]))
+    Err(OperationError::Refused(vec![Diagnostic::new(what).next(Suggest::Status.of(name))]))
 }

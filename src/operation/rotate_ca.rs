@@ -26,6 +26,7 @@ use crate::run::keys::set_pki;
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
 use crate::store::Recorder;
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 #[derive(Clone, Debug, Default)]
@@ -107,7 +108,7 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
     let (now, name) = (&site.fleet.pki, &request.name);
     let refused = |what: String, next: String| Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
     let own = request.own.clone().unwrap_or_default();
-    let begin = format!("kubewright certs rotate ca {name} --yes");
+    let begin = Suggest::RotateCa.of(name).yes().to_string();
     let pki = match (now.ca_phase(), request.finish, own.reused(&now.signers)) {
         (None, true, _) if now.rotated.is_none() => return refused("no rotation of the CAs has begun".into(), begin),
         (Some(CaPhase::Add | CaPhase::Promote), true, _) => {
@@ -170,17 +171,17 @@ async fn refuse_unfollowed(env: &Env, site: &LiveCluster, request: &CaRequest, o
     let (name, mut problems) = (&request.name, vec![]);
     let mut refuse = |what: String, next: String| problems.push(Diagnostic::new(what).next(next));
     if site.state.trust != site.fleet.pki.trust() {
-        refuse("the first half of the rotation was interrupted".into(), format!("kubewright certs rotate ca {name} --yes"));
+        refuse("the first half of the rotation was interrupted".into(), Suggest::RotateCa.of(name).yes().to_string());
     } else if site.state.model.scales() {
         let plan = prepare_update(env, &UpdateRequest { name: Some(name.clone()), ..UpdateRequest::default() }).await?.plan;
         let is_scaled = |group: &str| site.state.model.scaled().any(|(one, ..)| one.name == group);
         if !plan.errors.is_empty() || plan.actions.iter().any(is_about_templates) {
             refuse(
                 "Auto Scaling groups do not launch machines with the new CA yet".into(),
-                format!("kubewright update {name} --yes"),
+                Suggest::Update.of(name).yes().to_string(),
             );
         } else if plan.behind.iter().any(|behind| is_scaled(&behind.group)) {
-            refuse("machines of Auto Scaling groups are out of date".into(), format!("kubewright rolling-update {name} --yes"));
+            refuse("machines of Auto Scaling groups are out of date".into(), Suggest::RollingUpdate.of(name).yes().to_string());
         }
     }
     let workloads = old.workloads.iter().map(|(namespace, name)| format!("{name} in {namespace}"));
@@ -192,7 +193,7 @@ async fn refuse_unfollowed(env: &Env, site: &LiveCluster, request: &CaRequest, o
             format!("these may know only the old CA: {}{more}", all.iter().take(5).cloned().collect::<Vec<_>>().join(", "));
         refuse(
             what,
-            format!("add --force if they do not use the API; this shows how they follow:  kubewright certs rotate ca {name}"),
+            format!("add --force if they do not use the API; this shows how they follow:  {}", Suggest::RotateCa.of(name)),
         );
     }
     if problems.is_empty() { Ok(()) } else { Err(OperationError::Refused(problems)) }

@@ -2,7 +2,7 @@
 
 use crate::plan::document::{Command, Document};
 use crate::run::OperationError;
-use crate::shell::word;
+use crate::suggestion::Suggest;
 
 /// A plan from a file.
 #[derive(Clone, Debug)]
@@ -23,12 +23,11 @@ impl SavedPlan {
     pub fn moved(&self, moved: Vec<String>) -> OperationError {
         let Document { command, basis, plan, .. } = &self.document;
         let verb = match command {
-            Command::Create => "create cluster".to_owned(),
-            Command::Update => format!("update {}", plan.cluster),
+            Command::Create => Suggest::CreateCluster.unnamed(),
+            Command::Update => Suggest::Update.of(&plan.cluster),
         };
-        let spec = basis.spec.as_ref().map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
-        let images = if basis.new_images { " --new-images" } else { "" };
-        let again = format!("kubewright {verb}{spec}{images} --plan-out {}", word(&self.file));
+        let again = verb.each("-f", basis.spec.as_ref().map(|spec| &spec.file)).flag_if(basis.new_images, "--new-images");
+        let again = again.option("--plan-out", &self.file).into();
         OperationError::PlanMoved { file: self.file.clone(), moved, again }
     }
 

@@ -18,6 +18,7 @@ use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
 use crate::store::{ClusterStore, Held};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// What `unmanage` does, or did.
@@ -71,7 +72,7 @@ async fn open(env: &Env, name: &str, abandon: bool) -> Result<Opened, OperationE
             Err(error) if error.here => return Err(OperationError::Node(Box::new(error))),
             Err(_) if abandon => outline.abandoned.push(slot),
             Err(error) => {
-                let next = format!("bring it back; or:  kubewright unmanage {name} --abandon --yes");
+                let next = format!("bring it back; or:  {}", Suggest::Unmanage.of(name).flag("--abandon").yes());
                 problems.push(Diagnostic::new(format!("host {slot} does not answer: {}", error.cause)).next(next));
             }
         }

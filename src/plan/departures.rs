@@ -14,6 +14,7 @@ use crate::plan::builder::{Builder, update};
 use crate::plan::nodes::{forced_drain, task};
 use crate::plan::{Action, ActionId, ActionKind, Call, Dead, Work, dead};
 use crate::recorded::NodePhase;
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// A machine that is in the cluster and has to leave it.
@@ -155,12 +156,15 @@ fn refuse(builder: &mut Builder<'_>, leaving: &[Departure]) -> bool {
     let name = &cluster.name;
     if let Some(plane) = surplus {
         let what = format!("a rolling update was interrupted, and has left the extra control-plane node {}", plane.name);
-        let next =
-            format!("finish it:  kubewright rolling-update {name} --yes; or:  kubewright rolling-update {name} --abort --yes");
+        let next = format!(
+            "finish it:  {}; or:  {}",
+            Suggest::RollingUpdate.of(name).yes(),
+            Suggest::RollingUpdate.of(name).flag("--abort").yes()
+        );
         builder.error(what, next);
     } else if let Some(dead) = builder.plan.dead.first() {
         let what = format!("no control-plane node can leave while {} {}", dead.slot, dead.why);
-        builder.error(what, format!("replace it with the stored spec first:  kubewright update {name} --yes"));
+        builder.error(what, format!("replace it with the stored spec first:  {}", Suggest::Update.of(name).yes()));
     } else {
         return false;
     }

@@ -16,6 +16,7 @@ use crate::digest::sha256;
 use crate::observed::{Observed, RecordSet, SecurityGroup};
 use crate::plan::found::Tagged;
 use crate::plan::{Plan, Totals};
+use crate::suggestion::unmarked;
 
 /// The format that this build reads and writes. It is raised when a field is renamed, removed, or means something else.
 pub const FORMAT: u32 = 1;
@@ -120,7 +121,7 @@ impl Document {
     /// The document as it is written: pretty-printed JSON with its checksum, a newline at the end.
     pub fn render(&self) -> Result<String, serde_json::Error> {
         let blank = Self { checksum: NO_CHECKSUM.into(), ..self.clone() };
-        let mut text = serde_json::to_string_pretty(&blank)?;
+        let mut text = unmarked(&serde_json::to_string_pretty(&blank)?);
         text.push('\n');
         let checksum = sha256(&text);
         Ok(text.replacen(&format!("{CHECKSUM}{NO_CHECKSUM}"), &format!("{CHECKSUM}{checksum}"), 1))

@@ -10,6 +10,7 @@ use crate::diagnostic::Diagnostic;
 use crate::observed::{Instance, Observed};
 use crate::plan::Plan;
 use crate::plan::builder::Builder;
+use crate::suggestion::Suggest;
 
 /// State reasons of instances that ran, and were terminated on purpose.
 const ON_PURPOSE: [&str; 3] = ["Client.UserInitiated", "Client.InstanceInitiated", "Client.InstanceTerminated"];
@@ -51,7 +52,7 @@ fn problems(plan: &Plan, observed: &Observed) -> Vec<Diagnostic> {
         let fix = if is_of_key { KMS } else { "fix that" };
         let (they, them) = if instances.len() == 1 { ("it", "it") } else { ("they", "them") };
         Diagnostic::new(format!("AWS terminated {names} before {they} ran: {reason}"))
-            .next(format!("{fix}, then launch {them} again:  kubewright update {} --retry --yes", plan.cluster))
+            .next(format!("{fix}, then launch {them} again:  {}", Suggest::Update.of(&plan.cluster).flag("--retry").yes()))
     };
     by_reason.into_iter().map(one).collect()
 }

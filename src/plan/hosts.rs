@@ -13,6 +13,7 @@ use crate::plan::settings::{Follows, follows, other_runtime};
 use crate::plan::{ActionId, Blocker, machines, peers};
 use crate::recorded::{KnownHost, NodePhase, State};
 use crate::remedy::{self, Fact};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 const LEFT: &str = "was removed from the spec";
@@ -203,10 +204,12 @@ pub fn delete(state: &State, observed: &Observed, abandon: bool) -> Plan {
                     after = vec![task_id(NodeTask::Reset, slot)];
                 }
                 Some(_) if abandon => plan.kept.extend(unreset(slot, known, false)),
-                Some(why) => plan.errors.push(
-                    Diagnostic::new(format!("host {slot} cannot be reset: {why}"))
-                        .next(format!("bring it back; or:  kubewright delete cluster {} --abandon --yes", state.cluster)),
-                ),
+                Some(why) => {
+                    plan.errors.push(Diagnostic::new(format!("host {slot} cannot be reset: {why}")).next(format!(
+                        "bring it back; or:  {}",
+                        Suggest::DeleteCluster.of(&state.cluster).flag("--abandon").yes()
+                    )))
+                }
             }
             before.push(release_id(slot));
             plan.actions.push(Action { after, reasons: vec![], ..release(slot, "") });

@@ -10,6 +10,7 @@ use crate::desired::{Audience, ResourceId};
 use crate::observed;
 use crate::plan::builder::Builder;
 use crate::recorded::{PinnedImage, State};
+use crate::suggestion::Suggest;
 
 /// Key of [`State::images`]. The machine type is part of it because it decides the architecture; a new type, or a new image,
 /// is looked up, and an old pair never again.
@@ -69,8 +70,10 @@ pub fn resolve(builder: &mut Builder<'_>) {
     let Some(catalogue) = builder.input.catalogue else {
         for (group, launch) in builder.input.cluster.launches_by_type() {
             if !builder.plan.images.contains_key(&key(&launch)) {
-                builder
-                    .error(format!("the image of instance group {} is not known", group.name), "run `kubewright update` again");
+                builder.error(
+                    format!("the image of instance group {} is not known", group.name),
+                    format!("run `{}` again", Suggest::Update.of_this_cluster()),
+                );
             }
         }
         return;

@@ -7,6 +7,7 @@ use crate::desired::settings::LASTING;
 use crate::plan::builder::Builder;
 use crate::plan::zone;
 use crate::recorded::NodePhase;
+use crate::suggestion::Suggest;
 
 /// Refuses them one by one, with the old and the new value. Every field of the model is named here, so that a new one is decided on.
 pub fn refuse_changes(builder: &mut Builder<'_>) {
@@ -108,7 +109,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         Some(to) if to == cluster.kubernetes && super::limited::has_lost_control_plane(recorded, builder.input.observed) => {}
         Some(to) if has_nodes => builder.error(
             format!("an upgrade of Kubernetes {kubernetes} -> {to} is in progress and must be finished first"),
-            format!("kubewright upgrade {} --to {to} --yes", cluster.name),
+            Suggest::Upgrade.of(&cluster.name).option("--to", to).yes().to_string(),
         ),
         _ if has_nodes && *kubernetes > cluster.kubernetes => builder.error_at(
             "kubernetes",
@@ -116,11 +117,14 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
                 "the spec has kubernetes {}, which is older than the cluster's {kubernetes}; there is no downgrade",
                 cluster.kubernetes
             ),
-            format!("write {kubernetes} there; this prints the current spec:  kubewright get spec {}", cluster.name),
+            format!("write {kubernetes} there; this prints the current spec:  {}", Suggest::GetSpec.of(&cluster.name)),
         ),
         _ if has_nodes && *kubernetes != cluster.kubernetes => builder.error(
             format!("kubernetes {kubernetes} -> {} is an upgrade, which `update` does not do", cluster.kubernetes),
-            format!("revert it to {kubernetes}; afterwards:  kubewright upgrade {} --to {}", cluster.name, cluster.kubernetes),
+            format!(
+                "revert it to {kubernetes}; afterwards:  {}",
+                Suggest::Upgrade.of(&cluster.name).option("--to", cluster.kubernetes)
+            ),
         ),
         _ => {}
     }

@@ -21,6 +21,7 @@ use crate::plan::nodes::task_id;
 use crate::plan::settings::{Follows, follows};
 use crate::plan::{ActionId, ActionKind, firewall, images, roles};
 use crate::recorded::{NodePhase, State};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// Slots of machines that are about to end: their Nodes are gone, or may be, so that nothing but a new machine replaces them.
@@ -119,7 +120,7 @@ fn keep_port(builder: &mut Builder<'_>) {
     let mut next = format!("revert it to {was}");
     if recorded.nodes.values().all(|node| node.phase < NodePhase::Serving) {
         let name = &builder.input.cluster.name;
-        next += &format!("; or, as no machine has joined yet:  kubewright delete cluster {name} --yes");
+        next += &format!("; or, as no machine has joined yet:  {}", Suggest::DeleteCluster.of(name).yes());
     }
     builder.error(format!("ssh.port cannot be changed while there are machines: {was} -> {is}"), next);
 }

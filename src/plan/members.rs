@@ -17,6 +17,7 @@ use crate::plan::nodes::{prepare, task, task_id};
 use crate::plan::{ActionId, hosts, peers};
 use crate::recorded::NodePhase;
 use crate::remedy::{self, Fact};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// A machine that may have a member: one that was prepared may have been added.
@@ -122,8 +123,8 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
                 Platform::Hosts => Fact::Unknown("no answer".into()),
             };
             let or = match remedy::restore(name, &has_quorum) {
-                Some(restore) => format!(", or first run `{restore} --yes`"),
-                None => format!("; `kubewright etcd status {name}` shows what is left"),
+                Some(restore) => format!(", or first run `{}`", restore.yes()),
+                None => format!("; `{}` shows what is left", Suggest::EtcdStatus.of(name)),
             };
             builder.plan.warnings.push(format!("{text}: bring them back{or}"));
         }

@@ -7,6 +7,7 @@ use crate::plan::action::Action;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
 use crate::recorded::Migration;
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// Settings that a running cluster has to keep, by the start and the end of their keys, and what would happen otherwise.
@@ -125,7 +126,7 @@ fn refuse_obstacles(builder: &mut Builder<'_>) {
             ),
             (true, false) if seen.is_api_silent => builder.error(
                 format!("the API does not answer on host {slot}"),
-                format!("if its certificates have expired:  kubewright certs renew {name} --yes"),
+                format!("if its certificates have expired:  {}", Suggest::CertsRenew.of(name).yes()),
             ),
             (true, false) | (false, true) => {}
         }

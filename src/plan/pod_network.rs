@@ -8,16 +8,17 @@ use crate::plan::action::Work;
 use crate::plan::addons::{fetch_all, fetches, serving};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::{task, task_id};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// How a cluster's pod network gets to a newer release: only what has run in tests is done by kubewright.
 pub fn way(cluster: &Cluster) -> String {
     match cluster.network.cni {
-        Cni::Flannel => format!("`kubewright update {} --new-network` installs it", cluster.name),
+        Cni::Flannel => format!("`{}` installs it", Suggest::Update.of(&cluster.name).flag("--new-network")),
         Cni::Calico => "name it in [releases] of the spec; skip at most one minor".into(),
         Cni::Cilium => format!(
-            "`kubewright update {} --new-network` installs a newer patch; for another minor, read Cilium's upgrade guide and name it in [releases]",
-            cluster.name
+            "`{}` installs a newer patch; for another minor, read Cilium's upgrade guide and name it in [releases]",
+            Suggest::Update.of(&cluster.name).flag("--new-network")
         ),
         Cni::None => "follow the steps of the pod network that you installed".into(),
     }

@@ -11,6 +11,7 @@ use crate::plan::ActionId;
 use crate::plan::builder::Builder;
 use crate::plan::nodes::task;
 use crate::plan::scaling::profiles::has_other_role;
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// How a machine comes to what the spec says to its components.
@@ -262,7 +263,7 @@ fn refuse_left_out(builder: &mut Builder<'_>) {
         let state = builder.input.recorded;
         let is_stored = state.model == *cluster && state.applied > 0;
         let rollback = if is_stored {
-            format!(":  kubewright rollback {} --to {} --yes", cluster.name, state.applied)
+            format!(":  {}", Suggest::Rollback.of(&cluster.name).option("--to", state.applied).yes())
         } else {
             String::new()
         };

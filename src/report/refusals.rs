@@ -15,7 +15,7 @@ const REMEDIES: &[(&str, &str, &str)] = &[
         "InvalidParameterCombination",
         "free tier",
         "the account is on AWS's free plan: upgrade its plan in the Billing console, or set machine_type in the spec to \
-         c7i-flex.large or m7i-flex.large, and run `kubewright update -f FILE --yes`",
+            c7i-flex.large or m7i-flex.large, and apply that spec",
     ),
     ("InsufficientFreeAddressesInSubnet", "", "give the instance group more zones, or fewer machines"),
     (

@@ -5,6 +5,7 @@
 
 use crate::cluster::Quorum;
 use crate::rolling::{Cordon, Decision, Health, LOOK, Machine, Member, PATIENCE, READY, Stage, Time, View};
+use crate::suggestion::Suggest;
 
 impl Quorum {
     /// A learner does not vote, and a member whose health is unknown does not count as healthy.
@@ -115,14 +116,17 @@ pub(super) fn wait_for_member_list(view: &View) -> Decision {
     }
     Decision::blocked(
         "etcd does not list its members, so no member may be stopped, added or removed",
-        "kubewright validate shows the cause; fix it, then run the same command again",
+        format!("{} shows the cause; fix it, then run the same command again", Suggest::Validate.of_this_cluster()),
     )
 }
 
 pub(super) fn no_quorum(machine: &Machine, quorum: Quorum, does: &str) -> Decision {
     Decision::blocked(
         format!("etcd would lose its quorum if {} {does}: {quorum}", machine.slot),
-        "kubewright validate names the members that are not healthy; fix them, then run the same command again",
+        format!(
+            "{} names the members that are not healthy; fix them, then run the same command again",
+            Suggest::Validate.of_this_cluster()
+        ),
     )
 }
 

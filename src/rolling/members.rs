@@ -4,6 +4,7 @@ use crate::cluster::policy::etcd::is_short;
 use crate::rolling::gate;
 use crate::rolling::upgrade::SETTLED;
 use crate::rolling::{Decision, Health, Machine, Member, PATIENCE, Stage, Step, View, Work, in_work};
+use crate::suggestion::Suggest;
 
 pub(super) fn next(view: &View) -> Decision {
     let all = || view.machines.iter().filter(|machine| view.is_of_etcd(machine));
@@ -65,7 +66,7 @@ fn is_settled(view: &View, machine: &Machine) -> Option<Decision> {
     if machine.stage != Stage::Joined {
         return Some(Decision::blocked(
             format!("{} is gone, or has not joined", machine.slot),
-            "kubewright update --yes fixes that first",
+            format!("{} fixes that first", Suggest::Update.of_this_cluster().yes()),
         ));
     }
     let Some(members) = &view.members else { return Some(gate::wait_for_member_list(view)) };
@@ -77,7 +78,11 @@ fn is_settled(view: &View, machine: &Machine) -> Option<Decision> {
     }
     if own.is_none_or(|own| view.etcd.is_some() && own.version.is_none()) {
         let until = own.map_or(machine.since, |own| own.since) + PATIENCE;
-        let next = "kubewright etcd status shows what is wrong; kubewright update --yes replaces a machine that is dead";
+        let next = format!(
+            "{} shows what is wrong; {} replaces a machine that is dead",
+            Suggest::EtcdStatus.of_this_cluster(),
+            Suggest::Update.of_this_cluster().yes()
+        );
         return Some(if view.now < until {
             Decision::Wait { what, until }
         } else {

@@ -7,6 +7,7 @@ use crate::desired::Slot;
 use crate::rolling::{
     Cordon, Decision, FORCED, Group, Health, LOOK, Machine, PATIENCE, READY, Stage, Step, Time, View, Work, in_work,
 };
+use crate::suggestion::Suggest;
 
 /// What a group asks for next; done where it is at rest.
 pub(super) fn next(view: &View, number: usize, group: &Group) -> Decision {
@@ -243,7 +244,7 @@ impl<'a> Crew<'a> {
                 true => Decision::Wait { what, until: until.max(self.view.now + LOOK) },
                 false => Decision::blocked(
                     format!("node {} is not Ready: {why}", machine.slot),
-                    "kubewright validate says why; fix the machine, then run the same command again",
+                    format!("{} says why; fix the machine, then run the same command again", Suggest::Validate.of_this_cluster()),
                 ),
             };
         }
@@ -273,7 +274,7 @@ impl<'a> Crew<'a> {
                     self.group.count,
                     self.group.max_unavailable
                 ),
-                "uncordon or fix the others; kubewright validate names them",
+                format!("uncordon or fix the others; {} names them", Suggest::Validate.of_this_cluster()),
             ),
         }
     }

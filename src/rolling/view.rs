@@ -4,6 +4,7 @@ use crate::cluster::KubernetesVersion;
 use crate::cluster::policy::{EtcdVersion, KUBELET_SKEW};
 use crate::desired::Slot;
 use crate::rolling::Work;
+use crate::suggestion::Suggest;
 
 /// Seconds of one clock, whichever it is.
 pub type Time = u64;
@@ -191,7 +192,9 @@ impl View {
 
     /// What to type to give up.
     pub(super) fn abort_flag(&self) -> String {
-        self.in_update.as_ref().map_or_else(|| "--abort".into(), |name| format!("kubewright rolling-update {name} --abort --yes"))
+        self.in_update
+            .as_ref()
+            .map_or_else(|| "--abort".into(), |name| Suggest::RollingUpdate.of(name).flag("--abort").yes().to_string())
     }
 
     /// The end of a piece of advice. An upgrade cannot be given up.
@@ -202,7 +205,7 @@ impl View {
     /// What to do about a machine or a member that is not well.
     pub(super) fn how_to_fix(&self) -> String {
         let force = "; --force skips what was unhealthy before, as far as the quorum allows";
-        format!("kubewright validate says what to do{}", if self.in_update.is_none() { force } else { "" })
+        format!("{} says what to do{}", Suggest::Validate.of_this_cluster(), if self.in_update.is_none() { force } else { "" })
     }
 
     pub fn is_of_etcd(&self, machine: &Machine) -> bool {

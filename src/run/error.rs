@@ -7,8 +7,8 @@ use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
 use crate::plan::NoPlan;
 use crate::rolling::upgrade::NoWay;
-use crate::shell::word;
 use crate::store::StoreError;
+use crate::suggestion::Suggest;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OperationError {
@@ -99,7 +99,7 @@ fn unknown(name: &String, location: &str, known: &[String]) -> String {
 /// `location`: where the cluster says that its state is.
 fn find_state(name: &str, location: Option<&str>) -> String {
     match location {
-        Some(location) => format!("use the current state:  kubewright status {name} --state {}", word(location)),
+        Some(location) => format!("use the current state:  {}", Suggest::Status.of(name).option("--state", location)),
         None => "name the current state with --state, or restore its newest version".into(),
     }
 }
@@ -143,66 +143,77 @@ impl OperationError {
     /// What to type or do next.
     pub fn next(&self) -> Option<String> {
         Some(match self {
-            Self::NoClusters { .. } => "kubewright create cluster -f FILE".into(),
+            Self::NoClusters { .. } => Suggest::CreateCluster.unnamed().option("-f", "FILE").into(),
             Self::WhichCluster { known } => format!("--name {}", known.first().map_or("NAME", String::as_str)),
-            Self::UnknownCluster { known, .. } if known.is_empty() => "kubewright create cluster -f FILE".into(),
-            Self::UnknownCluster { name, known, .. } if known.contains(name) => format!("kubewright recover {name}"),
+            Self::UnknownCluster { known, .. } if known.is_empty() => {
+                Suggest::CreateCluster.unnamed().option("-f", "FILE").into()
+            }
+            Self::UnknownCluster { name, known, .. } if known.contains(name) => Suggest::Recover.of(name).to_string(),
             Self::UnknownCluster { name, known, .. } => match crate::spec::nearest(name, known.iter().map(String::as_str)) {
                 Some(near) => format!("did you mean {near}?"),
-                None => "kubewright get clusters".into(),
+                None => Suggest::GetClusters.unnamed().into(),
             },
-            Self::Exists { name, .. } => format!("kubewright update {name} -f FILE"),
+            Self::Exists { name, .. } => Suggest::Update.of(name).option("-f", "FILE").to_string(),
             Self::OtherName { expected, .. } => format!("name = \"{expected}\" in the spec, or another --name"),
             Self::OtherAccount { expected, .. } => format!("use credentials of account {expected} (AWS_PROFILE)"),
             Self::OtherCluster { name, state, has_machines: false, .. } => {
                 format!(
-                    "{}; it has no machines, so if it is no longer needed:  kubewright delete cluster {name}",
-                    find_state(name, state.as_deref())
+                    "{}; it has no machines, so if it is no longer needed:  {}",
+                    find_state(name, state.as_deref()),
+                    Suggest::DeleteCluster.of(name)
                 )
             }
             Self::OtherCluster { name, state, .. } => {
                 let find = find_state(name, state.as_deref());
-                format!("{find}; if it is lost:  kubewright recover {name} -f FILE; for a second cluster, choose another name")
+                format!(
+                    "{find}; if it is lost:  {}; for a second cluster, choose another name",
+                    Suggest::Recover.of(name).option("-f", "FILE")
+                )
             }
             Self::Outdated { cluster, current, .. } => {
                 format!(
-                    "{}; if it is lost, rebuild it here:  kubewright recover {cluster}",
-                    find_state(cluster, current.as_deref())
+                    "{}; if it is lost, rebuild it here:  {}",
+                    find_state(cluster, current.as_deref()),
+                    Suggest::Recover.of(cluster)
                 )
             }
-            Self::NoKeys { cluster } => format!("kubewright update {cluster} --yes"),
-            Self::NothingToRecover { name, .. } => format!("kubewright update {name}"),
+            Self::NoKeys { cluster } => Suggest::Update.of(cluster).yes().to_string(),
+            Self::NothingToRecover { name, .. } => Suggest::Update.of(name).to_string(),
             Self::LostKeys { name, location } => {
                 format!(
-                    "restore {location}/secrets from a backup; or read them from a control-plane node:  kubewright recover {name}"
+                    "restore {location}/secrets from a backup; or read them from a control-plane node:  {}",
+                    Suggest::Recover.of(name)
                 )
             }
-            Self::Protected(_) => "set prevent_destroy = false in the spec, then kubewright update -f FILE --yes".into(),
+            Self::Protected(_) => {
+                format!("set prevent_destroy = false in the spec, then {}", Suggest::Update.unnamed().option("-f", "FILE").yes())
+            }
             Self::NoPlan { .. } => "save a new plan with --plan-out".into(),
             Self::PlanMoved { again, .. } => again.clone(),
-            Self::NotSettled { cluster, .. } => format!("kubewright update {cluster} --yes"),
-            Self::NotApplied { cluster, .. } => format!("kubewright update {cluster} --yes"),
+            Self::NotSettled { cluster, .. } => Suggest::Update.of(cluster).yes().to_string(),
+            Self::NotApplied { cluster, .. } => Suggest::Update.of(cluster).yes().to_string(),
             Self::NoWay { cluster, to, why } => match why {
                 NoWay::Downgrade { from, .. } => format!("name {from} or a later version"),
                 NoWay::Unknown { .. } => "a newer kubewright may support it; kubewright version shows this one".into(),
-                NoWay::UnderWay(version) => format!("kubewright upgrade {cluster} --to {version} --yes"),
+                NoWay::UnderWay(version) => Suggest::Upgrade.of(cluster).option("--to", version).yes().to_string(),
                 NoWay::NoBundle(version) => {
                     format!(
-                        "get a bundle of {version}, then:  kubewright upgrade {cluster} --to {to} --bundle DIR    (one for each hop)"
+                        "get a bundle of {version}, then:  {}    (one for each hop)",
+                        Suggest::Upgrade.of(cluster).option("--to", to).option("--bundle", "DIR")
                     )
                 }
                 NoWay::Aside { .. } => "remove it, or name a version of a minor in between".into(),
             },
             Self::UnknownGroup { name, known, .. } => match crate::spec::nearest(name, known.iter().map(String::as_str)) {
                 Some(near) => format!("did you mean {near}?"),
-                None => "kubewright get instance-groups".into(),
+                None => Suggest::GetGroups.of_this_cluster().into(),
             },
             Self::UnknownMachine { nearest: Some(near), .. } => format!("did you mean {near}?"),
-            Self::UnknownMachine { cluster, .. } => format!("kubewright get instances {cluster}"),
+            Self::UnknownMachine { cluster, .. } => Suggest::GetInstances.of(cluster).to_string(),
             Self::OtherRole { role, .. } => format!("remove --instance-group-roles, or add {role} to it"),
             Self::Blind { .. } => "fix that on this machine, then run the same command again".into(),
-            Self::NoEtcd { cluster } => format!("kubewright etcd status {cluster}"),
-            Self::UnknownSnapshot { cluster, .. } => format!("kubewright etcd list {cluster}"),
+            Self::NoEtcd { cluster } => Suggest::EtcdStatus.of(cluster).to_string(),
+            Self::UnknownSnapshot { cluster, .. } => Suggest::EtcdList.of(cluster).to_string(),
             Self::SnapshotRefused { next, .. } | Self::UnreadKeys { next, .. } => next.clone(),
             Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => "run the same command again".into(),
             Self::Unfinished(refusal) => return refusal.next.clone(),

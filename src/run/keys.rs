@@ -7,6 +7,7 @@ use crate::pki::{Keyring, OwnCas, Pki};
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::{ClusterStore, Lock};
+use crate::suggestion::Suggest;
 
 /// The cluster's keys: made once, before the first machine. They are one object of the store, so
 /// that a crash cannot leave half of them.
@@ -19,7 +20,7 @@ pub async fn refuse_other_cas(store: &ClusterStore, name: &str, own: &OwnCas) ->
     if stored_pki(store).await?.is_none_or(|stored| own.are_in(&stored.signers)) {
         return Ok(());
     }
-    let next = format!("create it without --ca-dir, then use `kubewright certs rotate ca {name}` with --ca-dir");
+    let next = format!("create it without --ca-dir, then use `{}` with --ca-dir", Suggest::RotateCa.of(name));
     Err(OperationError::Refused(vec![Diagnostic::new(format!("an earlier run has stored other CAs for {name}")).next(next)]))
 }
 

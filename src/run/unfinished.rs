@@ -9,8 +9,8 @@ use crate::recorded::{Handover, NodePhase, State};
 use crate::run::keys::stored_pki;
 use crate::run::order::{CommandKind, Operation, Verdict};
 use crate::run::{Env, OperationError};
-use crate::shell::word;
 use crate::store::ClusterStore;
+use crate::suggestion::Suggest;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Unfinished {
@@ -28,7 +28,7 @@ impl Unfinished {
     fn into_limit(self, cluster: &str) -> Limit {
         let mut next = self.next;
         if self.operation == Operation::RollingUpdate {
-            next += &format!("; or give it up:  kubewright rolling-update {cluster} --abort --yes");
+            next += &format!("; or give it up:  {}", Suggest::RollingUpdate.of(cluster).flag("--abort").yes());
         }
         Limit { refusal: Diagnostic::new(self.what).next(next), restored_members: self.members }
     }
@@ -70,43 +70,42 @@ pub(crate) async fn find(
         // The advice is the dry run, because the delete may have been interrupted on purpose.
         Operation::Deletion => state.delete_begun.then(|| {
             let what = format!("the deletion of {name} is not finished; an update would create again what is gone");
-            (what, format!("kubewright delete cluster {name}"))
+            (what, Suggest::DeleteCluster.of(name).to_string())
         }),
         Operation::Stop => state.stopped.map(|since| {
             (
                 format!("{name} has been stopped since {}", since.strftime("%F %H:%M UTC")),
-                format!("kubewright start {name} --yes"),
+                Suggest::Start.of(name).yes().to_string(),
             )
         }),
         Operation::Restore => store.restore().await?.map(|restore| {
             members = Some(restore.members);
             (
                 "a restore of etcd is not finished".into(),
-                format!("kubewright etcd restore {} {name} --yes", word(&restore.snapshot)),
+                Suggest::EtcdRestore.of(name).operand(&restore.snapshot).yes().to_string(),
             )
         }),
         Operation::CaRotation => stored_pki(store).await?.and_then(|pki| pki.ca_phase()).map(|phase| {
-            let finish = if phase >= CaPhase::Wait { " --finish" } else { "" };
-            ("a rotation of the CAs is not finished".into(), format!("kubewright certs rotate ca {name}{finish} --yes"))
+            let next = Suggest::RotateCa.of(name).flag_if(phase >= CaPhase::Wait, "--finish").yes();
+            ("a rotation of the CAs is not finished".into(), next.into())
         }),
         Operation::KeyRotation => stored_pki(store).await?.and_then(|pki| pki.encryption.phase()).map(|_| {
-            (
-                "a rotation of the encryption key is not finished".into(),
-                format!("kubewright certs rotate encryption-key {name} --yes"),
-            )
+            ("a rotation of the encryption key is not finished".into(), Suggest::RotateEncryptionKey.of(name).yes().to_string())
         }),
         Operation::Handover => state.handover.map(|handover| match handover {
-            Handover::Adopt => (format!("the adoption of {name} is not finished"), "kubewright adopt -f FILE --yes".into()),
-            Handover::Unmanage => (format!("`unmanage` of {name} is not finished"), format!("kubewright unmanage {name} --yes")),
+            Handover::Adopt => {
+                (format!("the adoption of {name} is not finished"), Suggest::Adopt.unnamed().option("-f", "FILE").yes().into())
+            }
+            Handover::Unmanage => (format!("`unmanage` of {name} is not finished"), Suggest::Unmanage.of(name).yes().to_string()),
         }),
         Operation::Migration => (state.is_migrating() && state.handover.is_none()).then(|| {
-            (format!("{name} was adopted, and its first update is not finished"), format!("kubewright update {name} --yes"))
+            (format!("{name} was adopted, and its first update is not finished"), Suggest::Update.of(name).yes().to_string())
         }),
         Operation::Upgrade => describe_upgrade(state),
         Operation::RollingUpdate => describe_roll(state),
         Operation::Update => (state.applied != state.revision && !state.is_upgrading()).then(|| {
             let what = format!("revision {} of the spec of {name} is not fully applied yet", state.revision);
-            (what, format!("kubewright update {name} --yes"))
+            (what, Suggest::Update.of(name).yes().to_string())
         }),
     };
     Ok(found.map(|(what, next)| Unfinished { operation, what, next, members }))
@@ -115,7 +114,7 @@ pub(crate) async fn find(
 fn describe_upgrade(state: &State) -> Option<(String, String)> {
     let (from, to) = (state.applied_model.as_ref()?.kubernetes, state.model.kubernetes);
     let what = format!("an upgrade of Kubernetes {from} -> {to} is in progress and must be finished first");
-    state.is_upgrading().then(|| (what, format!("kubewright upgrade {} --to {to} --yes", state.cluster)))
+    state.is_upgrading().then(|| (what, Suggest::Upgrade.of(&state.cluster).option("--to", to).yes().to_string()))
 }
 
 fn describe_roll(state: &State) -> Option<(String, String)> {
@@ -126,11 +125,11 @@ fn describe_roll(state: &State) -> Option<(String, String)> {
     }
     let exists = |instance: &String| state.nodes.values().any(|node| node.instance == *instance);
     if let Some(deleting) = state.deleting.as_ref().filter(|deleting| exists(&deleting.instance)) {
-        let next = format!("kubewright delete instance {} --name {name} --yes", deleting.instance);
+        let next = Suggest::DeleteInstance.of(name).operand(&deleting.instance).yes().to_string();
         return Some((format!("the replacement of {} is not finished", deleting.slot), next));
     }
     // An update finishes those that are leaving.
     let mut staying = state.nodes.values().filter(|node| node.phase != NodePhase::Leaving);
     let has_begun = staying.any(|node| node.cordoned || node.withdrawn.is_some()) || !state.replacing.is_empty();
-    has_begun.then(|| ("a rolling update is not finished".into(), format!("kubewright rolling-update {name} --yes")))
+    has_begun.then(|| ("a rolling update is not finished".into(), Suggest::RollingUpdate.of(name).yes().to_string()))
 }

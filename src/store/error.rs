@@ -8,6 +8,7 @@ use super::envelope::Unreadable;
 use super::objects::ObjectError;
 use super::status::{Earlier, LockStatus};
 use crate::clean::marked;
+use crate::suggestion::Suggest;
 
 /// What went wrong with a cluster's store. Cloned where several waiting updates failed together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -188,16 +189,16 @@ impl StoreError {
     pub fn next(&self) -> Option<String> {
         Some(match self {
             Self::Locked { cluster, held, .. } if !held.readable => {
-                format!("kubewright lock break {cluster}      (if you are sure that no run is active)")
+                format!("{}      (if you are sure that no run is active)", Suggest::LockBreak.of(cluster))
             }
             Self::Locked { held, .. } if held.stale || held.gone => "run the same command again; it takes the lock over".into(),
             Self::Locked { cluster, .. } => {
-                format!("the same command with --lock-wait 10m waits for it; kubewright lock status {cluster} shows it")
+                format!("the same command with --lock-wait 10m waits for it; {} shows it", Suggest::LockStatus.of(cluster))
             }
             Self::Lost { cluster, .. } | Self::LockBroken { cluster, .. } => {
-                format!("kubewright lock status {cluster}; when the lock is free, run the same command again")
+                format!("{}; when the lock is free, run the same command again", Suggest::LockStatus.of(cluster))
             }
-            Self::Gone { .. } => "kubewright get clusters".into(),
+            Self::Gone { .. } => Suggest::GetClusters.unnamed().into(),
             Self::NoAnswer { .. } => "run the same command again; it continues from what was recorded".into(),
             Self::Public { .. } => {
                 "remove the public access to these objects from the bucket's policy, then run the same command again".into()
@@ -211,12 +212,15 @@ impl StoreError {
                 format!("put it back under {name}, and this cluster's own state here; nothing was changed")
             }
             Self::State { cluster, earlier: Some(_), .. } => format!(
-                "kubewright recover {cluster} --previous --yes      (restores the intact one; what was recorded after it \
-                    is found by tags)"
+                "{}      (restores the intact one; what was recorded after it is found by tags)",
+                Suggest::Recover.of(cluster).flag("--previous").yes()
             ),
             Self::Foreign { .. } => "another --state, with a dedicated directory or prefix".into(),
             Self::State { cluster, .. } => {
-                format!("restore a current copy of that file; or rebuild it:  kubewright recover {cluster}; nothing was changed")
+                format!(
+                    "restore a current copy of that file; or rebuild it:  {}; nothing was changed",
+                    Suggest::Recover.of(cluster)
+                )
             }
             Self::Name { .. } => return None,
             Self::NoRevision { .. } => "name one that is registered".into(),

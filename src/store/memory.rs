@@ -69,6 +69,16 @@ impl MemoryObjects {
         Self { bucket: Some(bucket.into()), ..Self::new(clock) }
     }
 
+    /// Another store with the same objects, and the faults that do not end.
+    #[must_use]
+    pub fn fork(&self, clock: Arc<dyn Clock>) -> Self {
+        let Inner { objects, is_public, versions, always, replaced, .. } = &*self.inner();
+        let always = always.clone().filter(|fault| !matches!(fault, Fault::Hang { .. }));
+        let (objects, replaced) = (objects.clone(), replaced.clone());
+        let inner = Inner { objects, is_public: *is_public, versions: *versions, always, replaced, ..Inner::default() };
+        Self { clock, bucket: self.bucket.clone(), inner: Mutex::new(inner) }
+    }
+
     /// Lays a fault on a write or delete, by its number from 1.
     pub fn fault(&self, number: u64, fault: Fault) {
         self.inner().faults.insert(number, fault);

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::code::{Source, positions, sources};
 use crate::none;
 
-/// Stages that only compute, and the modules that each may name.
+/// Stages that only compute, and the modules that each may name besides `suggestion`.
 const PURE: &[(&str, &[&str])] = &[
     ("diagnostic.rs", &[]),
+    ("suggestion.rs", &["shell"]),
     ("cluster", &["diagnostic", "digest"]),
     ("spec", &["cluster", "desired", "clean", "digest"]),
     ("import.rs", &["spec"]),
@@ -88,7 +89,9 @@ fn stages_that_compute_know_only_what_they_compute_with() {
     let mut findings = Vec::new();
     for (stage, may) in PURE {
         for source in sources(&format!("src/{stage}")) {
-            let wrong = named(&source).into_iter().filter(|(module, _)| module != stage && !may.contains(&module.as_str()));
+            let wrong = named(&source)
+                .into_iter()
+                .filter(|(module, _)| module != stage && module != "suggestion" && !may.contains(&module.as_str()));
             findings.extend(wrong.map(|(module, place)| format!("{place}: {stage} names {module}")));
         }
     }

@@ -20,6 +20,24 @@ fn nothing_ends_the_process_or_skips_the_compilers_checks() {
 }
 
 #[test]
+fn a_suggested_command_is_a_value() {
+    // Help has examples, and the others write comments into specs, or have no cluster yet.
+    let exempt = ["src/cli/args", "src/cli/args.rs", "src/cli/starter.rs", "src/kubeadm/description.rs", "src/spec/build.rs"];
+    let verbs = read("src/suggestion.rs");
+    let verbs = verbs.split("verbs! {\n").last().unwrap().split("\n}").next().unwrap().split('"').skip(1).step_by(2);
+    let commands = Vec::from_iter(verbs.map(|verb| format!("kubewright {verb}")));
+    let mut findings = Vec::new();
+    for source in sources("src").iter().filter(|source| !source.is_in(&exempt) && !source.shipped.trim().is_empty()) {
+        let shipped = source.text.split("#[cfg(test)]\nmod tests").next().unwrap();
+        for line in shipped.lines().filter(|line| !line.trim_start().starts_with("//")) {
+            let is_written = |command: &String| [' ', '"', '`'].iter().any(|end| line.contains(&format!("{command}{end}")));
+            findings.extend(commands.iter().any(is_written).then(|| format!("{}: {}", source.path.display(), line.trim())));
+        }
+    }
+    none(findings, "build it with `Suggest`, so that it gets the cluster and the state");
+}
+
+#[test]
 fn no_test_is_ignored() {
     let hits = all().into_iter().flat_map(|source| source.places(&source.code, "#[ignore").collect::<Vec<_>>());
     none(hits.collect(), "a test that nobody runs proves nothing");

@@ -144,7 +144,7 @@ impl Rig {
                 Err(_) => Ended::Hung,
                 Ok(Err(panic)) => Ended::Panicked(said(panic.as_ref())),
                 Ok(Ok(code)) => {
-                    let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
+                    let ran = Ran::of(args.join(" "), code, &captured);
                     let decent = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| ran.is_decent(args.contains(&"-o"))));
                     match decent {
                         Ok(()) => Ended::Code(ran),

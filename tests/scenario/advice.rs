@@ -1,17 +1,22 @@
 //! What an error proposes works: typed as it stands, it mends the trouble, and no new one comes.
 
-use kubewright::cli::advice::commands;
+use clap::Parser;
+use kubewright::cli::args::Cli;
 use kubewright::store::{Condition, Objects as _};
+use kubewright::suggestion::{Suggest, unmarked};
 use kubewright::task::NodeTask;
 
+use crate::support::advice::run_in_fork;
 use crate::support::world::*;
 
 const SECOND: &str = "prod.k8s.example.com";
+/// Each has been mistaken for something else: a version, a group, a noun.
+const NAMES: [&str; 5] = ["k8s", "prod-1", "nodes", "cluster", "ig"];
 const STATE: &str = "s3://acme/clusters";
 
 /// The commands that a run proposed, the last one first: that of its last line counts.
 fn proposed(ran: &Ran) -> Vec<String> {
-    ran.err.lines().chain(ran.out.lines()).flat_map(commands).rev().map(str::to_owned).collect()
+    ran.suggestions.iter().rev().cloned().collect()
 }
 
 /// Types what was proposed, and what that proposes, until something was done about it; `FILE` is a file of the user's.
@@ -157,4 +162,48 @@ async fn every_proposed_command_leads_to_the_same_state_and_cluster() {
         }
     }
     assert!(seen > 9, "{seen}");
+}
+
+#[test]
+fn every_verb_names_every_cluster() {
+    for name in NAMES {
+        for verb in Suggest::ALL {
+            let suggestion = match verb {
+                Suggest::Adopt | Suggest::BundleCreate | Suggest::GetClusters => continue,
+                Suggest::Bake | Suggest::CreateGroup | Suggest::DeleteGroup | Suggest::DeleteInstance => {
+                    verb.of(name).operand("nodes")
+                }
+                Suggest::EditGroup | Suggest::EtcdRestore | Suggest::Ssh => verb.of(name).operand("nodes"),
+                Suggest::Scale => verb.of(name).operand("nodes").option("--count", 2),
+                Suggest::EtcdImport => verb.of(name).operand(STATE),
+                Suggest::StateMove => verb.of(name).option("--to", STATE),
+                Suggest::Upgrade => verb.of(name).option("--to", "1.35"),
+                _ => verb.of(name),
+            };
+            let line = unmarked(&suggestion.to_string());
+            let cli = Cli::try_parse_from(line.split(' ')).unwrap_or_else(|error| panic!("{line}: {error}"));
+            let named = cli.command.cluster().or(cli.global.name.as_deref());
+            assert!(named == Some(name) || *verb == Suggest::GetGroups, "{line}: {named:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_a_dry_run_suggests_works_for_any_name_beside_another_cluster() {
+    for name in NAMES {
+        let world = World::of(SMALL).await;
+        let flags = "--zones us-east-1a --admin-access 203.0.113.0/24 --dry-run";
+        let words = ["create", "cluster", name].into_iter().chain(flags.split(' '));
+        world.create(&world.run(&Vec::from_iter(words)).await.expect(0).out).await;
+        let lines =
+            ["update --set tags.a=b", "scale nodes --count 2", "create ig more", "delete ig nodes", "edit --set tags.a=b"];
+        let others = ["status", "stop", "rolling-update --all", "etcd snapshot", "etcd defrag", "certs status", "delete cluster"];
+        for line in lines.into_iter().chain(others) {
+            let ran = world.run(&Vec::from_iter(line.split(' ').chain(["--name", name]))).await.expect(0);
+            assert!(!ran.suggestions.is_empty(), "{ran}");
+            for suggestion in &ran.suggestions {
+                let _ = run_in_fork(&world, &shlex::split(suggestion).unwrap()).expect(0).silent_about(NAME);
+            }
+        }
+    }
 }

@@ -49,7 +49,7 @@ async fn edit_with(world: &World, editor: &str, args: &[&str]) -> Ran {
     let colleague = Colleague { world, editor: editor.into() };
     let (streams, captured) = Streams::captured();
     let code = kubewright::cli::run(args, streams, &colleague).await;
-    Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() }
+    Ran::of(args.join(" "), code, &captured)
 }
 
 /// The file that a run named; it goes when this is dropped.

@@ -43,7 +43,7 @@ impl Desk {
     pub async fn run(&self, line: &str) -> Ran {
         let ((streams, captured), args) = (Streams::captured(), Vec::from_iter(line.split(' ')));
         let code = kubewright::cli::run(&args, streams, self).await;
-        Ran { command: line.into(), code, out: captured.out.text(), err: captured.err.text() }
+        Ran::of(line.into(), code, &captured)
     }
 
     pub fn file(&self, name: &str) -> Option<String> {

@@ -87,7 +87,7 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
             let _ = run(&base, "update --set ssh.access=198.51.100.0/24 --yes").await.expect(0).says(&["198.51.100.0/24"]);
         }
         let status = run(&base, "status").await.expect(0).says(&["unfinished", words]);
-        let next = status.err.lines().flat_map(kubewright::cli::advice::commands).next_back().unwrap();
+        let next = status.suggestions.last().unwrap();
         let _ = run(&base, next.trim_start_matches("kubewright ")).await.expect(0);
         if *operation == "deletion" {
             let _ = run(&base, "status").await.says(&[words]);

@@ -168,7 +168,7 @@ impl<'a> Person<'a> {
         let args: Vec<&str> = args.iter().map(|word| if *word == "SPEC" { spec.to_str().unwrap() } else { word }).collect();
         let (streams, captured) = Streams::captured();
         let code = kubewright::cli::run(&args, streams, self).await;
-        Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() }
+        Ran::of(args.join(" "), code, &captured)
     }
 
     /// What was used since the last question, by its path in this home.

@@ -94,7 +94,7 @@ async fn run_meddled(world: &World, unschedulable: Option<bool>, line: &str) -> 
     let (streams, captured) = Streams::captured();
     let command = kubewright::cli::run(&Vec::from_iter(line.split(' ')), streams, &outside);
     let code = tokio::time::timeout(Duration::from_secs(3600), command).await.expect("the command does not end");
-    Ran { command: line.into(), code, out: captured.out.text(), err: captured.err.text() }
+    Ran::of(line.into(), code, &captured)
 }
 
 #[tokio::test(start_paused = true)]

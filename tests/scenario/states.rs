@@ -62,7 +62,7 @@ impl Team {
     async fn type_line(&self, line: &str) -> Ran {
         let (streams, captured) = Streams::captured();
         let code = kubewright::cli::run(&Vec::from_iter(line.split(' ')), streams, self).await;
-        Ran { command: line.into(), code, out: captured.out.text(), err: captured.err.text() }
+        Ran::of(line.into(), code, &captured)
     }
 
     async fn apply(&self, bucket: &str, line: &str) {

@@ -148,7 +148,7 @@ impl Outside for Pausable<'_> {
 async fn run_on(outside: &dyn Outside, args: &[&str]) -> Ran {
     let (streams, captured) = Streams::captured();
     let code = kubewright::cli::run(args, streams, outside).await;
-    Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() }
+    Ran::of(args.join(" "), code, &captured)
 }
 
 /// Tags, one machine more, other rules of the firewall.

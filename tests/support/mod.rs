@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each binary uses a part")]
 
+pub mod advice;
 pub mod beside;
 pub mod cluster;
 pub mod control;

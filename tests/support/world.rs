@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 
 use kubewright::bootstrap::{EtcdWork, Events, FakeNodes, NodeError, Nodes};
 use kubewright::cli::outside::Outside;
-use kubewright::cli::ui::Streams;
+use kubewright::cli::ui::{Captured, Streams};
 use kubewright::clock::{Clock, CountingIds, VirtualClock};
 use kubewright::cloud::fake::{Call, FakeCloud};
 use kubewright::cloud::{Cloud, CloudError};
@@ -221,9 +221,18 @@ pub struct Ran {
     pub code: u8,
     pub out: String,
     pub err: String,
+    /// The commands that it suggests, in their order.
+    pub suggestions: Vec<String>,
 }
 
 impl Ran {
+    pub fn of(command: String, code: u8, captured: &Captured) -> Self {
+        let suggestions = captured.suggestions.text().lines().map(str::to_owned).collect();
+        let ran = Self { command, code, out: captured.out.text(), err: captured.err.text(), suggestions };
+        super::advice::check_words(&ran);
+        ran
+    }
+
     #[track_caller]
     pub fn expect(self, code: u8) -> Self {
         assert_eq!(self.code, code, "{self}");
@@ -241,7 +250,10 @@ impl Ran {
     }
 
     pub fn silent_about(self, text: &str) -> Self {
-        assert!(!self.out.contains(text) && !self.err.contains(text), "it says {text:?}\n{self}");
+        // A space at either end is part of what is looked for.
+        let edge = |is_there: bool| if is_there { " " } else { "" };
+        let phrase = format!("{}{}{}", edge(text.starts_with(' ')), flat(text), edge(text.ends_with(' ')));
+        assert!(!flat(&format!("{} {}", self.out, self.err)).contains(&phrase), "it says {text:?}\n{self}");
         self
     }
 }
@@ -314,9 +326,18 @@ impl World {
     }
 
     pub async fn run(&self, args: &[&str]) -> Ran {
+        let ran = self.run_alone(args).await;
+        if ![0, 2, 130].contains(&ran.code) {
+            super::advice::follow(self, &ran);
+        }
+        ran
+    }
+
+    /// Its advice is not followed.
+    pub async fn run_alone(&self, args: &[&str]) -> Ran {
         let (streams, captured) = Streams::captured();
         let code = kubewright::cli::run(args, streams, self).await;
-        let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
+        let ran = Ran::of(args.join(" "), code, &captured);
         if std::env::var_os("KUBEWRIGHT_TRACE").is_some() {
             eprintln!("{ran}");
         }

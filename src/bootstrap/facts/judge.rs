@@ -11,6 +11,7 @@ use crate::cluster::ranges::{free_range, overlap};
 use crate::cluster::{Cluster, InstanceGroup, Network, Packages, Platform, policy};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::CLOCK_LIMIT;
+use crate::suggestion::Suggest;
 
 /// How to get a system with something: an instance is made from an image, and a host has an owner.
 pub(super) fn system_with(cluster: &Cluster, what: &str) -> String {
@@ -153,7 +154,8 @@ pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: 
     let name = &cluster.name;
     let fix = match facts.cluster.split(' ').next() == Some(name.as_str()) {
         true => format!(
-            "name that cluster's state with --state; if it is lost:  kubewright recover {name} -f FILE; or use another machine"
+            "name that cluster's state with --state; if it is lost:  {}; or use another machine",
+            Suggest::Recover.of(name).option("-f", "FILE")
         ),
         false => "remove it from that cluster first, or use another machine".into(),
     };

@@ -4,6 +4,7 @@ use super::Facts;
 use crate::cluster::policy::{containerd_of, containerd_recommended};
 use crate::cluster::{Cluster, InstanceGroup, Runtime};
 use crate::diagnostic::Diagnostic;
+use crate::suggestion::Suggest;
 
 /// Program, the last minor whose kubeadm wants it, and the Debian package that has it (`addExecChecks` in `cmd/kubeadm/app/preflight` of each minor). Of
 /// the others every Debian has all.
@@ -31,7 +32,7 @@ pub fn missing(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, brings: 
     let lacks_shim = facts.lacks.iter().any(|program| program == "cri-dockerd") && !brings("cri-dockerd");
     let shim = (group.settings.runtime == Runtime::Docker && lacks_shim).then(|| {
         Diagnostic::new("cri-dockerd is neither in the bundle nor on the machine, and Docker Engine needs it")
-            .next("create the bundle again from this spec: kubewright bundle create -f FILE")
+            .next(format!("create the bundle again from this spec: {}", Suggest::BundleCreate.unnamed().option("-f", "FILE")))
     });
     WANTED.iter().filter(is_wanted).map(problem).chain(shim).chain(missing_tar(facts, "a bundle")).collect()
 }

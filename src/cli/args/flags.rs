@@ -1,6 +1,7 @@
 //! The flags from which `create cluster` writes a spec. They are those of kops, with its older spellings as aliases.
 
-use clap::{Args, ValueEnum};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, ValueEnum};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Instead of a spec file")]
@@ -101,6 +102,24 @@ pub struct SpecFlags {
     pub authorization: Option<String>,
     #[arg(long, hide = true, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub associate_public_ip: Option<bool>,
+}
+
+/// Those of these flags that were typed, with `--set` and `--unset`, as words for another command line.
+pub fn list_spec_flags(matches: &ArgMatches) -> Vec<String> {
+    let definition = super::SetArgs::augment_args(SpecFlags::augment_args(clap::Command::new("flags")));
+    let mut words = vec![];
+    for arg in definition.get_arguments().filter(|arg| arg.get_action().takes_values()) {
+        let id = arg.get_id().as_str();
+        let Some(long) = arg.get_long().filter(|_| matches.value_source(id) == Some(ValueSource::CommandLine)) else { continue };
+        for values in matches.get_raw_occurrences(id).into_iter().flatten() {
+            let value = Vec::from_iter(values.map(|value| value.to_string_lossy())).join(",");
+            match arg.is_require_equals_set() {
+                true => words.push(format!("--{long}={value}")),
+                false => words.extend([format!("--{long}"), value]),
+            }
+        }
+    }
+    words
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -1,6 +1,7 @@
 //! What may stand before a name: `update cluster NAME` is `update NAME`, as with kops.
 
 use super::{CertsCommand, Command, EtcdCommand, ExportCommand, LockCommand, StateCommand};
+use crate::suggestion::GROUP_NOUNS;
 
 impl Command {
     /// The cluster that is named by a word of its own, not by `--name`.
@@ -56,7 +57,7 @@ impl Command {
 
 /// Whether the words are `ig GROUP`, in any of its spellings.
 pub fn names_group(words: &[String]) -> bool {
-    words.first().is_some_and(|noun| ["ig", "instance-group", "instancegroup", "instancegroups"].contains(&noun.as_str()))
+    words.first().is_some_and(|noun| GROUP_NOUNS.contains(&noun.as_str()))
 }
 
 /// The name in `[cluster] NAME`.

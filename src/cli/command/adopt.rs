@@ -13,14 +13,14 @@ use crate::cli::text::{Page, count};
 use crate::operation::{Adoption, Unmanaged, apply_adoption, apply_unmanage, prepare_adoption, prepare_unmanage};
 use crate::report::exit;
 use crate::run::SpecFile;
-use crate::shell::word;
 use crate::spec::{Assignment, assign};
+use crate::suggestion::Suggest;
 
 pub async fn adopt(session: &Session<'_>, args: AdoptArgs) -> Result<u8, Refusal> {
     let spec = load_protected(session, &args.file)?;
     session.refuse_other(&spec, None)?;
     let (env, name) = (session.env().await?, &spec.cluster.name);
-    let again = format!("kubewright adopt -f {} --yes", word(args.file.display()));
+    let again = Suggest::Adopt.unnamed().option("-f", args.file.display()).yes();
     let adoption = if args.yes {
         let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
         let done = session.interruptible(&progress, &stop, apply_adoption(&env, &spec, progress.sink(), stop.clone())).await;
@@ -34,9 +34,9 @@ pub async fn adopt(session: &Session<'_>, args: AdoptArgs) -> Result<u8, Refusal
     if !args.yes && !adoption.was_adopted {
         session.next("Nothing was changed. To adopt it:", &again, None);
     } else if adoption.is_api_silent {
-        session.next("Next:", &format!("kubewright certs renew {name} --yes"), Some("if the certificates have expired"));
+        session.next("Next:", Suggest::CertsRenew.of(name).yes(), Some("if the certificates have expired"));
     } else {
-        session.next("Next:", &format!("kubewright update {name}"), Some("shows the plan of the first update"));
+        session.next("Next:", Suggest::Update.of(name), Some("shows the plan of the first update"));
     }
     Ok(exit::DONE)
 }
@@ -99,7 +99,7 @@ fn list_changes(page: &mut Page, adoption: &Adoption) {
 pub async fn unmanage(session: &Session<'_>, args: UnmanageArgs) -> Result<u8, Refusal> {
     let UnmanageArgs { cluster: name, abandon, yes } = args;
     let env = session.env().await?;
-    let again = format!("kubewright unmanage {name}{} --yes", if abandon { " --abandon" } else { "" });
+    let again = Suggest::Unmanage.of(&name).flag_if(abandon, "--abandon").yes();
     if !yes {
         let outline = prepare_unmanage(&env, &name, abandon).await?;
         session.show(&outline, || describe_unmanaged(session.ui.page(), &outline, false))?;
@@ -126,7 +126,7 @@ fn describe_unmanaged(mut page: Page, outline: &Unmanaged, is_done: bool) -> Pag
     add_row(
         &mut page,
         "access",
-        "kubeconfigs that call kubewright stop working; control-plane nodes have /etc/kubernetes/admin.conf",
+        "kubeconfigs that call kubewright no longer work; control-plane nodes have /etc/kubernetes/admin.conf",
     );
     outline.duties.iter().for_each(|duty| add_row(&mut page, "your job", duty));
     page

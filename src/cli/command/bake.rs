@@ -9,12 +9,12 @@ use crate::cli::session::{Refusal, Session};
 use crate::cli::text::Page;
 use crate::operation::{Baked, apply_bake, prepare_bake};
 use crate::report::exit;
-use crate::shell::word;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, BakeArgs { group, yes }: BakeArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(None).as_deref()).await?;
-    let again = format!("kubewright bake {} --name {name} --yes", word(&group));
+    let again = Suggest::Bake.of(&name).operand(&group).yes();
     if !yes {
         let baked = prepare_bake(&env, &name, &group).await?;
         session.show(&baked, || page(session, &baked))?;
@@ -28,7 +28,7 @@ pub async fn run(session: &Session<'_>, BakeArgs { group, yes }: BakeArgs) -> Re
     let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
     let mut baked = done?;
     if let Some(failure) = baked.failure.take() {
-        let next = failure.next.clone().unwrap_or(again);
+        let next = failure.next.clone().unwrap_or_else(|| again.into());
         return Err(Refusal::Diagnostic(failure.next(next)));
     }
     if baked.image.is_none() {

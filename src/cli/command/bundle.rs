@@ -11,8 +11,8 @@ use crate::cli::text::count;
 use crate::cluster::{Cluster, KubernetesVersion, Packages};
 use crate::operation::{BundleRequest, create_bundle};
 use crate::report::exit;
-use crate::shell::word;
 use crate::spec::SpecFiles;
+use crate::suggestion::Suggest;
 
 /// Lets a spec name a bundle that does not exist yet.
 struct BeforeBundle<'a>(OwnFiles<'a>);
@@ -75,7 +75,7 @@ pub fn run(session: &Session<'_>, BundleCommand::Create(args): BundleCommand) ->
         (Some(_), Some(to)) => {
             session.next(
                 "Next:",
-                &format!("kubewright upgrade {} --to {to} --bundle {}", cluster.name, word(directory.display())),
+                Suggest::Upgrade.of(&cluster.name).option("--to", to).option("--bundle", directory.display()),
                 None,
             );
         }

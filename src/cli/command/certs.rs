@@ -15,6 +15,7 @@ use crate::operation::{Certificate, CertsReport, Rotation, apply_rotation, certs
 use crate::pki::Phase;
 use crate::report::exit;
 use crate::run::Env;
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, command: CertsCommand) -> Result<u8, Refusal> {
     match command {
@@ -34,14 +35,14 @@ async fn status(session: &Session<'_>, args: CertsStatusArgs) -> Result<u8, Refu
     }
     let ended = report.machines.iter().filter_map(|machine| machine.certificates.first()).any(|first| first.until <= now);
     match ended {
-        true => session.next("Next:", &format!("kubewright certs renew {} --yes", report.cluster), Some("some have expired")),
+        true => session.next("Next:", Suggest::CertsRenew.of(&report.cluster).yes(), Some("some have expired")),
         false if report.rotation.is_some() => {
-            session.next("Next:", &rotating(&report.cluster), Some("a rotation is not finished"))
+            session.next("Next:", rotating(&report.cluster), Some("a rotation is not finished"))
         }
         false if report.ca_rotation.is_some() => {
-            session.next("Next:", &format!("kubewright certs rotate ca {}", report.cluster), Some("a rotation is not finished"))
+            session.next("Next:", Suggest::RotateCa.of(&report.cluster), Some("a rotation is not finished"))
         }
-        false => session.next("Next:", &format!("kubewright validate {}", report.cluster), None),
+        false => session.next("Next:", Suggest::Validate.of(&report.cluster), None),
     }
     Ok(exit::DONE)
 }
@@ -68,7 +69,7 @@ fn left(until: Timestamp, now: Timestamp) -> String {
 async fn renew(session: &Session<'_>, args: CertsRenewArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let again = format!("kubewright certs renew {name} --yes");
+    let again = Suggest::CertsRenew.of(&name).yes();
     if args.yes {
         return apply(session, &env, &name, &again).await;
     }
@@ -94,7 +95,7 @@ fn steps(report: &CertsReport, now: Timestamp, width: usize) -> Page {
     page
 }
 
-async fn apply(session: &Session<'_>, env: &Env, name: &str, again: &str) -> Result<u8, Refusal> {
+async fn apply(session: &Session<'_>, env: &Env, name: &str, again: &Suggestion) -> Result<u8, Refusal> {
     let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
     let done = session.interruptible(&progress, &stop, renew_certs(env, name, progress.sink(), stop.clone())).await;
     progress.end();
@@ -110,13 +111,13 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, again: &str) -> Res
         session.next("Next:", again, Some("renews all of them again"));
         return Ok(exit::INTERRUPTED);
     }
-    session.next("Next:", &format!("kubewright validate {name} --wait 10m"), None);
+    session.next("Next:", Suggest::Validate.of(name).option("--wait", "10m"), None);
     Ok(exit::DONE)
 }
 
 /// The command that begins a rotation, or finishes one.
-pub(super) fn rotating(cluster: &str) -> String {
-    format!("kubewright certs rotate encryption-key {cluster} --yes")
+pub(super) fn rotating(cluster: &str) -> Suggestion {
+    Suggest::RotateEncryptionKey.of(cluster).yes()
 }
 
 async fn rotate(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refusal> {
@@ -131,7 +132,7 @@ async fn rotate(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refu
     if !args.yes {
         let rotation = prepare_rotation(&env, &name).await?;
         session.show(&rotation, || phases(&rotation, session.ui.width()))?;
-        session.next("Nothing was changed. To rotate it:", &rotating(&name), None);
+        session.next("Nothing was changed. To rotate it:", rotating(&name), None);
         return Ok(exit::DONE);
     }
     let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
@@ -145,7 +146,7 @@ async fn rotate(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refu
         page.flow(0, 2, vec![ink(Ink::Add, "Rotated"), text.into()]);
         page
     })?;
-    session.next("Next:", &format!("kubewright etcd snapshot {name}"), None);
+    session.next("Next:", Suggest::EtcdSnapshot.of(&name), None);
     Ok(exit::DONE)
 }
 

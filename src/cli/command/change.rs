@@ -9,7 +9,7 @@ use crate::apply::Failure;
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
-use crate::cli::command::rotate_ca::{ca_dir_flag, own_cas};
+use crate::cli::command::rotate_ca::own_cas;
 use crate::cli::command::{rolling, saved, set};
 use crate::cli::estimate::{describe_cost, estimate};
 use crate::cli::progress::Progress;
@@ -26,7 +26,7 @@ use crate::plan::images::newer::Images;
 use crate::plan::{Plan, Work};
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
-use crate::shell::word;
+use crate::suggestion::{Suggest, Suggestion};
 use crate::task::NodeTask;
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
@@ -45,14 +45,14 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     if args.flags != Default::default() || !args.set.edits().is_empty() {
         return Err(Refusal::Usage("flags write a new spec, and do not go with --file or --plan; edit that file instead".into()));
     }
-    let (own_cas, ca_dir) = (own_cas(session, args.ca_dir.as_deref())?, ca_dir_flag(args.ca_dir.as_deref()));
+    let (own_cas, ca_dir) = (own_cas(session, args.ca_dir.as_deref())?, args.ca_dir.as_deref().map(Path::display));
     if let Some(plan) = &args.apply.plan {
         let request = saved::request(session, plan, Command::Create, None, args.file.as_deref()).await?;
-        let command = command_of(plan, "create cluster", args.file.as_deref()) + &ca_dir;
+        let command = command_of(plan, Suggest::CreateCluster, args.file.as_deref()).each("--ca-dir", ca_dir);
         return run(session, UpdateRequest { own_cas, ..request }, args.apply.clone(), &command).await;
     }
     let file = args.file.unwrap_or_default();
-    let command = format!("kubewright create cluster -f {}{ca_dir}", word(file.display()));
+    let command = Suggest::CreateCluster.unnamed().option("-f", file.display()).each("--ca-dir", ca_dir);
     let spec = session.spec(&file)?;
     session.refuse_other(&spec, session.typed.name.as_deref())?;
     let spec = Some(spec);
@@ -68,7 +68,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
     }
     if let Some(plan) = &args.apply.plan {
         let request = saved::request(session, plan, Command::Update, given, args.file.as_deref()).await?;
-        return run(session, request, args.apply.clone(), &command_of(plan, "update", args.file.as_deref())).await;
+        return run(session, request, args.apply.clone(), &command_of(plan, Suggest::Update, args.file.as_deref())).await;
     }
     let spec = match &args.file {
         Some(file) => Some(session.next_spec(file).await?),
@@ -82,17 +82,16 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
             (Some(name.clone()), name)
         }
     };
-    let file = args.file.as_ref().map(|file| format!(" -f {}", word(file.display()))).unwrap_or_default();
     let images = if args.new_images { Images::Newest } else { Images::Compared };
-    let flags = [
-        (args.new_images, " --new-images"),
-        (args.new_network, " --new-network"),
-        (args.all_addons, " --all-addons"),
-        (args.retry, " --retry"),
-        (args.abandon, " --abandon"),
-    ];
-    let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
-    let command = format!("kubewright update {shown}{file}{}{flags}", set::flags(&edits));
+    let command = Suggest::Update
+        .of(&shown)
+        .each("-f", args.file.as_deref().map(Path::display))
+        .with(set::flags(&edits))
+        .flag_if(args.new_images, "--new-images")
+        .flag_if(args.new_network, "--new-network")
+        .flag_if(args.all_addons, "--all-addons")
+        .flag_if(args.retry, "--retry")
+        .flag_if(args.abandon, "--abandon");
     let request = UpdateRequest {
         name,
         spec,
@@ -110,13 +109,17 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
     set::run(session, stored, &edits, request, args.apply, &command).await
 }
 
-fn command_of(plan: &Path, verb: &str, file: Option<&Path>) -> String {
-    let file = file.map(|file| format!(" -f {}", word(file.display()))).unwrap_or_default();
-    format!("kubewright {verb}{file} --plan {}", word(plan.display()))
+fn command_of(plan: &Path, verb: Suggest, file: Option<&Path>) -> Suggestion {
+    verb.unnamed().each("-f", file.map(Path::display)).option("--plan", plan.display())
 }
 
 /// `command` is what was typed, to be repeated with --yes.
-pub(super) async fn run(session: &Session<'_>, request: UpdateRequest, args: ApplyArgs, command: &str) -> Result<u8, Refusal> {
+pub(super) async fn run(
+    session: &Session<'_>,
+    request: UpdateRequest,
+    args: ApplyArgs,
+    command: &Suggestion,
+) -> Result<u8, Refusal> {
     let env = session.env().await?;
     if args.yes { apply(session, &env, &request, &args).await } else { dry_run(session, &env, &request, args, command).await }
 }
@@ -126,7 +129,7 @@ async fn dry_run(
     env: &Env,
     request: &UpdateRequest,
     args: ApplyArgs,
-    command: &str,
+    command: &Suggestion,
 ) -> Result<u8, Refusal> {
     let begun = env.clock.now();
     let planned = match session.is_for_people() && request.saved.is_none() {
@@ -153,7 +156,7 @@ async fn dry_run(
         None if session.is_for_people() => {
             let mut below = Page::new(session.ui.width());
             let cost = prepared.cost.as_ref().map(describe_cost);
-            cost.iter().chain(&updates).for_each(|text| below.flow(0, 2, vec![session.meant().complete(text).into()]));
+            cost.iter().chain(&updates).for_each(|text| below.flow(0, 2, vec![text.into()]));
             // The time in the plan is all that the user has waited for.
             prepared.seconds = env.clock.now().duration_since(begun).as_secs_f64();
             session.ui.result(&page(session, &prepared));
@@ -167,8 +170,8 @@ async fn dry_run(
     }
     if let Some(file) = &args.plan_out {
         saved::write(file, &prepared.to_save()?)?;
-        let verb = if request.create { "create cluster" } else { "update" };
-        let command = format!("{} --yes", command_of(file, verb, None));
+        let verb = if request.create { Suggest::CreateCluster } else { Suggest::Update };
+        let command = command_of(file, verb, None).yes();
         session.next("Nothing was changed. To apply exactly this:", &command, None);
         return Ok(pending(plan, &args));
     }
@@ -176,11 +179,11 @@ async fn dry_run(
         if plan.needs_roll() {
             next_roll(session, &plan.cluster, plan.on_hosts);
         } else {
-            session.next("Next:", &format!("kubewright validate {}", plan.cluster), None);
+            session.next("Next:", Suggest::Validate.of(&plan.cluster), None);
         }
         return Ok(exit::DONE);
     }
-    session.next("Nothing was changed. To apply:", &format!("{command} --yes"), None);
+    session.next("Nothing was changed. To apply:", command.clone().yes(), None);
     Ok(if args.detailed_exitcode { exit::CHANGES_PENDING } else { exit::DONE })
 }
 
@@ -189,9 +192,7 @@ fn pending(plan: &Plan, args: &ApplyArgs) -> u8 {
 }
 
 pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
-    let meant = session.meant();
     let view = PlanView {
-        meant: &meant,
         plan: &prepared.plan,
         location: &prepared.location,
         account: if prepared.is_new { &prepared.account.id } else { "" },
@@ -211,8 +212,8 @@ pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
     if !prepared.new_images.is_empty() && !prepared.is_new {
         let images = prepared.new_images.join(", ");
         let text = format!(
-            "New machines get {images}; `kubewright rolling-update {}` replaces those that need an update.",
-            prepared.plan.cluster
+            "New machines get {images}; `{}` replaces those that need an update.",
+            Suggest::RollingUpdate.of(&prepared.plan.cluster)
         );
         page.flow(0, 2, vec![text.into()]);
     }
@@ -237,12 +238,11 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     progress.end();
     let timeline = recording.end(session, &name(request));
     let planned = planned.into_inner().unwrap_or_default();
-    let network = if request.new_network { " --new-network" } else { "" };
-    let addons = if request.all_addons { " --all-addons" } else { "" };
-    let again = format!(
-        "kubewright update {}{network}{addons} --yes",
-        planned.as_ref().map_or_else(|| name(request), |(plan, ..)| plan.cluster.clone())
-    );
+    let again = Suggest::Update
+        .of(&planned.as_ref().map_or_else(|| name(request), |(plan, ..)| plan.cluster.clone()))
+        .flag_if(request.new_network, "--new-network")
+        .flag_if(request.all_addons, "--all-addons")
+        .yes();
     let Some(done) = done else {
         return Ok(stopped_at_once(session, env, &name(request), &again).await);
     };
@@ -270,7 +270,7 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
 
 fn next_roll(session: &Session<'_>, cluster: &str, on_hosts: bool) {
     let remark = if on_hosts { "refreshes the hosts that need an update" } else { "replaces the machines that need an update" };
-    session.next("Next:", &format!("kubewright rolling-update {cluster}"), Some(remark));
+    session.next("Next:", Suggest::RollingUpdate.of(cluster), Some(remark));
 }
 
 fn name(request: &UpdateRequest) -> String {
@@ -280,11 +280,11 @@ fn name(request: &UpdateRequest) -> String {
     }
 }
 
-fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
+fn next(session: &Session<'_>, report: &Report, again: &Suggestion, first: bool) {
     let cluster = &report.cluster;
     if report.outcome.is_complete() {
         let command =
-            if first { format!("kubewright export kubeconfig {cluster}") } else { format!("kubewright validate {cluster}") };
+            if first { Suggest::ExportKubeconfig.of(cluster).to_string() } else { Suggest::Validate.of(cluster).to_string() };
         return session.next("Next:", report.continuation.as_ref().unwrap_or(&command), None);
     }
     if report
@@ -293,11 +293,11 @@ fn next(session: &Session<'_>, report: &Report, again: &str, first: bool) {
         .iter()
         .any(|failed| matches!(&failed.failure, Failure::Ended { reason, .. } if is_client_reason(reason)))
     {
-        let again = format!("kubewright update {cluster} --retry --yes");
+        let again = Suggest::Update.of(cluster).flag("--retry").yes();
         return session.next("Next:", &again, Some("after you have fixed the cause for which AWS terminated the instances"));
     }
     if report.outcome.failed.iter().any(|failed| matches!(failed.action.work, Work::Node { task: NodeTask::Configure, .. })) {
-        session.next("If a setting is wrong, correct it in your file, or here:", &format!("kubewright edit {cluster}"), None);
+        session.next("If a setting is wrong, correct it in your file, or here:", Suggest::Edit.of(cluster), None);
     }
     let place = outcome::goes_on_at(&report.outcome);
     let skipped = report.outcome.skipped.len();

@@ -18,9 +18,9 @@ use crate::operation::{UpdateRequest, discover, prepare_update};
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::report::exit;
 use crate::run::Env;
-use crate::shell::word;
 use crate::spec::{Assignment, assign, place};
 use crate::store::Location;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
     let usage = || Refusal::Usage("name a spec with -f FILE, or a new cluster:  create cluster NAME --zones ZONE".into());
@@ -43,12 +43,13 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     let bytes = write_spec(session, &name, &args, found).map_err(Refusal::Usage)?;
     let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
+    let ca_dir = args.ca_dir.as_deref().map(std::path::Path::display);
     if args.flags.dry_run {
         match session.global.output {
             Output::Json => session.show(&serde_json::json!({ "cluster": name, "spec": text }), || session.ui.page())?,
             _ => session.ui.data(&text),
         }
-        let command = format!("kubewright create cluster -f FILE{}", super::rotate_ca::ca_dir_flag(args.ca_dir.as_deref()));
+        let command = Suggest::CreateCluster.unnamed().option("-f", "FILE").each("--ca-dir", ca_dir);
         session.next("Save this TOML to a file. Then:", &command, None);
         return Ok(exit::DONE);
     }
@@ -62,7 +63,8 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     } else if !args.apply.yes {
         session.say(&format!("--yes writes the spec to {}; --dry-run prints it.", path.display()));
     }
-    change::run(session, request, ApplyArgs { yes: applies, ..args.apply }, &format!("kubewright {}", session.command)).await
+    let command = Suggest::CreateCluster.of(&name).with(&session.typed.spec_flags).each("--ca-dir", ca_dir);
+    change::run(session, request, ApplyArgs { yes: applies, ..args.apply }, &command).await
 }
 
 /// The spec that the flags and `--set` describe. It has the upstream containerd, if its machines can get that.
@@ -191,7 +193,7 @@ fn write(path: &Path, text: &str) -> Result<(), Diagnostic> {
     match std::fs::read(path) {
         Ok(there) if there == text.as_bytes() => Ok(()),
         Ok(_) => Err(Diagnostic::new(format!("{shown} exists and says something else; nothing was changed"))
-            .next(format!("move it away, or use it:  kubewright create cluster -f {}", word(&shown)))),
+            .next(format!("move it away, or use it:  {}", Suggest::CreateCluster.unnamed().option("-f", &shown)))),
         Err(_) => OutputFile::reserve(path, 0o644).and_then(|file| file.write(text)).map_err(|error| {
             let diagnostic =
                 Diagnostic::new(format!("{shown} cannot be written; nothing was changed")).row("why", error.to_string());

@@ -12,11 +12,12 @@ use crate::cli::text::Page;
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Defrag, apply_defrag, prepare_defrag};
 use crate::report::exit;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: DefragArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let again = format!("kubewright etcd defrag {name} --yes");
+    let again = Suggest::EtcdDefrag.of(&name).yes();
     if !args.yes {
         let outline = prepare_defrag(&env, &name).await?;
         session.show(&outline, || page(&outline, session.ui.width()))?;
@@ -39,7 +40,7 @@ pub async fn run(session: &Session<'_>, args: DefragArgs) -> Result<u8, Refusal>
     if let Some(warning) = defrag.space.warn(&name, defrag.quota) {
         session.say(&format!("warning: {warning}"));
     }
-    session.next("Next:", &format!("kubewright validate {name} --wait 10m"), None);
+    session.next("Next:", Suggest::Validate.of(&name).option("--wait", "10m"), None);
     Ok(exit::DONE)
 }
 

@@ -15,6 +15,7 @@ use crate::operation::{Also, DeletePrepared, OpenStore, apply_delete, prepare_de
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
 use crate::store::Location;
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
     if names_group(&args.words) {
@@ -33,12 +34,14 @@ pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal>
         return Err(Refusal::Usage("--force is for `delete instance`".into()));
     }
     let name = name(session, &args)?;
-    let purge = if args.purge { " --purge" } else { "" };
-    let volumes = if args.volumes { " --volumes" } else { "" };
     let also = Also { history: args.purge, volumes: args.volumes, dead_hosts: args.abandon, with_lost_state: args.state_lost };
-    let state_lost = if args.state_lost { " --state-lost" } else { "" };
-    let abandon = if args.abandon { " --abandon" } else { "" };
-    let command = format!("kubewright delete cluster {name}{purge}{volumes}{abandon}{state_lost} --yes");
+    let command = Suggest::DeleteCluster
+        .of(&name)
+        .flag_if(args.purge, "--purge")
+        .flag_if(args.volumes, "--volumes")
+        .flag_if(args.abandon, "--abandon")
+        .flag_if(args.state_lost, "--state-lost")
+        .yes();
     let env = session.env().await?;
     let done = if args.yes {
         apply(session, &env, &name, also, &command).await
@@ -81,9 +84,7 @@ fn page(session: &Session<'_>, prepared: &DeletePrepared) -> Page {
         page.flow(0, 2, vec![text.into()]);
         page.blank();
     }
-    let meant = session.meant();
     let view = PlanView {
-        meant: &meant,
         plan: &prepared.plan,
         location: &prepared.location,
         account: &prepared.account.id,
@@ -98,7 +99,7 @@ fn page(session: &Session<'_>, prepared: &DeletePrepared) -> Page {
     page
 }
 
-async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &str) -> Result<u8, Refusal> {
+async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &Suggestion) -> Result<u8, Refusal> {
     let prepared = prepare_delete(env, name, also, &open_store(session)).await?;
     session.show(&json::plan(&prepared.plan, &prepared.location, prepared.calls.reads), || page(session, &prepared))?;
     if !prepared.plan.errors.is_empty() {
@@ -111,7 +112,7 @@ async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, comma
     Ok(exit::DONE)
 }
 
-async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &str) -> Result<u8, Refusal> {
+async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &Suggestion) -> Result<u8, Refusal> {
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
     let planned = Mutex::new(None);
@@ -147,8 +148,8 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
         return Ok(report::exit_code(&report.outcome));
     }
     match report.kept {
-        Some(_) => session.next("To drop the history:", &format!("kubewright delete cluster {name} --purge --yes"), None),
-        None => session.next("Next:", "kubewright get clusters", None),
+        Some(_) => session.next("To drop the history:", Suggest::DeleteCluster.of(name).flag("--purge").yes(), None),
+        None => session.next("Next:", Suggest::GetClusters.unnamed(), None),
     }
     Ok(exit::DONE)
 }

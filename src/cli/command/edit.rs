@@ -10,8 +10,8 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
 use crate::plan::images::newer::Images;
 use crate::report::exit;
-use crate::shell::word;
 use crate::spec::group_lines;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
     let (group, given) = match args.group() {
@@ -27,7 +27,7 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
         edits = edits.into_iter().map(|edit| edit.in_group(group)).collect();
     }
     if !edits.is_empty() {
-        let command = format!("kubewright update {}{}", stored.cluster, set::flags(&edits));
+        let command = Suggest::Update.of(&stored.cluster).with(set::flags(&edits));
         return set::run(session, stored, &edits, UpdateRequest::default(), apply, &command).await;
     }
     let Registered { cluster, spec: before, revision } = stored;
@@ -36,7 +36,7 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
     let file = draft(&cluster, part(lines.clone()))?;
     edit(session, &file, part(lines.clone())).await?;
     surround(&file, part(0..lines.start), part(lines.end..before.len()))?;
-    let again = format!("kubewright update {cluster} -f {}", word(file.display()));
+    let again = Suggest::Update.of(&cluster).option("-f", file.display());
     let spec = match session.next_spec(&file).await {
         Ok(spec) if spec.bytes == before => {
             discard(session, &file);
@@ -51,7 +51,7 @@ pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
         }
     };
     session.say(&format!("{}: your edits, until they are applied.", file.display()));
-    session.next("Afterwards, this prints the spec for your own file:", &format!("kubewright get spec {cluster}"), None);
+    session.next("Afterwards, this prints the spec for your own file:", Suggest::GetSpec.of(&cluster), None);
     let (name, spec, edited) = (Some(cluster), Some(spec), Some(revision));
     let request = UpdateRequest { name, spec, edited, images: Images::Compared, ..UpdateRequest::default() };
     let code = change::run(session, request, apply, &again).await?;

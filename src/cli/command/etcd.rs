@@ -13,6 +13,7 @@ use crate::operation::{apply_restore, etcd_import, etcd_snapshot, etcd_snapshots
 use crate::remedy::{self, Fact};
 use crate::report::exit;
 use crate::run::Env;
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, command: EtcdCommand) -> Result<u8, Refusal> {
     match command {
@@ -32,26 +33,22 @@ async fn status(session: &Session<'_>, args: EtcdStatusArgs) -> Result<u8, Refus
         .show(&report, || render::status(&report, env.clock.now(), session.ui.width(), session.global.output == Output::Wide))?;
     let (name, etcd) = (&report.cluster, &report.etcd);
     if let Some(restore) = &report.restore {
-        session.next(
-            "Next:",
-            &format!("kubewright etcd restore {} {name} --yes", restore.snapshot),
-            Some("continues with the restore"),
-        );
+        session.next("Next:", Suggest::EtcdRestore.of(name).operand(&restore.snapshot).yes(), Some("continues with the restore"));
         return Ok(exit::ERROR);
     }
     if let Fact::Unknown(why) = &report.has_quorum {
         let diagnostic = Diagnostic::new(format!("the state of etcd of {name} is not known: its machines are unreachable"));
-        session.complain(&diagnostic.row("why", why).next(format!("kubewright validate {name}")).into());
+        session.complain(&diagnostic.row("why", why).next(Suggest::Validate.of(name)).into());
         return Ok(exit::ERROR);
     }
     if let Some(restore) = remedy::restore(name, &report.has_quorum) {
         let why = if etcd.answers { "too few of its members are healthy" } else { "none of its members can list the members" };
-        let next = format!("kubewright validate {name}; if its members cannot be brought back: {restore}");
+        let next = format!("{}; if its members cannot be brought back: {restore}", Suggest::Validate.of(name));
         session.complain(&Diagnostic::new(format!("etcd of {name} has no quorum")).row("why", why).next(next).into());
         return Ok(exit::ERROR);
     }
     if let Some(alarm) = etcd.other_alarms().next() {
-        let next = format!("kubewright rolling-update {name}      (replace the member's machine)");
+        let next = format!("{}      (replace the member's machine)", Suggest::RollingUpdate.of(name));
         session.complain(
             &Diagnostic::new(format!("etcd of {name} has an alarm: {} of {}", alarm.kind, alarm.member)).next(next).into(),
         );
@@ -64,14 +61,14 @@ async fn status(session: &Session<'_>, args: EtcdStatusArgs) -> Result<u8, Refus
     if let Some(warning) = etcd.space().warn(name, report.quota) {
         session.say(&format!("warning: {warning}"));
     }
-    session.next("Next:", &format!("kubewright etcd snapshot {name}"), None);
+    session.next("Next:", Suggest::EtcdSnapshot.of(name), None);
     Ok(exit::DONE)
 }
 
 async fn snapshot(session: &Session<'_>, args: SnapshotArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let again = format!("kubewright etcd snapshot {name}");
+    let again = Suggest::EtcdSnapshot.of(&name);
     let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
     let work = etcd_snapshot(&env, Some(&name), args.keep, progress.sink(), stop.clone());
     let done = session.interruptible(&progress, &stop, work).await;
@@ -79,7 +76,7 @@ async fn snapshot(session: &Session<'_>, args: SnapshotArgs) -> Result<u8, Refus
     let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
     let report = done?;
     session.show(&render::taken_json(&report), || render::taken(&report, session.ui.width()))?;
-    session.next("Next:", &format!("kubewright etcd list {name}"), None);
+    session.next("Next:", Suggest::EtcdList.of(&name), None);
     Ok(exit::DONE)
 }
 
@@ -89,7 +86,7 @@ async fn list(session: &Session<'_>, args: EtcdListArgs) -> Result<u8, Refusal> 
     let name = &list.cluster;
     if list.snapshots.is_empty() && session.is_for_people() {
         session.say(&format!("There is no snapshot in {}.", list.location));
-        session.next("Next:", &format!("kubewright etcd snapshot {name}"), None);
+        session.next("Next:", Suggest::EtcdSnapshot.of(name), None);
         return Ok(exit::DONE);
     }
     session.show(&render::list_json(&list), || {
@@ -99,7 +96,7 @@ async fn list(session: &Session<'_>, args: EtcdListArgs) -> Result<u8, Refusal> 
     if let Some(last) = last {
         session.next(
             "If you need to restore:",
-            &format!("kubewright etcd restore {} {name}", last.id),
+            Suggest::EtcdRestore.of(name).operand(&last.id),
             Some("shows what that would do"),
         );
     }
@@ -109,8 +106,7 @@ async fn list(session: &Session<'_>, args: EtcdListArgs) -> Result<u8, Refusal> 
 async fn import(session: &Session<'_>, args: EtcdImportArgs) -> Result<u8, Refusal> {
     let (env, from) = (session.env().await?, session.outside.env(&args.from, &session.command).await?);
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let chosen = args.snapshot.as_ref().map(|id| format!(" --snapshot {}", crate::shell::word(id))).unwrap_or_default();
-    let again = format!("kubewright etcd import {} {name}{chosen}", crate::shell::word(&args.from));
+    let again = Suggest::EtcdImport.of(&name).operand(&args.from).each("--snapshot", &args.snapshot);
     let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
     let work = etcd_import(&env, &from, &name, args.snapshot.as_deref(), progress.sink(), stop.clone());
     let done = session.interruptible(&progress, &stop, work).await;
@@ -122,28 +118,28 @@ async fn import(session: &Session<'_>, args: EtcdImportArgs) -> Result<u8, Refus
         page.flow(0, 2, vec![format!("Imported snapshot {}.", snapshot.id).into()]);
         page
     })?;
-    session.next("Next:", &format!("kubewright etcd restore {} {name}", snapshot.id), Some("shows what that would do"));
+    session.next("Next:", Suggest::EtcdRestore.of(&name).operand(&snapshot.id), Some("shows what that would do"));
     Ok(exit::DONE)
 }
 
 async fn restore(session: &Session<'_>, args: RestoreArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let again = format!("kubewright etcd restore {} {name} --yes", args.snapshot);
+    let again = Suggest::EtcdRestore.of(&name).operand(&args.snapshot).yes();
     match args.yes {
         true => apply(session, &env, &name, &args.snapshot, &again).await,
         false => {
             let plan = prepare_restore(&env, Some(&name), &args.snapshot).await?;
             session.show(&render::restore_json(&plan), || render::restore(&plan, session.ui.width()))?;
             // By its name: the latest may be another one by then.
-            let command = format!("kubewright etcd restore {} {name} --yes", plan.snapshot.id);
+            let command = Suggest::EtcdRestore.of(&name).operand(&plan.snapshot.id).yes();
             session.next("Nothing was changed. To restore it:", &command, None);
             Ok(exit::DONE)
         }
     }
 }
 
-async fn apply(session: &Session<'_>, env: &Env, name: &str, id: &str, again: &str) -> Result<u8, Refusal> {
+async fn apply(session: &Session<'_>, env: &Env, name: &str, id: &str, again: &Suggestion) -> Result<u8, Refusal> {
     let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
     let work = apply_restore(env, Some(name), id, progress.sink(), stop.clone());
     let done = session.interruptible(&progress, &stop, work).await;
@@ -152,10 +148,9 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, id: &str, again: &s
     let report = done?;
     session.show(&render::restored_json(&report), || render::restored(&report, session.ui.width()))?;
     if report.has_older_keys {
-        session.next("Next:", &super::certs::rotating(name), Some("encrypts the restored Secrets with the newest key"));
+        session.next("Next:", super::certs::rotating(name), Some("encrypts the restored Secrets with the newest key"));
         return Ok(exit::DONE);
     }
-    let wait = if report.unready.is_empty() { "" } else { " --wait 10m" };
-    session.next("Next:", &format!("kubewright validate {name}{wait}"), None);
+    session.next("Next:", Suggest::Validate.of(name).each("--wait", (!report.unready.is_empty()).then_some("10m")), None);
     Ok(exit::DONE)
 }

@@ -14,6 +14,7 @@ use crate::operation::{ADMIN_VALIDITY, Access, kubeconfig, node_class};
 use crate::pki::Holder;
 use crate::report::exit;
 use crate::shell::word;
+use crate::suggestion::Suggest;
 
 /// Shorter ones end before they are used.
 const LEAST: Duration = Duration::from_secs(60);
@@ -78,7 +79,7 @@ async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, R
         Destination::Stream if args.kubeconfig.is_none() => {
             let diagnostic =
                 Diagnostic::new(format!("KUBECONFIG names {}, which is no file; nothing was written", path.display()));
-            return Err(diagnostic.next(format!("kubewright export kubeconfig {cluster} --kubeconfig kubeconfig")).into());
+            return Err(diagnostic.next(Suggest::ExportKubeconfig.of(&cluster).option("--kubeconfig", "kubeconfig")).into());
         }
         // A pipe has nothing to merge with.
         Destination::Stream => {

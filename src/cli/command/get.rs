@@ -14,6 +14,7 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::{ClusterSummary, InstanceRow, Registered, clusters, instances, registered};
 use crate::report::exit;
 use crate::run::Env;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: GetArgs) -> Result<u8, Refusal> {
     if args.revision.is_some() && args.kind != Kind::Spec {
@@ -54,7 +55,7 @@ async fn list_clusters(session: &Session<'_>, env: &Env, only: Option<&str>) -> 
     }
     if rows.is_empty() && session.is_for_people() {
         session.say(&format!("There is no cluster in {}.", env.objects.location()));
-        session.next("Next:", "kubewright create cluster -f FILE", None);
+        session.next("Next:", Suggest::CreateCluster.unnamed().option("-f", "FILE"), None);
         return Ok(());
     }
     session.show(&rows, || cluster_table(&rows, session.global.output == Output::Wide).page())
@@ -111,7 +112,7 @@ async fn list_groups(session: &Session<'_>, env: &Env, word: Option<&str>) -> Re
     let (state, model) = (&held.state, &held.state.model);
     if let Some(unknown) = only.filter(|group| model.group(group).is_none()) {
         let what = format!("{unknown:?} is neither an instance group of {name} nor that cluster's name");
-        return Err(Diagnostic::new(what).next(format!("kubewright get instance-groups {name}")).into());
+        return Err(Diagnostic::new(what).next(Suggest::GetGroups.of(&name)).into());
     }
     let group_of = |resource: &ResourceId| match resource {
         ResourceId::Instance(slot) => Some(Slot::read(slot, model.region())?.group),

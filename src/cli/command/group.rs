@@ -5,8 +5,8 @@ use crate::cli::command::{change, set};
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
-use crate::shell::word;
 use crate::spec::{Assignment, add_group, assign, remove_group};
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
     let name = args.words.get(1).ok_or_else(|| Refusal::Usage("which instance group? write: create ig GROUP".into()))?;
@@ -16,9 +16,9 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     let cluster = &stored.cluster;
     if env.held(cluster).await?.1.state.model.group(name).is_some() {
         let what = format!("{cluster} already has an instance group {name}");
-        return Err(Diagnostic::new(what).next(format!("kubewright edit ig {name} --name {cluster}")).into());
+        return Err(Diagnostic::new(what).next(Suggest::EditGroup.of(cluster).operand(name)).into());
     }
-    let command = format!("kubewright create ig {} --name {cluster}{}", word(name), set::flags(&edits));
+    let command = Suggest::CreateGroup.of(cluster).operand(name).with(set::flags(&edits));
     let mut given: Vec<&str> = edits.iter().map(Assignment::first_key).collect();
     // A bastion has no runtime.
     given.extend(edits.iter().any(|edit| edit.to_string() == "role=bastion").then_some("runtime"));
@@ -56,7 +56,7 @@ pub async fn delete(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refus
     let stored = registered(&env, session.cluster(None).as_deref(), None).await?;
     set::group(&env, &stored.cluster, name).await?;
     let text = remove_group(&stored.spec, name).map_err(Refusal::Usage)?;
-    let command = format!("kubewright delete ig {name} --name {}", stored.cluster);
+    let command = Suggest::DeleteGroup.of(&stored.cluster).operand(name);
     update_spec(session, stored, text, ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command).await
 }
 
@@ -65,12 +65,12 @@ async fn update_spec(
     stored: Registered,
     text: Vec<u8>,
     apply: ApplyArgs,
-    command: &str,
+    command: &Suggestion,
 ) -> Result<u8, Refusal> {
     let Registered { cluster, revision, .. } = stored;
     let spec = session.stored_spec(&cluster, text).await?;
     session.say("Make the same change in your spec file, or `update -f` will revert it.");
-    session.next("Afterwards, this prints the spec:", &format!("kubewright get spec {cluster}"), None);
+    session.next("Afterwards, this prints the spec:", Suggest::GetSpec.of(&cluster), None);
     let request = UpdateRequest { name: Some(cluster), spec: Some(spec), edited: Some(revision), ..UpdateRequest::default() };
     change::run(session, request, apply, command).await
 }

@@ -11,6 +11,7 @@ use crate::cli::text::{Ink, Page, cut, ink};
 use crate::operation::{RevisionRow, UpdateRequest, earlier_spec, history, registered};
 use crate::report::exit;
 use crate::spec::Typed;
+use crate::suggestion::Suggest;
 
 pub async fn list(session: &Session<'_>, args: HistoryArgs) -> Result<u8, Refusal> {
     let name = session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?);
@@ -83,8 +84,8 @@ pub async fn rollback(session: &Session<'_>, args: RollbackArgs) -> Result<u8, R
     if let Some(version) = earlier.kept_version {
         session.say(&format!("Kubernetes stays at {version}: an upgrade cannot be rolled back."));
     }
-    session.next("Afterwards, this prints the spec for your own file:", &format!("kubewright get spec {cluster}"), None);
-    let command = format!("kubewright rollback {cluster} --to {}", earlier.revision);
+    session.next("Afterwards, this prints the spec for your own file:", Suggest::GetSpec.of(&cluster), None);
+    let command = Suggest::Rollback.of(&cluster).option("--to", earlier.revision);
     let request =
         UpdateRequest { name: Some(cluster), spec: Some(spec), edited: Some(earlier.current), ..UpdateRequest::default() };
     change::run(session, request, ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command).await

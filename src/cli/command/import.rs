@@ -11,6 +11,7 @@ use crate::import::{Imported, Kind, Note};
 use crate::kops::{self, Options};
 use crate::report::exit;
 use crate::store::Location;
+use crate::suggestion::{Suggest, Suggestion};
 
 /// Lines that are named for one field; the rest is counted.
 const LINES: usize = 3;
@@ -39,10 +40,10 @@ fn import_kops(session: &Session<'_>, files: &[PathBuf]) -> Result<u8, Refusal> 
             return Ok(exit::BAD_SPEC);
         }
     };
-    show(session, &imported, "kubewright create cluster -f FILE")
+    show(session, &imported, Suggest::CreateCluster.unnamed().option("-f", "FILE"))
 }
 
-pub(super) fn show(session: &Session<'_>, imported: &Imported, next: &str) -> Result<u8, Refusal> {
+pub(super) fn show(session: &Session<'_>, imported: &Imported, next: Suggestion) -> Result<u8, Refusal> {
     if matches!(session.global.output, Output::Json | Output::Yaml) {
         return session.show(imported, || session.ui.page()).map(|()| exit::DONE);
     }

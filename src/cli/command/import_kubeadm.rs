@@ -15,6 +15,7 @@ use crate::observe::kubeadm::discover_hosts;
 use crate::report::exit;
 use crate::run::Here;
 use crate::spec::{Code, Draft, Problems, Severity};
+use crate::suggestion::Suggest;
 
 /// Errors that are shown without `-v`.
 const SHOWN: usize = 10;
@@ -32,7 +33,7 @@ pub async fn run(session: &Session<'_>, args: ImportKubeadmArgs) -> Result<u8, R
     if !refusals.is_empty() {
         return Ok(complain(session, refusals, exit::REFUSED));
     }
-    super::import::show(session, &describe(&cluster, &options), "kubewright adopt -f FILE")
+    super::import::show(session, &describe(&cluster, &options), Suggest::Adopt.unnamed().option("-f", "FILE"))
 }
 
 fn complain(session: &Session<'_>, errors: Vec<Diagnostic>, code: u8) -> u8 {

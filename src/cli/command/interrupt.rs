@@ -5,12 +5,13 @@ use std::time::Duration;
 use crate::cli::session::Session;
 use crate::report::exit;
 use crate::run::{Env, OperationError};
+use crate::suggestion::Suggestion;
 
 /// How long the second interrupt may take to give the lock back.
 const GOODBYE: Duration = Duration::from_secs(3);
 
 /// The second interrupt: what was under way may or may not have happened, and the state knows what to ask AWS about.
-pub async fn stopped_at_once(session: &Session<'_>, env: &Env, cluster: &str, again: &str) -> u8 {
+pub async fn stopped_at_once(session: &Session<'_>, env: &Env, cluster: &str, again: &Suggestion) -> u8 {
     session.say(
         "Stopped immediately. Calls in flight may have taken effect; the state lists them, and the next run reconciles \
             them first.",

@@ -8,6 +8,7 @@ use crate::cli::text::Page;
 use crate::report::exit;
 use crate::run::OperationError;
 use crate::store::{LockStatus, clusters};
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, command: LockCommand) -> Result<u8, Refusal> {
     let env = session.env().await?;
@@ -33,17 +34,17 @@ pub async fn run(session: &Session<'_>, command: LockCommand) -> Result<u8, Refu
             let shown = broken.as_ref().unwrap_or(&held);
             session
                 .show(&value(&name, shown), || page(session, &format!("The lock of {name} was broken; it was held"), shown))?;
-            session.next("Next:", &format!("kubewright update {name}"), Some("shows what the broken run left"));
+            session.next("Next:", Suggest::Update.of(&name), Some("shows what the broken run left"));
         }
         Some(false) => {
             session.show(&value(&name, &held), || page(session, &format!("{name} is locked"), &held))?;
-            session.next("Nothing was changed. To break it:", &format!("kubewright lock break {name} --yes"), None);
+            session.next("Nothing was changed. To break it:", Suggest::LockBreak.of(&name).yes(), None);
         }
         None => {
             session.show(&value(&name, &held), || page(session, &format!("{name} is locked"), &held))?;
             if held.stale || held.gone {
                 let remark = Some("shows what that run left; with --yes it takes the lock over");
-                session.next("Next:", &format!("kubewright update {name}"), remark);
+                session.next("Next:", Suggest::Update.of(&name), remark);
             }
         }
     }

@@ -14,6 +14,7 @@ use crate::cluster::authentication::{Oidc, TOKEN_SECONDS, login_audience};
 use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 
 /// kubectl asks again this many seconds before a token expires.
 const MARGIN: i32 = 60;
@@ -34,7 +35,7 @@ pub(super) fn build_entry(cluster: &Cluster, method: LoginMethod, issuer: Option
 
 fn refuse_missing(cluster: &Cluster, method: LoginMethod) -> Refusal {
     let what = format!("the spec of {} has no [[login.{}]]; nothing was written", cluster.name, method.as_str());
-    Diagnostic::new(what).next(format!("kubewright edit cluster {}", cluster.name)).into()
+    Diagnostic::new(what).next(Suggest::Edit.of(&cluster.name)).into()
 }
 
 fn choose_provider(cluster: &Cluster, issuer: Option<&str>) -> Result<Oidc, Refusal> {

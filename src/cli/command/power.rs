@@ -26,6 +26,7 @@ use crate::plan::power::begins_empty_etcd;
 use crate::remedy;
 use crate::report::{self, exit};
 use crate::run::Env;
+use crate::suggestion::{Suggest, Suggestion};
 
 /// How long machines may take from their boot until the cluster works.
 const BOOT: Duration = Duration::from_secs(15 * 60);
@@ -35,8 +36,7 @@ const LISTED: usize = 20;
 pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?).as_deref()).await?;
-    let verb = if running { "start" } else { "stop" };
-    let again = format!("kubewright {verb} {name} --yes");
+    let again = if running { Suggest::Start } else { Suggest::Stop }.of(&name).yes();
     if !args.yes {
         return dry_run(session, &env, &name, running, &again).await;
     }
@@ -67,7 +67,7 @@ pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Resul
         );
         page
     })?;
-    session.next("Next:", &format!("kubewright start {name} --yes"), None);
+    session.next("Next:", Suggest::Start.of(&name).yes(), None);
     Ok(exit::DONE)
 }
 
@@ -79,7 +79,7 @@ struct Preview<'a> {
     update: Option<&'a Plan>,
 }
 
-async fn dry_run(session: &Session<'_>, env: &Env, name: &str, running: bool, again: &str) -> Result<u8, Refusal> {
+async fn dry_run(session: &Session<'_>, env: &Env, name: &str, running: bool, again: &Suggestion) -> Result<u8, Refusal> {
     let (switched, update) = prepare_power(env, name, running).await?;
     let preview = Preview { switched: &switched, update: update.as_ref().map(|update| &update.plan) };
     session.show(&preview, || page(session, &switched))?;
@@ -98,7 +98,8 @@ fn show_update(session: &Session<'_>, update: &Prepared) {
     let Cluster { name, ssh, .. } = &update.cluster;
     if !ssh.access.is_empty() && ssh.access.iter().all(|range| range.prefix_len() > 0 || range.addr().is_ipv6()) {
         let ranges = Vec::from_iter(ssh.access.iter().map(ToString::to_string)).join(", ");
-        session.say(&format!("ssh.access allows {ranges}. If your address is not in it, add it with `kubewright edit {name}`."));
+        session
+            .say(&format!("ssh.access allows {ranges}. If your address is not in it, add it with `{}`.", Suggest::Edit.of(name)));
     }
 }
 
@@ -125,7 +126,8 @@ fn advise_on_stuck_instances(session: &Session<'_>, cluster: &Cluster, outcome: 
     for (group, (role, lacks_capacity)) in groups {
         session.say(&remedy::replace_stopped(group, (role == of_etcd).then_some(members)));
         if lacks_capacity {
-            let command = format!("kubewright update {} --set instance_group.{group}.machine_type=TYPE --yes", cluster.name);
+            let command =
+                Suggest::Update.of(&cluster.name).option("--set", format!("instance_group.{group}.machine_type=TYPE")).yes();
             session.next("Another machine type keeps the disks:", &command, None);
         }
     }
@@ -136,7 +138,7 @@ async fn update_and_validate(
     session: &Session<'_>,
     env: &Env,
     name: &str,
-    again: &str,
+    again: &Suggestion,
     stop: CancellationToken,
 ) -> Result<u8, Refusal> {
     let (progress, begun) = (Progress::begin(&session.ui, session.outside.clock()), env.clock.now());

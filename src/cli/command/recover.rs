@@ -13,8 +13,8 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 use crate::report::exit;
 use crate::run::{Env, SpecFile, registered_files};
-use crate::shell::word;
 use crate::spec::{self, Problems};
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: RecoverArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
@@ -23,15 +23,17 @@ pub async fn run(session: &Session<'_>, args: RecoverArgs) -> Result<u8, Refusal
         return previous(session, &env, given, args.yes).await;
     }
     let sources = Sources { trusted: args.trust.clone(), ..sources(session, &env, given, args.file.as_deref()).await? };
-    let trust = if args.trust.is_empty() { String::new() } else { format!(" --trust {}", word(args.trust.join(","))) };
-    let file = args.file.as_ref().map(|file| format!(" -f {}", word(file.display()))).unwrap_or_default();
     let name = sources.spec.cluster.name.clone();
     let recovery = if args.yes { apply_recover(&env, &sources).await? } else { prepare_recover(&env, &sources).await? };
     session.show(&value(&recovery, args.yes), || page(session, &recovery, args.yes))?;
     match args.yes {
-        true => session.next("Next:", &format!("kubewright update {name}"), Some("shows what is missing or differs")),
+        true => session.next("Next:", Suggest::Update.of(&name), Some("shows what is missing or differs")),
         false => {
-            session.next("Nothing was changed. To record this:", &format!("kubewright recover {name}{file}{trust} --yes"), None);
+            let command = Suggest::Recover
+                .of(&name)
+                .each("-f", args.file.as_ref().map(|file| file.display()))
+                .each("--trust", (!args.trust.is_empty()).then(|| args.trust.join(",")));
+            session.next("Nothing was changed. To record this:", command.yes(), None);
         }
     }
     Ok(exit::DONE)
@@ -44,7 +46,7 @@ async fn previous(session: &Session<'_>, env: &Env, given: Option<&str>, yes: bo
         false => match earlier_states(env, &name).await?.into_iter().next() {
             Some(earlier) => earlier,
             None => {
-                let next = format!("kubewright recover {name}");
+                let next = Suggest::Recover.of(&name).to_string();
                 return Err(Diagnostic::new(format!("no earlier state of {name} is kept")).row("next", next).into());
             }
         },
@@ -59,10 +61,8 @@ async fn previous(session: &Session<'_>, env: &Env, given: Option<&str>, yes: bo
         page
     })?;
     match yes {
-        true => session.next("Next:", &format!("kubewright update {name}"), Some("finds newer resources by their tags")),
-        false => {
-            session.next("Nothing was changed. To restore it:", &format!("kubewright recover {name} --previous --yes"), None)
-        }
+        true => session.next("Next:", Suggest::Update.of(&name), Some("finds newer resources by their tags")),
+        false => session.next("Nothing was changed. To restore it:", Suggest::Recover.of(&name).flag("--previous").yes(), None),
     }
     Ok(exit::DONE)
 }
@@ -85,7 +85,7 @@ async fn sources(session: &Session<'_>, env: &Env, given: Option<&str>, file: Op
         (Some(spec), _) => spec,
         (None, Some((_, bytes))) => of_store(env, &name, bytes, &files).map_err(Refusal::Spec)?,
         (None, None) => {
-            let next = format!("kubewright recover {name} -f FILE");
+            let next = Suggest::Recover.of(&name).option("-f", "FILE").to_string();
             return Err(Diagnostic::new(format!("the store has no spec of {name}")).row("next", next).into());
         }
     };

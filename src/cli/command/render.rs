@@ -34,7 +34,7 @@ pub async fn run(session: &Session<'_>, args: RenderArgs) -> Result<u8, Refusal>
         session.show(&json!({ "folder": args.out, "files": files.keys().collect::<Vec<_>>() }), || session.ui.page())?;
     }
     session.say(&format!("{} in {}.", count(files.len(), "file"), args.out.display()));
-    session.next("Next:", &format!("ls -R {}", word(args.out.display())), None);
+    session.next("Next:", format!("ls -R {}", word(args.out.display())), None);
     Ok(exit::DONE)
 }
 

@@ -12,23 +12,20 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::{End, RollRequest, apply_roll, prepare_roll};
 use crate::report::{self, exit};
 use crate::run::Env;
-use crate::shell::word;
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
     let env = session.env().await?;
     let name = env.name(session.cluster(given).as_deref()).await?;
-    let flags: String = args
-        .groups
-        .iter()
-        .map(|group| format!(" --instance-group {group}"))
-        .chain((!args.roles.is_empty()).then(|| format!(" --instance-group-roles {}", args.roles.join(","))))
-        .chain(args.force.then(|| " --force".to_owned()))
-        .chain(args.all.then(|| " --all".to_owned()))
-        .chain(args.outdated.then(|| " --outdated".to_owned()))
-        .chain(args.abort.then(|| " --abort".to_owned()))
-        .collect();
-    let command = format!("kubewright rolling-update {name}{flags}");
+    let command = Suggest::RollingUpdate
+        .of(&name)
+        .each("--instance-group", &args.groups)
+        .each("--instance-group-roles", (!args.roles.is_empty()).then(|| args.roles.join(",")))
+        .flag_if(args.force, "--force")
+        .flag_if(args.all, "--all")
+        .flag_if(args.outdated, "--outdated")
+        .flag_if(args.abort, "--abort");
     let RollingArgs { groups, roles, force, abort, outdated, all, yes, detailed_exitcode, .. } = args;
     let request = RollRequest { name: Some(name), groups, roles, force, abort, outdated, all, ..RollRequest::default() };
     match yes {
@@ -41,7 +38,7 @@ pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal
 pub async fn delete_instance(session: &Session<'_>, machine: &str, force: bool, yes: bool) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(None).as_deref()).await?;
-    let command = format!("kubewright delete instance {} --name {name}{}", word(machine), if force { " --force" } else { "" });
+    let command = Suggest::DeleteInstance.of(&name).operand(machine).flag_if(force, "--force");
     let request = RollRequest { name: Some(name), instance: Some(machine.to_owned()), force, ..RollRequest::default() };
     match yes {
         true => apply(session, &env, &request, &command).await,
@@ -50,17 +47,23 @@ pub async fn delete_instance(session: &Session<'_>, machine: &str, force: bool, 
 }
 
 /// kops's `--force` replaces every machine.
-fn suggest_all(session: &Session<'_>, request: &RollRequest, command: &str) {
+fn suggest_all(session: &Session<'_>, request: &RollRequest, command: &Suggestion) {
     if request.force && !request.all && !request.abort && request.instance.is_none() {
         session.next(
             "--force only ignores bad health. To replace unchanged machines:",
-            &command.replace(" --force", " --all"),
+            command.clone().without("--force").flag("--all"),
             None,
         );
     }
 }
 
-async fn dry_run(session: &Session<'_>, env: &Env, request: &RollRequest, command: &str, detailed: bool) -> Result<u8, Refusal> {
+async fn dry_run(
+    session: &Session<'_>,
+    env: &Env,
+    request: &RollRequest,
+    command: &Suggestion,
+    detailed: bool,
+) -> Result<u8, Refusal> {
     let prepared = prepare_roll(env, request).await?;
     let whole = session.global.verbose > 0;
     session.show(&rolling::json(&prepared), || rolling::page(&prepared, session.ui.width(), whole))?;
@@ -78,12 +81,12 @@ async fn dry_run(session: &Session<'_>, env: &Env, request: &RollRequest, comman
     ))
 }
 
-async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command: &str) -> Result<u8, Refusal> {
+async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command: &Suggestion) -> Result<u8, Refusal> {
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
     let done = session.interruptible(&progress, &stop, apply_roll(env, request, progress.sink(), stop.clone())).await;
     progress.end();
-    let again = format!("{command} --yes");
+    let again = command.clone().yes();
     let Some(done) = done else {
         return Ok(stopped_at_once(session, env, request.name.as_deref().unwrap_or_default(), &again).await);
     };
@@ -96,12 +99,12 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
     session.show(&rolling::done_json(&report), || rolling::done(&report, width))?;
     if report.moved_api {
         let label = "The API has another address. To update your kubeconfig:";
-        session.next(label, &format!("kubewright export kubeconfig {}", report.cluster), None);
+        session.next(label, Suggest::ExportKubeconfig.of(&report.cluster), None);
     }
     if report.end == End::Done && report.outcome.done.is_empty() {
         suggest_all(session, request, command);
     } else if report.end == End::Done && report.has_surplus_role {
-        let update = format!("kubewright update {}", report.cluster);
+        let update = Suggest::Update.of(&report.cluster);
         session.next("Next:", &update, Some("deletes IAM roles that no machine has any more"));
         return Ok(exit::DONE);
     }
@@ -115,30 +118,30 @@ pub(super) fn planned(
     cluster: &str,
     blocked: Option<&Diagnostic>,
     nothing: bool,
-    (proposal, command): (&str, &str),
+    (proposal, command): (&str, &Suggestion),
     detailed: bool,
 ) -> u8 {
     if let Some(stop) = blocked {
         session.say("Nothing was changed.");
         match stop.advice().split_once(":  kubectl ") {
-            Some((why, words)) => session.next(&format!("Next:  {why}:"), &format!("kubectl {words}"), None),
+            Some((why, words)) => session.next(&format!("Next:  {why}:"), format!("kubectl {words}"), None),
             None => session.say(&format!("Next:  {}", stop.advice())),
         }
         exit::REFUSED
     } else if nothing {
-        session.next("Next:", &format!("kubewright validate {cluster}"), None);
+        session.next("Next:", Suggest::Validate.of(cluster), None);
         exit::DONE
     } else {
-        session.next(&format!("Nothing was changed. {proposal}:"), &format!("{command} --yes"), None);
+        session.next(&format!("Nothing was changed. {proposal}:"), command.clone().yes(), None);
         if detailed { exit::CHANGES_PENDING } else { exit::DONE }
     }
 }
 
 /// What a run says last, and its exit code. `again` goes on with it; `besides`: what else can be done about one that is blocked.
-pub(super) fn ended(session: &Session<'_>, cluster: &str, end: &End, outcome: &Outcome, again: &str, besides: &str) -> u8 {
+pub(super) fn ended(session: &Session<'_>, cluster: &str, end: &End, outcome: &Outcome, again: &Suggestion, besides: &str) -> u8 {
     const GOES_ON: &str = "continues where this run stopped";
     match end {
-        End::Done => session.next("Next:", &format!("kubewright validate {cluster}"), None),
+        End::Done => session.next("Next:", Suggest::Validate.of(cluster), None),
         End::Stopped => session.next("Next:", again, Some(GOES_ON)),
         End::Blocked(stop) => {
             session.say(&format!("To fix it:  {}", stop.advice()));

@@ -16,7 +16,7 @@ use crate::operation::{CaRequest, CaRotation, apply_ca_rotation, prepare_ca_rota
 use crate::pki::{CaPhase, OwnCas};
 use crate::report::exit;
 use crate::secret::Secret;
-use crate::shell::word;
+use crate::suggestion::Suggest;
 
 /// No chain of certificates is longer.
 const LARGEST_FILE: u64 = 1 << 20;
@@ -37,19 +37,18 @@ pub(super) fn own_cas(session: &Session<'_>, directory: Option<&Path>) -> Result
     })
 }
 
-pub(super) fn ca_dir_flag(directory: Option<&Path>) -> String {
-    directory.map(|directory| format!(" --ca-dir {}", word(directory.display()))).unwrap_or_default()
-}
-
 pub async fn run(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refusal> {
     let own = own_cas(session, args.ca_dir.as_deref())?;
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let flags: String =
-        [(args.finish, " --finish"), (args.force, " --force")].iter().filter(|(is, _)| *is).map(|(_, flag)| *flag).collect();
-    let again = format!("kubewright certs rotate ca {name}{}{flags} --yes", ca_dir_flag(args.ca_dir.as_deref()));
+    let again = Suggest::RotateCa
+        .of(&name)
+        .each("--ca-dir", args.ca_dir.as_deref().map(Path::display))
+        .flag_if(args.finish, "--finish")
+        .flag_if(args.force, "--force")
+        .yes();
     let request = CaRequest { name: name.clone(), own, finish: args.finish, force: args.force };
-    let finish = format!("kubewright certs rotate ca {name} --finish --yes");
+    let finish = Suggest::RotateCa.of(&name).flag("--finish").yes();
     if !args.yes {
         let rotation = prepare_ca_rotation(&env, &request).await?;
         session.show(&rotation, || plan(&rotation, session.ui.width()))?;
@@ -79,10 +78,10 @@ pub async fn run(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Ref
     })?;
     match (waits, rotation.scaled.is_empty()) {
         (true, _) => session.next("Then:", &finish, None),
-        (false, true) => session.next("Next:", &format!("kubewright export kubeconfig {name}"), Some("drops the old CA from it")),
+        (false, true) => session.next("Next:", Suggest::ExportKubeconfig.of(&name), Some("drops the old CA from it")),
         (false, false) => session.next(
             "Next:",
-            &format!("kubewright update {name} --yes"),
+            Suggest::Update.of(&name).yes(),
             Some("then roll the Auto Scaling groups, whose kubelets trust the old CA until then"),
         ),
     }
@@ -142,7 +141,7 @@ fn followers(page: &mut Page, rotation: &CaRotation) {
             lines.into_iter().for_each(|line| page.line(vec![format!("    {line}").into()]));
         }
     };
-    list("Every kubeconfig of this cluster, whoever has it:", vec![format!("kubewright export kubeconfig {name}")]);
+    list("Every kubeconfig of this cluster, whoever has it:", vec![Suggest::ExportKubeconfig.of(name).to_string()]);
     let is_own = |namespace: &str| {
         !rotation.resumes && rotation.phases.contains(&CaPhase::Add) && ["kube-system", "kube-flannel"].contains(&namespace)
     };
@@ -158,7 +157,7 @@ fn followers(page: &mut Page, rotation: &CaRotation) {
         "Secrets with a token, which have to be created again:",
         old.secrets.iter().map(|(at, name)| format!("{name} in {at}")).collect(),
     );
-    let roll = ["update", "rolling-update"].map(|verb| format!("kubewright {verb} {name} --yes"));
+    let roll = [Suggest::Update, Suggest::RollingUpdate].map(|verb| verb.of(name).yes().to_string());
     list("The machines of Auto Scaling groups:", if rotation.scaled.is_empty() { vec![] } else { roll.into() });
     list("Nodes that joined by themselves, and have to be replaced:", old.nodes.clone());
 }

@@ -85,9 +85,7 @@ async fn spec(session: &Session<'_>, saved: &SavedPlan, given: Option<&Path>) ->
 pub fn page(session: &Session<'_>, saved: &SavedPlan) -> Page {
     let document = &saved.document;
     let is_new = document.basis.lineage.is_none();
-    let meant = session.meant();
     let view = PlanView {
-        meant: &meant,
         plan: &document.plan,
         location: &document.state,
         account: if is_new { &document.basis.account } else { "" },

@@ -7,14 +7,14 @@ use crate::cluster::{Machines, Scaling};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
 use crate::run::{Env, OperationError};
-use crate::shell::word;
 use crate::spec::{Assignment, assign};
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let stored = registered(&env, session.cluster(args.cluster.as_deref()).as_deref(), None).await?;
     let cluster = &stored.cluster;
-    let command = format!("kubewright scale {} {cluster} --count {}", args.group, args.count);
+    let command = Suggest::Scale.of(cluster).operand(&args.group).option("--count", args.count);
     let apply = ApplyArgs { yes: args.yes, ..ApplyArgs::default() };
     match group(&env, cluster, &args.group).await? {
         Machines::Instances { .. } => {}
@@ -22,7 +22,7 @@ pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal
             if !(min..=max).contains(&args.count) {
                 let (key, name) = (if args.count < min { "min" } else { "max" }, &args.group);
                 let next = format!("instance_group.{name}.scale.{key}={}", args.count);
-                let next = format!("kubewright update {cluster} --set {}", crate::shell::word(next));
+                let next = Suggest::Update.of(cluster).option("--set", next).to_string();
                 return Err(Diagnostic::new(format!("instance group {name} has {min} to {max} machines")).next(next).into());
             }
             let request =
@@ -30,7 +30,7 @@ pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal
             return change::run(session, request, apply, &command).await;
         }
         Machines::Hosts(_) => {
-            let next = format!("add or remove them with:  kubewright edit ig {} --name {cluster}", args.group);
+            let next = format!("add or remove them with:  {}", Suggest::EditGroup.of(cluster).operand(&args.group));
             return Err(Diagnostic::new(format!("instance group {} has hosts, not a count", args.group)).next(next).into());
         }
     }
@@ -49,9 +49,9 @@ pub(super) async fn group(env: &Env, cluster: &str, name: &str) -> Result<Machin
     })
 }
 
-/// As they are typed, each after a space.
-pub(super) fn flags(edits: &[Assignment]) -> String {
-    edits.iter().map(|edit| format!(" {} {}", edit.flag(), word(edit))).collect()
+/// As they are typed.
+pub(super) fn flags(edits: &[Assignment]) -> Vec<String> {
+    edits.iter().flat_map(|edit| [edit.flag().to_owned(), edit.to_string()]).collect()
 }
 
 pub(super) async fn run(
@@ -60,7 +60,7 @@ pub(super) async fn run(
     edits: &[Assignment],
     request: UpdateRequest,
     args: ApplyArgs,
-    command: &str,
+    command: &Suggestion,
 ) -> Result<u8, Refusal> {
     let (bytes, instructions) = assign(&stored.spec, edits).map_err(Refusal::Usage)?;
     let spec = session.stored_spec(&stored.cluster, bytes).await?;

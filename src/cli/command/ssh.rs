@@ -17,6 +17,7 @@ use crate::cluster::API_PORT;
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Route, Routes, Wanted, log_command, routes};
 use crate::report::exit;
+use crate::suggestion::Suggest;
 
 /// Machines that run a command at the same time. A bastion's sshd drops connections beyond ten that are logging in.
 const AT_ONCE: usize = 8;
@@ -41,7 +42,7 @@ pub async fn proxy(session: &Session<'_>, args: ProxyArgs) -> Result<u8, Refusal
     let port = std::net::TcpListener::bind(("127.0.0.1", args.port)).and_then(|free| free.local_addr()).map_err(|error| {
         let diagnostic =
             Diagnostic::new(format!("port {} of this machine cannot be used", args.port)).row("why", error.to_string());
-        diagnostic.next(format!("kubewright proxy {} --port 0", found.cluster))
+        diagnostic.next(Suggest::Proxy.of(&found.cluster).option("--port", "0"))
     })?;
     let server = format!("https://{port}");
     let value = serde_json::json!({ "cluster": found.cluster, "server": server, "tls_server_name": found.api_name });
@@ -58,7 +59,7 @@ pub async fn proxy(session: &Session<'_>, args: ProxyArgs) -> Result<u8, Refusal
             return Ok(exit::DONE);
         }
     }
-    Err(Diagnostic::new("no control-plane node carries the tunnel").next(format!("kubewright validate {}", found.cluster)).into())
+    Err(Diagnostic::new("no control-plane node carries the tunnel").next(Suggest::Validate.of(&found.cluster)).into())
 }
 
 async fn find(session: &Session<'_>, typed: &str) -> Result<Routes, Refusal> {
@@ -68,9 +69,7 @@ async fn find(session: &Session<'_>, typed: &str) -> Result<Routes, Refusal> {
 async fn run(session: &Session<'_>, found: &Routes, command: Option<String>, tty: bool) -> Result<u8, Refusal> {
     let options = Vec::from_iter(tty.then(|| "-t".to_owned()));
     match (found.machines.as_slice(), command) {
-        ([], _) => {
-            Err(Diagnostic::new("the group has no machine").next(format!("kubewright get instances {}", found.cluster)).into())
-        }
+        ([], _) => Err(Diagnostic::new("the group has no machine").next(Suggest::GetInstances.of(&found.cluster)).into()),
         ([route], None) => attached(session, route, &options, None).await,
         ([route], Some(command)) if !found.is_group && session.is_for_people() => {
             attached(session, route, &options, Some(&command)).await

@@ -6,6 +6,7 @@ use crate::cli::text::{Page, count};
 use crate::operation::{Move, MoveRequest};
 use crate::report::exit;
 use crate::shell::word;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, command: StateCommand) -> Result<u8, Refusal> {
     let StateCommand::Move { cluster, to, create_bucket, yes } = command;
@@ -16,14 +17,14 @@ pub async fn run(session: &Session<'_>, command: StateCommand) -> Result<u8, Ref
     session.show(&moved, || page(session, &moved, yes))?;
     let (name, to) = (&moved.cluster, word(&moved.to));
     if !yes {
-        let flag = if create_bucket { " --create-bucket" } else { "" };
-        session.next("Nothing was changed. To move it:", &format!("kubewright state move {name} --to {to}{flag} --yes"), None);
+        let command = Suggest::StateMove.of(name).option("--to", &moved.to).flag_if(create_bucket, "--create-bucket");
+        session.next("Nothing was changed. To move it:", command.yes(), None);
         return Ok(exit::DONE);
     }
-    session.next("From now on:", &format!("export KUBEWRIGHT_STATE={to}"), None);
+    session.next("From now on:", format!("export KUBEWRIGHT_STATE={to}"), None);
     if moved.needs_update {
         let remark = Some("sends scheduled snapshots to the new place");
-        session.next("Next:", &format!("kubewright update {name} --state {to} --yes"), remark);
+        session.next("Next:", Suggest::Update.of(name).option("--state", &moved.to).yes(), remark);
     }
     Ok(exit::DONE)
 }

@@ -11,6 +11,7 @@ use crate::operation::{GroupPhases, Pending, Status, status};
 use crate::recorded::Run;
 use crate::report::exit;
 use crate::run::{Operation, Unfinished};
+use crate::suggestion::Suggest;
 
 /// Column of the text beside labels.
 const LABEL: usize = 11;
@@ -33,7 +34,7 @@ pub async fn run(session: &Session<'_>, args: StatusArgs) -> Result<u8, Refusal>
 fn next(session: &Session<'_>, status: &Status) {
     let name = &status.cluster;
     if status.lock.as_ref().is_some_and(|lock| lock.stale) {
-        let command = format!("kubewright lock break {name} --yes");
+        let command = Suggest::LockBreak.of(name).yes();
         return session.next("Next:", &command, Some("if you are sure that the run is dead"));
     }
     if let Some(command) = find_continuation(status) {
@@ -41,7 +42,7 @@ fn next(session: &Session<'_>, status: &Status) {
         return session.next("Next:", &command, Some(remark));
     }
     let is_still = status.pending.as_ref().is_some_and(|pending| pending.changes == 0 && pending.errors.is_empty());
-    let command = if is_still { format!("kubewright validate {name}") } else { format!("kubewright update {name}") };
+    let command = if is_still { Suggest::Validate.of(name).to_string() } else { Suggest::Update.of(name).to_string() };
     session.next("Next:", &command, (!is_still).then_some("shows the changes"));
 }
 
@@ -52,7 +53,7 @@ fn find_continuation(status: &Status) -> Option<String> {
         return Some(first.next.clone());
     }
     if status.interrupted {
-        return Some(format!("kubewright update {} --yes", status.cluster));
+        return Some(Suggest::Update.of(&status.cluster).yes().to_string());
     }
     let has_changes = status.pending.as_ref().is_some_and(|pending| pending.changes > 0 || !pending.errors.is_empty());
     status.unfinished.first().filter(|_| !has_changes).map(|rotation| rotation.next.clone())
@@ -168,9 +169,9 @@ fn certificates(status: &Status, now: Timestamp) -> (String, bool) {
     let (of, day) = (format!("{} of {}", first.certificate, first.slot), first.until.strftime("%F"));
     let left = first.until.duration_since(now).as_secs();
     let text = match left {
-        ..=0 => format!("{of} has expired ({day}); `kubewright certs renew` renews it"),
+        ..=0 => format!("{of} has expired ({day}); `{}` renews it", Suggest::CertsRenew.of_this_cluster()),
         left if left < RENEWED => {
-            format!("{of} expires in {} ({day}); `kubewright certs renew` renews it", age(left.unsigned_abs()))
+            format!("{of} expires in {} ({day}); `{}` renews it", age(left.unsigned_abs()), Suggest::CertsRenew.of_this_cluster())
         }
         _ => format!("valid until {day} (those of the control-plane nodes)"),
     };

@@ -41,7 +41,7 @@ pub fn run(session: &Session<'_>, args: &TerraformArgs) -> Result<u8, Refusal> {
         page
     })?;
     let directory = word(args.out.display());
-    session.next("Next:", &format!("tofu -chdir={directory} init"), None);
-    session.next("Then:", &format!("tofu -chdir={directory} apply"), Some("-var state_bucket=NAME adds the bucket"));
+    session.next("Next:", format!("tofu -chdir={directory} init"), None);
+    session.next("Then:", format!("tofu -chdir={directory} apply"), Some("-var state_bucket=NAME adds the bucket"));
     Ok(exit::DONE)
 }

@@ -12,7 +12,7 @@ use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
 use crate::operation::{UpgradeRequest, apply_upgrade, prepare_upgrade};
 use crate::run::Env;
-use crate::shell::word;
+use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
@@ -30,13 +30,12 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
     let name = env.name(session.cluster(given).as_deref()).await?;
     let UpgradeArgs { to, via, force, yes, detailed_exitcode, .. } = args;
     let bundles = &session.global.own.bundles;
-    let flags: String = via
-        .iter()
-        .map(|via| format!(" --via {via}"))
-        .chain(bundles.iter().map(|bundle| format!(" --bundle {}", word(bundle.display()))))
-        .chain(force.then(|| " --force".to_owned()))
-        .collect();
-    let command = format!("kubewright upgrade {name} --to {to}{flags}");
+    let command = Suggest::Upgrade
+        .of(&name)
+        .option("--to", to)
+        .each("--via", &via)
+        .each("--bundle", bundles.iter().map(|bundle| bundle.display()))
+        .flag_if(force, "--force");
     let absolute = |path: &std::path::PathBuf| {
         let failed = |error: std::io::Error| Diagnostic::new(format!("{}: {error}", path.display()));
         std::path::absolute(path).map_err(failed)
@@ -53,7 +52,7 @@ async fn dry_run(
     session: &Session<'_>,
     env: &Env,
     request: &UpgradeRequest,
-    command: &str,
+    command: &Suggestion,
     detailed: bool,
 ) -> Result<u8, Refusal> {
     let prepared = prepare_upgrade(env, request).await?;
@@ -63,12 +62,12 @@ async fn dry_run(
     Ok(planned(session, &prepared.cluster, blocked, nothing, ("To upgrade", command), detailed))
 }
 
-async fn apply(session: &Session<'_>, env: &Env, request: &UpgradeRequest, command: &str) -> Result<u8, Refusal> {
+async fn apply(session: &Session<'_>, env: &Env, request: &UpgradeRequest, command: &Suggestion) -> Result<u8, Refusal> {
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
     let done = session.interruptible(&progress, &stop, apply_upgrade(env, request, progress.sink(), stop.clone())).await;
     progress.end();
-    let again = format!("{command} --yes");
+    let again = command.clone().yes();
     let Some(done) = done else {
         return Ok(stopped_at_once(session, env, request.name.as_deref().unwrap_or_default(), &again).await);
     };

@@ -9,6 +9,7 @@ use crate::cli::text::{Ink, Page, count, ink};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Validation, validate};
 use crate::report::exit;
+use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusal> {
     let name = session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?);
@@ -26,14 +27,14 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
     session.show(&validation, || page(&validation))?;
     validation.warnings.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
     let Some((first, others)) = validation.problems.split_first() else {
-        session.next("Next:", "kubectl get nodes", Some("after kubewright export kubeconfig"));
+        session.next("Next:", "kubectl get nodes", Some(&format!("after {}", Suggest::ExportKubeconfig.of_this_cluster())));
         return Ok(exit::DONE);
     };
     let is = if validation.is_unknown { "could not be checked" } else { "does not work" };
     let mut diagnostic = Diagnostic::new(format!("{} {is}: {}", validation.cluster, first.what));
     diagnostic.rows = others.iter().map(|problem| ("also".to_owned(), problem.what.clone())).collect();
-    let network = if args.network { " --network" } else { "" };
-    let again = || args.wait.is_none().then(|| format!("kubewright validate {}{network} --wait 10m", validation.cluster));
+    let waiting = Suggest::Validate.of(&validation.cluster).flag_if(args.network, "--network").option("--wait", "10m");
+    let again = || args.wait.is_none().then(|| waiting.into());
     diagnostic.next = first.next.clone().or_else(again);
     session.complain(&Refusal::Diagnostic(diagnostic));
     Ok(exit::ERROR)

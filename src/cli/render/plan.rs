@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::cli::advice::Meant;
 use crate::cli::render::entry::{self, Entry};
 use crate::cli::render::section::Section;
 use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
@@ -25,8 +24,6 @@ const SHOWN_MACHINES: usize = 12;
 #[derive(Clone, Copy, Debug)]
 pub struct PlanView<'a> {
     pub plan: &'a Plan,
-    /// Completes the commands in its texts.
-    pub meant: &'a Meant,
     /// Where the state is.
     pub location: &'a str,
     /// The account, where it is known.
@@ -62,11 +59,11 @@ impl PlanView<'_> {
             }
         }
         for warning in &self.plan.warnings {
-            page.flow(0, 4, vec![ink(Ink::Warn, "warning: "), self.meant.complete(warning).into()]);
+            page.flow(0, 4, vec![ink(Ink::Warn, "warning: "), warning.into()]);
         }
         for problem in &self.plan.errors {
             page.flow(0, 4, vec![ink(Ink::Bad, "error: "), ink(Ink::Strong, &problem.what)]);
-            page.labelled(2, 10, "next", vec![self.meant.complete(problem.advice()).into()]);
+            page.labelled(2, 10, "next", vec![problem.advice().into()]);
         }
         if !self.plan.warnings.is_empty() || !self.plan.errors.is_empty() {
             page.blank();

@@ -1,7 +1,6 @@
 //! What plans look like on a screen.
 
 use super::*;
-use crate::cli::advice::Meant;
 use crate::cli::text::Page;
 use crate::desired::fixture;
 use crate::diagnostic::Diagnostic;
@@ -75,9 +74,7 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
 }
 
 fn view(plan: &Plan) -> PlanView<'_> {
-    static NOTHING: Meant = Meant { options: Vec::new(), cluster: None };
     PlanView {
-        meant: &NOTHING,
         plan,
         location: "s3://acme-clusters",
         account: "",

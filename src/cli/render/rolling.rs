@@ -10,6 +10,7 @@ use crate::plan::Work;
 use crate::report;
 use crate::rolling::upgrade::room;
 use crate::rolling::{Decision, Group, Line, Machine};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 /// Steps that are listed before the rest is counted.
@@ -64,7 +65,8 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     }
     if !prepared.bastions.is_empty() {
         let list = prepared.bastions.join(", ");
-        let text = format!("Left alone: {list}. Terminate a bastion, and kubewright update launches a new one.");
+        let text =
+            format!("Left alone: {list}. Terminate a bastion, and {} launches a new one.", Suggest::Update.of_this_cluster());
         page.flow(0, 2, vec![ink(Ink::Warn, text)]);
     }
     page.blank();

@@ -115,6 +115,11 @@ impl Faults {
         self.planned.push(Planned { when, fault, seen });
     }
 
+    pub(super) fn keep_lasting(&self) -> Self {
+        let lasts = |planned: &&Planned| matches!((&planned.when, &planned.fault), (When::Every(_), Fault::Before(_)));
+        Self { planned: self.planned.iter().filter(lasts).cloned().collect(), choose: None }
+    }
+
     pub(super) fn set(&mut self, choose: Choose) {
         self.choose = Some(choose);
     }

@@ -117,6 +117,14 @@ impl FakeCloud {
         Self::of(inner.world.clone(), inner.console.clone())
     }
 
+    /// A fork in which the faults of every call of an action persist.
+    #[must_use]
+    pub fn fork_with_faults(&self) -> Self {
+        let fork = self.fork();
+        fork.lock().faults = self.lock().faults.keep_lasting();
+        fork
+    }
+
     /// The same account through a gate of its own, as another process sees it: the closure is given each action, and whether it
     /// changes something.
     #[must_use]

@@ -3,6 +3,7 @@
 use crate::cloud::CloudError;
 use crate::cloud::calls::{CALLS, Grant, Part, Service};
 use crate::diagnostic::Diagnostic;
+use crate::suggestion::Suggest;
 
 /// AWS owns the service control policies of such an account, so no administrator can help.
 const PROJECTS: &str = "an account that AWS calls a project has one region: us-east-2, eu-north-1 or ap-southeast-2; \
@@ -36,7 +37,8 @@ pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
     }
     diagnostic.next(format!(
         "allow {action} in the IAM policy of these credentials, then run the same command again; \
-         kubewright export iam-policy --help shows how to get all that a cluster needs"
+         this prints all policies that are needed:  {}",
+        Suggest::ExportIamPolicy.of_this_spec()
     ))
 }
 

@@ -6,6 +6,7 @@ use jiff::tz::Offset;
 
 use crate::cluster::pins::{DEFAULT_MINOR, KUBERNETES, Pin};
 use crate::cluster::{Cluster, KubernetesVersion};
+use crate::suggestion::Suggest;
 
 fn find_past_end(pin: &Pin, now: Timestamp) -> Option<Date> {
     pin.end_of_life.filter(|end| *end < Offset::UTC.to_datetime(now).date())
@@ -21,7 +22,7 @@ pub fn warn_of_end_of_life(cluster: &Cluster, is_new: bool, now: Timestamp) -> O
         None => "a newer kubewright knows the maintained minors".to_owned(),
         Some(version) if !cluster.has_apt() => format!("{version} is maintained, and needs another bundle"),
         Some(version) if is_new => format!("write kubernetes = \"{version}\""),
-        Some(version) => format!("`kubewright upgrade {} --to {version}` shows the upgrade", cluster.name),
+        Some(version) => format!("`{}` shows the upgrade", Suggest::Upgrade.of(&cluster.name).option("--to", version)),
     };
     let minor = cluster.kubernetes.minor_line();
     Some(format!("Kubernetes {minor} reached its end of life on {end}, and gets no security fixes; {advice}"))

@@ -10,6 +10,7 @@ use crate::observed::SeenHost;
 use crate::recorded::{KnownHost, NodePhase};
 use crate::remedy::{self, Fact};
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 
 pub(super) struct Asked<'a> {
     pub slot: &'a str,
@@ -128,7 +129,7 @@ impl HostReport {
         }
         let of_host = |text| format!("host {}: {text}", asked.slot);
         match &seen.dead {
-            Some(what) => self.refuse(asked, what, format!("kubewright update {} --yes", cluster.name)),
+            Some(what) => self.refuse(asked, what, Suggest::Update.of(&cluster.name).yes().to_string()),
             None if asked.has_joined() => {
                 seen.behind = said.behind(cluster, group).map_err(OperationError::Failed)?;
                 seen.runtime = Some(facts.runtime.as_str());

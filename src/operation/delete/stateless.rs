@@ -13,8 +13,8 @@ use crate::plan::found::objects;
 use crate::recorded::State;
 use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError};
-use crate::shell::word;
 use crate::store::{ClusterStore, Location, Stamp};
+use crate::suggestion::Suggest;
 
 /// Pointers of moved states that are followed.
 const MOVES: usize = 8;
@@ -125,13 +125,17 @@ impl TaggedCluster {
         };
         let refusal = match state {
             StampedState::ExistsIn(location) => Diagnostic::new(format!("cluster {name} has its state in {location}"))
-                .next(format!("kubewright delete cluster {name} --state {}", word(&location))),
+                .next(Suggest::DeleteCluster.of(name).option("--state", &location)),
             StampedState::Lost | StampedState::Unknown(_) if self.evidence.is_protected => {
-                let next = format!("name its state with --state; if that is lost:  kubewright recover {name} -f FILE");
+                let next =
+                    format!("name its state with --state; if that is lost:  {}", Suggest::Recover.of(name).option("-f", "FILE"));
                 Diagnostic::new(format!("cluster {name} is protected: prevent_destroy = true")).next(next)
             }
             StampedState::Unknown(why) if !is_lost => {
-                let next = format!("name it with --state; if it is really lost:  kubewright delete cluster {name} --state-lost");
+                let next = format!(
+                    "name it with --state; if it is really lost:  {}",
+                    Suggest::DeleteCluster.of(name).flag("--state-lost")
+                );
                 Diagnostic::new(format!("cluster {name} may still have a state: {why}")).next(next)
             }
             StampedState::Lost | StampedState::Unknown(_) => return Ok(()),

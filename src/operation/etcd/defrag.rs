@@ -16,6 +16,7 @@ use crate::inspect::{EtcdStatus, MemberStatus, Space, quota_of};
 use crate::remedy::Fact;
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
+use crate::suggestion::Suggest;
 
 /// How long a member may take to catch up after its defragmentation.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -134,7 +135,7 @@ async fn pass_gate(site: &LiveCluster) -> Result<EtcdStatus, OperationError> {
         (Fact::Known(true), None, None) => return Ok(status),
     };
     let problem = Diagnostic::new(format!("etcd cannot be defragmented now: {why}"));
-    Err(OperationError::Refused(vec![problem.next(format!("kubewright validate {}", site.state.cluster))]))
+    Err(OperationError::Refused(vec![problem.next(Suggest::Validate.of(&site.state.cluster))]))
 }
 
 async fn wait_for_gate(run: &LockedRun<'_>, site: &LiveCluster) -> Result<EtcdStatus, OperationError> {

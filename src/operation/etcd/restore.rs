@@ -20,6 +20,7 @@ use crate::run::keys::{outdate_copies, set_keyring};
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
 use crate::store::{Restore, RestorePhase, Snapshot};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 use super::{LiveCluster, Reader, newest};
@@ -116,22 +117,23 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
     let cluster = &site.state.cluster;
     let snapshot = match found {
         Some(Ok(snapshot)) => snapshot,
-        Some(Err(why)) => return Err(refused(id, why, format!("kubewright etcd list {cluster}"))),
+        Some(Err(why)) => return Err(refused(id, why, Suggest::EtcdList.of(cluster).to_string())),
         None => return Err(OperationError::UnknownSnapshot { cluster: cluster.clone(), id: id.to_owned(), known: names }),
     };
-    let list = format!("kubewright etcd list {cluster}");
+    let list = Suggest::EtcdList.of(cluster).to_string();
     if snapshot.uid != site.state.uid {
         let why = format!("it belongs to another cluster of that name (uid {}, this one is {})", snapshot.uid, site.state.uid);
         return Err(refused(&snapshot.id, why, list));
     }
     if let Some(slot) = site.unready.first() {
         let why = format!("control-plane node {slot} has not joined, or is about to leave: it would keep its old data");
-        let next = format!("kubewright update {cluster} --yes, or kubewright rolling-update {cluster} --abort --yes");
+        let next =
+            format!("{}, or {}", Suggest::Update.of(cluster).yes(), Suggest::RollingUpdate.of(cluster).flag("--abort").yes());
         return Err(refused(&snapshot.id, why, next));
     }
     if site.planes().is_empty() || site.fleet.members().is_empty() {
         let why = "no control-plane node is left to restore it on".to_owned();
-        return Err(refused(&snapshot.id, why, format!("kubewright update {cluster} --yes      (launches new ones)")));
+        return Err(refused(&snapshot.id, why, format!("{}      (launches new ones)", Suggest::Update.of(cluster).yes())));
     }
     let (status, ..) = site.status().await?;
     let installed = policy(site.state.model.kubernetes).etcd.to_owned();
@@ -163,7 +165,7 @@ fn refused(id: &str, why: String, next: String) -> OperationError {
 
 fn damaged(snapshot: &Snapshot, trouble: Result<String, OperationError>) -> OperationError {
     match trouble {
-        Ok(why) => refused(&snapshot.id, why, format!("kubewright etcd list {}      (choose another)", snapshot.cluster)),
+        Ok(why) => refused(&snapshot.id, why, format!("{}      (choose another)", Suggest::EtcdList.of(&snapshot.cluster))),
         Err(error) => error,
     }
 }

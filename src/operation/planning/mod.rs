@@ -30,9 +30,9 @@ use crate::run::here::anywhere;
 use crate::run::opened::Opened;
 use crate::run::outdated::{Evidence, read_tag};
 use crate::run::{Env, OperationError, SpecFile};
-use crate::shell::word;
 use crate::spec::line_of;
 use crate::store::Held;
+use crate::suggestion::Suggest;
 
 /// A plan with all that it was made from.
 pub struct Prepared {
@@ -251,8 +251,7 @@ pub(super) async fn make_plan(
     if let Some(spec) = spec.filter(|_| opened.new_revision && !request.create && request.edited.is_none()) {
         findings.warnings.extend(history::describe_undone(&opened.store, &opened.state, spec).await);
     }
-    let file = spec.map(|spec| format!(" -f {}", word(&spec.file))).unwrap_or_default();
-    let abandon_command = format!("kubewright update {}{file} --abandon", cluster.name);
+    let abandon_command = Suggest::Update.of(&cluster.name).each("-f", spec.map(|spec| &spec.file)).flag("--abandon").to_string();
     let locate_key = |key: &str| spec.and_then(|spec| Some(format!("{}:{}", spec.file, line_of(&spec.bytes, key)?)));
     // Whoever applies a saved plan has read it, so it needs no further consent.
     let asks_for_consent = request.saved.is_none();

@@ -12,6 +12,7 @@ use crate::plan::scaling::leaving::with_slots;
 use crate::recorded::{Replacing, State};
 use crate::remedy::{self, Fact};
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 
 impl Rollout {
     /// Adds them to those that need an update. Returns what the state has to remember, so that a later run replaces no new machine.
@@ -48,7 +49,7 @@ impl Rollout {
         match self.cluster.platform {
             Platform::Ec2(_) => {}
             Platform::Hosts => {
-                let next = format!("remove it from the spec:  kubewright edit cluster {cluster}");
+                let next = format!("remove it from the spec:  {}", Suggest::Edit.of(cluster));
                 return refuse(format!("{typed} cannot be replaced: kubewright neither creates nor terminates hosts"), next);
             }
         }
@@ -64,10 +65,10 @@ impl Rollout {
         };
         let group = Slot::read(&slot, self.cluster.region()).and_then(|slot| self.cluster.group(&slot.group));
         let Some(group) = group else {
-            return refuse(format!("the spec has no group for {slot}"), format!("kubewright update {cluster}"));
+            return refuse(format!("the spec has no group for {slot}"), Suggest::Update.of(cluster).to_string());
         };
         if let Some(terminate) = remedy::terminate(&instance, &Fact::Known(group.role != Role::Bastion)) {
-            let next = format!("{terminate} --region {}; then:  kubewright update {cluster} --yes", state.region);
+            let next = format!("{terminate} --region {}; then:  {}", state.region, Suggest::Update.of(cluster).yes());
             return refuse(format!("{slot} is not a Kubernetes node"), next);
         }
         self.request.groups = vec![group.name.clone()];

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::diagnostic::Diagnostic;
 use crate::rolling::Time;
+use crate::suggestion::Suggest;
 
 /// A machine is cordoned again whenever another one has failed meanwhile, so a few repeats are normal.
 const REPEATS: u32 = 5;
@@ -45,6 +46,8 @@ impl Watchdog {
 }
 
 fn stalled(why: &str) -> Diagnostic {
-    Diagnostic::new(format!("the roll makes no progress: {why}"))
-        .next("look for a controller or a person that undoes it; kubewright validate shows the state of the nodes")
+    Diagnostic::new(format!("the roll makes no progress: {why}")).next(format!(
+        "look for a controller or a person that undoes it; {} shows the state of the nodes",
+        Suggest::Validate.of_this_cluster()
+    ))
 }

@@ -9,6 +9,7 @@ use crate::recipe::Bundle;
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::recorded::{NodePhase, State};
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 use crate::task::Needs;
 
 /// What the survey has found.
@@ -41,7 +42,7 @@ pub(super) fn refuse_other_runtimes(rollout: &Rollout, state: &State) -> Result<
     let other = serving.map(|(slot, _)| slot).find(|slot| rollout.changes_runtime(state, slot));
     refuse(Vec::from_iter(other.map(|slot| {
         Diagnostic::new(format!("{slot} does not have the container runtime of its group yet"))
-            .next(format!("first:  kubewright rolling-update {} --yes", state.cluster))
+            .next(format!("first:  {}", Suggest::RollingUpdate.of(&state.cluster).yes()))
     })))
 }
 
@@ -64,7 +65,7 @@ pub(super) fn refuse_unborn(state: &State) -> Result<(), OperationError> {
 
 /// A roll asks etcd before each step, so only an update can begin a new one.
 pub(super) fn refuse_lost_control_plane(state: &State, observed: &crate::observed::Observed) -> Result<(), OperationError> {
-    let lost = Diagnostic::new("no working control-plane node is left").next(format!("kubewright update {}", state.cluster));
+    let lost = Diagnostic::new("no working control-plane node is left").next(Suggest::Update.of(&state.cluster));
     refuse(Vec::from_iter(crate::plan::limited::has_lost_control_plane(state, observed).then_some(lost)))
 }
 

@@ -14,6 +14,7 @@ use crate::diagnostic::Diagnostic;
 use crate::recorded::{Node, State};
 use crate::rolling::{Decision, LOOK, Machine, Stage, Step, View, Work, next_step};
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 
 use super::observer::{Memory, Observer};
 use super::progress::Watchdog;
@@ -274,7 +275,7 @@ fn keep(
     };
     match (&step.work, &failure) {
         (_, Failure::Record(why)) => {
-            let next = "kubewright lock status says which run holds the lock";
+            let next = format!("{} says which run holds the lock", Suggest::LockStatus.of_this_cluster());
             return Some(Diagnostic::new(why.to_string()).next(next));
         }
         // Only where there is no room does the old machine go first: after any other refusal nothing may be taken away.

@@ -12,6 +12,7 @@ use crate::cluster::{InstanceGroup, KubernetesVersion, Role, Runtime, UpgradeBy,
 use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 use crate::recorded::State;
+use crate::suggestion::Suggest;
 
 /// Logins at once.
 const AT_ONCE: usize = 16;
@@ -34,10 +35,10 @@ impl RuntimeSupport {
             join(&self.lacking),
             to.minor_line()
         );
-        let edit = |group: &String| format!(" --set instance_group.{group}.runtime=containerd-upstream");
-        let edits: String = self.lacking.iter().map(edit).collect();
+        let edits = self.lacking.iter().map(|group| format!("instance_group.{group}.runtime=containerd-upstream"));
+        let (update, roll) = (Suggest::Update.of(cluster).each("--set", edits).yes(), Suggest::RollingUpdate.of(cluster).yes());
         let next = format!(
-            "move to containerd 2 with `kubewright update {cluster}{edits} --yes`, then `kubewright rolling-update {cluster} --yes`; \
+            "move to containerd 2 with `{update}`, then `{roll}`; \
              or use --force if the release notes say that this kubelet still works without it"
         );
         Some(Diagnostic::new(what).next(next))

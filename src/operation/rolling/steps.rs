@@ -9,6 +9,7 @@ use crate::observed::Observed;
 use crate::plan::{Action, ActionId, ActionKind, Call, Plan, Until, Verb, Work as Does, retire};
 use crate::recorded::{Node, NodePhase, State};
 use crate::rolling::{Step, Work};
+use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 use super::{Rollout, has_joined, publication};
@@ -128,7 +129,9 @@ fn made(rollout: &Rollout, state: &State, step: &Step, wanted: impl Fn(&Action) 
     match (actions.is_empty(), plan.errors.first()) {
         (false, _) => Ok(actions),
         (true, Some(error)) => Err(error.what.clone()),
-        (true, None) => Err(format!("the plan has no machine {}; kubewright update says what is missing", step.slot)),
+        (true, None) => {
+            Err(format!("the plan has no machine {}; {} says what is missing", step.slot, Suggest::Update.of_this_cluster()))
+        }
     }
 }
 

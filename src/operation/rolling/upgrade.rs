@@ -28,6 +28,7 @@ use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
 use crate::run::{Env, OperationError};
 use crate::store::Recorder;
+use crate::suggestion::Suggest;
 
 use super::apis::{self, ApiUse, ApiUses};
 use super::etcd::{Patch, patches};
@@ -187,7 +188,8 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
 }
 
 fn stop(what: &str, cluster: &str) -> Diagnostic {
-    Diagnostic::new(what).next(format!("remove it from the spec, then kubewright update {cluster} -f FILE --yes"))
+    Diagnostic::new(what)
+        .next(format!("remove it from the spec, then {}", Suggest::Update.of(cluster).option("-f", "FILE").yes()))
 }
 
 /// As it is after a hop that went well, also where something blocks it.

@@ -11,6 +11,7 @@ use crate::clock::Clock;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Query, certificates};
 use crate::recipe::Fleet;
+use crate::suggestion::Suggest;
 
 use super::Examination;
 
@@ -60,7 +61,7 @@ impl Examination<'_> {
     /// Nobody renews a CA. One that expires within half a year is a warning, and within a month a problem.
     pub(super) fn cas(&self, problems: &mut Vec<Diagnostic>, warnings: &mut Vec<String>) {
         let (pki, now) = (&self.fleet.pki, self.env.clock.now());
-        let rotate = format!("kubewright certs rotate ca {}", self.state.cluster);
+        let rotate = Suggest::RotateCa.of(&self.state.cluster).to_string();
         let ends = pki.signers.cas().into_iter().filter_map(|(name, cert, _)| Some((crate::pki::expiry(cert).ok()?, name)));
         for (until, name) in ends {
             let (left, day) = (until.duration_since(now).as_secs(), until.strftime("%F"));
@@ -90,7 +91,7 @@ impl Examination<'_> {
                     )
                 }
             };
-            Diagnostic::new(what).next(format!("kubewright certs renew {} --yes", self.state.cluster))
+            Diagnostic::new(what).next(Suggest::CertsRenew.of(&self.state.cluster).yes())
         });
         told.collect()
     }

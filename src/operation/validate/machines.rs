@@ -9,6 +9,7 @@ use crate::cluster::Platform;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Look, Query, Vitals};
 use crate::remedy::{self, Fact};
+use crate::suggestion::Suggest;
 
 impl Examination<'_> {
     /// Asks the machines of nodes that do not work, all at once; gives what to type for each slot.
@@ -44,13 +45,13 @@ impl Examination<'_> {
     /// Why a node does not work: what AWS says of its instance, then what its machine says of itself.
     async fn cause(&self, row: &NodeRow) -> (Option<Look>, Option<Diagnostic>) {
         let cause = |what: String, next: Option<String>| (None, Some(Diagnostic::new(what).maybe_next(next)));
-        let update = Some(format!("kubewright update {} --yes", self.state.cluster));
+        let update = Some(Suggest::Update.of(&self.state.cluster).yes().to_string());
         match self.observed.instances.iter().find(|instance| instance.id == row.instance) {
             Some(instance) if instance.runs() => {}
             Some(instance) if instance.is_stopped() => {
                 let mut start = format!("aws ec2 start-instances --instance-ids {}", instance.id);
                 if !row.role.serves_api() {
-                    start += &format!("; or replace it:  kubewright update {} --yes", self.state.cluster);
+                    start += &format!("; or replace it:  {}", Suggest::Update.of(&self.state.cluster).yes());
                 }
                 return cause(format!("its instance is {}", instance.state), Some(start));
             }
@@ -72,7 +73,7 @@ impl Examination<'_> {
         let cause = look.cause().map(|cause| {
             let next = match (&cause.next, network) {
                 (Some(fix), _) => Some(row.on(fix)),
-                (None, _) if look.has_expired() => Some(format!("kubewright certs renew {} --yes", self.state.cluster)),
+                (None, _) if look.has_expired() => Some(Suggest::CertsRenew.of(&self.state.cluster).yes().to_string()),
                 (None, _) if !look.joined => update,
                 (None, Some((namespace, name))) => Some(format!("kubectl -n {namespace} rollout restart daemonset/{name}")),
                 (None, None) => None,

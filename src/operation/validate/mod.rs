@@ -35,6 +35,7 @@ use crate::recorded::State;
 use crate::remedy::Fact;
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};
+use crate::suggestion::Suggest;
 pub use certificates::CertificateEnd;
 use certificates::ends;
 use findings::Seen;
@@ -360,7 +361,7 @@ fn machines(state: &State, observed: &Observed) -> Vec<Diagnostic> {
         if live.len() < group.slot_count() as usize {
             let what = format!("instance group {}: {} of {} instances exist", group.name, live.len(), group.slot_count());
             // `update` makes no lost control plane anew.
-            let next = (!group.role.serves_api()).then(|| format!("kubewright update {} --yes", state.cluster));
+            let next = (!group.role.serves_api()).then(|| Suggest::Update.of(&state.cluster).yes().to_string());
             problems.push(Diagnostic::new(what).maybe_next(next));
         }
         let still = live.iter().filter(|instance| !instance.runs());

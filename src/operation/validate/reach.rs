@@ -5,6 +5,7 @@ use crate::cluster::{Platform, Role};
 use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Etcd, Query};
+use crate::suggestion::Suggest;
 
 impl Examination<'_> {
     pub(super) async fn ways(&self, answering: &[String]) -> Vec<Diagnostic> {
@@ -25,7 +26,7 @@ impl Examination<'_> {
             let known = self.state.nodes.get(&machine.slot).filter(|node| !node.adopted || node.peers != Default::default());
             if known.is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
                 let what = format!("{} points to machines that do not serve the API", machine.slot);
-                problems.push(Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name)));
+                problems.push(Diagnostic::new(what).next(Suggest::Update.of(&model.name).yes()));
             }
         }
         problems
@@ -74,9 +75,7 @@ impl Examination<'_> {
         });
         let strangers = members.iter().flatten().filter(|member| machines.iter().all(|machine| machine.node != member.name));
         let strangers = strangers.map(|member| format!("etcd member {} belongs to no machine of the cluster", member.id));
-        ill.chain(strangers)
-            .map(|what| Diagnostic::new(what).next(format!("kubewright etcd status {}", self.state.cluster)))
-            .collect()
+        ill.chain(strangers).map(|what| Diagnostic::new(what).next(Suggest::EtcdStatus.of(&self.state.cluster))).collect()
     }
 
     /// A private hosted zone that does not answer the cluster's machines.
@@ -85,7 +84,7 @@ impl Examination<'_> {
         let (records, vpc) = (id(ResourceId::Records)?, id(ResourceId::Vpc)?);
         let zone = self.observed.hosted_zones.iter().find(|zone| zone.id == *records)?;
         let what = format!("private hosted zone {} does not serve {vpc}: machines do not find the API by its name", zone.id);
-        let next = format!("kubewright update {} --yes", self.state.cluster);
+        let next = Suggest::Update.of(&self.state.cluster).yes().to_string();
         (zone.serves(vpc) == Some(false)).then(|| Diagnostic::new(what).next(next))
     }
 
@@ -95,7 +94,7 @@ impl Examination<'_> {
         if model.api.load_balancer.is_none() {
             return vec![];
         }
-        let fix = |what: String| Diagnostic::new(what).next(format!("kubewright update {} --yes", model.name));
+        let fix = |what: String| Diagnostic::new(what).next(Suggest::Update.of(&model.name).yes());
         let mut values = self
             .observed
             .records
@@ -135,7 +134,7 @@ impl Examination<'_> {
         let what = format!("{name} resolves to {}, the API answers at {}", words(&published), words(&serving));
         // An update publishes those that run, whether they answer or not.
         let next = (answering.len() == self.fleet.ready_control_planes.len())
-            .then(|| format!("kubewright update {} --yes", self.state.cluster));
+            .then(|| Suggest::Update.of(&self.state.cluster).yes().to_string());
         (published != serving).then_some(Diagnostic::new(what).maybe_next(next))
     }
 }

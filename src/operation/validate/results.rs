@@ -8,6 +8,7 @@ use crate::diagnostic::Diagnostic;
 use crate::inspect::{self, Manifests, Query, full_etcd, quota_of};
 use crate::recorded::NodePhase;
 use crate::shell::word;
+use crate::suggestion::Suggest;
 
 impl Examination<'_> {
     /// `answering` are the control-plane nodes whose API servers are ready. `first_node` is the index of the first problem of Nodes and pods.
@@ -56,7 +57,7 @@ impl Examination<'_> {
             let group = self.fleet.group_of(machine).filter(|group| group.scaling().is_none())?;
             let lost = seen.lost_labels(&machine.node, group, &machine.marks.labels);
             let what = format!("the Node of {} has lost labels: {}", machine.slot, lost.join(", "));
-            (!lost.is_empty()).then(|| Diagnostic::new(what).next(format!("kubewright update {} --yes", self.state.cluster)))
+            (!lost.is_empty()).then(|| Diagnostic::new(what).next(Suggest::Update.of(&self.state.cluster).yes()))
         });
         problems.collect()
     }
@@ -69,8 +70,8 @@ impl Examination<'_> {
         }
         let cluster = &self.state.cluster;
         let next = match row.slot == row.instance {
-            true => format!("kubewright delete instance {} --name {cluster}", row.instance),
-            false if self.has_joined(&row.slot) => format!("kubewright update {cluster} --yes"),
+            true => Suggest::DeleteInstance.of(cluster).operand(&row.instance).to_string(),
+            false if self.has_joined(&row.slot) => Suggest::Update.of(cluster).yes().to_string(),
             false => return None,
         };
         Some(Diagnostic::new(format!("{} runs, but the cluster no longer has its Node {}", row.slot, row.node())).next(next))

@@ -5,6 +5,7 @@ use crate::diagnostic::Diagnostic;
 use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 
 impl Examination<'_> {
     /// A group that is on its way to more machines is no problem as long as it has its minimum, and its launches work.
@@ -17,7 +18,7 @@ impl Examination<'_> {
         for (group, _, scaling) in self.state.model.scaled() {
             let Some(seen) = seen.iter().find(|seen| seen.instance_group() == group.name) else {
                 let what = format!("instance group {} has no Auto Scaling group", group.name);
-                validation.problems.push(Diagnostic::new(what).next(format!("kubewright update {name} --yes")));
+                validation.problems.push(Diagnostic::new(what).next(Suggest::Update.of(name).yes()));
                 continue;
             };
             let what = format!("instance group {}: {} of {} machines have joined", group.name, seen.serving(), seen.desired);

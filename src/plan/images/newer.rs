@@ -6,6 +6,7 @@ use super::{is_of, key};
 use crate::cluster::{Cluster, ImageAlias, InstanceGroup};
 use crate::observed;
 use crate::recorded::{PinnedImage, State};
+use crate::suggestion::Suggest;
 
 /// What an update does about the images of aliases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,11 +52,10 @@ pub fn told(cluster: &Cluster, recorded: &State, images: &[observed::Image]) -> 
     }
     let sentence = |(name, (groups, old)): (&str, (Vec<&str>, BTreeSet<&str>))| {
         format!(
-            "{name} is newer than the image of {} ({}); `kubewright update {} --new-images` selects it, and \
-                `rolling-update` then replaces their machines",
+            "{name} is newer than the image of {} ({}); `{}` selects it, and `rolling-update` then replaces their machines",
             groups.join(", "),
             old.into_iter().collect::<Vec<_>>().join(", "),
-            cluster.name
+            Suggest::Update.of(&cluster.name).flag("--new-images")
         )
     };
     newer.into_iter().map(sentence).collect()

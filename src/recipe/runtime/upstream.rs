@@ -11,6 +11,7 @@ use crate::diagnostic::Diagnostic;
 use crate::recipe::Bundle;
 use crate::recipe::downloads::{Download, Install};
 use crate::recipe::steps::{List, MINUTE, Work, body};
+use crate::suggestion::Suggest;
 
 pub(super) const SETUP: Setup = Setup {
     paths: "/usr/local/bin/containerd /usr/local/bin/containerd-shim-runc-v2 /usr/local/bin/ctr /usr/local/sbin/runc \
@@ -117,6 +118,9 @@ fn check_bundle(cluster: &Cluster, root: &Path) -> Option<Diagnostic> {
         }
         (Some(_), _) => None,
     })?;
-    let next = "create a new bundle from this spec:  kubewright bundle create -f FILE --out DIR";
+    let next = format!(
+        "create a new bundle from this spec:  {}",
+        Suggest::BundleCreate.unnamed().option("-f", "FILE").option("--out", "DIR")
+    );
     Some(Diagnostic::new(format!("the bundle {} {what}", root.display())).next(next))
 }

@@ -3,6 +3,7 @@
 use crate::cluster::Quorum;
 use crate::rolling::gate::{self, member_of};
 use crate::rolling::{Decision, Machine, Stage, Step, View, Work, failed, in_work};
+use crate::suggestion::Suggest;
 
 /// `None`: no such machine is left.
 pub(in crate::rolling) fn remove_lost(view: &View) -> Option<Decision> {
@@ -18,11 +19,14 @@ pub(in crate::rolling) fn remove_lost(view: &View) -> Option<Decision> {
     let is_plane = |machine: &Machine| view.groups.get(machine.group).is_some_and(|group| group.control_plane);
     let what = format!("{} is gone", lost.slot);
     Some(if !view.machines.iter().any(|machine| is_plane(machine) && machine.is_live()) {
-        Decision::blocked(what, "kubewright update shows how the control plane is replaced")
+        Decision::blocked(what, format!("{} shows how the control plane is replaced", Suggest::Update.of_this_cluster()))
     } else if !view.force {
         Decision::blocked(
             what,
-            format!("finish without it, and replace it afterwards:  kubewright upgrade --to {to} --force --yes"),
+            format!(
+                "finish without it, and replace it afterwards:  {}",
+                Suggest::Upgrade.of_this_cluster().option("--to", to).flag("--force").yes()
+            ),
         )
     } else if view.is_stuck(lost) {
         failed(view, lost)

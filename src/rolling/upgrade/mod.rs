@@ -27,6 +27,7 @@ use crate::rolling::{
     Address, Cordon, Decision, Group, Health, Machine, Member, PATIENCE, READY, Stage, Step, Time, View, Work, beside, in_work,
     node_groups, nodes, stuck,
 };
+use crate::suggestion::Suggest;
 
 /// What comes next for machines that stay where they are.
 pub(super) fn next(view: &View) -> Decision {
@@ -100,11 +101,14 @@ impl<'a> Hop<'a> {
                 (Stage::Lost, _) => {
                     return Some(Decision::blocked(
                         format!("{slot} is gone"),
-                        "kubewright update, or rolling-update, replaces it first",
+                        format!("{}, or rolling-update, replaces it first", Suggest::Update.of_this_cluster()),
                     ));
                 }
                 (Stage::Requested | Stage::Created, _) => {
-                    return Some(Decision::blocked(format!("{slot} has not joined"), "kubewright update --yes joins it first"));
+                    return Some(Decision::blocked(
+                        format!("{slot} has not joined"),
+                        format!("{} joins it first", Suggest::Update.of_this_cluster().yes()),
+                    ));
                 }
                 (Stage::Joined, Health::NotReady(why)) if machine.unhealthy_before && !begun && !self.view.force => {
                     return Some(Decision::blocked(format!("{slot} is not Ready: {why}"), self.view.how_to_fix()));
@@ -119,11 +123,17 @@ impl<'a> Hop<'a> {
             let Some(to) = self.to else { continue };
             if let Some(newer) = machine.kubelet.max(machine.api).filter(|version| *version > to) {
                 let what = format!("{slot} runs {newer} already, newer than {to}: somebody has upgraded it by hand");
-                return Some(Decision::blocked(what, format!("kubewright upgrade --to {newer} upgrades all machines to it")));
+                return Some(Decision::blocked(
+                    what,
+                    format!("{} upgrades all machines to it", Suggest::Upgrade.of_this_cluster().option("--to", newer)),
+                ));
             }
             if let Some(older) = machine.api.filter(|api| api.minor + 1 < to.minor) {
                 let what = format!("{slot} runs {older}, and no minor may be skipped on the way to {to}");
-                return Some(Decision::blocked(what, "terminate it, and kubewright rolling-update replaces it"));
+                return Some(Decision::blocked(
+                    what,
+                    format!("terminate it, and {} replaces it", Suggest::RollingUpdate.of_this_cluster()),
+                ));
             }
         }
         None

@@ -158,7 +158,7 @@ async fn created(spec: &Spec) -> Option<Watched> {
 async fn run(watched: &Watched, args: &[&str]) -> Ran {
     let (streams, captured) = Streams::captured();
     let code = kubewright::cli::run(args, streams, watched).await;
-    let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
+    let ran = Ran::of(args.join(" "), code, &captured);
     ran.is_decent(false);
     ran
 }

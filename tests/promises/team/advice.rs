@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use kubewright::cli::advice::commands;
-
 use super::{Checked, Team};
 use crate::promises::gate::Script;
 use crate::support::world::{NAME, Ran, flat};
@@ -19,10 +17,9 @@ const ASIDES: [&str; 7] = ["export", "edit", "get", "history", "diff", "logs", "
 /// What a command suggests, in its order.
 fn read_advice(ran: &Ran) -> Vec<String> {
     let refusals = ran.out.lines().skip_while(|line| !line.starts_with("error:"));
-    let typed = refusals
-        .chain(ran.err.lines().take_while(|line| !line.starts_with("If you need")))
-        .flat_map(commands)
-        .filter_map(|command| command.strip_prefix("kubewright "));
+    let lines = Vec::from_iter(refusals.chain(ran.err.lines().take_while(|line| !line.starts_with("If you need"))));
+    let is_shown = |command: &&String| lines.iter().any(|line| line.contains(command.as_str()));
+    let typed = ran.suggestions.iter().filter(is_shown).filter_map(|command| command.strip_prefix("kubewright "));
     let is_step = |command: &&str| !command.contains("FILE") && !ASIDES.iter().any(|aside| command.starts_with(aside));
     let mut advice: Vec<String> = typed.filter(is_step).map(|command| command.replace("TYPE", "m5.large")).collect();
     let text = flat(&ran.to_string());

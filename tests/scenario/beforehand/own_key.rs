@@ -82,7 +82,7 @@ impl Outside for Keyed<'_> {
 async fn typed(world: &World, args: &[&str]) -> Ran {
     let (streams, captured) = Streams::captured();
     let code = kubewright::cli::run(args, streams, &Keyed(world)).await;
-    let ran = Ran { command: args.join(" "), code, out: captured.out.text(), err: captured.err.text() };
+    let ran = Ran::of(args.join(" "), code, &captured);
     ran.is_decent(false);
     ran
 }

@@ -10,6 +10,7 @@ use crate::bootstrap::{EtcdWork, NodeEvent};
 use crate::observe::scaling;
 use crate::recipe::Fleet;
 use crate::run::OperationError;
+use crate::suggestion::Suggest;
 
 impl Restoring<'_> {
     /// Restarts the kubelets that have no Node, and returns those machines. The control-plane nodes label them as they label any new one.
@@ -40,7 +41,7 @@ impl Restoring<'_> {
     }
 
     pub(super) fn warn_of_missing_node(&self, machine: &str, cause: &str) {
-        let replace = format!("kubewright delete instance {machine} --name {} --yes", self.site.state.cluster);
+        let replace = Suggest::DeleteInstance.of(&self.site.state.cluster).operand(machine).yes().to_string();
         self.listener(machine)(NodeEvent::Warning(format!("it has no Node: {cause}; to replace it:  {replace}")));
     }
 }

@@ -1,0 +1,110 @@
+//! Types what commands suggest.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::sync::{Arc, Mutex};
+
+use clap::Parser;
+use kubewright::cli::args::Cli;
+use kubewright::clock::{Clock, CountingIds, VirtualClock};
+use kubewright::suggestion::is_mark;
+
+use super::world::{Ran, Store, World, flat};
+
+/// A suggestion with one of these words is parsed, and not run.
+const NOT_RUN: [(&[&str], &str); 3] = [
+    (&["FILE", "DIR", "TYPE"], "a person fills it in"),
+    (&["ssh", "proxy", "edit"], "it starts another program"),
+    (&["--plan-out", "--kubeconfig", "--write", "bundle"], "it writes a file that the test may read"),
+];
+
+/// A failure with one of these phrases may suggest only commands that meet it again.
+const MAY_PERSIST: &[(&str, &str)] = &[];
+
+thread_local! {
+    /// A test that loops meets the same advice many times.
+    static FOLLOWED: RefCell<BTreeSet<String>> = RefCell::default();
+}
+
+fn split(command: &str) -> Vec<String> {
+    shlex::split(command).unwrap_or_else(|| panic!("a shell cannot read {command}"))
+}
+
+/// Every suggestion parses, and names the cluster and the state that were typed.
+pub fn check_words(ran: &Ran) {
+    assert!(!ran.out.contains(is_mark) && !ran.err.contains(is_mark), "the marks of a suggestion are printed\n{ran}");
+    if ran.suggestions.is_empty() {
+        return;
+    }
+    let typed = Cli::try_parse_from(["kubewright"].into_iter().chain(ran.command.split(' '))).ok();
+    let cluster = typed.as_ref().and_then(|cli| cli.command.cluster().or(cli.global.name.as_deref()));
+    for suggestion in &ran.suggestions {
+        let words = split(suggestion);
+        let has = |word: &str| words.iter().any(|one| one == word);
+        let cli = Cli::try_parse_from(&words).unwrap_or_else(|error| panic!("{suggestion}: {error}\n{ran}"));
+        assert!(has("--state") || !ran.command.contains(" --state "), "{suggestion} lacks the state\n{ran}");
+        let means = |name: &str| match cli.command.cluster().or(cli.global.name.as_deref()) {
+            Some(named) => named == name,
+            None => [name, "-f", "--plan", "clusters"].into_iter().any(has),
+        };
+        assert!(cluster.is_none_or(means) || ran.err.contains("no cluster"), "{suggestion} is of another cluster\n{ran}");
+    }
+}
+
+/// The first error, on one line.
+fn read_error(ran: &Ran) -> Option<String> {
+    let mut lines = ran.err.lines().chain(ran.out.lines()).skip_while(|line| !line.starts_with("error: "));
+    let first = lines.next()?;
+    Some(flat(&lines.take_while(|line| line.starts_with("       ")).fold(first.to_owned(), |all, line| all + line)))
+}
+
+/// Runs each suggestion in a fork whose faults persist. None may be wrong usage, and one must get past the error.
+/// With `KUBEWRIGHT_ADVICE_LOG=FILE` the verdicts are appended there, and no test fails for them.
+pub fn follow(world: &World, ran: &Ran) {
+    let error = read_error(ran);
+    let shape = format!("{error:?} {:?}", ran.suggestions).replace(|c: char| c.is_ascii_digit(), "");
+    if matches!(world.store, Store::Folder(..)) || !FOLLOWED.with_borrow_mut(|followed| followed.insert(shape)) {
+        return;
+    }
+    let is_run =
+        |words: &Vec<String>| !words.iter().any(|word| NOT_RUN.iter().any(|(all, _)| all.iter().any(|one| word.ends_with(one))));
+    let runnable = ran.suggestions.iter().map(|one| split(one)).filter(is_run);
+    let results = Vec::from_iter(runnable.map(|words| run_in_fork(world, &words)));
+    let said = flat(&ran.to_string());
+    let is_excused = MAY_PERSIST.iter().any(|(phrase, _)| said.contains(phrase)) || results.len() < ran.suggestions.len();
+    let is_stuck = error.is_some() && !is_excused && results.iter().all(|next| read_error(next) == error);
+    let fault = results.iter().find(|next| next.code == 64 || is_stuck);
+    match (std::env::var_os("KUBEWRIGHT_ADVICE_LOG"), fault) {
+        (Some(file), _) => {
+            let mut lines: String = results.iter().map(|next| format!("typed\t{}\t{}\n", next.command, next.code)).collect();
+            lines.extend(fault.map(|_| format!("fault\t{}\t{said}\n", std::thread::current().name().unwrap_or_default())));
+            std::fs::File::options().append(true).create(true).open(file).unwrap().write_all(lines.as_bytes()).unwrap();
+        }
+        (None, Some(next)) => panic!("the advice does not work\n{ran}\n{next}"),
+        (None, None) => {}
+    }
+}
+
+/// A runtime of its own keeps the test's clock where it is.
+pub fn run_in_fork(world: &World, words: &[String]) -> Ran {
+    let now = world.clock.now();
+    let run = async || {
+        let clock = Arc::new(VirtualClock::starting_at(now));
+        let fork = World {
+            store: Store::Memory(Arc::new(world.memory().fork(clock.clone()))),
+            cloud: world.cloud.fork_with_faults(),
+            nodes: world.nodes.fork(),
+            ids: Arc::new(CountingIds::starting_at(1 << 32)),
+            no_account: Mutex::new(world.no_account.lock().unwrap().clone()),
+            clock,
+            ..World::new()
+        };
+        fork.run_alone(&Vec::from_iter(words.iter().skip(1).map(String::as_str))).await
+    };
+    let in_runtime =
+        || tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap().block_on(run());
+    std::thread::scope(|scope| {
+        std::thread::Builder::new().stack_size(16 << 20).spawn_scoped(scope, in_runtime).unwrap().join().unwrap()
+    })
+}
