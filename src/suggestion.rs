@@ -38,6 +38,7 @@ macro_rules! verbs {
 
 verbs! {
     Adopt "adopt",
+    Apply "apply",
     Bake "bake",
     BundleCreate "bundle create",
     CertsRenew "certs renew",
@@ -128,6 +129,10 @@ pub struct Suggestion {
 }
 
 impl Suggestion {
+    pub fn verb(&self) -> Suggest {
+        self.verb
+    }
+
     pub fn operand(mut self, value: impl Display) -> Self {
         self.operands.push(value.to_string());
         self

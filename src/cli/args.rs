@@ -114,6 +114,12 @@ pub enum LogFormat {
 pub enum Command {
     Create(Box<CreateArgs>),
     Update(UpdateArgs),
+    #[command(
+        about = "Create a cluster, or update it if it exists",
+        long_about = "Create a cluster, or update it if it exists\n\nIt takes the options of `update`, and a saved plan of either kind.",
+        after_help = "Examples:\n  kubewright apply -f clusters/ha.toml --plan-out plan.json\n  kubewright apply --plan plan.json --yes"
+    )]
+    Apply(UpdateArgs),
     RollingUpdate(RollingArgs),
     Upgrade(UpgradeArgs),
     Delete(DeleteArgs),

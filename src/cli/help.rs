@@ -6,7 +6,7 @@ use crate::cli::args::Cli;
 
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Create and delete", &["create", "import", "adopt", "export", "unmanage", "delete"]),
-    ("Change", &["update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
+    ("Change", &["apply", "update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
     ("Inspect", &["get", "status", "validate", "history", "diff", "render"]),
     ("Troubleshoot", &["ssh", "logs", "proxy", "dump", "lock", "recover"]),
     ("Maintain", &["etcd", "certs", "state", "bake", "bundle"]),

@@ -5,9 +5,12 @@ use crate::run::CommandKind;
 
 pub(super) fn classify(command: &Command) -> CommandKind {
     match command {
-        Command::Create(_) | Command::Update(_) | Command::Edit(_) | Command::Scale(_) | Command::Rollback(_) => {
-            CommandKind::Update
-        }
+        Command::Create(_)
+        | Command::Update(_)
+        | Command::Apply(_)
+        | Command::Edit(_)
+        | Command::Scale(_)
+        | Command::Rollback(_) => CommandKind::Update,
         Command::RollingUpdate(_) => CommandKind::Roll,
         Command::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => CommandKind::Roll,
         Command::Delete(args) if names_group(&args.words) => CommandKind::Update,

@@ -32,6 +32,7 @@ use ui::{Manners, Streams, Ui};
 
 use crate::report::exit;
 use crate::shell::word;
+use crate::suggestion::Suggest;
 
 /// A command line that was understood.
 pub struct Parsed {
@@ -60,7 +61,7 @@ pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Re
     };
     let manners = Manners { colour, json_status: cli.global.log_format == LogFormat::Json };
     let ui = Ui::new(streams, manners, outside.clock());
-    let spec_flags = matches.subcommand_matches("create").map(args::list_spec_flags).unwrap_or_default();
+    let spec_flags = matches.subcommand().map(|(_, own)| args::list_spec_flags(own)).unwrap_or_default();
     let typed = Named { state: typed(&words, "--state"), option: typed(&words, "--name"), name: None, spec_flags };
     Ok(Parsed { cli, ui, command: words.iter().map(word).collect::<Vec<_>>().join(" "), typed })
 }
@@ -164,7 +165,8 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
     }
     match command {
         Command::Create(args) => boxed(|| command::change::create(session, *args)).await,
-        Command::Update(args) => boxed(|| command::change::update(session, args)).await,
+        Command::Update(args) => boxed(|| command::change::update(session, args, Suggest::Update)).await,
+        Command::Apply(args) => boxed(|| command::change::update(session, args, Suggest::Apply)).await,
         Command::RollingUpdate(args) => boxed(|| command::rolling::run(session, args)).await,
         Command::Upgrade(args) => boxed(|| command::upgrade::run(session, args)).await,
         Command::Delete(args) => boxed(|| command::delete::run(session, args)).await,

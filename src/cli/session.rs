@@ -17,7 +17,7 @@ use crate::cli::ui::Ui;
 use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
-use crate::spec::{Code, Loaded, Problems, Typed, place};
+use crate::spec::{Assignment, Code, Loaded, Problems, Typed, assign, place};
 use crate::suggestion::{Meant, unmarked};
 
 /// Why a command ended early.
@@ -53,6 +53,12 @@ impl Refusal {
     }
 }
 
+/// A spec file with `--set` and `--unset` applied; the file stays as it is.
+pub fn read_edited(path: &Path, edits: &[Assignment]) -> Result<Vec<u8>, Refusal> {
+    let bytes = spec_files::read(path).map_err(Refusal::Spec)?;
+    if edits.is_empty() { Ok(bytes) } else { Ok(assign(&bytes, edits).map_err(Refusal::Usage)?.0) }
+}
+
 /// What a command line says of the cluster, without what the environment says: the next command has that, too.
 #[derive(Clone, Debug, Default)]
 pub struct Named {
@@ -61,7 +67,7 @@ pub struct Named {
     pub option: Option<String>,
     /// The same, or by a word of its own.
     pub name: Option<String>,
-    /// The flags from which `create cluster` writes a spec.
+    /// The flags that write or edit a spec, such as `--zones` and `--set`.
     pub spec_flags: Vec<String>,
 }
 
@@ -137,7 +143,11 @@ impl Session<'_> {
 
     /// A spec of a cluster that may be registered. Files that it names as the registered one does need not be here: their contents are known.
     pub async fn next_spec(&self, path: &Path) -> Result<SpecFile, Refusal> {
-        let bytes = spec_files::read(path).map_err(Refusal::Spec)?;
+        self.next_spec_of(path, read_edited(path, &[])?).await
+    }
+
+    /// The same, of a text that need not be in that file.
+    pub async fn next_spec_of(&self, path: &Path, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
         let here = self.here();
         let mut loaded = spec_files::check(path, &bytes, &OwnFiles::new(&here));
         let lacks = |problems: &Problems| {

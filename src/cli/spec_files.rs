@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Read;
+use std::io::{IsTerminal, Read};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use crate::run::Here;
 use crate::spec::{self, Code, Loaded, MAX_BYTES, Problems, SpecFiles, place};
@@ -18,9 +19,7 @@ impl SpecFiles for DiskFiles {
         if file.metadata().is_ok_and(|metadata| metadata.is_dir()) {
             return Err("it is a directory".into());
         }
-        let mut bytes = Vec::new();
-        file.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(|error| reason(&error))?;
-        if bytes.len() as u64 > MAX_BYTES { Err("it is larger than 1 MiB".into()) } else { Ok(utf8(bytes)) }
+        read_limited(file)
     }
 
     fn resolve_links(&self, path: &Path) -> Option<PathBuf> {
@@ -31,6 +30,19 @@ impl SpecFiles for DiskFiles {
         std::env::home_dir().filter(|home| !home.as_os_str().is_empty())
     }
 }
+
+fn read_limited(source: impl Read) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    source.take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(|error| reason(&error))?;
+    if bytes.len() as u64 > MAX_BYTES { Err("it is larger than 1 MiB".into()) } else { Ok(utf8(bytes)) }
+}
+
+/// A pipe can be read only once.
+static STANDARD_INPUT: LazyLock<Result<Vec<u8>, String>> = LazyLock::new(|| {
+    let input = std::io::stdin();
+    let bytes = if input.is_terminal() { vec![] } else { read_limited(input)? };
+    if bytes.is_empty() { Err("nothing is piped to standard input".into()) } else { Ok(bytes) }
+});
 
 /// The files of whoever runs the command.
 pub struct OwnFiles<'a> {
@@ -120,8 +132,11 @@ pub fn load_file(path: &Path) -> Result<Loaded, Problems> {
     check(path, &read(path)?, &DiskFiles)
 }
 
-/// The bytes of a spec. The size is looked at before anything is read.
+/// The bytes of a spec; `-` is standard input. The size of a file is looked at before anything is read.
 pub fn read(path: &Path) -> Result<Vec<u8>, Problems> {
+    if path == Path::new("-") {
+        return STANDARD_INPUT.clone().map_err(|why| unreadable(path, why));
+    }
     let size = std::fs::metadata(path).map_err(|error| unreadable(path, reason(&error)))?.len();
     if size > MAX_BYTES {
         return Err(spec::too_large(&path.display().to_string(), size));

@@ -52,6 +52,7 @@ mod paste;
 mod permissions;
 mod person;
 mod pins;
+mod pipelines;
 mod plans;
 mod plugin;
 mod pod_roles;

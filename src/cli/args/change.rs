@@ -18,7 +18,7 @@ pub struct CreateArgs {
     /// The word `cluster`, and the name of a cluster that is created from flags; or the word `ig` and a new instance group
     #[arg(value_names = ["cluster|ig", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// The spec file
+    /// The spec file; - reads standard input
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
     /// Take the cluster's CAs from this directory, with kubeadm's file names
@@ -45,7 +45,7 @@ pub struct UpdateArgs {
     /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// A changed spec file, which becomes the next revision
+    /// A changed spec file, which becomes the next revision; - reads standard input
     #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
     /// Resolve image aliases such as debian-13 to their newest AMIs; rolling-update then replaces the machines with older ones

@@ -1,6 +1,5 @@
 //! The flags from which `create cluster` writes a spec. They are those of kops, with its older spellings as aliases.
 
-use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, ValueEnum};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -110,8 +109,9 @@ pub fn list_spec_flags(matches: &ArgMatches) -> Vec<String> {
     let mut words = vec![];
     for arg in definition.get_arguments().filter(|arg| arg.get_action().takes_values()) {
         let id = arg.get_id().as_str();
-        let Some(long) = arg.get_long().filter(|_| matches.value_source(id) == Some(ValueSource::CommandLine)) else { continue };
-        for values in matches.get_raw_occurrences(id).into_iter().flatten() {
+        let Some(long) = arg.get_long() else { continue };
+        // A command may not have this flag.
+        for values in matches.try_get_raw_occurrences(id).into_iter().flatten().flatten() {
             let value = Vec::from_iter(values.map(|value| value.to_string_lossy())).join(",");
             match arg.is_require_equals_set() {
                 true => words.push(format!("--{long}={value}")),

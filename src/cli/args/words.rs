@@ -7,7 +7,7 @@ impl Command {
     /// The cluster that is named by a word of its own, not by `--name`.
     pub fn cluster(&self) -> Option<&str> {
         let words = match self {
-            Self::Update(args) => &args.words,
+            Self::Update(args) | Self::Apply(args) => &args.words,
             Self::RollingUpdate(args) => &args.words,
             Self::Upgrade(args) => &args.words,
             Self::Edit(args) if args.group().is_some() => return None,

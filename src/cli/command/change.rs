@@ -1,4 +1,4 @@
-//! `create cluster` and `update`: one flow, the first revision or a later one.
+//! `create cluster`, `update` and `apply`: one flow, the first revision or a later one.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -15,7 +15,7 @@ use crate::cli::estimate::{describe_cost, estimate};
 use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
-use crate::cli::session::{Refusal, Session};
+use crate::cli::session::{Refusal, Session, read_edited};
 use crate::cli::text::{Page, count};
 use crate::operation::{
     End, Prepared, Report, UpdateRequest, apply_update, prepare_update, prepare_update_with_news, registered,
@@ -42,36 +42,41 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     if args.file.is_none() && args.apply.plan.is_none() {
         return Box::pin(super::create::run(session, args)).await;
     }
-    if args.flags != Default::default() || !args.set.edits().is_empty() {
-        return Err(Refusal::Usage("flags write a new spec, and do not go with --file or --plan; edit that file instead".into()));
+    if args.flags != Default::default() {
+        return Err(Refusal::Usage("flags write a new spec, and do not go with --file or --plan; use --set instead".into()));
     }
+    let edits = args.set.edits();
     let (own_cas, ca_dir) = (own_cas(session, args.ca_dir.as_deref())?, args.ca_dir.as_deref().map(Path::display));
     if let Some(plan) = &args.apply.plan {
-        let request = saved::request(session, plan, Command::Create, None, args.file.as_deref()).await?;
-        let command = command_of(plan, Suggest::CreateCluster, args.file.as_deref()).each("--ca-dir", ca_dir);
+        let request = saved::request(session, plan, Some(Command::Create), None, args.file.as_deref(), &edits).await?;
+        let command =
+            command_of(plan, Suggest::CreateCluster, args.file.as_deref()).with(set::flags(&edits)).each("--ca-dir", ca_dir);
         return run(session, UpdateRequest { own_cas, ..request }, args.apply.clone(), &command).await;
     }
     let file = args.file.unwrap_or_default();
-    let command = Suggest::CreateCluster.unnamed().option("-f", file.display()).each("--ca-dir", ca_dir);
-    let spec = session.spec(&file)?;
+    let command = Suggest::CreateCluster.unnamed().option("-f", file.display()).with(set::flags(&edits)).each("--ca-dir", ca_dir);
+    let spec = session.new_spec(&file, read_edited(&file, &edits)?)?;
     session.refuse_other(&spec, session.typed.name.as_deref())?;
     let spec = Some(spec);
     // `KUBEWRIGHT_CLUSTER` names the cluster that other commands mean; a new one is named by its spec.
     run(session, UpdateRequest { spec, create: true, own_cas, ..UpdateRequest::default() }, args.apply, &command).await
 }
 
-pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refusal> {
+/// `verb` is `update`, or `apply`, which also creates.
+pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
     let edits = args.set.edits();
-    if !edits.is_empty() && (args.file.is_some() || args.apply.plan.is_some() || args.apply.plan_out.is_some()) {
-        return Err(Refusal::Usage("--set and --unset change the stored spec, and do not go with --file or saved plans".into()));
+    if !edits.is_empty() && args.file.is_none() && args.apply.plan_out.is_some() {
+        return Err(Refusal::Usage("a saved plan with --set or --unset needs -f FILE; `get spec` prints one".into()));
     }
     if let Some(plan) = &args.apply.plan {
-        let request = saved::request(session, plan, Command::Update, given, args.file.as_deref()).await?;
-        return run(session, request, args.apply.clone(), &command_of(plan, Suggest::Update, args.file.as_deref())).await;
+        let kind = (verb == Suggest::Update).then_some(Command::Update);
+        let request = saved::request(session, plan, kind, given, args.file.as_deref(), &edits).await?;
+        let command = command_of(plan, verb, args.file.as_deref()).with(set::flags(&edits));
+        return run(session, request, args.apply.clone(), &command).await;
     }
     let spec = match &args.file {
-        Some(file) => Some(session.next_spec(file).await?),
+        Some(file) => Some(session.next_spec_of(file, read_edited(file, &edits)?).await?),
         None => None,
     };
     // `KUBEWRIGHT_CLUSTER` does not contradict a file that says its name itself.
@@ -83,7 +88,8 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
         }
     };
     let images = if args.new_images { Images::Newest } else { Images::Compared };
-    let command = Suggest::Update
+    let create = verb == Suggest::Apply && spec.is_some() && !is_created(session, &shown).await?;
+    let command = verb
         .of(&shown)
         .each("-f", args.file.as_deref().map(Path::display))
         .with(set::flags(&edits))
@@ -95,6 +101,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
     let request = UpdateRequest {
         name,
         spec,
+        create,
         images,
         retry: args.retry,
         abandon: args.abandon,
@@ -102,11 +109,16 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs) -> Result<u8, Refus
         all_addons: args.all_addons,
         ..UpdateRequest::default()
     };
-    if edits.is_empty() {
+    if edits.is_empty() || args.file.is_some() {
         return run(session, request, args.apply, &command).await;
     }
     let stored = registered(&session.env().await?, Some(&shown), None).await?;
     set::run(session, stored, &edits, request, args.apply, &command).await
+}
+
+/// Its first run has come to its end.
+async fn is_created(session: &Session<'_>, name: &str) -> Result<bool, OperationError> {
+    Ok(session.env().await?.store(name)?.load().await?.is_some_and(|held| held.state.applied > 0))
 }
 
 fn command_of(plan: &Path, verb: Suggest, file: Option<&Path>) -> Suggestion {
@@ -120,7 +132,11 @@ pub(super) async fn run(
     args: ApplyArgs,
     command: &Suggestion,
 ) -> Result<u8, Refusal> {
-    let env = session.env().await?;
+    let mut env = session.env().await?;
+    if request.create && command.verb() == Suggest::Apply {
+        // The history tells a cluster's first revision by this word.
+        env.command = format!("create by {}", env.command);
+    }
     if args.yes { apply(session, &env, &request, &args).await } else { dry_run(session, &env, &request, args, command).await }
 }
 
@@ -170,8 +186,7 @@ async fn dry_run(
     }
     if let Some(file) = &args.plan_out {
         saved::write(file, &prepared.to_save()?)?;
-        let verb = if request.create { Suggest::CreateCluster } else { Suggest::Update };
-        let command = command_of(file, verb, None).yes();
+        let command = command_of(file, command.verb(), None).with(&session.typed.spec_flags).yes();
         session.next("Nothing was changed. To apply exactly this:", &command, None);
         return Ok(pending(plan, &args));
     }

@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use crate::cli::output_file::OutputFile;
 use crate::cli::render::plan::PlanView;
-use crate::cli::session::{Refusal, Session};
-use crate::cli::spec_files::DiskFiles;
+use crate::cli::session::{Refusal, Session, read_edited};
 use crate::cli::text::Page;
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
@@ -17,21 +16,22 @@ use crate::plan::document::Command;
 use crate::plan::images::newer::Images;
 use crate::run::SpecFile;
 use crate::shell::word;
-use crate::spec::SpecFiles;
+use crate::spec::Assignment;
 
 /// Larger than the plan of any cluster that AWS's quotas allow.
 const MAX_BYTES: u64 = 1 << 29;
 
-/// What a saved plan asks for. `name` and `file` are those of the command line.
+/// What a saved plan asks for. `name`, `file` and `edits` are those of the command line; without `command` any plan is taken.
 pub async fn request(
     session: &Session<'_>,
     path: &Path,
-    command: Command,
+    command: Option<Command>,
     name: Option<&str>,
     file: Option<&Path>,
+    edits: &[Assignment],
 ) -> Result<UpdateRequest, Refusal> {
     let saved = read(path)?;
-    if saved.document.command != command {
+    if command.is_some_and(|command| command != saved.document.command) {
         let right = match saved.document.command {
             Command::Create => "create cluster",
             Command::Update => "update",
@@ -43,9 +43,9 @@ pub async fn request(
     if let Some(name) = name.or(session.typed.option.as_deref()).filter(|name| name != cluster) {
         return Err(Refusal::Usage(format!("{} is a plan of {cluster}, not of {name}", path.display())));
     }
-    let spec = spec(session, &saved, file).await?;
+    let spec = spec(session, &saved, file, edits).await?;
     let images = if saved.document.basis.new_images { Images::Newest } else { Images::Pinned };
-    let (name, create) = (Some(cluster.clone()), command == Command::Create);
+    let (name, create) = (Some(cluster.clone()), saved.document.command == Command::Create);
     Ok(UpdateRequest { name, spec, create, saved: Some(Arc::new(saved)), images, ..UpdateRequest::default() })
 }
 
@@ -63,22 +63,33 @@ fn read(path: &Path) -> Result<SavedPlan, Refusal> {
 
 /// The spec that the plan was made of, where it is still the same file. Its bytes are looked at first: one that is broken by now
 /// has moved all the same.
-async fn spec(session: &Session<'_>, saved: &SavedPlan, given: Option<&Path>) -> Result<Option<SpecFile>, Refusal> {
+async fn spec(
+    session: &Session<'_>,
+    saved: &SavedPlan,
+    given: Option<&Path>,
+    edits: &[Assignment],
+) -> Result<Option<SpecFile>, Refusal> {
     let basis = saved.document.basis.spec.as_ref();
     let Some(path) = given.map(Path::to_owned).or_else(|| basis.map(|basis| PathBuf::from(&basis.file))) else {
-        return Ok(None);
+        let refusal = Refusal::Usage("the plan is of the stored spec, so --set and --unset do not go with it".into());
+        return if edits.is_empty() { Ok(None) } else { Err(refusal) };
     };
+    let bytes = read_edited(&path, edits);
     if let Some(basis) = basis {
-        let moved = match DiskFiles.read(&path) {
-            Ok(bytes) if sha256(&bytes) == basis.sha256 => None,
-            Ok(_) => Some(format!("spec: {} has changed", path.display())),
-            Err(why) => Some(format!("spec: {} cannot be read: {why}; -f says where it is now", path.display())),
+        let moved = match &bytes {
+            Ok(bytes) if sha256(bytes) == basis.sha256 => None,
+            Ok(_) => Some(format!("spec: {} has changed, or the plan was made with other --set", path.display())),
+            Err(Refusal::Spec(problems)) => {
+                let why: String = problems.list.iter().map(|problem| problem.message.as_str()).collect();
+                Some(format!("spec: {why}; -f says where it is now"))
+            }
+            Err(_) => None,
         };
         if let Some(moved) = moved {
             return Err(saved.moved(vec![moved]).into());
         }
     }
-    session.next_spec(&path).await.map(Some)
+    session.next_spec_of(&path, bytes?).await.map(Some)
 }
 
 /// The plan as it was saved, for people.
