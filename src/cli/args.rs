@@ -17,6 +17,7 @@ pub use export::{
     CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, ImportKubeadmArgs, KubeconfigArgs, LoginMethod,
     TerraformArgs,
 };
+pub use files::SharedFiles;
 pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops, list_spec_flags};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
@@ -31,6 +32,7 @@ mod change;
 mod edit;
 mod etcd;
 mod export;
+mod files;
 mod flags;
 mod machines;
 mod own;
@@ -46,6 +48,7 @@ mod words;
     name = "kubewright",
     version,
     max_term_width = 80,
+    mut_subcommands = files::add_options,
     arg_required_else_help = true,
     after_help = "Examples:\n  kubewright create cluster -f clusters/minimal.toml        shows the plan, changes nothing\n  \
                   kubewright create cluster -f clusters/minimal.toml --yes  applies it"
@@ -227,8 +230,8 @@ pub enum SchemaOf {
     after_help = "Examples:\n  kubewright delete cluster demo.k8s.example.com --yes\n  kubewright delete instance i-0123456789abcdef0 --yes"
 )]
 pub struct DeleteArgs {
-    /// The word `cluster`, `ig` or `instance`, and its name
-    #[arg(value_names = ["cluster|ig|instance", "NAME"], num_args = 1..=2, required = true)]
+    /// The word `cluster`, `ig` or `instance`, and its name; the cluster's name may follow that of a group or instance
+    #[arg(value_names = ["cluster|ig|instance", "NAME"], num_args = 0..=3)]
     pub words: Vec<String>,
     /// Replace the instance although the cluster is unhealthy; etcd's quorum is still kept
     #[arg(long)]

@@ -10,6 +10,7 @@ mod kind;
 pub mod kubeconfig;
 mod output_file;
 pub mod outside;
+mod own_file;
 pub mod progress;
 pub mod render;
 pub mod session;
@@ -62,7 +63,13 @@ pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Re
     let manners = Manners { colour, json_status: cli.global.log_format == LogFormat::Json };
     let ui = Ui::new(streams, manners, outside.clock());
     let spec_flags = matches.subcommand().map(|(_, own)| args::list_spec_flags(own)).unwrap_or_default();
-    let typed = Named { state: typed(&words, "--state"), option: typed(&words, "--name"), name: None, spec_flags };
+    let typed = Named {
+        state: typed(&words, "--state"),
+        option: typed(&words, "--name"),
+        name: None,
+        spec_flags,
+        files: args::SharedFiles::read(&matches),
+    };
     Ok(Parsed { cli, ui, command: words.iter().map(word).collect::<Vec<_>>().join(" "), typed })
 }
 
@@ -120,17 +127,14 @@ impl Parsed {
     /// Runs the command and returns the exit code.
     pub async fn run(self, outside: &dyn Outside) -> u8 {
         let Self { cli, ui, command, mut typed } = self;
-        let named = cli.command.cluster().map(str::to_owned);
-        let twice = typed.option.clone().zip(named.clone()).filter(|(option, word)| option != word);
-        typed.name = named.or_else(|| typed.option.clone());
+        let resolved = typed.resolve(cli.command.cluster());
         let session = Session { global: cli.global, ui, outside, command, kind: kind::classify(&cli.command), typed };
         session.ui.mean(|meant| *meant = session.meant());
-        if let Some((option, word)) = twice {
-            let refusal = Refusal::Usage(format!("two clusters are named, {word} and --name {option}: remove one of them"));
-            session.complain(&refusal);
-            return refusal.exit_code();
-        }
-        let code = match dispatch(&session, cli.command).await {
+        let done = match resolved {
+            Ok(()) => own_file::keep_current(&session, boxed(|| dispatch(&session, cli.command))).await,
+            Err(refusal) => Err(refusal),
+        };
+        let code = match done {
             Ok(code) => code,
             Err(refusal) => {
                 session.complain(&refusal);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::args::{Global, Output};
+use crate::cli::args::{Global, Output, SharedFiles};
 use crate::cli::outside::Outside;
 use crate::cli::progress::Progress;
 use crate::cli::render::{diagnostic, outcome};
@@ -18,7 +18,7 @@ use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
 use crate::spec::{Assignment, Code, Loaded, Problems, Typed, assign, place};
-use crate::suggestion::{Meant, unmarked};
+use crate::suggestion::{Meant, Suggestion, unmarked};
 
 /// Why a command ended early.
 #[derive(Debug)]
@@ -69,6 +69,30 @@ pub struct Named {
     pub name: Option<String>,
     /// The flags that write or edit a spec, such as `--zones` and `--set`.
     pub spec_flags: Vec<String>,
+    pub files: SharedFiles,
+}
+
+impl Named {
+    /// Settles the name. `word` is the one that stands by itself; all that name a cluster must agree.
+    pub fn resolve(&mut self, word: Option<&str>) -> Result<(), Refusal> {
+        if let Some(file) = word.filter(|word| word.ends_with(".toml") && Path::new(word).is_file()) {
+            return Err(Refusal::Usage(format!("{file} is a file; write -f before it")));
+        }
+        let mut names = Vec::from_iter(word.map(|word| (word.to_owned(), word.to_owned())));
+        names.extend(self.option.clone().map(|name| (format!("--name {name}"), name)));
+        for file in self.files.naming.iter().chain(&self.files.written) {
+            let name = Typed::of(&read_edited(file, &[])?).and_then(|typed| typed.cluster);
+            let name = name.ok_or_else(|| Refusal::Usage(format!("{} is no spec with a cluster's name", file.display())))?;
+            names.push((format!("{name} in {}", file.display()), name.clone()));
+            self.option = Some(name);
+        }
+        let Some(((first, name), others)) = names.split_first() else { return Ok(()) };
+        self.name = Some(name.clone());
+        match others.iter().find(|(_, other)| other != name) {
+            Some((other, _)) => Err(Refusal::Usage(format!("two clusters are named, {first} and {other}: remove one of them"))),
+            None => Ok(()),
+        }
+    }
 }
 
 pub struct Session<'a> {
@@ -125,9 +149,13 @@ impl Session<'_> {
         }
     }
 
-    /// The cluster that is named on the command line or by `--name`.
+    /// The cluster that the command line or the environment names.
     pub fn cluster(&self, given: Option<&str>) -> Option<String> {
-        given.map(str::to_owned).or_else(|| self.global.name.clone()).filter(|name| !name.is_empty())
+        given
+            .map(str::to_owned)
+            .or_else(|| self.typed.name.clone())
+            .or_else(|| self.global.name.clone())
+            .filter(|name| !name.is_empty())
     }
 
     /// The spec of a new cluster.
@@ -228,6 +256,24 @@ impl Session<'_> {
         let key = own.ssh_key.iter().map(|key| ("--ssh-key", key.display().to_string()));
         let bundles = own.bundles.iter().map(|bundle| ("--bundle", bundle.display().to_string()));
         Meant { options: state.chain(key).chain(bundles).collect(), cluster: self.typed.name.clone(), spec: vec![] }
+    }
+
+    /// The command with the `--write` of this one.
+    pub fn with_write(&self, command: Suggestion) -> Suggestion {
+        command.each("--write", self.typed.files.written.as_deref().map(Path::display))
+    }
+
+    /// Says that the user's spec file will lack an edit of the stored spec, unless `--write` sees to it.
+    pub fn warn_of_stale_file(&self, instructions: &[String]) {
+        if self.typed.files.written.is_some() {
+            return;
+        }
+        let mut page = self.ui.page();
+        let end = if instructions.is_empty() { '.' } else { ':' };
+        let text = format!("Make the same change in your spec file, or `update -f` will revert it; --write FILE does that{end}");
+        page.flow(0, 2, vec![text.into()]);
+        instructions.iter().for_each(|line| page.flow(2, 4, vec![line.into()]));
+        self.ui.status(&page);
     }
 
     pub fn say(&self, text: &str) {

@@ -37,3 +37,43 @@ async fn a_cluster_that_apply_creates_does_not_roll_back_to_a_deleted_one() {
     let _ = run(&world, &format!("apply -f {} --set tags.a=b --yes", world.spec(SMALL))).await.expect(0);
     let _ = run(&world, "rollback").await.expect(5).says(&["no earlier revision"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_file_or_a_last_word_names_the_cluster_of_every_command() {
+    let world = World::of(SMALL).await;
+    world.create(&SMALL.replace(NAME, "prod.k8s.example.com")).await;
+    let file = world.spec(SMALL);
+    let readers = ["status", "validate", "history", "get ig", "get instances", "etcd list", "certs status", "lock status"];
+    for line in readers.into_iter().chain(["stop", "rolling-update", "scale nodes --count 2", "delete", "delete cluster"]) {
+        for naming in [format!("-f {file}"), format!("--name {NAME}")] {
+            let _ = run(&world, &format!("{line} {naming}")).await.expect(0).silent_about("prod.k8s");
+        }
+    }
+    for line in ["delete ig nodes", "edit ig nodes --set count=2", "create ig more", "delete instance nodes-us-east-1a-1"] {
+        let _ = run(&world, &format!("{line} {NAME}")).await.expect(0).says(&[NAME]);
+    }
+    let _ = run(&world, &format!("delete cluster prod.k8s.example.com -f {file}")).await.expect(64).says(&["two clusters"]);
+    let _ = run(&world, &format!("update {file}")).await.expect(64).says(&["write -f"]);
+    let _ = run(&world, "scale ig nodes --count 2").await.expect(64).says(&["scale nodes --count 2"]);
+    let _ = run(&world, "delete").await.expect(64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn write_merges_each_edit_into_the_file_and_keeps_what_else_it_has() {
+    let world = World::of(SMALL).await;
+    let file = world.spec(&format!("# ours\n{SMALL}").replace('\n', "\r\n"));
+    let read = || std::fs::read_to_string(&file).unwrap();
+    let lines = ["scale nodes --count 2", "create ig more", "edit ig more --set count=0", "rollback", "delete ig more"];
+    for line in lines.into_iter().chain(["update --set tags.a=b", "upgrade --to 1.34.3"]) {
+        let before = read();
+        let next = run(&world, &format!("{line} --write {file}")).await.expect(0).suggestions.pop().unwrap();
+        assert_eq!(read(), before);
+        let _ = run(&world, next.trim_start_matches("kubewright ")).await.expect(0).says(&["has the change too"]);
+        assert!(read().starts_with("# ours\r\n"), "{line}");
+        let _ = run(&world, &format!("update -f {file} --detailed-exitcode")).await.expect(0);
+    }
+    let own = edit(&read(), "count = 2", "count = 7");
+    std::fs::write(&file, &own).unwrap();
+    let _ = run(&world, &format!("scale nodes --count 3 --write {file} --yes")).await.expect(1).says(&["was not written"]);
+    assert_eq!(read(), own);
+}

@@ -27,7 +27,7 @@ pub struct AdoptArgs {
 pub struct UnmanageArgs {
     /// Name of the cluster
     #[arg(value_name = "NAME")]
-    pub cluster: String,
+    pub cluster: Option<String>,
     /// Leave hosts that do not answer as they are
     #[arg(long)]
     pub abandon: bool,

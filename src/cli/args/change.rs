@@ -16,7 +16,7 @@ use clap::Args;
 )]
 pub struct CreateArgs {
     /// The word `cluster`, and the name of a cluster that is created from flags; or the word `ig` and a new instance group
-    #[arg(value_names = ["cluster|ig", "NAME"], num_args = 0..=2)]
+    #[arg(value_names = ["cluster|ig", "NAME"], num_args = 0..=3)]
     pub words: Vec<String>,
     /// The spec file; - reads standard input
     #[arg(short, long, value_name = "FILE")]

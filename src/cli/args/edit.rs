@@ -32,7 +32,7 @@ impl SetArgs {
 )]
 pub struct EditArgs {
     /// Name of the cluster, which the word `cluster` may precede; or the word `ig` and an instance group
-    #[arg(value_names = ["cluster|ig", "NAME"], num_args = 0..=2)]
+    #[arg(value_names = ["cluster|ig", "NAME"], num_args = 0..=3)]
     pub words: Vec<String>,
     #[command(flatten)]
     pub set: SetArgs,

@@ -10,12 +10,12 @@ impl Command {
             Self::Update(args) | Self::Apply(args) => &args.words,
             Self::RollingUpdate(args) => &args.words,
             Self::Upgrade(args) => &args.words,
-            Self::Edit(args) if args.group().is_some() => return None,
+            Self::Edit(args) if args.group().is_some() => return third(&args.words),
             Self::Edit(args) => &args.words,
             Self::Stop(args) | Self::Start(args) => &args.words,
             Self::Dump(args) => &args.words,
             Self::Proxy(args) => return args.cluster.as_deref(),
-            Self::Unmanage(args) => return Some(&args.cluster),
+            Self::Unmanage(args) => return args.cluster.as_deref(),
             Self::Adopt(_) | Self::Ssh(_) | Self::Logs(_) | Self::Bake(_) => return None,
             Self::History(args) => &args.words,
             Self::Diff(args) => &args.words,
@@ -24,9 +24,9 @@ impl Command {
             Self::Status(args) => &args.words,
             Self::Validate(args) => &args.words,
             Self::Recover(args) => &args.words,
-            Self::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => return None,
-            Self::Create(args) if names_group(&args.words) => return None,
-            Self::Delete(args) if names_group(&args.words) => return None,
+            Self::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => return third(&args.words),
+            Self::Create(args) if names_group(&args.words) => return third(&args.words),
+            Self::Delete(args) if names_group(&args.words) => return third(&args.words),
             Self::Delete(args) => return args.words.get(1).map(String::as_str),
             // The word may be an instance group.
             Self::Get(args) if args.kind == super::Kind::InstanceGroups => return None,
@@ -53,6 +53,11 @@ impl Command {
         };
         cluster_in(words).ok().flatten()
     }
+}
+
+/// The name in `ig GROUP NAME` and `instance ID NAME`.
+fn third(words: &[String]) -> Option<&str> {
+    words.get(2).map(String::as_str)
 }
 
 /// Whether the words are `ig GROUP`, in any of its spellings.

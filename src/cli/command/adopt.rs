@@ -97,7 +97,9 @@ fn list_changes(page: &mut Page, adoption: &Adoption) {
 }
 
 pub async fn unmanage(session: &Session<'_>, args: UnmanageArgs) -> Result<u8, Refusal> {
-    let UnmanageArgs { cluster: name, abandon, yes } = args;
+    let UnmanageArgs { abandon, yes, .. } = args;
+    // Neither the environment nor the store says which one is given up.
+    let name = session.typed.name.clone().ok_or_else(|| Refusal::Usage("which cluster? write: unmanage NAME".into()))?;
     let env = session.env().await?;
     let again = Suggest::Unmanage.of(&name).flag_if(abandon, "--abandon").yes();
     if !yes {

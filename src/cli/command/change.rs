@@ -39,6 +39,9 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     if let Some(noun) = args.words.first().filter(|word| *word != "cluster") {
         return Err(Refusal::Usage(format!("`{noun}` cannot be created; write: create cluster -f FILE, or create ig GROUP")));
     }
+    if args.words.len() > 2 {
+        return Err(Refusal::Usage("name one cluster at a time".into()));
+    }
     if args.file.is_none() && args.apply.plan.is_none() {
         return Box::pin(super::create::run(session, args)).await;
     }
@@ -198,7 +201,7 @@ async fn dry_run(
         }
         return Ok(exit::DONE);
     }
-    session.next("Nothing was changed. To apply:", command.clone().yes(), None);
+    session.next("Nothing was changed. To apply:", session.with_write(command.clone()).yes(), None);
     Ok(if args.detailed_exitcode { exit::CHANGES_PENDING } else { exit::DONE })
 }
 

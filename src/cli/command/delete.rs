@@ -62,12 +62,13 @@ fn name(session: &Session<'_>, args: &DeleteArgs) -> Result<String, Refusal> {
     let given = match args.words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["cluster", name] => Some((*name).to_owned()),
         ["cluster"] => session.cluster(None),
+        ["cluster", ..] => return Err(Refusal::Usage("name one cluster at a time".into())),
         [noun, ..] => {
             return Err(Refusal::Usage(format!(
                 "`{noun}` cannot be deleted; write: delete cluster NAME, delete ig GROUP, or delete instance ID"
             )));
         }
-        [] => None,
+        [] => session.typed.name.clone(),
     };
     given.ok_or_else(|| Refusal::Usage("which cluster? write: delete cluster NAME".into()))
 }

@@ -15,7 +15,7 @@ use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: EditArgs) -> Result<u8, Refusal> {
     let (group, given) = match args.group() {
-        Some([group]) => (Some(group), None),
+        Some([group] | [group, _]) => (Some(group), None),
         Some(_) => return Err(Refusal::Usage("which instance group? write: edit ig GROUP".into())),
         None => (None, cluster_in(&args.words).map_err(Refusal::Usage)?),
     };

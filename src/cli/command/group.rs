@@ -69,7 +69,7 @@ async fn update_spec(
 ) -> Result<u8, Refusal> {
     let Registered { cluster, revision, .. } = stored;
     let spec = session.stored_spec(&cluster, text).await?;
-    session.say("Make the same change in your spec file, or `update -f` will revert it.");
+    session.warn_of_stale_file(&[]);
     session.next("Afterwards, this prints the spec:", Suggest::GetSpec.of(&cluster), None);
     let request = UpdateRequest { name: Some(cluster), spec: Some(spec), edited: Some(revision), ..UpdateRequest::default() };
     change::run(session, request, apply, command).await

@@ -8,10 +8,17 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
 use crate::run::{Env, OperationError};
 use crate::spec::{Assignment, assign};
-use crate::suggestion::{Suggest, Suggestion};
+use crate::suggestion::{GROUP_NOUNS, Suggest, Suggestion};
 
 pub async fn scale(session: &Session<'_>, args: ScaleArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
+    // A group may be named `ig`.
+    if let Some(word) = args.cluster.clone().filter(|_| GROUP_NOUNS.contains(&args.group.as_str()))
+        && group(&env, &word, &args.group).await.is_err()
+    {
+        let what = format!("the group comes first, without `{}`; write: scale {word} --count {}", args.group, args.count);
+        return Err(Refusal::Usage(what));
+    }
     let stored = registered(&env, session.cluster(args.cluster.as_deref()).as_deref(), None).await?;
     let cluster = &stored.cluster;
     let command = Suggest::Scale.of(cluster).operand(&args.group).option("--count", args.count);
@@ -65,10 +72,7 @@ pub(super) async fn run(
     let (bytes, instructions) = assign(&stored.spec, edits).map_err(Refusal::Usage)?;
     let spec = session.stored_spec(&stored.cluster, bytes).await?;
     if spec.bytes != stored.spec {
-        session.say("Make the same change in your spec file, or `update -f` will revert it:");
-        let mut page = session.ui.page();
-        instructions.iter().for_each(|line| page.flow(2, 4, vec![line.into()]));
-        session.ui.status(&page);
+        session.warn_of_stale_file(&instructions);
     }
     let request = UpdateRequest { name: Some(stored.cluster), spec: Some(spec), edited: Some(stored.revision), ..request };
     change::run(session, request, args, command).await

@@ -36,6 +36,7 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         .each("--via", &via)
         .each("--bundle", bundles.iter().map(|bundle| bundle.display()))
         .flag_if(force, "--force");
+    let command = session.with_write(command);
     let absolute = |path: &std::path::PathBuf| {
         let failed = |error: std::io::Error| Diagnostic::new(format!("{}: {error}", path.display()));
         std::path::absolute(path).map_err(failed)
