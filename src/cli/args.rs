@@ -251,6 +251,9 @@ pub struct DeleteArgs {
     /// Delete it by its tags, although its last state cannot be checked from here
     #[arg(long)]
     pub state_lost: bool,
+    /// Exit with 0 if there is no such cluster, group or instance
+    #[arg(long)]
+    pub ignore_not_found: bool,
 }
 
 /// List clusters, instance groups or instances, or print the stored spec

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::output_file::OutputFile;
 use crate::secret::Secret;
+use crate::shell::word;
 
 /// Lists of named entries, with the field that holds what an entry says.
 const LISTS: [(&str, &str); 3] = [("clusters", "cluster"), ("users", "user"), ("contexts", "context")];
@@ -135,6 +136,21 @@ fn merge_beside_others(existing: &str, new: &str, cas: &[String]) -> Result<(Str
 pub fn read_plugin(path: &Path, new: &Secret, cas: &[String]) -> Option<Value> {
     let config = Value::Object(object(&std::fs::read_to_string(path).ok()?).ok()?);
     others::find_plugin(&config, &Value::Object(object(new.expose()).ok()?), cas).cloned()
+}
+
+/// The kubectl commands that remove a cluster's contexts and its entry, if that has one of these CAs.
+pub fn list_removals(path: &Path, cluster: &str, cas: &[String]) -> Vec<String> {
+    let config = std::fs::read_to_string(path).ok().and_then(|text| object(&text).ok()).unwrap_or_default();
+    let entries = |list: &str| config.get(list).and_then(Value::as_array).into_iter().flatten();
+    let is_named = |entry: &Value, field: &str| entry.pointer(field).and_then(Value::as_str) == Some(cluster);
+    let mut ours = entries("clusters").filter(|entry| is_named(entry, "/name")).filter_map(|entry| entry.get("cluster"));
+    if !ours.any(|entry| others::has_ca(entry, cas)) {
+        return vec![];
+    }
+    let contexts = entries("contexts").filter(|entry| is_named(entry, "/context/cluster"));
+    let contexts = contexts.filter_map(|entry| Some(("context", entry.get("name")?.as_str()?)));
+    let remove = |(kind, name)| format!("kubectl config delete-{kind} {} --kubeconfig {}", word(name), word(path.display()));
+    contexts.chain([("cluster", cluster)]).map(remove).collect()
 }
 
 #[cfg(test)]

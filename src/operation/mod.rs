@@ -52,7 +52,7 @@ pub use planning::Prepared;
 pub use power::{Switched, apply_power, prepare_power};
 pub use read::{
     ADMIN_VALIDITY, Access, ClusterSummary, Credential, InstanceRow, Registered, capacities, clusters, credential, instances,
-    kubeconfig, registered,
+    kubeconfig, list_cas, registered,
 };
 pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 pub use render::render_files;

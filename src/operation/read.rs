@@ -235,9 +235,18 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let now = env.clock.now();
     let until = valid_until(&keys, now, holder)?;
     let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(unsigned)?;
-    let current = [keys.for_clients()].into_iter().chain(keys.trusted()).map(|of| of.ca_cert.clone());
-    let cas = current.chain([keys.first_ca().to_owned()]).collect();
+    let cas = cas_of(&keys);
     Ok(Access { cas, uid: held.state.uid.clone(), model: Box::new(model.clone()), cluster: name, kubeconfig, until, instead })
+}
+
+fn cas_of(keys: &Pki) -> Vec<String> {
+    let current = [keys.for_clients()].into_iter().chain(keys.trusted()).map(|of| of.ca_cert.clone());
+    current.chain([keys.first_ca().to_owned()]).collect()
+}
+
+/// As [`Access::cas`].
+pub async fn list_cas(env: &Env, name: &str) -> Result<Vec<String>, OperationError> {
+    Ok(stored_pki(&env.store(name)?).await?.map(|keys| cas_of(&keys)).unwrap_or_default())
 }
 
 /// A client certificate, its key, and the last moment at which it is valid.

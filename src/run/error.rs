@@ -123,6 +123,14 @@ impl OperationError {
         }
     }
 
+    /// The thing that was named does not exist. A cluster whose state is lost may still run.
+    pub fn is_not_found(&self) -> bool {
+        match self {
+            Self::UnknownCluster { name, known, .. } => !known.contains(name),
+            other => matches!(other, Self::UnknownGroup { .. } | Self::UnknownMachine { .. }),
+        }
+    }
+
     /// What else there is to say, as labels with their texts.
     pub fn rows(&self) -> Vec<(&'static str, String)> {
         match self {

@@ -77,3 +77,25 @@ async fn write_merges_each_edit_into_the_file_and_keeps_what_else_it_has() {
     let _ = run(&world, &format!("scale nodes --count 3 --write {file} --yes")).await.expect(1).says(&["was not written"]);
     assert_eq!(read(), own);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_teardown_may_run_twice_and_names_only_its_own_context() {
+    let world = World::of(SMALL).await;
+    let _ = run(&world, "export kubeconfig").await.expect(0);
+    for what in ["ig absent", "instance i-0123456789abcdef0"] {
+        let _ = run(&world, &format!("delete {what} --yes --ignore-not-found")).await.expect(0).says(&["Nothing was deleted"]);
+    }
+    let delete = format!("delete cluster {NAME} --yes");
+    let _ = run(&world, &delete).await.expect(0).says(&[&format!("kubectl config delete-context {NAME}")]);
+    let _ = run(&world, &delete).await.expect(1);
+    let _ = run(&world, &format!("{delete} --ignore-not-found")).await.expect(0);
+    world.create(SMALL).await;
+    let _ = run(&world, &delete).await.expect(0).silent_about("delete-context");
+    *world.no_account.lock().unwrap() = Some(deny());
+    let _ = run(&world, &format!("{delete} --ignore-not-found")).await.expect(1);
+}
+
+fn deny() -> CloudError {
+    let (code, message) = ("UnauthorizedOperation".into(), "You are not authorized to perform this operation.".into());
+    CloudError { class: ErrorClass::Denied, action: String::new(), code, message, request_id: None }
+}

@@ -6,18 +6,31 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{DeleteArgs, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
+use crate::cli::kubeconfig;
 use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::Page;
-use crate::operation::{Also, DeletePrepared, OpenStore, apply_delete, prepare_delete};
+use crate::operation::{Also, DeletePrepared, OpenStore, apply_delete, list_cas, prepare_delete};
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
 use crate::store::Location;
 use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
+    let is_ignored = args.ignore_not_found;
+    match Box::pin(delete(session, args)).await {
+        Err(Refusal::Operation(error)) if is_ignored && error.is_not_found() => {
+            session.say(&format!("Nothing was deleted: {error}."));
+            session.show(&serde_json::json!({ "plan": null, "report": null }), || session.ui.page())?;
+            Ok(exit::DONE)
+        }
+        done => done,
+    }
+}
+
+async fn delete(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refusal> {
     if names_group(&args.words) {
         return Box::pin(super::group::delete(session, args)).await;
     }
@@ -113,7 +126,15 @@ async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, comma
     Ok(exit::DONE)
 }
 
+/// Before the delete, because only the cluster's CAs tell its entries from those of a namesake.
+async fn list_kubeconfig_removals(session: &Session<'_>, env: &Env, name: &str) -> Vec<String> {
+    let target = kubeconfig::target(None, session.outside.variable("KUBECONFIG").as_deref(), session.outside.home().as_deref());
+    let Some(path) = target.ok().filter(|path| path.is_file()) else { return vec![] };
+    kubeconfig::list_removals(&path, name, &list_cas(env, name).await.unwrap_or_default())
+}
+
 async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &Suggestion) -> Result<u8, Refusal> {
+    let removals = list_kubeconfig_removals(session, env, name).await;
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
     let planned = Mutex::new(None);
@@ -147,6 +168,12 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
     if !report.outcome.is_complete() {
         session.next("Next:", command, Some("continues with what is left"));
         return Ok(report::exit_code(&report.outcome));
+    }
+    if !removals.is_empty() {
+        let mut page = session.ui.page();
+        page.flow(0, 2, vec!["Your kubeconfig still leads to its former address. To remove its entries:".into()]);
+        removals.iter().for_each(|command| page.line(vec![format!("  {command}").into()]));
+        session.ui.status(&page);
     }
     match report.kept {
         Some(_) => session.next("To drop the history:", Suggest::DeleteCluster.of(name).flag("--purge").yes(), None),

@@ -12,13 +12,16 @@ fn find_namesake<'a>(config: &'a Value, new: &Value, kind: &str) -> Option<&'a V
     config.get(format!("{kind}s"))?.as_array()?.iter().find(|entry| entry.get("name") == Some(name))?.get(kind)
 }
 
+pub(super) fn has_ca(cluster: &Value, cas: &[String]) -> bool {
+    let data = cluster.get("certificate-authority-data").and_then(Value::as_str).and_then(|data| STANDARD.decode(data).ok());
+    data.is_some_and(|pem| cas.iter().any(|ca| String::from_utf8_lossy(&pem).contains(ca.trim())))
+}
+
 /// The server of a cluster entry that has neither our address nor one of our CAs.
 fn find_other_server<'a>(config: &'a Value, new: &Value, cas: &[String]) -> Option<&'a str> {
     let old = find_namesake(config, new, "cluster")?;
-    let data = old.get("certificate-authority-data").and_then(Value::as_str).and_then(|data| STANDARD.decode(data).ok());
-    let has_our_ca = data.is_some_and(|pem| cas.iter().any(|ca| String::from_utf8_lossy(&pem).contains(ca.trim())));
     let server = old.get("server")?;
-    server.as_str().filter(|_| !has_our_ca && Some(server) != new.pointer("/clusters/0/cluster/server"))
+    server.as_str().filter(|_| !has_ca(old, cas) && Some(server) != new.pointer("/clusters/0/cluster/server"))
 }
 
 fn is_our_plugin(exec: &Value) -> bool {
