@@ -256,7 +256,7 @@ pub struct DeleteArgs {
     pub ignore_not_found: bool,
 }
 
-/// List clusters, instance groups or instances, or print the stored spec
+/// List clusters, instance groups, instances or resource ids, or print the stored spec
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright get clusters\n  kubewright get instances demo.k8s.example.com -o wide\n  \
                   kubewright get spec demo.k8s.example.com > demo.toml")]
@@ -280,6 +280,9 @@ pub enum Kind {
     InstanceGroups,
     #[value(aliases = ["instance", "nodes", "node"])]
     Instances,
+    /// The ids and addresses that other tools need
+    #[value(alias = "outputs")]
+    Resources,
     /// As it was typed
     Spec,
 }

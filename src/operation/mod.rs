@@ -24,6 +24,7 @@ mod read;
 mod recover;
 mod render;
 mod request;
+mod resources;
 mod rolling;
 mod rotate;
 mod rotate_ca;
@@ -57,6 +58,7 @@ pub use read::{
 pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 pub use render::render_files;
 pub use request::UpdateRequest;
+pub use resources::{Resources, list_resources};
 pub use rolling::{ApiUse, ApiUses, Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};
 pub use rolling::{End, RollPrepared, RollReport, RollRequest, ScaledRoll, apply_roll, prepare_roll};
 pub use rotate::{Rotation, apply_rotation, prepare_rotation};

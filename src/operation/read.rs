@@ -221,22 +221,36 @@ pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Resul
     let (store, held) = env.held(&name).await?;
     let keys = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.clone() })?;
     let model = &held.state.model;
-    let (api, port) =
-        model.api.endpoint.as_ref().map_or_else(|| (model.api_name(), API_PORT), |own| (own.address.clone(), own.port));
-    let instead = match serving(&held.state, &keys, &Addresses::new()).filter(|_| model.api.endpoint.is_none()) {
-        Some(one) => match model.platform {
-            Platform::Ec2(_) if !model.has_zone() => Some(without_zone(env, &held.state, &keys).await?.unwrap_or(one)),
-            Platform::Ec2(_) => (env.resolver.finds(&api).await == Some(false)).then_some(one),
-            Platform::Hosts => Some(one),
-        },
-        None => None,
-    };
+    let Server { api, port, instead } = find_server(env, &held.state, &keys).await?;
     let server = pki::Server { name: &api, port, address: instead.as_ref().map(|(_, address)| address.as_str()) };
     let now = env.clock.now();
     let until = valid_until(&keys, now, holder)?;
     let kubeconfig = pki::kubeconfig(&keys, &server, &name, now, holder).map_err(unsigned)?;
     let cas = cas_of(&keys);
     Ok(Access { cas, uid: held.state.uid.clone(), model: Box::new(model.clone()), cluster: name, kubeconfig, until, instead })
+}
+
+/// Where clients reach the API.
+pub(super) struct Server {
+    pub api: String,
+    pub port: u16,
+    /// As [`Access::instead`].
+    pub instead: Option<(String, String)>,
+}
+
+pub(super) async fn find_server(env: &Env, state: &State, keys: &Pki) -> Result<Server, OperationError> {
+    let model = &state.model;
+    let (api, port) =
+        model.api.endpoint.as_ref().map_or_else(|| (model.api_name(), API_PORT), |own| (own.address.clone(), own.port));
+    let instead = match serving(state, keys, &Addresses::new()).filter(|_| model.api.endpoint.is_none()) {
+        Some(one) => match model.platform {
+            Platform::Ec2(_) if !model.has_zone() => Some(without_zone(env, state, keys).await?.unwrap_or(one)),
+            Platform::Ec2(_) => (env.resolver.finds(&api).await == Some(false)).then_some(one),
+            Platform::Hosts => Some(one),
+        },
+        None => None,
+    };
+    Ok(Server { api, port, instead })
 }
 
 fn cas_of(keys: &Pki) -> Vec<String> {

@@ -99,3 +99,17 @@ fn deny() -> CloudError {
     let (code, message) = ("UnauthorizedOperation".into(), "You are not authorized to perform this operation.".into());
     CloudError { class: ErrorClass::Denied, action: String::new(), code, message, request_id: None }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_ids_for_other_tools_are_those_of_the_account() {
+    let world = World::of(SMALL).await;
+    let ids: Value = serde_json::from_str(&run(&world, "get resources -o json").await.expect(0).out).unwrap();
+    let worker = world.cloud.edit(|account| account.instances.values().last().unwrap().seen.clone());
+    assert!(ids["subnets"].as_object().unwrap().values().any(|id| id.as_str() == worker.subnet.as_deref()), "{ids}");
+    assert!(worker.security_groups.iter().any(|id| ids["security_groups"]["node"] == *id), "{ids}");
+    assert!(world.cloud.edit(|account| account.vpcs.contains_key(ids["vpc"].as_str().unwrap())));
+    let _ = run(&world, "export kubeconfig").await.expect(0);
+    let config = std::fs::read_to_string(world.home.path().join(".kube/config")).unwrap();
+    assert!(config.contains(ids["endpoint"].as_str().unwrap()), "{ids}");
+    let _ = run(&world, "get outputs").await.expect(0).says(&[&worker.subnet.unwrap()]);
+}

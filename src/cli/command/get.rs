@@ -1,4 +1,4 @@
-//! `get clusters`, `get instance-groups`, `get instances`, `get spec`.
+//! `get clusters`, `get instance-groups`, `get instances`, `get resources`, `get spec`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::cli::session::{Refusal, Session};
 use crate::cluster::Image;
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
-use crate::operation::{ClusterSummary, InstanceRow, Registered, clusters, instances, registered};
+use crate::operation::{ClusterSummary, InstanceRow, Registered, Resources, clusters, instances, list_resources, registered};
 use crate::report::exit;
 use crate::run::Env;
 use crate::suggestion::Suggest;
@@ -29,6 +29,10 @@ pub async fn run(session: &Session<'_>, args: GetArgs) -> Result<u8, Refusal> {
             let rows = instances(&env, name.as_deref()).await?;
             let wide = session.global.output == Output::Wide;
             session.show(&rows, || instance_table(&rows, wide).page())?;
+        }
+        Kind::Resources => {
+            let resources = list_resources(&env, name.as_deref()).await?;
+            session.show(&resources, || resource_table(&resources).page())?;
         }
         Kind::Spec => {
             let Registered { cluster, revision, spec } = registered(&env, name.as_deref(), args.revision).await?;
@@ -76,6 +80,18 @@ fn cluster_table(rows: &[ClusterSummary], wide: bool) -> Table {
             cells.extend([revision.to_string(), locked_by.clone().unwrap_or_default()]);
         }
         table.row(cells);
+    }
+    table
+}
+
+fn resource_table(resources: &Resources) -> Table {
+    let Resources { cluster: _, endpoint, issuer, vpc, subnets, security_groups, roles } = resources;
+    let mut table = Table::new(&["KIND", "NAME", "ID"]);
+    for (kind, id) in [("endpoint", endpoint), ("issuer", issuer), ("vpc", vpc)] {
+        id.iter().for_each(|id| table.row(vec![kind.into(), "-".into(), id.clone()]));
+    }
+    for (kind, ids) in [("subnet", subnets), ("security-group", security_groups), ("role", roles)] {
+        ids.iter().for_each(|(name, id)| table.row(vec![kind.into(), name.clone(), id.clone()]));
     }
     table
 }
