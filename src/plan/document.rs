@@ -3,7 +3,7 @@
 //! The checksum is the SHA-256 of the document's own text with 64 zeros where the checksum stands. It guards against damage and
 //! careless edits; that the plan is applied exactly is made sure of by making it again and comparing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -159,7 +159,7 @@ impl Document {
     }
 
     /// What differs in `now`, a plan made anew, in the words of a reader; nothing: it is the same plan, byte for byte but for
-    /// warnings, which depend on the world outside of the account.
+    /// warnings and summaries, which no action depends on.
     pub fn moved(&self, now: &Self) -> Vec<String> {
         let mut moved = vec![];
         if self.kubewright != now.kubewright {
@@ -225,9 +225,13 @@ impl Basis {
 }
 
 fn actions_moved(was: &Plan, is: &Plan) -> Vec<String> {
-    let blank = |plan: &Plan| Plan { warnings: vec![], ..plan.clone() };
-    let text = |plan: &Plan| serde_json::to_string(plan).unwrap_or_default();
-    if text(&blank(was)) == text(&blank(is)) {
+    // These only inform. The counts of a group change whenever an autoscaler acts.
+    let fields = |plan: &Plan| {
+        let text = serde_json::to_string(&Plan { warnings: vec![], groups: vec![], behind: vec![], ..plan.clone() });
+        text.and_then(|text| serde_json::from_str::<BTreeMap<String, Value>>(&unmarked(&text))).unwrap_or_default()
+    };
+    let (old, new) = (fields(was), fields(is));
+    if old == new {
         return vec![];
     }
     let mut moved = vec![];
@@ -247,7 +251,9 @@ fn actions_moved(was: &Plan, is: &Plan) -> Vec<String> {
     }
     moved.extend(now.keys().filter(|id| !before.contains_key(*id)).map(|id| format!("plan: `{id}` is now needed too")));
     if moved.is_empty() {
-        moved.push("plan: it has changed".to_owned());
+        let differing: BTreeSet<&String> =
+            old.keys().chain(new.keys()).filter(|field| old.get(*field) != new.get(*field)).collect();
+        moved.extend(differing.into_iter().map(|field| format!("plan: its `{field}` has changed")));
     }
     moved
 }
