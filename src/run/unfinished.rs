@@ -25,8 +25,11 @@ pub struct Unfinished {
 }
 
 impl Unfinished {
-    fn into_limit(self, cluster: &str) -> Limit {
-        let mut next = self.next;
+    fn into_limit(self, state: &State) -> Limit {
+        let (mut next, cluster) = (self.next, &state.cluster);
+        if self.operation == Operation::Update && state.applied > 0 {
+            next += &format!("; or roll it back:  {}", Suggest::Rollback.of(cluster).option("--to", state.applied).yes());
+        }
         if self.operation == Operation::RollingUpdate {
             next += &format!("; or give it up:  {}", Suggest::RollingUpdate.of(cluster).flag("--abort").yes());
         }
@@ -48,7 +51,7 @@ impl Env {
                 continue;
             }
             let Some(unfinished) = find(operation, store, state).await? else { continue };
-            let limit = unfinished.into_limit(&state.cluster);
+            let limit = unfinished.into_limit(state);
             return match verdict {
                 Verdict::Runs | Verdict::Continues => Ok(None),
                 Verdict::Limited => Ok(Some(limit)),

@@ -113,3 +113,34 @@ async fn the_ids_for_other_tools_are_those_of_the_account() {
     assert!(config.contains(ids["endpoint"].as_str().unwrap()), "{ids}");
     let _ = run(&world, "get outputs").await.expect(0).says(&[&worker.subnet.unwrap()]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_same_command_continues_after_a_failure() {
+    let world = World::of(SMALL).await;
+    let file = world.spec(&edit(SMALL, "count = 1\nmachine_type = \"t3.medium\"", "count = 3\nmachine_type = \"t3.medium\""));
+    for (line, action) in [
+        ("create ig more", "RunInstances"),
+        ("scale more --count 2", "RunInstances"),
+        ("rollback", "TerminateInstances"),
+        ("edit ig more --set count=2", "RunInstances"),
+        ("delete ig more", "TerminateInstances"),
+        ("update --set instance_group.nodes.count=2", "RunInstances"),
+        (&format!("apply -f {file} --set instance_group.nodes.count=2"), "RunInstances"),
+    ] {
+        world.cloud.fail(When::Every(action.into()), Fault::refused("OperationNotPermitted", "not now"));
+        assert_ne!(run(&world, &format!("{line} --yes")).await.code, 0, "{line}");
+        world.cloud.clear_faults();
+        let _ = run(&world, &format!("{line} --yes")).await.expect(0);
+        let _ = world.settled().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_cannot_be_applied_is_rolled_back_as_advised() {
+    let world = World::of(SMALL).await;
+    world.cloud.fail(When::Every("RunInstances".into()), Fault::refused("VcpuLimitExceeded", "no more"));
+    let _ = run(&world, "scale nodes --count 2 --yes").await.says(&[&format!("rollback {NAME} --to 1")]);
+    let next = run(&world, "stop --yes").await.expect(5).suggestions.pop().unwrap();
+    let _ = run(&world, next.trim_start_matches("kubewright ")).await.expect(0);
+    let _ = run(&world, "stop --yes").await.expect(0);
+}

@@ -248,7 +248,7 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
             session.ui.result(&page(session, prepared));
         }
         if let Ok(mut planned) = planned.lock() {
-            *planned = Some((prepared.plan.clone(), prepared.location.clone(), prepared.calls.reads));
+            *planned = Some((prepared.plan.clone(), prepared.location.clone(), prepared.calls.reads, prepared.revision_before()));
         }
     };
     let work = apply_update(env, request, recording.sink(progress.sink()), stop.clone(), &on_plan);
@@ -271,7 +271,8 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
         session.ui.status(&failures);
     }
     let needs_roll = planned.as_ref().is_some_and(|(plan, ..)| plan.needs_roll());
-    let plan = planned.map(|(plan, location, reads)| json::plan(&plan, &location, reads));
+    let before = planned.as_ref().and_then(|(.., before)| *before);
+    let plan = planned.map(|(plan, location, reads, _)| json::plan(&plan, &location, reads));
     session.show(&serde_json::json!({ "plan": plan, "report": json::applied(&report), "timeline": timeline }), || {
         outcome::applied(&report, width)
     })?;
@@ -281,6 +282,9 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     if needs_roll && report.outcome.is_complete() {
         next_roll(session, &report.cluster, report.on_hosts);
         return Ok(report::exit_code(&report.outcome));
+    }
+    if let Some(revision) = before.filter(|_| !report.outcome.failed.is_empty()) {
+        session.next("If the cause remains:", Suggest::Rollback.of(&report.cluster).option("--to", revision), None);
     }
     next(session, &report, &again, request.create);
     Ok(report::exit_code(&report.outcome))

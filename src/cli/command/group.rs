@@ -14,7 +14,10 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     let env = session.env().await?;
     let stored = registered(&env, session.cluster(None).as_deref(), None).await?;
     let cluster = &stored.cluster;
-    if env.held(cluster).await?.1.state.model.group(name).is_some() {
+    let state = env.held(cluster).await?.1.state;
+    let is_stored = state.model.group(name).is_some();
+    // A run that failed has stored the group. Its repeat continues, perhaps with other flags.
+    if is_stored && state.applied_model.as_ref().is_none_or(|applied| applied.group(name).is_some()) {
         let what = format!("{cluster} already has an instance group {name}");
         return Err(Diagnostic::new(what).next(Suggest::EditGroup.of(cluster).operand(name)).into());
     }
@@ -22,7 +25,8 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     let mut given: Vec<&str> = edits.iter().map(Assignment::first_key).collect();
     // A bastion has no runtime.
     given.extend(edits.iter().any(|edit| edit.to_string() == "role=bastion").then_some("runtime"));
-    let text = add_group(&stored.spec, name, &given).map_err(Refusal::Usage)?;
+    let without = if is_stored { remove_group(&stored.spec, name).map_err(Refusal::Usage)? } else { stored.spec.clone() };
+    let text = add_group(&without, name, &given).map_err(Refusal::Usage)?;
     let edits: Vec<Assignment> = edits.into_iter().map(|edit| edit.in_group(name)).collect();
     let (text, _) = assign(&text, &edits).map_err(Refusal::Usage)?;
     update_spec(session, stored, text, args.apply, &command).await
@@ -54,7 +58,10 @@ pub async fn delete(session: &Session<'_>, args: DeleteArgs) -> Result<u8, Refus
     }
     let env = session.env().await?;
     let stored = registered(&env, session.cluster(None).as_deref(), None).await?;
-    set::group(&env, &stored.cluster, name).await?;
+    // A run that failed has removed the group from the stored spec. Its repeat continues.
+    if env.held(&stored.cluster).await?.1.state.applied_model.is_none_or(|applied| applied.group(name).is_none()) {
+        set::group(&env, &stored.cluster, name).await?;
+    }
     let text = remove_group(&stored.spec, name).map_err(Refusal::Usage)?;
     let command = Suggest::DeleteGroup.of(&stored.cluster).operand(name);
     update_spec(session, stored, text, ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command).await

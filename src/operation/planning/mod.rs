@@ -75,6 +75,11 @@ impl Prepared {
         self.state.applied_model.as_ref()
     }
 
+    /// The last revision that was applied to its end, if this plan leads to another one.
+    pub fn revision_before(&self) -> Option<u32> {
+        Some(self.state.applied).filter(|applied| ![0, self.plan.revision].contains(applied))
+    }
+
     /// The plan as a document: what is printed as JSON, saved, and compared.
     pub fn document(&self) -> Result<Document, OperationError> {
         let plan = self.without_uid.as_ref().unwrap_or(&self.plan);
@@ -345,9 +350,10 @@ pub(super) fn user_data_of(cluster: &Cluster) -> Result<BTreeMap<String, String>
 }
 
 /// The name alone is no identity: whatever carries it with another uid belongs to somebody.
-/// Roles and balancers are read by their own names, and may be no cluster's.
+/// Roles, balancers and OIDC providers are read by their own names. The plan refuses those that have another owner.
 fn refuse_other_cluster(env: &Env, observed: &Observed, cluster: &Cluster, account: &Account) -> Result<(), OperationError> {
-    let found = objects(observed).into_iter().find(|object| object.live() && object.tags().contains_key(tags::CLUSTER));
+    let found =
+        objects(observed).into_iter().find(|object| object.live() && object.tags().get(tags::CLUSTER) == Some(&cluster.name));
     let Some(object) = found else { return Ok(()) };
     let state = observed.security_groups.iter().find_map(read_tag).map(|stamp| stamp.location);
     Err(OperationError::OtherCluster {

@@ -34,6 +34,8 @@ fn read_advice(ran: &Ran) -> Vec<String> {
     if text.contains("terminate an instance that cannot start") {
         advice.push(TERMINATE.into());
     }
+    // Whoever began a change wants it.
+    advice.sort_by_key(|command| command.starts_with("rollback"));
     advice
 }
 
