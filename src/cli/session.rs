@@ -176,6 +176,7 @@ impl Session<'_> {
 
     /// The same, of a text that need not be in that file.
     pub async fn next_spec_of(&self, path: &Path, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
+        self.mean_file(path);
         let here = self.here();
         let mut loaded = spec_files::check(path, &bytes, &OwnFiles::new(&here));
         let lacks = |problems: &Problems| {
@@ -256,6 +257,15 @@ impl Session<'_> {
         let key = own.ssh_key.iter().map(|key| ("--ssh-key", key.display().to_string()));
         let bundles = own.bundles.iter().map(|bundle| ("--bundle", bundle.display().to_string()));
         Meant { options: state.chain(key).chain(bundles).collect(), cluster: self.typed.name.clone(), spec: vec![] }
+    }
+
+    /// From now on a denial suggests `export iam-policy` for this cluster or file, with these edits.
+    pub fn mean_spec<'w>(&self, source: impl IntoIterator<Item = &'w str>, flags: &[String]) {
+        self.ui.mean(|meant| meant.spec = source.into_iter().map(str::to_owned).chain(flags.iter().cloned()).collect());
+    }
+
+    pub fn mean_file(&self, path: &Path) {
+        self.mean_spec(["-f", &path.display().to_string()], &self.typed.spec_flags);
     }
 
     /// The command with the `--write` of this one.

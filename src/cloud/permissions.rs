@@ -3,6 +3,7 @@
 pub mod denial;
 mod isolation;
 pub mod packing;
+pub mod reads;
 pub mod tailored;
 
 use serde_json::{Value, json};

@@ -45,6 +45,14 @@ impl Assignment {
         self.key.first().map_or("", String::as_str)
     }
 
+    /// Of an edit of an instance group: its name, and the first key in it.
+    pub fn group_and_key(&self) -> Option<(&str, &str)> {
+        match self.key.as_slice() {
+            [list, group, key, ..] if list == "instance_group" => Some((group, key)),
+            _ => None,
+        }
+    }
+
     pub fn flag(&self) -> &'static str {
         if self.value.is_some() { "--set" } else { "--unset" }
     }

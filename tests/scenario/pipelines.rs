@@ -144,3 +144,37 @@ async fn a_change_that_cannot_be_applied_is_rolled_back_as_advised() {
     let _ = run(&world, next.trim_start_matches("kubewright ")).await.expect(0);
     let _ = run(&world, "stop --yes").await.expect(0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_denial_names_the_export_that_allows_the_command() {
+    let world = World::of(SMALL).await;
+    let file = world.spec(&format!("{SMALL}[[instance_group]]\nname = \"batch\"\nrole = \"node\"\nmachine_type = \"t3.medium\"\nscale = {{ min = 0, max = 3 }}\n"));
+    world.cloud.fail(When::Every("DescribeLaunchTemplates".into()), Fault::Before(deny()));
+    for line in ["create ig batch --set scale.min=0 --set scale.max=3".to_owned(), format!("apply -f {file}")] {
+        let ran = run(&world, &format!("{line} --yes")).await.expect(1);
+        let export = ran.suggestions.iter().find(|one| one.contains("iam-policy")).unwrap_or_else(|| panic!("{ran}"));
+        let _ = run_in_fork(&world, &shlex::split(export).unwrap()).expect(0).says(&["CreateAutoScalingGroup"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_read_only_policy_has_each_call_of_a_plan_and_no_change() {
+    for spec in [SMALL, PRIVATE, LARGE] {
+        let world = World::new();
+        let file = world.spec(spec);
+        let policy =
+            run(&world, &format!("export iam-policy -f {file} --read-only --state s3://acme -o json")).await.expect(0).out;
+        let _ = run(&world, &format!("apply -f {file} --yes")).await.expect(0);
+        let applied = world.cloud.log();
+        let _ = run(&world, &format!("apply -f {file} --set tags.a=b")).await.expect(0);
+        let is_allowed = |action: &str| policy.contains(&format!("\"{action}\""));
+        for call in world.cloud.log().iter().skip(applied.len()).filter(|call| !call.action.starts_with("sts:")) {
+            assert!(is_allowed(&call.action), "{}\n{policy}", call.action);
+        }
+        assert!(
+            !changes(&applied).iter().any(|action| is_allowed(action))
+                && is_allowed("s3:GetObject")
+                && !is_allowed("s3:PutObject")
+        );
+    }
+}

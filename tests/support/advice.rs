@@ -14,7 +14,7 @@ use super::world::{Ran, Store, World, flat};
 
 /// A suggestion with one of these words is parsed, and not run.
 const NOT_RUN: [(&[&str], &str); 3] = [
-    (&["FILE", "DIR", "TYPE"], "a person fills it in"),
+    (&["FILE", "DIR", "TYPE", "ZONE"], "a person fills it in"),
     (&["ssh", "proxy", "edit"], "it starts another program"),
     (&["--plan-out", "--kubeconfig", "--write", "bundle"], "it writes a file that the test may read"),
 ];

@@ -341,7 +341,10 @@ impl World {
         if std::env::var_os("KUBEWRIGHT_TRACE").is_some() {
             eprintln!("{ran}");
         }
-        ran.is_decent(args.contains(&"-o") || matches!(args, ["schema" | "completion", ..] | ["get", "spec", ..]));
+        ran.is_decent(
+            args.contains(&"-o")
+                || matches!(args, ["schema" | "completion", ..] | ["get", "spec", ..] | ["export", "iam-policy", ..]),
+        );
         ran
     }
 

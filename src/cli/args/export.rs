@@ -177,6 +177,9 @@ pub struct IamPolicyArgs {
     /// Also allow reading the states of the bucket's other clusters, which `get clusters` shows
     #[arg(long)]
     pub list_clusters: bool,
+    /// Allow only what a dry run needs; it can still read the cluster's keys
+    #[arg(long)]
+    pub read_only: bool,
     /// Pack the policies into as few as IAM's size limit allows; --user and --role imply it
     #[arg(long)]
     pub pack: bool,

@@ -58,6 +58,7 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     }
     let file = args.file.unwrap_or_default();
     let command = Suggest::CreateCluster.unnamed().option("-f", file.display()).with(set::flags(&edits)).each("--ca-dir", ca_dir);
+    session.mean_file(&file);
     let spec = session.new_spec(&file, read_edited(&file, &edits)?)?;
     session.refuse_other(&spec, session.typed.name.as_deref())?;
     let spec = Some(spec);
@@ -136,6 +137,10 @@ pub(super) async fn run(
     command: &Suggestion,
 ) -> Result<u8, Refusal> {
     let mut env = session.env().await?;
+    // Messages that do not know the cluster mean this one, also if a file names it.
+    if let Some(spec) = &request.spec {
+        session.ui.mean(|meant| meant.cluster = Some(spec.cluster.name.clone()));
+    }
     if request.create && command.verb() == Suggest::Apply {
         // The history tells a cluster's first revision by this word.
         env.command = format!("create by {}", env.command);

@@ -39,7 +39,14 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     let scratch =
         tempfile::tempdir().map_err(|error| Diagnostic::new(format!("no temporary directory can be created: {error}")))?;
     let key = key(session, &args, scratch.path()).await?;
+    // Without credentials the export cannot look up the default zone.
+    let mean_spec = |zones: &str| {
+        let default = ["--zones", zones].into_iter().filter(|_| args.flags.zones.is_empty());
+        session.mean_spec([name.as_str()].into_iter().chain(default), &session.typed.spec_flags);
+    };
+    mean_spec("ZONE");
     let found = find(session, &env, &name, &args.flags, key).await?;
+    mean_spec(&found.zones.join(","));
     let bytes = write_spec(session, &name, &args, found).map_err(Refusal::Usage)?;
     let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));

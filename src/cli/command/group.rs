@@ -28,6 +28,7 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     let without = if is_stored { remove_group(&stored.spec, name).map_err(Refusal::Usage)? } else { stored.spec.clone() };
     let text = add_group(&without, name, &given).map_err(Refusal::Usage)?;
     let edits: Vec<Assignment> = edits.into_iter().map(|edit| edit.in_group(name)).collect();
+    session.mean_spec([cluster.as_str()], &set::flags(&edits));
     let (text, _) = assign(&text, &edits).map_err(Refusal::Usage)?;
     update_spec(session, stored, text, args.apply, &command).await
 }

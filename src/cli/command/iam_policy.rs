@@ -1,5 +1,6 @@
 //! `export iam-policy`. For flags and files it calls no AWS API, since its user has no permissions yet.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
@@ -12,15 +13,17 @@ use crate::cli::ssh_key::Key;
 use crate::cli::starter::{self, Found};
 use crate::cloud::aws::partition;
 use crate::cloud::permissions::packing::{PER_ROLE, PER_USER, pack};
+use crate::cloud::permissions::reads::keep_reads;
 use crate::cloud::permissions::tailored::{MAX_SIZE, Needs};
 use crate::cluster::{Bucket, Cluster};
 use crate::desired::boundary;
 use crate::diagnostic::Diagnostic;
 use crate::kops;
+use crate::operation::registered;
 use crate::recorded::State;
 use crate::report::exit;
 use crate::shell::word;
-use crate::spec::{Assignment, assign};
+use crate::spec::{Assignment, add_group, assign};
 use crate::store::Location;
 
 const BOUNDARY: &str = "boundary";
@@ -47,39 +50,53 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         session.say(&format!("{} runs on hosts and has its state in a directory, so it needs no IAM policy.", cluster.name));
         return Ok(exit::DONE);
     }
+    if args.read_only {
+        policies = keep_reads(policies);
+    }
     // Policies that people attach by hand keep their names, unless they ask.
-    let is_packed = args.pack || !args.user.is_empty() || !args.role.is_empty();
+    let is_packed = args.pack || args.read_only || !args.user.is_empty() || !args.role.is_empty();
     if is_packed {
         policies = pack(policies);
     }
     let attached = policies.len();
-    policies.extend(needs.boundary().map(|policy| (BOUNDARY, policy)));
+    policies.extend(needs.boundary().filter(|_| !args.read_only).map(|policy| (BOUNDARY, policy)));
     check(&needs, &policies)?;
+    // They stand beside the operator's policies, in a stack of their own.
+    let owner = if args.read_only { format!("{}-read", cluster.name) } else { cluster.name.clone() };
     match &args.out {
-        Some(directory) => write_documents(session, directory, &cluster.name, &policies)?,
+        Some(directory) => write_documents(session, directory, &cluster.name, &owner, &policies)?,
         None if session.global.output == Output::Yaml => {
-            session.show(&template(&cluster.name, &policies, args), || session.ui.page())?
+            session.show(&template(&owner, &policies, args), || session.ui.page())?
         }
-        None => session.ui.data(&format_template(&template(&cluster.name, &policies, args))),
+        None => session.ui.data(&format_template(&template(&owner, &policies, args))),
     }
     let fewer = if is_packed || attached == 1 { "" } else { " --pack makes fewer." };
     session.say(&format!(
         "Managed policies to attach: {attached}. IAM's default quota is {PER_USER} for a user and {PER_ROLE} for a role.{fewer}"
     ));
+    if args.read_only {
+        session.say("A plan reads the cluster's keys, so whoever has these policies can log in as its administrator.");
+    } else {
+        warn_of_reach(session, &needs, state.as_ref(), args);
+    }
+    if args.out.is_none() {
+        advise_deploy(session, &owner, args);
+    }
+    Ok(exit::DONE)
+}
+
+fn warn_of_reach(session: &Session<'_>, needs: &Needs<'_>, state: Option<&State>, args: &IamPolicyArgs) {
+    let cluster = needs.cluster;
     if cluster.has_zone() && needs.zone_id().is_none() {
         session.say("The policy covers the cluster's records, and VPC associations, in any hosted zone. Name the zone by its id to narrow that.");
     }
     if needs.boundary().is_some() && cluster.iam.permissions_boundary.is_none() && args.flags == SpecFlags::default() {
-        let account = state.as_ref().map_or("ACCOUNT-ID", |state| &state.account);
+        let account = state.map_or("ACCOUNT-ID", |state| &state.account);
         let arn = boundary::arn(&cluster.name, partition(cluster.region()), account);
         session
             .say(&format!("These policies allow only roles with a boundary. In the spec, set iam.permissions_boundary to {arn}"));
     }
-    warn_of_wider_boundary(session, &needs);
-    if args.out.is_none() {
-        advise_deploy(session, &cluster.name, args);
-    }
-    Ok(exit::DONE)
+    warn_of_wider_boundary(session, needs);
 }
 
 async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cluster, Option<State>), Refusal> {
@@ -91,15 +108,17 @@ async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cl
         (None, true) => {
             (PathBuf::from("spec.toml"), draft_spec(session, name, &args.flags, &mut edits).map_err(Refusal::Usage)?.into_bytes())
         }
-        (None, false) if !args.set.edits().is_empty() => {
-            return Err(Refusal::Usage("--set and --unset need -f FILE or --zones".into()));
-        }
         (None, false) => {
             let env = session.env().await?;
             let held = async { env.held(&env.name(name.as_deref()).await?).await }.await;
             let hint = "For a cluster that does not exist yet, add -f FILE, or its name and --zones ZONE.";
             let (_, held) = held.inspect_err(|_| session.say(hint))?;
-            return Ok((held.state.model.clone(), Some(held.state)));
+            if edits.is_empty() {
+                return Ok((held.state.model.clone(), Some(held.state)));
+            }
+            let stored = registered(&env, Some(&held.state.cluster), None).await?;
+            let bytes = edit_with_new_groups(stored.spec, &held.state.model, &edits).map_err(Refusal::Usage)?;
+            return Ok((session.stored_spec(&stored.cluster, bytes).await?.cluster, Some(held.state)));
         }
     };
     let bytes = if edits.is_empty() { bytes } else { assign(&bytes, &edits).map_err(Refusal::Usage)?.0 };
@@ -108,6 +127,18 @@ async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cl
         Some(name) => Err(Refusal::Usage(format!("{} is the spec of {}, not of {name}", path.display(), cluster.name))),
         None => Ok((cluster, None)),
     }
+}
+
+/// A group that the edits name and the cluster lacks is added, as `create ig` would.
+fn edit_with_new_groups(mut spec: Vec<u8>, cluster: &Cluster, edits: &[Assignment]) -> Result<Vec<u8>, String> {
+    let mut keys = BTreeMap::<&str, Vec<&str>>::new();
+    for (group, key) in edits.iter().filter_map(Assignment::group_and_key).filter(|(group, _)| cluster.group(group).is_none()) {
+        keys.entry(group).or_default().push(key);
+    }
+    for (group, given) in keys {
+        spec = add_group(&spec, group, &given)?;
+    }
+    Ok(assign(&spec, edits)?.0)
 }
 
 /// The spec that `create cluster` would write, with examples for the addresses that it looks up.
@@ -188,11 +219,17 @@ fn format_template(template: &Value) -> String {
     if indented.len() <= MAX_TEMPLATE { indented } else { format!("{template}\n") }
 }
 
-fn write_documents(session: &Session<'_>, directory: &Path, cluster: &str, policies: &[(&str, Value)]) -> Result<(), Refusal> {
+fn write_documents(
+    session: &Session<'_>,
+    directory: &Path,
+    cluster: &str,
+    owner: &str,
+    policies: &[(&str, Value)],
+) -> Result<(), Refusal> {
     let mut files = Map::new();
     let mut commands = String::new();
     for (kind, policy) in policies {
-        let name = format!("kubewright-{cluster}-{kind}");
+        let name = format!("kubewright-{owner}-{kind}");
         let path = directory.join(format!("{name}.json"));
         let written =
             std::fs::create_dir_all(directory).and_then(|()| OutputFile::reserve(&path, 0o644)?.write(&format!("{policy:#}\n")));

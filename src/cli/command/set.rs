@@ -69,6 +69,7 @@ pub(super) async fn run(
     args: ApplyArgs,
     command: &Suggestion,
 ) -> Result<u8, Refusal> {
+    session.mean_spec([stored.cluster.as_str()], &flags(edits));
     let (bytes, instructions) = assign(&stored.spec, edits).map_err(Refusal::Usage)?;
     let spec = session.stored_spec(&stored.cluster, bytes).await?;
     if spec.bytes != stored.spec {
