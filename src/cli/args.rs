@@ -18,7 +18,7 @@ pub use export::{
     TerraformArgs,
 };
 pub use files::SharedFiles;
-pub use flags::{Dns, SpecFlags, Visibility, instead_of_kops, list_spec_flags};
+pub use flags::{Dns, SpecFlags, Visibility, find_counterpart, list_spec_flags};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
 pub use rolling::{RollingArgs, UpgradeArgs};

@@ -78,15 +78,11 @@ fn answer(error: &clap::Error, ui: Ui) -> u8 {
     let text = error.render();
     let unknown = [ContextKind::InvalidArg, ContextKind::InvalidSubcommand].into_iter().find_map(|kind| error.get(kind));
     let is_unknown = matches!(error.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand);
-    let of_kops =
-        unknown.filter(|_| is_unknown).map(ToString::to_string).and_then(|word| Some((args::instead_of_kops(&word)?, word)));
-    if let Some((way, word)) = of_kops {
+    let of_others =
+        unknown.filter(|_| is_unknown).map(ToString::to_string).and_then(|word| Some((args::find_counterpart(&word)?, word)));
+    if let Some((way, word)) = of_others {
         let mut page = ui.page();
-        page.flow(
-            0,
-            7,
-            vec![text::ink(text::Ink::Bad, "error: "), format!("kops's `{word}` has no counterpart here: {way}").into()],
-        );
+        page.flow(0, 7, vec![text::ink(text::Ink::Bad, "error: "), format!("there is no `{word}` here: {way}").into()]);
         ui.status(&page);
         return exit::USAGE;
     }

@@ -178,3 +178,22 @@ async fn the_read_only_policy_has_each_call_of_a_plan_and_no_change() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn habits_from_other_tools_work_or_get_our_way() {
+    let world = World::of(SMALL).await;
+    for (line, code, answer) in [
+        ("plan", 64, "kubewright apply -f FILE"),
+        ("destroy", 64, "kubewright delete cluster"),
+        ("describe cluster", 64, "kubewright get resources"),
+        ("get clusters --region us-east-1", 64, "the state know the region"),
+        ("apply --auto-approve", 64, "--yes"),
+        ("export kubeconfig --admin", 0, "2026-01-08"),
+        ("export kubeconfig --admin=48h0m0s", 0, "2026-01-03"),
+        ("upgrade", 0, "runs Kubernetes 1.34.2"),
+        ("upgrade --yes", 64, "--to"),
+        ("create ig mixed --node-size m5.large,m5a.large", 0, "Auto Scaling"),
+    ] {
+        let _ = run(&world, line).await.expect(code).says(&[answer]);
+    }
+}

@@ -70,6 +70,9 @@ pub struct KubeconfigArgs {
     pub kubeconfig: Option<PathBuf>,
     #[command(flatten)]
     pub holder: HolderArgs,
+    /// kops's flag: it is the default, and its value is that of --valid
+    #[arg(long, hide = true, num_args = 0..=1, require_equals = true, value_parser = duration, conflicts_with_all = ["user", "valid", "login"])]
+    pub admin: Option<Option<Duration>>,
     /// Let kubectl run kubewright for a fresh certificate when it needs one; that reads the CA's key from the state store
     #[arg(long)]
     pub auth_plugin: bool,

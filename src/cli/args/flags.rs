@@ -135,8 +135,8 @@ pub enum Dns {
     None,
 }
 
-/// Flags and commands of kops that kubewright lacks, separated by spaces, and the nearest way.
-const OF_KOPS: [(&str, &str); 15] = [
+/// Flags and commands of kops, eksctl and Terraform that kubewright lacks, separated by spaces, and the nearest way.
+const OF_OTHER_TOOLS: &[(&str, &str)] = &[
     ("--target --out", "kubewright creates the instances itself; `export terraform` writes the network as a module"),
     ("--node-volume-type --control-plane-volume-type", "use --set instance_group.GROUP.volume.kind=TYPE"),
     ("--encrypt-etcd-storage --etcd-storage-type --etcd-clusters", "etcd uses the root volume, which is always encrypted"),
@@ -150,14 +150,30 @@ const OF_KOPS: [(&str, &str); 15] = [
     ("--node-tenancy --control-plane-tenancy --master-tenancy --instance-manager", "instances have no such option"),
     ("--bastion-image", "use --set instance_group.bastion.image=ALIAS"),
     ("--disable-subnet-tags", "existing subnets are never tagged; remove the flag"),
-    ("--admin kubecfg", "`kubewright export kubeconfig` issues an administrator's certificate; --valid sets its lifetime"),
+    (
+        "kubecfg write-kubeconfig utils",
+        "`kubewright export kubeconfig` issues an administrator's certificate; --valid sets its lifetime",
+    ),
     ("--cloudonly", "nodes are always drained; --force proceeds in an unhealthy cluster"),
     ("replace reconcile", "use `kubewright update -f FILE`, then `kubewright rolling-update`"),
     ("promote distrust", "`kubewright certs rotate ca` adds and promotes new CAs, and its --finish retires the old ones"),
     ("toolbox", "`kubewright dump` writes a support archive"),
+    ("plan --dry-run", "a command without --yes is a dry run; `kubewright apply -f FILE` shows the plan"),
+    ("destroy", "use `kubewright delete cluster NAME`"),
+    ("describe show output", "use `kubewright status`, `kubewright get resources` or `kubewright get spec`"),
+    ("init refresh", "every command reads the state store that --state names, and the account"),
+    ("force-unlock", "use `kubewright lock break`"),
+    ("--approve --auto-approve", "use --yes"),
+    ("--region", "the spec and the state know the region; a new cluster takes it from --zones or AWS_REGION"),
+    ("--profile", "set AWS_PROFILE"),
+    ("--cluster", "use --name"),
+    ("--config-file --filename", "use -f FILE"),
+    ("--nodes --node-type", "use --node-count and --node-size; `scale` takes --count"),
+    ("--var --var-file", "use --set KEY=VALUE"),
+    ("--subnet", "a group has a subnet in each of its --zones"),
 ];
 
-/// What to do in place of a flag or a command of kops.
-pub fn instead_of_kops(word: &str) -> Option<&'static str> {
-    OF_KOPS.iter().find(|(words, _)| words.split(' ').any(|known| known == word)).map(|(_, way)| *way)
+/// What to do in place of a flag or a command of another tool.
+pub fn find_counterpart(word: &str) -> Option<&'static str> {
+    OF_OTHER_TOOLS.iter().find(|(words, _)| words.split(' ').any(|known| known == word)).map(|(_, way)| *way)
 }

@@ -56,9 +56,9 @@ pub struct UpgradeArgs {
     /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-    /// The target version; a minor such as 1.35 means the newest patch that kubewright knows
+    /// The target version; a minor such as 1.35 means the newest patch that kubewright knows. Without it, the versions are listed
     #[arg(long, value_name = "VERSION", value_parser = version)]
-    pub to: KubernetesVersion,
+    pub to: Option<KubernetesVersion>,
     /// The version to use for an intermediate minor; the default is the newest that kubewright knows. May be repeated
     #[arg(long, value_name = "VERSION", value_parser = version)]
     pub via: Vec<KubernetesVersion>,
@@ -66,10 +66,10 @@ pub struct UpgradeArgs {
     #[arg(long)]
     pub force: bool,
     /// Upgrade
-    #[arg(short, long)]
+    #[arg(short, long, requires = "to")]
     pub yes: bool,
     /// Exit with 2 if a dry run finds something to upgrade
-    #[arg(long)]
+    #[arg(long, requires = "to")]
     pub detailed_exitcode: bool,
 }
 

@@ -52,6 +52,7 @@ async fn export(session: &Session<'_>, mut args: KubeconfigArgs) -> Result<u8, R
     let env = session.env().await?;
     // The method names the user and the context, so that those of an administrator stay.
     args.holder.user = args.login.map(|method| method.as_str().to_owned()).or(args.holder.user);
+    args.holder.valid = args.holder.valid.or(args.admin.flatten());
     let holder = holder(&args.holder, if args.auth_plugin { super::credential::VALIDITY } else { ADMIN_VALIDITY })?;
     let access = kubeconfig(&env, session.cluster(args.cluster.as_deref()).as_deref(), &holder).await?;
     let Access { cluster, uid, cas, mut kubeconfig, until, instead, model } = access;

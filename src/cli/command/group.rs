@@ -41,11 +41,26 @@ fn list_edits(args: &CreateArgs) -> Result<Vec<Assignment>, String> {
     if flags != args.flags || files.iter().any(|file| file.is_some()) {
         return Err("`create ig` takes only --role, --zones, --node-count, --node-size, --image and --set KEY=VALUE".into());
     }
+    // Several types make an Auto Scaling group of that size, unless --set gives its range.
+    let (types, machine_type) = match flags.node_size {
+        Some(size) if size.contains(',') => (Some(size), None),
+        size => (None, size),
+    };
+    let has_range = args.set.edits().iter().any(|edit| edit.first_key() == "scale");
+    let size = types.as_ref().filter(|_| !has_range).map(|_| flags.node_count.unwrap_or(1).to_string());
     let values = [
-        ("role", args.role.as_ref().map(|role| role.to_lowercase())),
+        (
+            "role",
+            args.role
+                .as_ref()
+                .map(|role| role.to_lowercase().replace("master", "control-plane").replace("controlplane", "control-plane")),
+        ),
         ("zones", (!flags.zones.is_empty()).then(|| flags.zones.join(","))),
-        ("count", flags.node_count.map(|count| count.to_string())),
-        ("machine_type", flags.node_size),
+        ("count", flags.node_count.filter(|_| size.is_none()).map(|count| count.to_string())),
+        ("scale.min", size.clone()),
+        ("scale.max", size),
+        ("machine_types", types),
+        ("machine_type", machine_type),
         ("image", flags.image),
     ];
     let of_flags = values.into_iter().filter_map(|(key, value)| Some(Assignment::set(&format!("{key}={}", value?))));

@@ -9,14 +9,17 @@ use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, upgrade};
 use crate::cli::session::{Refusal, Session};
 use crate::cluster::KubernetesVersion;
+use crate::cluster::policy::newest;
 use crate::diagnostic::Diagnostic;
 use crate::operation::{UpgradeRequest, apply_upgrade, prepare_upgrade};
+use crate::report::exit;
 use crate::run::Env;
 use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
-    let all: Vec<&KubernetesVersion> = args.via.iter().chain([&args.to]).collect();
+    let Some(to) = args.to else { return list_versions(session, given).await };
+    let all: Vec<&KubernetesVersion> = args.via.iter().chain([&to]).collect();
     let clashes =
         |via: &&KubernetesVersion| all.iter().any(|other| (other.major, other.minor) == (via.major, via.minor) && other != via);
     if let Some(via) = all.iter().copied().find(clashes) {
@@ -28,7 +31,7 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         (env.here.bundle, env.here.insists) = (None, false);
     }
     let name = env.name(session.cluster(given).as_deref()).await?;
-    let UpgradeArgs { to, via, force, yes, detailed_exitcode, .. } = args;
+    let UpgradeArgs { via, force, yes, detailed_exitcode, .. } = args;
     let bundles = &session.global.own.bundles;
     let command = Suggest::Upgrade
         .of(&name)
@@ -47,6 +50,26 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         true => apply(session, &env, &request, &command).await,
         false => dry_run(session, &env, &request, &command, detailed_exitcode).await,
     }
+}
+
+/// The newest patch of the cluster's minor and of each later one.
+async fn list_versions(session: &Session<'_>, given: Option<&str>) -> Result<u8, Refusal> {
+    let env = session.env().await?;
+    let state = env.held(&env.name(session.cluster(given).as_deref()).await?).await?.1.state;
+    let current = state.applied_model.as_ref().unwrap_or(&state.model).kubernetes;
+    let newer: Vec<KubernetesVersion> = (current.minor..).map_while(newest).filter(|version| *version > current).collect();
+    let names = Vec::from_iter(newer.iter().map(ToString::to_string));
+    let value = serde_json::json!({ "cluster": state.cluster, "kubernetes": current.to_string(), "available": names });
+    session.show(&value, || {
+        let mut page = session.ui.page();
+        let rest = if names.is_empty() { "no newer version".into() } else { names.join(", ") };
+        page.flow(0, 2, vec![format!("{} runs Kubernetes {current}. This kubewright knows {rest}.", state.cluster).into()]);
+        page
+    })?;
+    if let Some(first) = newer.first() {
+        session.next("Next:", Suggest::Upgrade.of(&state.cluster).option("--to", first), Some("shows the plan"));
+    }
+    Ok(exit::DONE)
 }
 
 async fn dry_run(
