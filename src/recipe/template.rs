@@ -145,7 +145,7 @@ mod tests {
                 panic!("{name}: {error}");
             }
             assert_ne!(kind_of(name), "refused", "{name}");
-            assert!(!text.contains("safe") || !text.contains("|"), "{name}: `safe` filter");
+            assert!(!text.split('|').skip(1).any(|filter| filter.trim_start().starts_with("safe")), "{name}: `safe` filter");
         }
     }
 

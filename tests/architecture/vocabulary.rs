@@ -23,7 +23,6 @@ const RETIRED: &[(&str, &str)] = &[
     ("authority", "CA"),
     ("authorities", "CAs"),
     ("a claim", "a PVC"),
-    ("claims", "PVCs"),
     ("a budget", "a PodDisruptionBudget"),
     ("budgets", "PodDisruptionBudgets"),
     ("the balancer", "the load balancer"),

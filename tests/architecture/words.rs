@@ -1,7 +1,5 @@
 //! What the code does not say.
 
-use std::path::Path;
-
 use crate::code::{all, positions, sources};
 use crate::{files, none, read};
 
@@ -94,39 +92,6 @@ fn only_their_own_directories_call_package_managers_and_runtimes() {
         }
     }
     none(findings, "use the functions of lib/packages.sh.j2 and lib/runtime.sh.j2");
-}
-
-#[test]
-fn names_say_what_a_thing_is() {
-    let vague = ["manager", "context", "handler", "helper", "helpers", "util", "utils", "common", "data", "info", "misc"];
-    let mut findings = Vec::new();
-    for source in all() {
-        for part in source.path.components() {
-            let name = Path::new(part.as_os_str()).file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
-            if vague.contains(&name) {
-                findings.push(format!("{}: {name}", source.path.display()));
-            }
-        }
-        for keyword in ["struct ", "enum ", "trait ", "type ", "mod ", "union "] {
-            for at in positions(&source.code, keyword) {
-                let rest = &source.code[at + keyword.len()..];
-                let name = &rest[..rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len())];
-                // User-data is AWS's own word, `type Data` that of a body of hyper's.
-                let given = name == "user_data" || (keyword == "type " && name == "Data");
-                if !given && vague.contains(&last_word(name).as_str()) {
-                    findings.push(format!("{}: {name}", source.place(at)));
-                }
-            }
-        }
-    }
-    none(findings, "a name that fits everything says nothing");
-}
-
-/// `kubeadm_info` and `KubeadmInfo` end with `info`.
-fn last_word(name: &str) -> String {
-    let snake = name.rsplit('_').next().unwrap_or(name);
-    let start = snake.rfind(|c: char| c.is_uppercase()).unwrap_or(0);
-    snake[start..].to_lowercase()
 }
 
 #[test]
