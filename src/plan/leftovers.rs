@@ -102,7 +102,13 @@ pub fn volumes(plan: &mut Plan, claimed: &[Claimed], deletes: bool) {
     let machines = ids(plan, |resource| matches!(resource, ResourceId::Instance(_)));
     for one in claimed {
         let about = format!("{} GiB {}", one.size_gib, whose(&one.tags)).trim_end().to_owned();
-        if deletes {
+        // People hand a volume to another cluster, or share it, by this tag.
+        let is_shared = |(key, value): &(&String, &String)| {
+            key.strip_prefix(&tags::of_kubernetes("")).is_some_and(|owner| owner != plan.cluster || *value != "owned")
+        };
+        if let Some((key, value)) = one.tags.iter().find(is_shared) {
+            plan.kept.push(kept(one.kind, &one.id, &one.id, format!("{about}, tagged {key}={value}")));
+        } else if deletes {
             let action = action(one.kind, &one.id, vec![delete(one.kind, &one.id)], about, &machines);
             plan.actions.push(Action { disruptive: Some("its data is lost".into()), ..action });
         } else {

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use kubewright::cloud::fake::FakeCloud;
+use kubewright::desired::{Leftover, tags};
 use kubewright::inspect::Query;
+use kubewright::observed::Claimed;
 use kubewright::store::{ClusterStore, Lock, Owner};
 
 use super::Team;
@@ -249,4 +251,19 @@ async fn dropping_a_history_leaves_a_later_cluster_of_that_name() {
         team.apply("one", &format!("{DELETE} --purge")).await;
         assert_eq!((team.world.cloud.snapshot(), team.bucket("one").dump().len()), (before, 0));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_volume_that_is_handed_over_or_shared_outlives_its_cluster() {
+    let team = Team::of(SMALL).await;
+    let uid = team.world.cloud.edit(|account| account.instances.values().next().unwrap().seen.tags[tags::CLUSTER_UID].clone());
+    for (id, owner, value) in [("vol-own", NAME, "owned"), ("vol-shared", NAME, "shared"), ("vol-moved", "next", "owned")] {
+        let tags = [(tags::CLAIMED_IN.into(), uid.clone()), (tags::of_kubernetes(owner), value.into())].into();
+        team.world
+            .cloud
+            .edit(|account| account.claimed.push(Claimed { kind: Leftover::Volume, id: id.into(), size_gib: 1, tags }));
+    }
+    team.apply("one", &format!("{DELETE} --volumes")).await;
+    let left = team.world.cloud.edit(|account| Vec::from_iter(account.claimed.iter().map(|one| one.id.clone())));
+    assert_eq!(left, ["vol-shared", "vol-moved"]);
 }
