@@ -88,6 +88,8 @@ struct Opened {
     is_outdated: bool,
     /// The revision that an earlier recovery has stored. It was never applied.
     recovered: Option<u32>,
+    /// Of the state that is replaced. It may be that of a deleted cluster of the same name.
+    former_uid: Option<String>,
     cloud: Arc<dyn Cloud>,
     account: Account,
 }
@@ -104,12 +106,13 @@ impl Lockable for Opened {
 async fn open(env: &Env, sources: &Sources) -> Result<Opened, OperationError> {
     let cluster = &sources.spec.cluster;
     let store = env.store(&cluster.name)?;
-    let (mut intact, mut is_outdated, mut recovered) = (None, false, None);
+    let (mut intact, mut is_outdated, mut recovered, mut former_uid) = (None, false, None, None);
     let damaged = match store.load().await {
         Ok(None) => None,
         Ok(Some(mut held)) => {
             let outdated = env.read_evidence(&held.state).await?.contradict(&held);
             is_outdated = outdated.is_some();
+            former_uid = Some(held.state.uid.clone());
             let is_recovered =
                 held.state.last_run.as_ref().is_some_and(|run| run.command.split(' ').any(|word| word == "recover"));
             let is_repeated = is_recovered
@@ -130,7 +133,7 @@ async fn open(env: &Env, sources: &Sources) -> Result<Opened, OperationError> {
         Err(error) => return Err(error.into()),
     };
     let (cloud, account) = env.account_of(&cluster.platform, cluster.region()).await?;
-    Ok(Opened { store, damaged, intact, is_outdated, recovered, cloud, account })
+    Ok(Opened { store, damaged, intact, is_outdated, recovered, former_uid, cloud, account })
 }
 
 /// The specs that the store has registered, the newest first, for those who have no file.
@@ -214,6 +217,8 @@ struct Findings {
     running: Running,
     unknown: Vec<String>,
     left_out: BTreeMap<String, String>,
+    /// Of the cluster's own VPC.
+    cidr: Option<ipnet::Ipv4Net>,
 }
 
 async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery, OperationError> {
@@ -269,7 +274,9 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
 fn correct_spec(state: &mut State, findings: &Findings) -> Vec<String> {
     let version = findings.running.version.filter(|running| *running != state.model.kubernetes);
     let protects = findings.evidence.is_protected && !state.model.prevent_destroy;
+    let cidr = findings.cidr.filter(|cidr| *cidr != state.model.network.cidr);
     for model in state.applied_model.iter_mut().chain([&mut state.model]) {
+        model.network.cidr = findings.cidr.unwrap_or(model.network.cidr);
         model.kubernetes = findings.running.version.unwrap_or(model.kubernetes);
         model.prevent_destroy |= protects;
         model.components.signed_kubelets &= !findings.running.is_self_signed;
@@ -277,6 +284,7 @@ fn correct_spec(state: &mut State, findings: &Findings) -> Vec<String> {
     version
         .map(|version| format!("kubernetes={version}"))
         .into_iter()
+        .chain(cidr.map(|cidr| format!("network.cidr={cidr}")))
         .chain(protects.then(|| "prevent_destroy=true".into()))
         .collect()
 }

@@ -121,7 +121,7 @@ async fn dry_run(session: &Session<'_>, env: &Env, name: &str, also: Also, comma
         return Ok(exit::DELETE_BLOCKED);
     }
     let stays = prepared.plan.blockers.first().map(|blocker| if blocker.is_rule() { "that security group" } else { "the VPC" });
-    let remark = stays.map(|what| format!("{what} stays, with all that other resources use"));
+    let remark = stays.map(|what| format!("{what} stays, with all that other machines use"));
     session.next("Nothing was changed. To delete:", command, remark.as_deref());
     Ok(exit::DONE)
 }

@@ -64,7 +64,9 @@ pub(super) async fn from_tags(
         state.trust = keys.as_ref().and_then(|keys| keys.pki.trust());
     }
     let unknown = state.nodes.keys().filter(|_| is_unknown).cloned().collect();
-    Ok(Findings { evidence: Evidence::of_account(&observed, state), keys, running, unknown, left_out })
+    let own_vpc = state.resources.get(&ResourceId::Vpc).filter(|_| state.model.network.existing.is_none());
+    let cidr = observed.vpcs.iter().find(|vpc| own_vpc.is_some_and(|own| own.id == vpc.id)).map(|vpc| vpc.cidr);
+    Ok(Findings { evidence: Evidence::of_account(&observed, state), keys, running, unknown, left_out, cidr })
 }
 
 fn find_slot(instance: &Instance) -> Option<String> {

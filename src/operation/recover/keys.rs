@@ -28,7 +28,8 @@ pub(super) async fn read_stored(store: &ClusterStore) -> Result<Option<Pki>, Ope
 
 /// `None`: the cluster has no control-plane node, and the store no keys.
 pub(super) async fn find(env: &Env, opened: &Opened, state: &State) -> Result<Option<Keys>, OperationError> {
-    let stored = read_stored(&opened.store).await?;
+    let are_its_own = opened.former_uid.as_ref().is_none_or(|uid| *uid == state.uid);
+    let stored = read_stored(&opened.store).await?.filter(|_| are_its_own);
     // A question sends no key, so any will do for it.
     let pki = stored.clone().map_or_else(|| Pki::generate(env.clock.now()), Ok).map_err(OperationError::Failed)?;
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };

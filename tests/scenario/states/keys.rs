@@ -89,3 +89,16 @@ async fn a_public_store_gets_no_secret_and_fails_validate() {
     }
     let _ = team.run("two", "validate").await.expect(0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_backup_of_a_deleted_namesake_lends_neither_keys_nor_network() {
+    let team = Team::of(SMALL).await;
+    team.copy("one", "backup").await;
+    team.apply("one", &format!("delete cluster {NAME}")).await;
+    team.apply("two", &format!("create cluster -f {} --set network.cidr=10.152.0.0/16", team.world.spec(SMALL))).await;
+    team.world.nodes.inner.bar(Some("the key is refused"));
+    let _ = team.run("backup", "recover --yes").await.expect(1).says(&["current keys are not in the store"]);
+    team.world.nodes.inner.bar(None);
+    let _ = team.run("backup", "recover --yes").await.expect(0).says(&["10.152.0.0/16"]);
+    assert!(read_keys(&team, "backup") == read_keys(&team, "two"));
+}
