@@ -36,6 +36,7 @@ impl FromStr for Location {
                 "" => wrong("it is empty", FORMS),
                 _ if text.starts_with("file:") || text.starts_with("s3:") => wrong("`://` is missing", FORMS),
                 _ if text.chars().any(char::is_control) => wrong("it has control characters", FORMS),
+                _ if text.starts_with(['.', '/']) => wrong("it has no scheme", &format!("file://{text} for a directory")),
                 _ => wrong("it has no scheme", &format!("file://{text} for a directory or s3://{text} for a bucket")),
             });
         };

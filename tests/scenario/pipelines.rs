@@ -197,3 +197,17 @@ async fn habits_from_other_tools_work_or_get_our_way() {
         let _ = run(&world, line).await.expect(code).says(&[answer]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_commands_of_the_guide_work_in_their_order() {
+    let world = World::new();
+    let (file, plan) = (world.spec(""), world.home.path().join("plan.json").display().to_string());
+    let lines = include_str!("../../docs/pipelines.md").lines().map(|line| line.trim_start().trim_start_matches("- run: "));
+    let commands = Vec::from_iter(lines.filter_map(|line| line.strip_prefix("kubewright ")?.split(" > ").next()));
+    assert_eq!(commands.len(), 11);
+    let flags = "review-6 --zones us-east-1a --admin-access 203.0.113.0/24 --dry-run";
+    world.spec(&run(&world, &format!("create cluster {flags}")).await.expect(0).out);
+    for command in commands.iter().chain(commands.last()) {
+        let _ = run(&world, &command.replace("cluster.toml", &file).replace("plan.json", &plan)).await.expect(0);
+    }
+}
