@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{IsTerminal, Read};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -39,8 +39,7 @@ fn read_limited(source: impl Read) -> Result<Vec<u8>, String> {
 
 /// A pipe can be read only once.
 static STANDARD_INPUT: LazyLock<Result<Vec<u8>, String>> = LazyLock::new(|| {
-    let input = std::io::stdin();
-    let bytes = if input.is_terminal() { vec![] } else { read_limited(input)? };
+    let bytes = super::ui::open_pipe().map(read_limited).transpose()?.unwrap_or_default();
     if bytes.is_empty() { Err("nothing is piped to standard input".into()) } else { Ok(bytes) }
 });
 

@@ -64,6 +64,11 @@ impl Streams {
     }
 }
 
+/// Standard input, unless it is a terminal: no command waits for a person.
+pub fn open_pipe() -> Option<impl std::io::Read> {
+    Some(std::io::stdin()).filter(|input| !input.is_terminal())
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Captured {
     pub out: Buffer,

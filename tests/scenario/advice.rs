@@ -190,11 +190,12 @@ fn every_verb_names_every_cluster() {
 
 #[tokio::test(start_paused = true)]
 async fn what_a_dry_run_suggests_works_for_any_name_beside_another_cluster() {
+    // Only its state, because the nodes in memory have one etcd.
+    let other = World::of(SMALL).await.dump().await;
     for name in NAMES {
-        let world = World::of(SMALL).await;
-        let flags = "--zones us-east-1a --admin-access 203.0.113.0/24 --dry-run";
-        let words = ["create", "cluster", name].into_iter().chain(flags.split(' '));
-        world.create(&world.run(&Vec::from_iter(words)).await.expect(0).out).await;
+        let world = World::new();
+        let _ = world.run(&["create", "-f", &world.starter(name).await, "--yes"]).await.expect(0);
+        world.restore(&other).await;
         let lines =
             ["update --set tags.a=b", "scale nodes --count 2", "create ig more", "delete ig nodes", "edit --set tags.a=b"];
         let others = ["status", "stop", "rolling-update --all", "etcd snapshot", "etcd defrag", "certs status", "delete cluster"];

@@ -41,7 +41,7 @@ async fn a_cluster_that_apply_creates_does_not_roll_back_to_a_deleted_one() {
 #[tokio::test(start_paused = true)]
 async fn a_file_or_a_last_word_names_the_cluster_of_every_command() {
     let world = World::of(SMALL).await;
-    world.create(&SMALL.replace(NAME, "prod.k8s.example.com")).await;
+    world.restore(&World::of(&SMALL.replace(NAME, "prod.k8s.example.com")).await.dump().await).await;
     let file = world.spec(SMALL);
     let readers = ["status", "validate", "history", "get ig", "get instances", "etcd list", "certs status", "lock status"];
     for line in readers.into_iter().chain(["stop", "rolling-update", "scale nodes --count 2", "delete", "delete cluster"]) {
@@ -192,7 +192,7 @@ async fn habits_from_other_tools_work_or_get_our_way() {
         ("export kubeconfig --admin=48h0m0s", 0, "2026-01-03"),
         ("upgrade", 0, "runs Kubernetes 1.34.2"),
         ("upgrade --yes", 64, "--to"),
-        ("create ig mixed --node-size m5.large,m5a.large", 0, "Auto Scaling"),
+        ("create ig mixed --node-size m5.large,t3.medium", 0, "Auto Scaling"),
     ] {
         let _ = run(&world, line).await.expect(code).says(&[answer]);
     }
@@ -201,13 +201,15 @@ async fn habits_from_other_tools_work_or_get_our_way() {
 #[tokio::test(start_paused = true)]
 async fn the_commands_of_the_guide_work_in_their_order() {
     let world = World::new();
-    let (file, plan) = (world.spec(""), world.home.path().join("plan.json").display().to_string());
+    let (file, plan) = (world.starter("review-6").await, world.home.path().join("plan.json").display().to_string());
     let lines = include_str!("../../docs/pipelines.md").lines().map(|line| line.trim_start().trim_start_matches("- run: "));
     let commands = Vec::from_iter(lines.filter_map(|line| line.strip_prefix("kubewright ")?.split(" > ").next()));
     assert_eq!(commands.len(), 11);
-    let flags = "review-6 --zones us-east-1a --admin-access 203.0.113.0/24 --dry-run";
-    world.spec(&run(&world, &format!("create cluster {flags}")).await.expect(0).out);
     for command in commands.iter().chain(commands.last()) {
+        // The nodes in memory have one etcd.
+        if command.contains("name=review-7") {
+            let _ = run(&world, "delete cluster review-6 --yes").await.expect(0);
+        }
         let _ = run(&world, &command.replace("cluster.toml", &file).replace("plan.json", &plan)).await.expect(0);
     }
 }

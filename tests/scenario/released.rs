@@ -102,6 +102,7 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["etcd", "list"], 0),
     (&["etcd", "status"], 0),
     (&["update"], 0),
+    (&["apply"], 0),
     (&["update", "--yes"], 0),
     (&["rolling-update"], 0),
     (&["rolling-update", "--yes"], 0),

@@ -72,7 +72,7 @@ async fn what_cannot_work_is_refused_by_name_and_leaves_no_file() {
         ("--image amazon/al2023", 64, "no alias"),
         ("--bastion", 64, "--topology private"),
         ("--cloud gce", 64, "aws"),
-        ("-f dev.toml --node-count 2", 64, "edit that file"),
+        ("-f dev.toml --node-count 2", 64, "use --set instead"),
         ("--master-count 2", 3, "dev.toml"),
         ("--node-size t9.none", 5, "t9.none"),
         ("--vpc vpc-0123abcd", 5, "there is no VPC"),
@@ -120,7 +120,7 @@ async fn an_account_on_the_free_plan_gets_a_type_that_it_can_launch() {
 
     let desk = Desk::new();
     desk.world.cloud.set_options(|options| (options.free_plan, options.hides_plan) = (true, true));
-    let _ = desk.run("create cluster dev --yes").await.expect(1).says(&["c7i-flex.large", "update -f FILE --yes"]);
+    let _ = desk.run("create cluster dev --yes").await.expect(1).says(&["c7i-flex.large", "apply that spec"]);
     let file = desk.world.spec(&desk.file("dev.toml").unwrap().replace("t3.medium", "c7i-flex.large"));
     let _ = desk.run(&format!("update -f {file} --yes")).await.expect(0).says(&["2 of 2 nodes joined"]);
 }

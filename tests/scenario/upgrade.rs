@@ -191,7 +191,7 @@ async fn what_cannot_be_is_refused_before_anything_is_touched() {
         (long("1.x"), 64, &["invalid value '1.x'", "write it as 1.34.2"]),
         (long("v1.35.12"), 64, &["write it as 1.34.2"]),
         (long("newest"), 64, &["write it as 1.34.2"]),
-        (vec!["upgrade"], 64, &["--to"]),
+        (vec!["upgrade", "--detailed-exitcode"], 64, &["--to"]),
         (vec!["upgrade", "--to", "1.36.3", "--via", "1.37.0"], 5, &["--via 1.37.0 is not on the way from 1.34.2 to 1.36.3"]),
         (vec!["upgrade", "--to", "1.36.3", "--via", "1.34.9"], 5, &["--via 1.34.9 is not on the way"]),
         (vec!["upgrade", "--to", "1.35.12", "--bundle", "/nowhere"], 1, &["come from apt", "/nowhere"]),

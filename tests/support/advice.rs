@@ -20,7 +20,13 @@ const NOT_RUN: [(&[&str], &str); 3] = [
 ];
 
 /// A failure with one of these phrases may suggest only commands that meet it again.
-const MAY_PERSIST: &[(&str, &str)] = &[];
+const MAY_PERSIST: [(&str, &str); 5] = [
+    ("delete that first", "kubewright deletes nothing that others own"),
+    ("--wait 10m", "validate knows no fix, and the cluster may still be starting"),
+    ("create it without --ca-dir", "the rotation is the second step"),
+    ("free capacity for one machine", "the other way is a key of the spec"),
+    ("waited too long for its steps", "a bake leaves nothing, so there is nothing to undo"),
+];
 
 thread_local! {
     /// A test that loops meets the same advice many times.
@@ -39,6 +45,8 @@ pub fn check_words(ran: &Ran) {
     }
     let typed = Cli::try_parse_from(["kubewright"].into_iter().chain(ran.command.split(' '))).ok();
     let cluster = typed.as_ref().and_then(|cli| cli.command.cluster().or(cli.global.name.as_deref()));
+    // A path with spaces has fallen apart into words.
+    let cluster = cluster.filter(|name| !name.is_empty() && !ran.command.contains('\''));
     for suggestion in &ran.suggestions {
         let words = split(suggestion);
         let has = |word: &str| words.iter().any(|one| one == word);

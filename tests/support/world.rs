@@ -314,6 +314,16 @@ impl World {
         path.to_str().unwrap().to_owned()
     }
 
+    /// The spec that flags write for a cluster without a hosted zone, as an argument.
+    pub async fn starter(&self, name: &str) -> String {
+        let key = self.home.path().join(".ssh/id_ed25519.pub");
+        let flags = format!("--zones us-east-1a --admin-access 203.0.113.0/24 --ssh-public-key {} --dry-run", key.display());
+        let (streams, captured) = Streams::captured();
+        let words = Vec::from_iter(["create", "cluster", name].into_iter().chain(flags.split(' ')));
+        assert_eq!(kubewright::cli::run(&words, streams, self).await, 0, "{}", captured.err.text());
+        self.spec(&captured.out.text())
+    }
+
     /// With this spec applied.
     pub async fn of(text: &str) -> Self {
         let world = Self::new();

@@ -288,8 +288,10 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
         next_roll(session, &report.cluster, report.on_hosts);
         return Ok(report::exit_code(&report.outcome));
     }
-    if let Some(revision) = before.filter(|_| !report.outcome.failed.is_empty()) {
-        session.next("If the cause remains:", Suggest::Rollback.of(&report.cluster).option("--to", revision), None);
+    let rollback = before.map(|revision| Suggest::Rollback.of(&report.cluster).option("--to", revision));
+    let way_back = rollback.or_else(|| request.create.then(|| Suggest::DeleteCluster.of(&report.cluster)));
+    if let Some(command) = way_back.filter(|_| !report.outcome.failed.is_empty()) {
+        session.next("If the cause remains:", command, None);
     }
     next(session, &report, &again, request.create);
     Ok(report::exit_code(&report.outcome))

@@ -129,6 +129,10 @@ impl HostReport {
         }
         let of_host = |text| format!("host {}: {text}", asked.slot);
         match &seen.dead {
+            // An update joins only a host that is in no cluster.
+            Some(what) if !facts.cluster.is_empty() && facts.cluster != self.identity => {
+                self.refuse(asked, what, "it is in another cluster now: remove it from the spec")
+            }
             Some(what) => self.refuse(asked, what, Suggest::Update.of(&cluster.name).yes().to_string()),
             None if asked.has_joined() => {
                 seen.behind = said.behind(cluster, group).map_err(OperationError::Failed)?;

@@ -360,9 +360,9 @@ fn machines(state: &State, observed: &Observed) -> Vec<Diagnostic> {
             .collect();
         if live.len() < group.slot_count() as usize {
             let what = format!("instance group {}: {} of {} instances exist", group.name, live.len(), group.slot_count());
-            // `update` makes no lost control plane anew.
-            let next = (!group.role.serves_api()).then(|| Suggest::Update.of(&state.cluster).yes().to_string());
-            problems.push(Diagnostic::new(what).maybe_next(next));
+            // Replacing a control plane may start an empty etcd, so its plan is read first.
+            let next = Suggest::Update.of(&state.cluster).flag_if(!group.role.serves_api(), "--yes");
+            problems.push(Diagnostic::new(what).next(next));
         }
         let still = live.iter().filter(|instance| !instance.runs());
         problems.extend(still.map(|instance| {

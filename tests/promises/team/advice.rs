@@ -35,7 +35,7 @@ fn read_advice(ran: &Ran) -> Vec<String> {
         advice.push(TERMINATE.into());
     }
     // Whoever began a change wants it.
-    advice.sort_by_key(|command| command.starts_with("rollback"));
+    advice.sort_by_key(|command| command.starts_with("rollback") || command.starts_with("delete cluster"));
     advice
 }
 
