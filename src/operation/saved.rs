@@ -10,13 +10,15 @@ pub struct SavedPlan {
     /// As it was typed.
     pub file: String,
     pub document: Document,
+    /// `--set` and `--unset` with their values, which a new plan needs too.
+    pub edits: Vec<String>,
 }
 
 impl SavedPlan {
     /// Reads what a dry run wrote.
     pub fn read(file: &str, bytes: &[u8]) -> Result<Self, OperationError> {
         let document = Document::read(bytes).map_err(|why| OperationError::NoPlan { file: file.to_owned(), why })?;
-        Ok(Self { file: file.to_owned(), document })
+        Ok(Self { file: file.to_owned(), document, edits: vec![] })
     }
 
     /// The refusal that says what moved.
@@ -27,7 +29,7 @@ impl SavedPlan {
             Command::Update => Suggest::Update.of(&plan.cluster),
         };
         let again = verb.each("-f", basis.spec.as_ref().map(|spec| &spec.file)).flag_if(basis.new_images, "--new-images");
-        let again = again.option("--plan-out", &self.file).into();
+        let again = again.with(&self.edits).option("--plan-out", &self.file).into();
         OperationError::PlanMoved { file: self.file.clone(), moved, again }
     }
 

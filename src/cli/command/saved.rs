@@ -30,7 +30,7 @@ pub async fn request(
     file: Option<&Path>,
     edits: &[Assignment],
 ) -> Result<UpdateRequest, Refusal> {
-    let saved = read(path)?;
+    let saved = SavedPlan { edits: super::set::flags(edits), ..read(path)? };
     if command.is_some_and(|command| command != saved.document.command) {
         let right = match saved.document.command {
             Command::Create => "create cluster",
