@@ -1,5 +1,8 @@
 //! What a pipeline needs: one command for every commit, repeats that continue, and results that a script can read.
 
+use std::io::Write;
+use std::process::{Command, Stdio};
+
 use kubewright::cloud::CloudError;
 use kubewright::cloud::ErrorClass;
 use kubewright::cloud::fake::{Fault, When};
@@ -211,5 +214,18 @@ async fn the_commands_of_the_guide_work_in_their_order() {
             let _ = run(&world, "delete cluster review-6 --yes").await.expect(0);
         }
         let _ = run(&world, &command.replace("cluster.toml", &file).replace("plan.json", &plan)).await.expect(0);
+    }
+}
+
+#[test]
+fn a_spec_is_read_from_a_pipe() {
+    for (input, answer) in [(SMALL, "ec2:RunInstances"), ("", "nothing is piped")] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kubewright"));
+        command.args(["export", "iam-policy", "-f", "-"]).env_clear();
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        let output = child.wait_with_output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(said.contains(answer) && output.status.success() != input.is_empty(), "{said}");
     }
 }

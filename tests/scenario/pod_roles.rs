@@ -107,3 +107,11 @@ async fn a_bucket_that_took_no_document_holds_no_delete_up() {
     let _ = ran.says(&["s3:PutObject", "nothing changed in the account"]);
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copied_spec_is_refused_for_its_issuer() {
+    let text = with_pod_roles(SMALL, &[]);
+    let world = World::of(&text).await;
+    let copy = world.spec(&text.replace(NAME, "staging.k8s.example.com"));
+    let _ = world.run(&["create", "-f", &copy]).await.expect(5).says(&["a prefix of its own"]).silent_about("another cluster");
+}

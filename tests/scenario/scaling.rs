@@ -47,6 +47,18 @@ async fn the_example_is_created_and_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_saved_plan_outlives_what_an_autoscaler_does() {
+    let world = World::of(&scaled(1, 5)).await;
+    let plan = world.home.path().join("plan.json").display().to_string();
+    let edit = ["--set", "api.access=198.51.100.0/24"];
+    let _ = world.run(&[&["update", "-f", &world.spec(&scaled(1, 5)), "--plan-out", &plan], &edit[..]].concat()).await.expect(0);
+    let before = serving(&world).len();
+    resize(&world, GROUP, u32::try_from(before).unwrap() + 1).await;
+    assert!(serving(&world).len() > before);
+    let _ = world.run(&[&["update", "--plan", &plan, "--yes"], &edit[..]].concat()).await.expect(0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn every_command_knows_the_machines_and_none_sets_the_capacity_back() {
     let world = World::of(&scaled(1, 5)).await;
     resize(&world, GROUP, 3).await;
