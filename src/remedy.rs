@@ -69,7 +69,9 @@ mod tests {
 
     #[test]
     fn nothing_is_advised_for_what_is_unknown() {
-        let all = |fact: Fact<bool>| [reboot("i-1", &fact), terminate("i-1", &fact), restore("a", &fact), reset("", "h", &fact)];
+        let all = |fact: Fact<bool>| {
+            [reboot("i-1", &fact), terminate("i-1", &fact), restore("a", &fact).map(String::from), reset("", "h", &fact)]
+        };
         assert_eq!(all(Fact::Unknown("no answer".into())), [None, None, None, None]);
         assert_eq!(all(Fact::Known(true)).map(|advice| advice.is_some()), [true, false, false, false]);
         assert_eq!(all(Fact::Known(false)).map(|advice| advice.is_some()), [false, true, true, true]);
