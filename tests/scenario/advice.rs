@@ -192,7 +192,8 @@ fn every_verb_names_every_cluster() {
 async fn what_a_dry_run_suggests_works_for_any_name_beside_another_cluster() {
     // Only its state, because the nodes in memory have one etcd.
     let other = World::of(SMALL).await.dump().await;
-    for name in NAMES {
+    // No spec may have the name `cluster`.
+    for name in NAMES.into_iter().filter(|name| *name != "cluster") {
         let world = World::new();
         let _ = world.run(&["create", "-f", &world.starter(name).await, "--yes"]).await.expect(0);
         world.restore(&other).await;
