@@ -213,7 +213,7 @@ class Questions:
         boundary = params.get("PermissionsBoundary") or next((role.permissions_boundary_arn for role in roles), None)
         keys = self.tags | ({"iam:PermissionsBoundary": boundary} if boundary else {})
         if not self.operation.startswith("Create") and "InstanceProfileName" not in params:
-            keys |= _resource_tags("iam", {key: tag["Value"] for role in roles for key, tag in list(role.tags.items())})
+            keys |= _resource_tags("iam", {tag["Key"]: tag["Value"] for role in roles for tag in role.tags})
         if name := params.get("InstanceProfileName"):
             arns = self._locate("instance-profile", name, iam.instance_profiles.get(name))
         elif name := params.get("RoleName"):
