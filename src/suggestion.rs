@@ -201,19 +201,25 @@ pub struct Meant {
 impl Meant {
     /// The text without marks, and the commands in it.
     pub fn complete(&self, text: &str) -> (String, Vec<String>) {
+        let (whole, commands) = self.expand(text);
+        (unmarked(&whole), commands)
+    }
+
+    /// The same with the marks still around each command, so that it can be laid out. A second time changes nothing.
+    pub fn expand(&self, text: &str) -> (String, Vec<String>) {
         let mut pieces = text.split(BEGIN);
         let (mut whole, mut commands) = (pieces.next().unwrap_or_default().to_owned(), vec![]);
         for piece in pieces {
             // A line may have been cut within a command.
             let rest = piece.split_once(END).map_or(piece, |(command, rest)| {
                 let command = self.complete_command(command);
-                whole += &command;
+                whole += &format!("{BEGIN}{command}{END}");
                 commands.push(command);
                 rest
             });
             whole += rest;
         }
-        (unmarked(&whole), commands)
+        (whole, commands)
     }
 
     fn complete_command(&self, command: &str) -> String {

@@ -151,6 +151,23 @@ impl Page {
         self.lines.push(trimmed(line));
     }
 
+    /// Rewrites each span. A line that outgrows the page by that is wrapped again.
+    #[must_use]
+    pub fn rewritten(&self, rewrite: impl Fn(&str) -> String) -> Self {
+        let mut page = Self::new(self.width);
+        let width = |spans: &[Span]| spans.iter().map(Span::width).sum::<usize>();
+        for line in &self.lines {
+            let spans: Vec<Span> = line.iter().map(|span| Span { ink: span.ink, text: rewrite(&span.text) }).collect();
+            if width(&spans) > self.width.max(width(line)) {
+                let indent = spans.iter().flat_map(|span| span.text.chars()).take_while(|c| *c == ' ').count();
+                page.flow(indent, indent + 2, spans);
+            } else {
+                page.line(spans);
+            }
+        }
+        page
+    }
+
     /// Cells side by side, two spaces between them. A cell that does not fit goes below the first one, wrapped.
     pub fn row(&mut self, indent: usize, cells: Vec<Cell>) {
         let below = indent + 4;

@@ -164,6 +164,12 @@ impl Ui {
         whole
     }
 
+    /// Commands grow when they are completed.
+    fn lay_out(&self, page: &Page, colour: bool) -> String {
+        let meant = lock(&self.0.meant).clone();
+        self.complete(&paint(&page.rewritten(|text| meant.expand(text).0), colour))
+    }
+
     pub fn page(&self) -> Page {
         Page::new(self.0.width)
     }
@@ -191,7 +197,7 @@ impl Ui {
 
     /// The result, for people.
     pub fn result(&self, page: &Page) {
-        self.write_out(&self.complete(&paint(page, self.0.out_colour)));
+        self.write_out(&self.lay_out(page, self.0.out_colour));
     }
 
     /// The result, for machines: as it is.
@@ -202,11 +208,11 @@ impl Ui {
     /// Something that was not asked for: progress, warnings, errors, what to type next.
     pub fn status(&self, page: &Page) {
         if self.0.json_status {
-            let message = self.complete(&paint(page, false));
+            let message = self.lay_out(page, false);
             let line = serde_json::json!({ "time": self.0.clock.now().to_string(), "message": message.trim_end() });
             self.write_err(&format!("{line}\n"));
         } else {
-            self.write_err(&paint(page, self.0.err_colour));
+            self.write_err(&self.lay_out(page, self.0.err_colour));
         }
     }
 

@@ -158,6 +158,8 @@ async fn every_proposed_command_leads_to_the_same_state_and_cluster() {
             assert!(command.contains(&format!(" --state {STATE}")), "{command}\n{ran}");
             let is_named = [NAME, " -f ", "get clusters", "create cluster"].iter().any(|name| command.contains(name));
             assert!(is_named, "{command}\n{ran}");
+            let fits = |line: &str| line.len() <= 80 || line.trim_start().starts_with(['k', '`']);
+            assert!(ran.err.lines().filter(|line| line.contains(&command)).all(fits), "{ran}");
             seen += 1;
         }
     }

@@ -340,7 +340,7 @@ async fn damaged_state(objects: Arc<dyn Objects>) {
     let key = "demo/state.json";
     let whole = objects.get(key).await.expect("get").expect("a state").bytes;
     objects.put(key, whole[..whole.len() / 2].to_vec(), Condition::Always).await.expect("put");
-    let text = store.load().await.expect_err("damaged").to_string();
+    let text = kubewright::suggestion::unmarked(&store.load().await.expect_err("damaged").to_string());
     // A lock can be had and broken whatever the state is.
     store.lock_break().await.expect("break").expect("a lock");
     drop(lock);
