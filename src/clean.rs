@@ -40,7 +40,7 @@ pub fn is_unfit(character: char) -> bool {
 
 /// With a visible mark in the place of each of those.
 pub fn marked(text: &str) -> String {
-    text.chars().map(|character| if is_unfit(character) || is_mark(character) { '\u{fffd}' } else { character }).collect()
+    text.chars().map(|character| if is_unfit(character) { '\u{fffd}' } else { character }).collect()
 }
 
 fn skip_sequence(rest: &mut std::iter::Peekable<std::str::Chars<'_>>) {
