@@ -209,6 +209,7 @@ a_chart_moves_with_its_crds_or_stays() {
   uid=$(kube get crds --output='jsonpath={..uid}')
   passes certificates
   expect_releases default/certificates
+  expect "$(kube --namespace=kube-system get configmap kubewright-addons --output='jsonpath={.data.applied}' | cut -d' ' -f1 | xargs)" '^certificates$'
   passes issuer
 
   kube create namespace taken
