@@ -150,7 +150,6 @@ impl Ui {
         }))
     }
 
-    /// Changes what suggested commands are completed with.
     pub fn mean(&self, change: impl FnOnce(&mut Meant)) {
         change(&mut lock(&self.0.meant));
     }
