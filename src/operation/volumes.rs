@@ -64,9 +64,7 @@ fn list_disks(observed: &Observed) -> impl Iterator<Item = &String> {
 
 pub(super) async fn find_losses(env: &Env, state: &State, observed: &Observed, leaving: &BTreeSet<String>) -> Losses {
     let mut losses = Losses::default();
-    // A recovered state has applied no revision, but its cluster has run.
-    let has_run = state.applied > 0 || state.nodes.values().any(|node| node.adopted);
-    if leaving.is_empty() || !has_run {
+    if leaving.is_empty() || !state.has_run() {
         return losses;
     }
     let volumes = list_local_volumes(env, state, observed).await.unwrap_or_else(|why| {

@@ -18,6 +18,11 @@ pub struct Origin {
 }
 
 impl State {
+    /// Whether the cluster has come up. A recovered state has applied no revision, but its cluster has run.
+    pub fn has_run(&self) -> bool {
+        self.applied > 0 || self.nodes.values().any(|node| node.adopted)
+    }
+
     /// The revision that the cluster was created with, or 1 if that is not known. Earlier ones are of a deleted cluster of the same name.
     pub fn first_revision(&self) -> u32 {
         let creation =

@@ -120,9 +120,8 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> R
     set::run(session, stored, &edits, request, args.apply, &command).await
 }
 
-/// Its first run has come to its end.
 async fn is_created(session: &Session<'_>, name: &str) -> Result<bool, OperationError> {
-    Ok(session.env().await?.store(name)?.load().await?.is_some_and(|held| held.state.applied > 0))
+    Ok(session.env().await?.store(name)?.load().await?.is_some_and(|held| held.state.has_run()))
 }
 
 fn command_of(plan: &Path, verb: Suggest, file: Option<&Path>) -> Suggestion {

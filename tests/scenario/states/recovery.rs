@@ -56,3 +56,14 @@ async fn what_an_older_spec_would_lose_is_named_and_the_right_one_is_accepted_af
         let _ = team.run("new", &format!("recover -f {} --yes", team.world.spec(&right))).await.expect(0).silent_about("deletes");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn apply_takes_a_recovered_cluster_for_one_that_exists() {
+    use kubewright::cloud::fake::{Fault, When};
+    let team = Team::of(SMALL).await;
+    let file = team.world.spec(SMALL);
+    team.apply("empty", &format!("recover -f {file}")).await;
+    team.world.cloud.fail(When::Every("RunInstances".into()), Fault::refused("VcpuLimitExceeded", "no more"));
+    let ran = team.run("empty", &format!("apply -f {file} --set instance_group.nodes.count=2 --yes")).await;
+    let _ = ran.says(&["VcpuLimitExceeded"]).silent_about("delete cluster");
+}
