@@ -66,6 +66,11 @@ pub fn last_lines(bytes: &[u8], count: usize, secrets: &[Secret]) -> Vec<String>
     lines.into_iter().rev().take(count).rev().collect()
 }
 
+/// The last line that says something, clean and without the secrets, but not cut.
+pub fn last_whole_line(bytes: &[u8], secrets: &[Secret]) -> Option<String> {
+    scrub(&String::from_utf8_lossy(bytes), secrets).rsplit(['\n', '\r']).map(whole_line).find(|line| !line.trim().is_empty())
+}
+
 /// A whole log without the secrets, private keys of any origin, bootstrap tokens and service-account tokens.
 pub fn redacted(text: &str, secrets: &[Secret]) -> String {
     let text = scrub(text, secrets);

@@ -15,7 +15,7 @@ use super::ssh::{Call, Output, Stdin};
 use super::{Events, NodeError, NodeEvent, SshNodes};
 use crate::clean;
 use crate::cluster::{Marks, Role};
-use crate::inspect::etcdctl;
+use crate::inspect::{cause, etcdctl};
 use crate::recipe::Fleet;
 use crate::recipe::kubeadm::{Place, encryption_file};
 use crate::recipe::template::render;
@@ -261,7 +261,7 @@ fn answer(work: &EtcdWork, output: Output) -> Result<Vec<u8>, Failure> {
         return Ok(output.stdout);
     }
     let stderr = clean::last_lines(&output.stderr, 12, &[]);
-    let cause = stderr.last().cloned().unwrap_or_else(|| match output.status {
+    let cause = cause::stated(&output.stderr, &[]).or_else(|| stderr.last().cloned()).unwrap_or_else(|| match output.status {
         Some(status) => format!("it exited with {status} and printed nothing"),
         None => "it was killed".into(),
     });

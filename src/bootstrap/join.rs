@@ -131,7 +131,8 @@ mod tests {
                 "cri_socket": "s", "control_plane": control_plane, "server": "s", "own": "o", "node": "n", "etcd_apart": false,
             });
             let join = body("join", values).unwrap().replace(" /etc/", " etc/").replace(" /var/", " var/");
-            let script = format!("cd \"$1\"\n{join}\n{STAND_INS}\n{before}\nmain\nwait\ncat calls");
+            let environment = body("environment", json!({"factor": 1})).unwrap();
+            let script = format!("{environment}cd \"$1\"\n{join}\n{STAND_INS}\n{before}\nmain\nwait\ncat calls");
             let (ok, said) = sh(&["-eus", root.path().to_str().unwrap()], &script);
             assert_eq!((ok, String::from_utf8_lossy(&said).as_ref()), (true, calls));
         }

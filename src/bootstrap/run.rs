@@ -365,14 +365,16 @@ impl<'a> Run<'a> {
     pub(super) fn explain(&self, step: &str, command: Option<&'static str>, output: &Output, mut log: Vec<String>) -> Failure {
         let secrets = self.secrets();
         let mut stderr = clean::last_lines(&output.stderr, LINES_SHOWN, &secrets);
-        if stderr.is_empty() {
+        let is_silent = stderr.is_empty();
+        if is_silent {
             stderr = clean::last_lines(&output.stdout, LINES_SHOWN, &secrets);
         }
 
         let killed = output.status.filter(|status| (129..=192).contains(status));
         let killed = killed.map(|status| format!("it was killed by signal {}", status - 128));
         // A script that knows the cause has said it last; the logs would only bury it.
-        let known = stderr.last().and_then(|line| line.strip_prefix("cause: ")).map(str::to_owned);
+        let known =
+            cause::stated(&output.stderr, &secrets).or_else(|| cause::stated(&output.stdout, &secrets).filter(|_| is_silent));
         if known.is_some() {
             stderr.pop();
             log.clear();

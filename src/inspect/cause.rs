@@ -1,5 +1,6 @@
 //! From what a failing command said to what is probably wrong.
 
+use crate::secret::Secret;
 use crate::suggestion::Suggest;
 
 /// Told with the day, where the text has it.
@@ -109,6 +110,22 @@ pub fn obstacle(lines: &[String]) -> Option<Obstacle> {
     SIGNS.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, obstacle)| *obstacle)
 }
 
+/// Characters of a stated cause. It may hold an object's conditions, events and log.
+const LONGEST_CAUSE: usize = 1200;
+
+/// Scripts name no command of kubewright's, since they do not know how it was called. These words of theirs get one.
+const ADVICE: [(&str, Suggest); 2] = [("defragment it", Suggest::EtcdDefrag), ("has no Deployment coredns", Suggest::Validate)];
+
+/// The cause that a script has stated in its last line, with `give_up`.
+pub fn stated(output: &[u8], secrets: &[Secret]) -> Option<String> {
+    let line = crate::clean::last_whole_line(output, secrets)?;
+    let cause: String = line.strip_prefix("cause: ")?.chars().take(LONGEST_CAUSE).collect();
+    Some(match ADVICE.iter().find(|(words, _)| cause.contains(words)) {
+        Some((_, command)) => format!("{cause}; run `{}`", command.of_this_cluster()),
+        None => cause,
+    })
+}
+
 /// Why a command failed: what its output proves, or else its own error, with what the machine's logs prove.
 pub fn of(output: &[String], log: &[String]) -> Option<String> {
     // In a log these words prove nothing: they stay there after the alarm.
@@ -205,6 +222,15 @@ mod tests {
     fn a_timeout_without_an_address_is_not_blamed_on_the_network() {
         let line = "stopping the container: rpc error: code = DeadlineExceeded desc = context deadline exceeded".to_owned();
         assert_eq!(of(std::slice::from_ref(&line), &[]), Some(line));
+    }
+
+    #[test]
+    fn a_stated_cause_is_longer_than_other_lines_and_has_no_secret() {
+        let output = format!("cause: earlier\ncause: {} hunter2 \u{1b}[1mend\n\n", "x".repeat(900));
+        let cause = stated(output.as_bytes(), &[Secret::new("hunter2")]).unwrap();
+        assert!(cause.ends_with(" end") && !cause.contains("hunter2"), "{cause}");
+        assert_eq!(stated(b"cause: earlier\nother", &[]), None);
+        assert!(stated(b"cause: etcd is full: defragment it", &[]).unwrap().contains("kubewright etcd defrag"));
     }
 
     #[test]

@@ -9,7 +9,8 @@ use super::template::render;
 
 /// What the step deletes when the pods are these, `NAME NODE GONE` each, and i-2 has just become Ready.
 fn deleted(pods: &str) -> Vec<String> {
-    let stub = "set -eu\nkube() { case \"$1 $2\" in 'get pods') printf '%s' \"$PODS\" ;; 'delete pod') echo \"$3\" ;; 'get node') echo '<none>' ;; esac; }\n";
+    let stub = super::scripts_tests::prelude()
+        + "kube() { case \"$1 $2\" in 'get pods') printf '%s' \"$PODS\" ;; 'delete pod') echo \"$3\" ;; 'get node') echo '<none>' ;; esac; }\n";
     let script = format!("{stub}{}\nmain 2>&1 </dev/null\n", render("steps/dns.sh.j2", json!({"node": "i-2"})).unwrap());
     let mut shell =
         Command::new("/bin/sh").arg("-s").env("PODS", pods).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use super::scripts_tests::prelude;
 use super::template::render;
 
 /// Pods that an eviction leaves, when the first drain ends, and what `kubectl drain` was asked then.
@@ -19,10 +20,11 @@ fn run(step: &str, mut values: Value, kept: bool, takes: u32) -> Ran {
     let folder = tempfile::tempdir().unwrap();
     let place = folder.path().display();
     std::fs::create_dir(folder.path().join("run")).unwrap();
-    // As the prelude has it; time goes on only while a drain runs.
+    // Time goes on only while a drain runs.
     let stub = format!(
-        "set -eu\nDIR={place}\necho 1000 >$DIR/now\nsay() {{ printf '%s\\n' \"$*\" >&2; }}\ndate() {{ cat $DIR/now; }}\n\
+        "{}DIR={place}\necho 1000 >$DIR/now\ndate() {{ cat $DIR/now; }}\n\
          kube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in drain*eviction=false*) echo {} >$DIR/now; return {} ;; esac; }}\n",
+        prelude(),
         1000 + takes,
         i32::from(kept)
     );
@@ -44,7 +46,7 @@ fn an_eviction_that_had_its_time_says_so_and_one_that_broke_off_does_not() {
         let ran = run("evict", values("false"), kept, takes);
         assert_eq!(ran.status, Some(status), "{takes} s: {:?}", ran.asked);
         assert!(ran.asked.contains(&"cordon i-2".into()) && !is_forced(&ran), "{:?}", ran.asked);
-        assert!(ran.asked.last().unwrap().ends_with("--timeout=90s"), "{:?}", ran.asked);
+        assert!(ran.asked.iter().any(|call| call.ends_with("--timeout=90s")), "{:?}", ran.asked);
     }
     let ran = run("evict", values("true"), true, 0);
     assert!(ran.status == Some(0) && is_forced(&ran), "{:?}", ran.asked);
@@ -76,14 +78,16 @@ fn the_pods_of_a_machine_that_is_gone_or_goes_are_deleted_after_its_node_and_an_
             let folder = tempfile::tempdir().unwrap();
             std::fs::create_dir(folder.path().join("run")).unwrap();
             let stub = format!(
-                "set -eu\nDIR={}\nkube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in *pods*) return {fails} ;; esac; }}\n",
+                "{}DIR={}\nkube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in *pods*) return {fails} ;; esac; }}\n",
+                prelude(),
                 folder.path().display()
             );
             let script = format!("{stub}{}\nmain\n", crate::recipe::steps::body(step, values.clone()).unwrap());
             assert!(Command::new("/bin/sh").args(["-c", &script]).status().unwrap().success(), "{step}");
             let asked = std::fs::read_to_string(folder.path().join("asked")).unwrap();
             let asked: Vec<&str> = asked.lines().collect();
-            let [.., node, pods] = asked.as_slice() else { panic!("{step}: {asked:?}") };
+            let [.., node, pods, wait] = asked.as_slice() else { panic!("{step}: {asked:?}") };
+            assert!(wait.contains("get node/i-2"), "pods stop getting requests before a finalizer is waited for: {asked:?}");
             assert!(node.starts_with("delete node i-2 --ignore-not-found"), "{step}: {asked:?}");
             assert!(
                 pods.starts_with("delete pods --all-namespaces") && pods.contains("spec.nodeName=i-2 --force"),
@@ -97,14 +101,14 @@ fn the_pods_of_a_machine_that_is_gone_or_goes_are_deleted_after_its_node_and_an_
 fn a_drain_waits_for_the_volumes_of_its_node_unless_the_kubelet_is_away() {
     let script = render("lib/leaving.sh.j2", json!({"node": "i-2", "excluded": "", "detached": 5})).unwrap();
     for (node, until, ready, waits, succeeds) in
-        [("i-2", 3, "True", 3, true), ("i-2", 9, "True", 5, false), ("i-2", 9, "Unknown", 0, true), ("i-3", 9, "True", 0, true)]
+        [("i-2", 3, "True", 3, true), ("i-2", 9, "True", 6, false), ("i-2", 9, "Unknown", 0, true), ("i-3", 9, "True", 0, true)]
     {
         let stub = format!(
-            "set -eu\nnow=0\ndate() {{ echo $now; }}\nsleep() {{ now=$((now + 1)); }}\nfail() {{ exit 1; }}\n\
+            "now=0\ndate() {{ echo $now; }}\nsleep() {{ now=$((now + 1)); }}\n\
              kube() {{ case \"$*\" in *'get node'*) echo {ready} ;; \
              *volumeattachments*) [ $now -ge {until} ] || echo ebs.csi.aws.com {node} csi-1 pv-1 ;; esac; }}\n"
         );
-        let output = Command::new("/bin/sh").args(["-c", &format!("FACTOR=1\n{stub}{script}\ndetached")]).output().unwrap();
+        let output = Command::new("/bin/sh").args(["-c", &format!("{}{stub}{script}\ndetached", prelude())]).output().unwrap();
         let waited = String::from_utf8_lossy(&output.stdout).matches("detached: pv-1").count();
         assert_eq!((waited, output.status.success()), (waits, succeeds), "{node} {until} {ready}");
     }
@@ -125,9 +129,10 @@ fn no_pod_is_evicted_until_clients_have_reconnected_to_the_only_api_server() {
         for step in ["evict", "drain"] {
             let directory = tempfile::tempdir().unwrap();
             let stub = format!(
-                "set -eu\nDIR={}\nmkdir $DIR/run\nsleep() {{ echo sleep $1 >&2; }}\n\
+                "{}DIR={}\nmkdir $DIR/run\nsleep() {{ echo sleep $1 >&2; }}\n\
                  date() {{ case $* in +%s) echo 1000 ;; '-d @'*) echo ${{2#@}} ;; *) return 1 ;; esac; }}\n\
-                 kube() {{ case $* in *startedAt*) echo '{servers}' ;; *Timestamp*) echo @{joined} ;; drain*) echo drain >&2 ;; esac; }}\n",
+                 kube() {{ case $* in *startedAt*) echo '{servers}' ;; *creationTimestamp*) echo @{joined} ;; drain*) echo drain >&2 ;; esac; }}\n",
+                prelude(),
                 directory.path().display()
             );
             let values = json!({"node": "i-2", "timeout": 9, "forced": 9, "force": "false", "excluded": "", "detached": 0});

@@ -7,6 +7,16 @@ use serde_json::json;
 
 use super::steps::body;
 
+/// What every script begins with, and a clock that each pause advances by ten seconds.
+pub(super) fn prelude() -> String {
+    let clock = r#"
+skipped=0
+sleep() { skipped=$((skipped + 10)); }
+date() { if [ "$*" = +%s ]; then echo $(($(command date +%s) + skipped)); else command date "$@"; fi; }
+"#;
+    format!("set -eu\n{}{clock}", body("environment", json!({"factor": 1})).unwrap())
+}
+
 /// Runs a script with these programs first on its PATH; gives whether it ended well, and all that it printed.
 pub(super) fn run(programs: &[(&str, &str)], factor: u32, script: &str) -> (bool, String) {
     let directory = tempfile::tempdir().unwrap();
@@ -16,7 +26,7 @@ pub(super) fn run(programs: &[(&str, &str)], factor: u32, script: &str) -> (bool
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
     let environment = body("environment", json!({"factor": factor})).unwrap();
-    let whole = format!("set -eu\nexec 2>&1\n{environment}DIR=$PWD PATH=$PWD:$PATH\nfail() {{ echo \"$*\"; exit 1; }}\n{script}");
+    let whole = format!("set -eu\nexec 2>&1\n{environment}DIR=$PWD PATH=$PWD:$PATH\n{script}");
     let proxies = ["http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]
         .map(|name| (name, "http://proxy.test"));
     let output = Command::new("sh").args(["-c", &whole]).current_dir(directory.path()).envs(proxies).output().unwrap();
@@ -40,6 +50,22 @@ fn the_factor_reaches_pauses_time_limits_and_requests_but_not_the_time_of_a_drai
     let script = "sleep 0.5; timeout 20 a b; kubectl --request-timeout=5s drain 'a b' --timeout=9s";
     assert_eq!(run(&programs, 3, script).1, "1.5\n60 a b\n--request-timeout=15s drain a b --timeout=9s\n");
     assert_eq!(run(&programs, 1, script).1, "0.5\n20 a b\n--request-timeout=5s drain a b --timeout=9s\n");
+}
+
+#[test]
+fn a_wait_takes_its_time_once_for_each_factor_and_says_why_it_ends() {
+    let programs = [("date", "awk '{ now += $1 } END { print int(now) }' pauses"), ("sleep", "echo $1 >>pauses")];
+    let script = "touch pauses; trap date EXIT; explain() { printf '%s\\n' \"$1 is down\" '' 'see its log'; false; }\n";
+    for factor in [1, 3] {
+        let (passed, output) =
+            run(&programs, factor, &format!("{script}wait_for 4 'no answer' false explain etcd; echo continues"));
+        let (cause, seconds) = output.trim().split_once('\n').unwrap();
+        assert_eq!((passed, cause), (false, "cause: no answer: etcd is down; see its log"));
+        assert!((4 * factor..5 * factor).contains(&seconds.parse().unwrap()), "{output}");
+    }
+    let retried = "touch pauses; retry 1 'no Node' sh -c 'echo first; echo last >&2; false'";
+    assert_eq!(run(&programs, 1, retried), (false, "cause: no Node: last\n".into()));
+    assert_eq!(run(&programs, 1, "touch pauses; wait_for 9 'no pause' test explain -s pauses; date"), (true, "0\n".into()));
 }
 
 /// The example "GET Bucket (List Objects)" of the S3 API reference, "Signature Calculations for the Authorization Header".

@@ -13,15 +13,11 @@ use crate::cluster::Role;
 /// What the machine's programs do. The kubelet runs a pod of each manifest anew when it is another one; what is `bad` in it ends at once, and what is
 /// `late` ends as soon as the controller manager leads.
 const TOOLS: &str = r#"
-set -eu
-DIR=$ROOT/var ADMIN=$ROOT/admin FACTOR=1
-say() { printf '%s\n' "$*" >&2; }
-fail() { say "$*"; exit 1; }
+DIR=$ROOT/var ADMIN=$ROOT/admin
 put() { mkdir -p "${1%/*}"; printf '%s' "$3" >"$1"; }
 kube() { kubectl "$@"; }
 systemd_run() { :; }
 iptables() { if [ "$2" = -I ]; then touch "$ROOT/closed"; else rm "$ROOT/closed"; fi; }
-sleep() { :; }
 timeout() { shift; "$@"; }
 journalctl() { echo 'E0101 unknown field "bad"'; }
 uname() { echo i-1; }
@@ -177,8 +173,8 @@ impl Plane {
 
     /// Exit code, and the last line of what was said.
     fn sh(&self, script: &str) -> (i32, String) {
-        let output =
-            Command::new("sh").args(["-c", &format!("ROOT={}\n{TOOLS}\n{script}", self.0.path().display())]).output().unwrap();
+        let script = format!("{}ROOT={}\n{TOOLS}\n{script}", super::scripts_tests::prelude(), self.0.path().display());
+        let output = Command::new("sh").args(["-c", &script]).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         (output.status.code().unwrap(), said.lines().last().unwrap_or_default().to_owned())
     }
@@ -369,7 +365,7 @@ fn nothing_is_restarted_while_another_control_plane_does_not_work() {
         let plane = Plane::new();
         plane.write("others", "i-2 Unknown 10.0.0.2\n");
         plane.edit(&format!("render/{name}.yaml"), "--v=1", "--v=4");
-        let why = "cause: control-plane node i-2 does not work, so nothing is restarted on this one";
+        let why = "cause: nothing is restarted on this node: control-plane node i-2 does not work";
         assert_eq!(plane.settle(), (1, why.into(), String::new()));
     }
 }

@@ -251,15 +251,18 @@ mod tests {
             let steps = steps(&cluster, role, false, None);
             let body = body_of(steps.iter().find(|step| step.name == "upgrade").unwrap());
             // The API server answers again at the third question; nothing of kubeadm runs before.
-            let tools = "crictl() { [ \"$1\" = ps ] && echo api || echo crictl \"$1\"; }\nn=0\nsleep() { :; }\n\
-                         api_ready() { n=$((n + 1)); echo \"ask $n\"; [ $n = 3 ]; }\nkubeadm() { echo kubeadm \"$1\"; }\n";
+            let tools = "crictl() { [ \"$1\" = ps ] && echo api || echo crictl \"$1\"; }\nn=0\nme() { echo i-1; }\n\
+                         is_api_server_ready() { n=$((n + 1)); echo \"ask $n\"; [ $n = 3 ]; }\nkubeadm() { echo kubeadm \"$1\"; }\n";
             let body =
                 body.replace("crictl stop --timeout 20 \"$id\" >/dev/null", "crictl stop").replace("  prune_backups\n", "");
-            let silenced = "exec 3>&1\nFACTOR=1\nxargs() { echo \"$2 $3\" >&3; }\nkube() { echo \"$1 $3\" >&3; }\n";
-            let output = Command::new("sh").args(["-c", &format!("set -eu\n{silenced}{tools}{body}\nmain\n")]).output().unwrap();
+            let silenced = "exec 3>&1\nxargs() { echo \"$2 $3\" >&3; }\nkube() { echo \"$2 $3\" >&3; echo True; }\n";
+            let output = Command::new("sh")
+                .args(["-c", &format!("{}{silenced}{body}{tools}main\n", crate::recipe::scripts_tests::prelude())])
+                .output()
+                .unwrap();
             let said = String::from_utf8(output.stdout).unwrap();
             let parts = if (count, role) == (3, Role::ControlPlane) {
-                "crictl stop\ncrictl rm\nask 1\nask 2\nask 3\nwait --for=condition=Ready\n"
+                "crictl stop\ncrictl rm\nask 1\nask 2\nask 3\nget node\n"
             } else {
                 ""
             };

@@ -47,7 +47,7 @@ const ASKS: [&str; 17] = [
 ];
 
 /// Pipelines that lose the exit code of such a program, and why an empty output does no harm there.
-const HARMLESS: [(&str, &str, &str); 22] = [
+const HARMLESS: [(&str, &str, &str); 23] = [
     ("dump.sh.j2", "timeout 10", "the error is part of the archive"),
     ("ctr.sh.j2", "sandboxes ls", "the tasks are listed again, and that listing must succeed"),
     ("addons.sh.j2", "create configmap", "the apply fails without input"),
@@ -63,10 +63,11 @@ const HARMLESS: [(&str, &str, &str); 22] = [
     ("etcdctl.sh.j2", "list_images", "the image is pulled"),
     ("host.sh.j2", "route get", "the host is refused for its address"),
     ("dpkg.sh.j2", "Conffiles", "the plan says that config.toml is replaced"),
-    ("api.sh.j2", "readyz?verbose", "it only explains a failure"),
+    ("charts.sh.j2", "--filename=waited", "it only explains a failure"),
+    ("leaving.sh.j2", "stuck=", "it only explains a failure"),
     ("look.sh.j2", "df -P", "an empty fact reads as unknown"),
     ("restart.sh.j2", "crictl ps", "the component is restarted, or waited for"),
-    ("settings-cluster.sh.j2", "system logs", "it only explains a failure"),
+    ("probes.sh.j2", "phase=Pending", "it only explains a failure"),
     ("vitals.sh.j2", "here ", "an empty line reads as unknown"),
     ("vitals.sh.j2", "kube ", "nothing is reported of what is not listed"),
     ("deprecated.sh.j2", "echo failed", "the failure is a line of its own"),

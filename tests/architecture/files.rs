@@ -21,7 +21,6 @@ const LONG: &[(&str, &str)] = &[
     ("tests/spec/mistakes.rs", "one table, a row for every mistake"),
     ("tests/scenario/by_hand.rs", "one table, a row for every change by hand"),
     ("tests/scenario/cases.rs", "one table, a row for every key of a spec"),
-    ("tests/support/world.rs", "the rig of every scenario"),
     ("tests/store/conformance.rs", "what every kind of storage must do alike, one case after the other"),
     ("tests/store/model/protocol.rs", "one protocol, a rule of the store after the other"),
     ("tests/store/s3.rs", "what a bucket answers that a folder cannot, one answer after the other"),
@@ -138,14 +137,26 @@ fn children(path: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn every_template_is_part_of_the_program() {
-    let mut texts: Vec<String> = sources("src").into_iter().map(|source: Source| source.text).collect();
-    texts.extend(files("templates").iter().map(read));
+    // What may stand before a template's short name, without spaces.
+    const RENDERERS: [&str; 8] =
+        ["body(", "etcd(", "script(", "part(", "question(", "with_certificates(", "with_manifests(place,", "STEP:&str="];
+    // These compute the name.
+    const NAMED_IN: [(&str, &str); 3] = [
+        ("steps/etcd-", "src/bootstrap/etcd.rs"),
+        ("queries/etcd", "src/bootstrap/nodes/questions.rs"),
+        ("lib/certificates", "src/bootstrap/nodes/questions.rs"),
+    ];
+    let without_tests =
+        |source: Source| source.text.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();
+    let shipped = sources("src").into_iter().filter(|source| !source.shipped.trim().is_empty());
+    let texts = Vec::<String>::from_iter(shipped.map(without_tests).chain(files("templates").iter().map(read)));
     let missing = files("templates").into_iter().filter(|path| {
         let name = path.strip_prefix("templates").unwrap_or(path).display().to_string();
-        // Steps and add-ons are named without their directory and their ending.
-        let short = path.file_name().unwrap().to_str().unwrap().split('.').next().unwrap();
-        let mentions = [format!("{name}\""), format!("\"{short}\"")];
-        !texts.iter().any(|text| mentions.iter().any(|mention| text.contains(mention)))
+        let short = format!("\"{}\"", path.file_name().unwrap().to_str().unwrap().split('.').next().unwrap());
+        let renderers = if name.starts_with("addons/") { &["template:"][..] } else { &RENDERERS };
+        let mentions = Vec::from_iter(renderers.iter().map(|call| format!("{call}{short}")).chain([format!("{name}\"")]));
+        let is_computed = NAMED_IN.iter().any(|(prefix, file)| name.starts_with(prefix) && read(file).contains(&short));
+        !is_computed && !texts.iter().any(|text| mentions.iter().any(|mention| text.contains(mention)))
     });
     none(missing.map(|path| path.display().to_string()).collect(), "templates that nothing embeds");
 }

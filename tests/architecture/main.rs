@@ -7,6 +7,7 @@ mod documents;
 mod files;
 mod layers;
 mod results;
+mod scripts;
 mod vocabulary;
 mod words;
 

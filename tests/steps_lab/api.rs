@@ -22,6 +22,7 @@ pub fn trials() -> Vec<Trial> {
     let mut trials = vec![
         trial("a_pod_with_a_role_may_repeat_keys", false),
         trial("a_refused_pod_is_the_cause", false),
+        trial("a_timeout_says_what_blocks_its_object", false),
         trial("a_restore_lets_api_servers_reach_kubelets", false),
         trial("a_manifest_takes_only_what_is_its_own", false),
         trial("trust_a_worker_owns_only_itself", false),
@@ -74,7 +75,10 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
     fs::write(at("add-ons"), script_of(NodeTask::Addons, &fleet, "a", "add-ons")?)?;
     let confine = script_of(NodeTask::Maintain, &fleet, "a", "confine-workers")?;
     let source = |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
-    fs::write(at("etcd-tidy"), confine.clone() + &source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none"))?;
+    // The step `add-ons` has the functions that this one includes.
+    let tidy = source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none").replace("{% include", "# include");
+    fs::write(at("etcd-tidy"), confine.clone() + &tidy)?;
+    fs::write(at("stuck"), source("templates/queries/stuck.sh.j2")?.replace("{% ", "# "))?;
     let cases = if name.starts_with("login_") {
         super::login::write_steps(directory.path(), &cluster)?;
         source("tests/steps_lab/login.sh")?
@@ -95,6 +99,9 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
         }
         Ok::<_, Failed>(case.join().unwrap()?)
     })?;
+    if at("stuck.txt").exists() && std::env::var_os("UPDATE_GOLDEN").is_some() {
+        fs::copy(at("stuck.txt"), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/recorded/stuck.txt"))?;
+    }
     if name == "trust_a_worker_owns_only_itself" {
         let expected = ["kubelet", "calico-node", "ebs-csi-node", "metrics-server", "local-path-helper", "nvidia-device-plugin"];
         worker_rights::assert_only_listed_rights(&fs::read_to_string(at("rights"))?, &expected);

@@ -102,14 +102,85 @@ reason: FailedCreate
 lastTimestamp: "2026-01-01T00:00:00Z"
 message: "$refusal"
 END
-  expect "$(give_up_on Deployment '')" 'describe pods agent'
+  expect "$(give_up_on Deployment '')" 'describe .*/agent'
   failure="\"conditions\": [{\"type\": \"ReplicaFailure\", \"status\": \"True\", \"message\": \"$refusal\"}]"
   expect "$(give_up_on Deployment "$failure")" '^cause: .*hostPID=true'
   cause=$(give_up_on DaemonSet '"desiredNumberScheduled": 2')
   expect "$cause" '^cause: .*hostPID=true'
   KUBECONFIG=$ADMIN sh -ec "${cause##*: }"
   eventually admit "$pod"
-  expect "$(give_up_on DaemonSet '"currentNumberScheduled": 2')" 'describe pods agent'
+  expect "$(give_up_on DaemonSet '"currentNumberScheduled": 2')" 'agent of add-on monitor does not start'
+}
+
+# set_status KIND/NAME STATUS: as its controller or its kubelet would.
+set_status() { kube patch "$1" --subresource=status --type=merge --patch="{\"status\": {$2}}" >/dev/null; }
+
+# create_pod NAME OWNER
+create_pod() {
+  kube create --filename=- <<END
+apiVersion: v1
+kind: Pod
+metadata: {name: $1, labels: {a: b}, ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: $2, uid: "1"}]}
+spec: {containers: [{name: app, image: a}, {name: sidecar, image: a}]}
+END
+}
+
+# warn_of POD UID MESSAGE
+warn_of() {
+  printf '{apiVersion: v1, kind: Event, metadata: {generateName: a}, type: Warning, lastTimestamp: "2026-01-01T00:00:00Z", message: %s,
+    involvedObject: {kind: Pod, name: %s, namespace: default, uid: "%s"}}' "$3" "$1" "$2" | sed '1i---' | kube create --filename=-
+}
+
+time_out() { sh -c ". /mnt/add-ons; FACTOR=0; $1" 2>&1 | tail -n 1; }
+
+a_timeout_says_what_blocks_its_object() {
+  write_chart routes none
+  kube create --filename=routes/crds
+  eventually kube get routess
+  kube create --filename=- <<END
+---
+{apiVersion: v1, kind: Node, metadata: {name: gone, finalizers: [example.com/gone]}}
+---
+{apiVersion: example.com/v1, kind: Xroutes, metadata: {name: shop, finalizers: [example.com/router]}}
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: old}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1}}}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web},
+ spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}}}
+---
+{apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1beta1.metrics.k8s.io}, spec: {group: metrics.k8s.io,
+ version: v1beta1, groupPriorityMinimum: 100, versionPriority: 100, insecureSkipTLSVerify: true, service: {name: gone, namespace: default}}}
+END
+  expect "$(time_out 'delete_object 1 default node/gone')" '^cause: node/gone is not deleted: .*finalizer example.com/gone.*edit node/gone'
+  expect "$(time_out 'delete_object 1 default pvc/data')" 'finalizer kubernetes.io/pvc-protection$'
+  expect "$(time_out 'delete_object 1 default node/never; echo deleted')" '^deleted'
+  kube delete crd/routess.example.com routess/shop namespace/old --wait=false || true
+  expect "$(time_out 'wait_until_deleted 1 default CustomResourceDefinition/routess.example.com')" 'its object shop: .*example.com/router'
+  set_status namespace/old '"conditions": [{"type": "NamespaceDeletionContentFailure", "status": "False", "message": "All content deleted"},
+    {"type": "NamespaceDeletionDiscoveryFailure", "status": "True", "message": "Discovery failed for some groups"}]'
+  expect "$(time_out 'wait_until_deleted 1 default namespace/old')" 'it is Terminating; Discovery failed for some groups$'
+
+  create_pod web-1 web-5d4f
+  create_pod web-shop-1 web-shop-5d4f
+  set_status deployment/web '"conditions": [{"type": "Available", "status": "False", "message": "too few"}, {"type": "Progressing", "status": "True", "message": "fine"}]'
+  expect "$(explain_object default deployment/web | join_lines)" '^too few$'
+  container='"image": "a", "imageID": "", "restartCount": 1'
+  set_status pod/web-1 '"containerStatuses": [{"name": "app", "ready": true, '"$container"', "state": {"running": {}}},
+    {"name": "sidecar", "ready": false, '"$container"', "state": {"waiting": {}}, "lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137}}}]'
+  warn_of web-1 "$(kube get pod web-1 --output='jsonpath={.metadata.uid}')" 'probe failed'
+  warn_of web-1 earlier 'of an earlier pod'
+  # There is no kubelet to serve a log.
+  # shellcheck disable=SC2317
+  logged=$(kube() { case $* in *' logs '*) echo "error in $*" && echo bye ;; *) kubectl --kubeconfig="$ADMIN" "$@" ;; esac } &&
+    explain_object default deployment/web | join_lines)
+  expect "$logged" '^too few; its pod web-1: container sidecar has ended with OOMKilled, exit code 137; its log says: error in .*--container=sidecar --previous=true --tail=20; probe failed$'
+
+  sh /mnt/stuck >/mnt/stuck.txt
+  for line in 'unavailable v1beta1.metrics.k8s.io service/gone' 'terminating .* Node - gone example.com/gone$' 'because old Discovery'; do
+    expect "$(cat /mnt/stuck.txt)" "^$line"
+  done
 }
 
 a_restore_lets_api_servers_reach_kubelets() {

@@ -8,7 +8,8 @@ use crate::recipe::template::render;
 /// Runs in an empty folder; gives stdout and stderr.
 fn sh(script: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
-    let output = Command::new("sh").args(["-euc", &format!("exec 2>&1\n{script}")]).current_dir(&folder).output().unwrap();
+    let script = format!("exec 2>&1\n{}{script}", crate::recipe::scripts_tests::prelude());
+    let output = Command::new("sh").args(["-c", &script]).current_dir(&folder).output().unwrap();
     String::from_utf8_lossy(&output.stdout).trim().replace('\n', ", ")
 }
 
@@ -59,13 +60,13 @@ fn only_a_known_nodes_own_name_and_address_are_approved() {
 #[test]
 fn a_join_deletes_only_its_own_nodes_request_for_another_address() {
     let step = approver().unwrap() + &body("serving", json!({"node": "i-1", "label": "address=10.0.0.200"})).unwrap();
-    // The API server reaches the kubelet at the twelfth try.
+    // The API server reaches the kubelet at the sixteenth try.
     let run = r#"
         FACTOR=1
         sleep() { :; }
         kube() {
           case "$*" in
-          *healthz*) echo >>tries && [ "$(wc -l <tries)" -ge 12 ] ;;
+          *healthz*) echo >>tries && [ "$(wc -l <tries)" -ge 16 ] ;;
           *) answer "$@" ;;
           esac
         }
@@ -90,7 +91,6 @@ sign() {
   openssl x509 -req -in request -signkey key -days $1 -out pki/apiserver.crt 2>/dev/null
 }
 sign $LEFT && touch -d "$AGE days ago" pki/apiserver.crt
-fail() { echo "$*"; exit 1; }
 within() { shift; "$@"; }
 kubeadm() { $SIGNS; }
 kube() {
@@ -131,7 +131,7 @@ fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
             "HOLDER=i-2",
             "cause: the Lease kube-system/kubewright-control-plane cannot be taken, so nothing is restarted on this node: control-plane node i-2",
         ),
-        ("OTHER=", "cause: control-plane node i-2 does not work"),
+        ("OTHER=", "cause: nothing is restarted on this node: control-plane node i-2 does not work"),
         ("BEAT='1 day ago'", "cause: neither a time server nor another Node confirms the clock"),
         ("SIGNS=true", "cause: kubeadm has not renewed"),
     ] {

@@ -28,8 +28,9 @@ fn a_live_cluster_changes_its_minor_only_if_the_spec_names_the_next_one() {
         let mut list = List(vec![]);
         crate::recipe::settings::network(&mut list, &cluster, None).unwrap();
         let Work::Unit(script) = list.0.remove(0).work else { panic!("no unit") };
-        let stubs = r#"fail() { echo "$*"; exit 1; }; kube() { echo "r:5000/x:$0@sha256:0"; }; apply_release() { echo "$release_url"; exit; }"#;
-        let output = std::process::Command::new("sh").args(["-euc", &format!("{script}\n{stubs}\nmain"), runs]).output().unwrap();
+        let stubs = r#"exec 2>&1; kube() { echo "r:5000/x:$0@sha256:0"; }; apply_release() { echo "$release_url"; exit; }"#;
+        let script = format!("{}{script}\n{stubs}\nmain", crate::recipe::scripts_tests::prelude());
+        let output = std::process::Command::new("sh").args(["-c", &script, runs]).output().unwrap();
         assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{named:?} over {runs}: {output:?}");
     }
 }

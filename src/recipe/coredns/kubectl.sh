@@ -1,9 +1,5 @@
 # shellcheck shell=sh
 # A `kube` for the tests of CoreDNS's scripts. Each field of the cluster is a file in the current directory.
-set -eu
-export FACTOR=1
-say() { printf '%s\n' "$*" >&2; }
-fail() { say "$*"; exit 1; }
 
 kube() {
   words=$*
@@ -24,7 +20,8 @@ kube() {
   *'scale deployment'*) echo "${words##*=}" >spec.replicas ;;
   *'rollout restart'*) echo restart >>restarts ;;
   *'rollout status'*) [ ! -e broken ] ;;
-  *'get pods'*) echo OOMKilled ;;
+  *go-template*) echo 'condition Available False OOMKilled' ;;
+  *'get events'*) ;;
   *'].resources}') cat resources ;;
   *'.generation}') cat resources spec.replicas restarts ;;
   *'jsonpath={.'*) field=${words##*"{."} && { cat "${field%?}" 2>/dev/null || true; } ;;

@@ -33,7 +33,8 @@ impl Cluster {
     }
 
     fn run(&self, script: &str) -> Result<(), String> {
-        let script = include_str!("kubectl.sh").to_owned() + &script.replace("/etc/systemd", "systemd");
+        let script =
+            crate::recipe::scripts_tests::prelude() + include_str!("kubectl.sh") + &script.replace("/etc/systemd", "systemd");
         let done = Command::new("/bin/sh").args(["-c", &script]).current_dir(self.0.path()).output().unwrap();
         if done.status.success() { Ok(()) } else { Err(String::from_utf8(done.stderr).unwrap()) }
     }
@@ -88,7 +89,7 @@ fn settings_that_do_not_work_are_rolled_back_unless_nothing_worked_before() {
     let cluster = Cluster::new();
     let dns = json!({"replicas": 3, "resources": {"requests": {}, "limits": {"memory": "80Mi"}}, "forward": {"a": ["10.0.0.2"]}});
     cluster.write("broken", "");
-    assert!(cluster.apply(dns.clone()).unwrap_err().contains("is rolled back; OOMKilled"));
+    assert!(cluster.apply(dns.clone()).unwrap_err().contains("is rolled back: OOMKilled"));
     let fields = ["data.Corefile", "spec.replicas", "resources", "data.replicas"];
     assert_eq!(fields.map(|field| cluster.read(field)), [COREFILE, "7", "{}", ""]);
     cluster.write("status.readyReplicas", "");

@@ -60,8 +60,9 @@ mod tests {
         std::fs::write(folder.path().join("etcd.yaml"), MANIFEST.replace("TAG", tag)).unwrap();
         let images: String = has.iter().map(|tag| format!("registry.k8s.io/etcd:{tag}\\n")).collect();
         let runs = if starts { "$(sed -n 's/.*etcd:\\([0-9.]*\\).*/\\1/p' \"$manifest\")" } else { "3.5.24" };
+        let prelude = crate::recipe::scripts_tests::prelude();
         let tools = format!(
-            "set -eu\nDIR={root}\nfail() {{ echo \"$*\"; exit 1; }}\nsleep() {{ :; }}\npart() {{ echo part; }}\n\
+            "{prelude}DIR={root}\npart() {{ echo part; }}\n\
              ctr() {{ printf '{images}'; }}\ncrictl() {{ echo \"$*\" >&2; }}\n\
              here() {{ [ \"$2\" = health ] || echo \"[{{\\\"Status\\\":{{\\\"version\\\":\\\"{runs}\\\"}}}}]\"; }}\n"
         );
@@ -118,9 +119,10 @@ mod tests {
             write(&format!("member/snap/{:016x}-{:016x}.snap", 2, index + 9), &SNAPSHOT.replace("VERSION", version));
         }
         write("next", &SNAPSHOT.replace("VERSION", "3.6.0"));
+        let prelude = crate::recipe::scripts_tests::prelude();
         let tools = format!(
-            "set -eu\nDIR={root} FACTOR=1\nfail() {{ echo \"$*\"; exit 1; }}\npart() {{ echo part; }}\napi_ready() {{ echo api; }}\n\
-             sleep() {{ ! {writes} || ! grep -q 'count=100$' \"$manifest\" || cp \"$DIR/next\" \"$DIR/member/snap/ffff.snap\"; }}\n\
+            "{prelude}DIR={root}\npart() {{ echo part; }}\nkube() {{ echo api >&3; echo ok; }}\nexec 3>&1\n\
+             sleep() {{ skipped=$((skipped + 10)); ! {writes} || ! grep -q 'count=100$' \"$manifest\" || cp \"$DIR/next\" \"$DIR/member/snap/ffff.snap\"; }}\n\
              ctr() {{ echo registry.k8s.io/etcd:3.6.13-0; }}\nhere() {{ echo '\"version\":\"3.6.13\"'; }}\n"
         );
         let values = json!({
