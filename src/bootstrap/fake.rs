@@ -319,7 +319,7 @@ impl Nodes for FakeNodes {
                 serde_json::json!({ "gitVersion": version(&instance) }).to_string()
             }
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
-            Query::EventsEtcd { .. } => String::new(),
+            Query::EventsEtcd { .. } | Query::Stuck => String::new(),
             Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
             Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),
             Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),

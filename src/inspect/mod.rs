@@ -24,6 +24,7 @@ mod node_labels;
 mod old_ca;
 mod refusals;
 pub mod secrets;
+mod stuck;
 mod vitals;
 mod volumes;
 
@@ -43,6 +44,7 @@ pub use news::News;
 pub use node_labels::node_labels;
 pub use old_ca::OldCa;
 pub use refusals::{PodRefusal, pod_refusals};
+pub use stuck::Stuck;
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
 pub use volumes::{DISPOSABLE, LocalVolume, local_volumes};
 
@@ -60,6 +62,8 @@ pub enum Query {
     NodeLabels,
     /// Dry runs that create pods: [`pod_refusals`].
     Refusals,
+    /// Unavailable APIServices, and objects that are being deleted: [`Stuck`].
+    Stuck,
     /// PVs, and what tells where their data is: [`local_volumes`].
     Volumes,
     /// Whether a machine's static pods are those of their manifests: [`Manifests`].

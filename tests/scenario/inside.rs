@@ -38,6 +38,21 @@ async fn validate_fails_if_pods_cannot_be_created_but_not_for_a_policy_that_work
 }
 
 #[tokio::test(start_paused = true)]
+async fn validate_names_what_is_stuck_but_not_what_is_still_being_deleted() {
+    let world = World::of(SMALL).await;
+    let recorded = include_str!("../recorded/stuck.txt");
+    answer(&world, Query::Stuck, &recorded.replace("now 20", "now 21"));
+    let _ = run(&world, "validate").await.expect(0).says(&[
+        "the APIService v1beta1.metrics.k8s.io is not available",
+        "the Node gone is stuck in Terminating: it waits for the finalizer example.com/gone",
+        "kubectl -n default describe persistentvolumeclaim data",
+        "the Namespace old is stuck in Terminating: Discovery failed",
+    ]);
+    answer(&world, Query::Stuck, recorded);
+    let _ = run(&world, "validate").await.expect(0).says(&["APIService"]).silent_about("Terminating");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_node_is_not_joined_and_is_registered_again() {
     let world = World::of(SMALL).await;
     answer(&world, Query::NodeLabels, LABELS);

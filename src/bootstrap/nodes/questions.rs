@@ -9,7 +9,7 @@ use crate::bootstrap::line::{PROBE, ROOT};
 use crate::bootstrap::ssh::{Call, Stdin};
 use crate::clean;
 use crate::cluster::Role;
-use crate::inspect::DUMP_MARK;
+use crate::inspect::{DUMP_MARK, cause};
 use crate::recipe::steps::environment;
 use crate::recipe::template::render;
 
@@ -59,7 +59,8 @@ impl SshNodes {
         if output.status == Some(0) {
             return Ok(text);
         }
-        let said = clean::last_lines(&output.stderr, 1, &[]).pop().unwrap_or_else(|| "no answer".into());
+        let said = cause::stated(&output.stderr, &[]).or_else(|| clean::last_lines(&output.stderr, 1, &[]).pop());
+        let said = said.unwrap_or_else(|| "no answer".into());
         Err(Failure { exit: output.status, ..Failure::at("ask", said) })
     }
 }
@@ -101,6 +102,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             return crate::recipe::events_etcd::render_query(with_new_ca.then(|| fleet.pki.newest()));
         }
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
+        Query::Stuck => return render("queries/stuck.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),
         Query::Keys => return render("queries/read-keys.sh.j2", serde_json::json!({})),

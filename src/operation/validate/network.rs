@@ -28,6 +28,11 @@ impl Examination<'_> {
             Ok(listed) => {
                 let mut started = vec![];
                 for (row, name) in rows.iter().zip(&names) {
+                    if let Some(why) = listed.lines().find_map(|line| line.strip_prefix(&format!("Pending {name} "))) {
+                        let why = if why.is_empty() { "it is still Pending".into() } else { crate::clean::line(why) };
+                        problems.push(format!("a pod on {} does not start: {why}", row.slot));
+                        continue;
+                    }
                     match list_targets(&listed, name, self.fleet.cluster.network.is_dual_stack()) {
                         Ok(targets) => started.push((row.slot.as_str(), targets)),
                         Err(family) => problems.push(format!("a pod on {} gets no {family} address", row.slot)),

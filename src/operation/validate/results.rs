@@ -5,7 +5,7 @@ use futures::future::join_all;
 use super::{Examination, NodeRow, Validation};
 use crate::cluster::NodeLabels;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{self, Manifests, Query, full_etcd, quota_of};
+use crate::inspect::{self, Manifests, Query, Stuck, full_etcd, quota_of};
 use crate::recorded::NodePhase;
 use crate::shell::word;
 use crate::suggestion::Suggest;
@@ -15,12 +15,14 @@ impl Examination<'_> {
     pub(super) async fn check_results(&self, validation: &mut Validation, answering: &[String], first_node: usize) {
         let Some(slot) = answering.first() else { return };
         let with_pods: Vec<&String> = answering.iter().chain(&self.fleet.etcd_machines).collect();
-        let (refusals, labels, volumes, manifests) = futures::join!(
+        let (stuck, refusals, labels, volumes, manifests) = futures::join!(
+            self.ask(Query::Stuck, slot),
             self.ask(Query::Refusals, slot),
             self.ask(Query::NodeLabels, slot),
             self.ask(Query::Volumes, slot),
             join_all(with_pods.iter().map(|slot| self.ask(Query::Manifests, slot))),
         );
+        report_stuck(validation, Stuck::parse(&stuck.unwrap_or_default()), first_node);
         if let Some(refusal) = inspect::pod_refusals(&refusals.unwrap_or_default()).first() {
             // A node that is down may be why a webhook does not answer. One without a pod network is the consequence.
             let is_down = |row: &NodeRow| row.cause.is_some() && row.look.as_ref().is_none_or(|look| look.cni != Some(0));
@@ -92,6 +94,20 @@ impl Examination<'_> {
             format!("the kubelet of {slot} may run {path} instead of {component}.yaml; move it out of that directory")
         }));
     }
+}
+
+/// None of it keeps workloads from running. A stuck Node is a problem only as the likely cause of others.
+fn report_stuck(validation: &mut Validation, stuck: Stuck, first_node: usize) {
+    /// A dead Node leaves all of its pods.
+    const NAMED: usize = 5;
+    let Stuck { api_services, mut nodes, others } = stuck;
+    if validation.problems.len() > first_node {
+        validation.problems.splice(first_node..first_node, nodes.drain(..));
+    }
+    let unnamed = others.len().saturating_sub(NAMED);
+    let named = api_services.into_iter().chain(nodes).chain(others.into_iter().take(NAMED));
+    validation.warnings.extend(named.map(|problem| format!("{}; see `{}`", problem.what, problem.advice())));
+    validation.warnings.extend((unnamed > 0).then(|| format!("more objects are stuck in Terminating: {unnamed}")));
 }
 
 fn warn_of_volumes(json: &str, rows: &[NodeRow], seen: &NodeLabels) -> Vec<String> {
