@@ -243,6 +243,17 @@ impl Session<'_> {
         Ok(())
     }
 
+    pub fn is_verbose(&self) -> bool {
+        self.global.verbose > 0
+    }
+
+    /// Below a report, with -v. JSON always has these.
+    pub fn show_statistics(&self, calls: crate::cloud::Calls, phases: &[(&str, f64)]) {
+        if self.is_verbose() && self.is_for_people() {
+            self.ui.result(&outcome::statistics(calls, phases, self.ui.width()));
+        }
+    }
+
     /// The last line: what to type next.
     pub fn next(&self, label: &str, command: impl Display, remark: Option<&str>) {
         let mut page = self.ui.page();

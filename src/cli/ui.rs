@@ -1,5 +1,7 @@
 //! The only door to the terminal: stdout is the result, stderr is the status.
 
+mod captured;
+
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,6 +12,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use crate::cli::text::{Ink, Page, Span, clean};
 use crate::clock::Clock;
 use crate::suggestion::{Meant, unmarked};
+pub use captured::{Buffer, Captured};
 
 /// Columns where the terminal does not say how wide it is, and on pipes.
 pub const WIDTH: usize = 80;
@@ -46,54 +49,11 @@ impl Streams {
             suggestions: Box::new(std::io::sink()),
         }
     }
-
-    /// Two pipes whose other ends are kept, for tests.
-    pub fn captured() -> (Self, Captured) {
-        let captured = Captured::default();
-        let streams = Self {
-            out: Box::new(captured.out.clone()),
-            err: Box::new(captured.err.clone()),
-            suggestions: Box::new(captured.suggestions.clone()),
-            out_colour: false,
-            err_colour: false,
-            err_terminal: false,
-            width: WIDTH,
-            height: 24,
-        };
-        (streams, captured)
-    }
 }
 
 /// Standard input, unless it is a terminal: no command waits for a person.
 pub fn open_pipe() -> Option<impl std::io::Read> {
     Some(std::io::stdin()).filter(|input| !input.is_terminal())
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct Captured {
-    pub out: Buffer,
-    pub err: Buffer,
-    pub suggestions: Buffer,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct Buffer(Arc<Mutex<Vec<u8>>>);
-
-impl Buffer {
-    pub fn text(&self) -> String {
-        String::from_utf8_lossy(&lock(&self.0)).into_owned()
-    }
-}
-
-impl Write for Buffer {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        lock(&self.0).extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
 }
 
 /// What the user asked of the door.

@@ -10,7 +10,8 @@ pub fn words(text: &str) -> Vec<String> {
         let before = out.last().cloned().unwrap_or_default();
         let (bare, tail) = split(word);
         let (next_bare, next_tail) = split(next);
-        if is_number(bare) && ["s", "ms", "min", "h"].contains(&next_bare) {
+        let (open, inner) = bare.strip_prefix('(').map_or(("", bare), |inner| ("(", inner));
+        if is_number(inner) && ["s", "ms", "min", "h"].contains(&next_bare) {
             // `1 min 43 s` is one duration.
             if before == "DURATION" {
                 out.pop();
@@ -19,7 +20,6 @@ pub fn words(text: &str) -> Vec<String> {
             at += 2;
             continue;
         }
-        let (open, inner) = bare.strip_prefix('(').map_or(("", bare), |inner| ("(", inner));
         let counted = ["reads", "calls", "throttled", "files", "resources"].contains(&next_bare);
         let stands_for = if is_number(inner) && counted { Some("N") } else { placeholder(inner, &before) };
         out.push(match stands_for {
@@ -143,6 +143,7 @@ pub fn check() {
     assert_eq!(words("web-wzg4c"), words("web-l7k2x"));
     assert_ne!(words("74s"), words("NotReady"));
     assert_eq!(words("until 2026-11-28 12:45 UTC"), words("until 2027-01-02 00:08 UTC"));
+    assert_eq!(words("(0.4 s)"), words("(3.9 s)"));
     assert_eq!(words("(17 reads, 6.4 s)"), words("(9 reads, 0.1 s)"));
     assert_eq!(words("state file:///home/you/state/demo, new"), words("state file:///tmp/x/demo, new"));
     let real = "head\nplan 1\n2026-11-21T12:42:46Z created VPC vpc-f541e4de784d2150d 0.4 s\ntail";

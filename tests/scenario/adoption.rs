@@ -8,8 +8,6 @@ use kubewright::inspect::Query;
 use kubewright::store::memory::Fault;
 use kubewright::task::NodeTask;
 
-use crate::scenario::order::run;
-use crate::scenario::upgrade_kills::forked;
 use crate::support::racks::rack;
 use crate::support::sweep::sample;
 use crate::support::world::{NAME, World};
@@ -30,7 +28,7 @@ fn install() -> (World, String) {
 }
 
 async fn apply(world: &World, line: &str) {
-    let _ = run(world, &format!("{line} --yes")).await.expect(0);
+    let _ = world.enter(&format!("{line} --yes")).await.expect(0);
 }
 
 fn differ(world: &World, component: &str, has: &str, gets: &str) {
@@ -51,19 +49,19 @@ async fn an_adopted_cluster_is_an_ordinary_one_after_its_first_update() {
     let (world, adopt) = install();
     differ(&world, "kube-apiserver", &api_server("--v=4", "env: [{name: KEY, value: hunter2}]"), &api_server("--v=2", ""));
     let changes = ["~ kube-apiserver.--v: 4 -> 2", "- kube-apiserver.env.KEY"];
-    let _ = run(&world, &adopt).await.expect(0).says(&changes).silent_about("hunter2");
+    let _ = world.enter(&adopt).await.expect(0).says(&changes).silent_about("hunter2");
     assert!(world.dump().await.is_empty() && world.nodes.calls() == 0);
 
     apply(&world, &adopt).await;
     assert_eq!(tasks_since(&world, 0), [NodeTask::Adopt; 3]);
-    let _ = run(&world, "etcd list -o json").await.expect(0).says(&["adopted"]);
-    let _ = run(&world, &format!("delete cluster {NAME} --yes")).await.says(&["is protected"]);
+    let _ = world.enter("etcd list -o json").await.expect(0).says(&["adopted"]);
+    let _ = world.enter(&format!("delete cluster {NAME} --yes")).await.says(&["is protected"]);
     for early in ["upgrade --to 1.34.9", "rolling-update", "certs rotate ca", "certs rotate encryption-key"] {
-        let _ = run(&world, early).await.expect(5).says(&["its first update is not finished"]);
+        let _ = world.enter(early).await.expect(5).says(&["its first update is not finished"]);
     }
 
     world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok("h1 {}\nh4 {}\nh5 {}\nlisted\n"));
-    let _ = run(&world, "update --yes").await.expect(0).says(&changes).silent_about("NotReady");
+    let _ = world.enter("update --yes").await.expect(0).says(&changes).silent_about("NotReady");
     world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok(""));
     let tasks = tasks_since(&world, 3);
     assert_eq!(tasks[..3], [NodeTask::Migrate; 3]);
@@ -79,7 +77,7 @@ async fn an_adopted_cluster_is_an_ordinary_one_after_its_first_update() {
         "certs rotate ca --yes",
         &format!("delete cluster {NAME} --yes"),
     ] {
-        let _ = run(&world, command).await.expect(0);
+        let _ = world.enter(command).await.expect(0);
     }
     assert!(world.nodes.inner.claimed().is_empty());
 }
@@ -97,22 +95,22 @@ async fn a_spec_that_contradicts_the_cluster_changes_nothing() {
     ] {
         let (world, adopt) = install();
         differ(&world, component, has, gets);
-        let _ = run(&world, &format!("{adopt} --yes")).await.expect(5).says(&[why]);
+        let _ = world.enter(&format!("{adopt} --yes")).await.expect(5).says(&[why]);
         assert!(world.dump().await.is_empty() && world.nodes.calls() == 0);
     }
     let (world, _) = install();
-    let _ = run(&world, &format!("adopt -f {} --yes", world.spec(&spec(&[1], &[4])))).await.expect(5).says(&["h5"]);
+    let _ = world.enter(&format!("adopt -f {} --yes", world.spec(&spec(&[1], &[4])))).await.expect(5).says(&["h5"]);
 }
 
 /// Kills the command before and after each write to the store and each task, repeats it, and compares with a run that was not killed.
 async fn sweep(calm: &World, line: &str) {
-    let (base, stored) = (forked(calm), calm.dump().await);
+    let (base, stored) = (calm.fork(), calm.dump().await);
     let (writes, calls) = (calm.memory().writes(), calm.nodes.calls());
     apply(calm, line).await;
     let writes = (1..=calm.memory().writes() - writes).map(|write| (Some(write), None));
     let points = writes.chain((0..calm.nodes.calls() - calls).map(|call| (None, Some(call))));
     for ((write, call), done) in sample(points.flat_map(|point| [(point, false), (point, true)])) {
-        let world = forked(&base);
+        let world = base.fork();
         world.restore(&stored).await;
         *world.nodes.hang.lock().unwrap() = call.map(|call| (call, done));
         if let Some(write) = write {
@@ -120,20 +118,20 @@ async fn sweep(calm: &World, line: &str) {
         }
         let point = format!("{line}: write {write:?}, call {call:?}, done {done}");
         assert!(tokio::time::timeout(Duration::from_secs(5), apply(&world, line)).await.is_err(), "{point}");
-        let _ = run(&world, &format!("lock break {NAME} --yes")).await;
+        let _ = world.enter(&format!("lock break {NAME} --yes")).await;
         if world.state_if_any().is_some_and(|state| state.handover.is_some()) {
-            let _ = run(&world, "update --yes").await.expect(5).says(&["is not finished"]);
+            let _ = world.enter("update --yes").await.expect(5).says(&["is not finished"]);
         }
-        let again = run(&world, &format!("{line} --yes")).await;
+        let again = world.enter(&format!("{line} --yes")).await;
         assert_eq!(summarize(&world).await, summarize(calm).await, "{point}\n{again}");
     }
 }
 
 async fn summarize(world: &World) -> String {
     let has_keys = world.dump().await.keys().any(|key| key.contains("/secrets/"));
-    let has_snapshot = run(world, "etcd list -o json").await.out.contains("adopted");
+    let has_snapshot = world.enter("etcd list -o json").await.out.contains("adopted");
     let state = world.state_if_any().map(|state| (state.is_migrating(), state.handover, state.hosts));
-    let plan = run(world, "update --detailed-exitcode").await.code;
+    let plan = world.enter("update --detailed-exitcode").await.code;
     format!("{has_keys} {has_snapshot} {state:?} {plan} {:?}", world.nodes.inner.claimed())
 }
 
@@ -152,7 +150,7 @@ async fn a_lost_store_is_recovered_before_and_after_the_first_update() {
     let (world, adopt) = install();
     for (line, is_migrating) in [(adopt.as_str(), true), ("update", false)] {
         apply(&world, line).await;
-        let lost = forked(&world);
+        let lost = world.fork();
         apply(&lost, &adopt.replacen("adopt", "recover", 1)).await;
         assert_eq!(lost.state().is_migrating(), is_migrating);
         apply(&lost, "update").await;
@@ -166,20 +164,20 @@ async fn hardening_waits_for_kubelets_and_for_privileged_pods() {
     let start = world.nodes.inner.tasks().len();
     apply(&world, "update --set hardening.verify_kubelets=true").await;
     assert_eq!(tasks_since(&world, start), [[NodeTask::SignKubelet; 2], [NodeTask::Configure; 2]].concat());
-    let _ = run(&world, "update --detailed-exitcode").await.expect(0);
+    let _ = world.enter("update --detailed-exitcode").await.expect(0);
 
     world.nodes.inner.answer(Query::Admitted, "planes.h1", Ok("namespace storage\nservice shop/web\n"));
-    let _ = run(&world, "update --set hardening.pod_security=true --yes").await.expect(5).says(&["label namespace storage"]);
-    let _ = run(&world, "update --set hardening.deny_external_ips=true").await.expect(0).says(&["shop/web"]);
+    let _ = world.enter("update --set hardening.pod_security=true --yes").await.expect(5).says(&["label namespace storage"]);
+    let _ = world.enter("update --set hardening.deny_external_ips=true").await.expect(0).says(&["shop/web"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_created_cluster_is_left_running_and_a_dead_host_needs_consent() {
     let (world, unmanage) = (World::of(&rack("", &[], &[1], &[4])).await, format!("unmanage {NAME}"));
     let (stored, start) = (world.dump().await, world.nodes.inner.tasks().len());
-    let _ = run(&world, &unmanage).await.expect(0).says(&["serving certificates"]);
+    let _ = world.enter(&unmanage).await.expect(0).says(&["serving certificates"]);
     world.nodes.inner.silence("h4");
-    let _ = run(&world, &format!("{unmanage} --yes")).await.expect(5).says(&["--abandon"]);
+    let _ = world.enter(&format!("{unmanage} --yes")).await.expect(5).says(&["--abandon"]);
     assert!(world.dump().await == stored);
     apply(&world, &format!("{unmanage} --abandon")).await;
     assert_eq!(tasks_since(&world, start), [NodeTask::Unmanage]);
@@ -189,10 +187,10 @@ async fn a_created_cluster_is_left_running_and_a_dead_host_needs_consent() {
 async fn the_first_update_may_add_hosts_and_settings_and_needs_every_host() {
     let (world, adopt) = install();
     apply(&world, &adopt).await;
-    let _ = run(&world, &format!("update -f {}", world.spec(&spec(&[1], &[4])))).await.expect(5).says(&["cannot leave"]);
+    let _ = world.enter(&format!("update -f {}", world.spec(&spec(&[1], &[4])))).await.expect(5).says(&["cannot leave"]);
     world.nodes.inner.silence("h5");
-    let _ = run(&world, "update").await.expect(5).says(&["needs every host"]);
+    let _ = world.enter("update").await.expect(5).says(&["needs every host"]);
     let grown = spec(&[1, 2, 3], &[4, 6]) + "[etcd.extra_args]\nheartbeat-interval = '200'\n";
     apply(&world, &format!("update -f {}", world.spec(&grown))).await;
-    let _ = run(&world, "update --detailed-exitcode").await.expect(0);
+    let _ = world.enter("update --detailed-exitcode").await.expect(0);
 }

@@ -2,7 +2,6 @@
 
 use kubewright::task::NodeTask;
 
-use crate::scenario::members::updated;
 use crate::support::beside::scaled;
 use crate::support::edits::Spec;
 use crate::support::racks::rack;
@@ -22,7 +21,7 @@ async fn running_instances_and_hosts_gain_and_lose_it() {
             let before = list_tasks(&world).len();
             let lines = ["gpu: nvidia", "label kubewright.io/gpu", "taint nvidia.com/gpu", "instance_group.gpu"];
             let lines = lines.map(|line| format!("{sign} {line}"));
-            let _ = updated(&world, &text).await.says(&lines.each_ref().map(String::as_str)).says(&["restarts containerd"]);
+            let _ = world.update(&text).await.says(&lines.each_ref().map(String::as_str)).says(&["restarts containerd"]);
             assert_eq!(list_tasks(&world)[before..], [NodeTask::Configure, NodeTask::Label, NodeTask::Addons]);
             world.cloud.reset_log();
             let _ = world.settled().await.silent_about("rolling-update");
@@ -40,7 +39,7 @@ async fn a_type_without_a_gpu_is_refused_and_its_instances_are_only_replaced() {
     assert!(changes(&world.cloud.log()).is_empty());
 
     let before = list_tasks(&world).len();
-    let _ = updated(&world, &edit(&spec, "t3.large", "g4dn.xlarge")).await.says(&["debian-12 lacks NVIDIA's driver"]);
+    let _ = world.update(&edit(&spec, "t3.large", "g4dn.xlarge")).await.says(&["debian-12 lacks NVIDIA's driver"]);
     let _ = world.run(&["update", "--yes"]).await.expect(0);
     assert_eq!(list_tasks(&world)[before..], [NodeTask::Addons]);
     let _ = world.run(&["rolling-update", "--yes"]).await.expect(0).says(&["1 created, 1 deleted"]);
@@ -53,9 +52,9 @@ async fn a_host_changes_its_runtime_first() {
     let world = World::of(&format!("{spec}runtime = 'cri-o'\n")).await;
     let file = world.spec(&format!("{spec}{GPU}"));
     let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(5).says(&["cannot get `gpu`"]);
-    let _ = updated(&world, &spec).await;
+    let _ = world.update(&spec).await;
     let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
-    let _ = updated(&world, &format!("{spec}{GPU}")).await.says(&["+ gpu: nvidia"]);
+    let _ = world.update(&format!("{spec}{GPU}")).await.says(&["+ gpu: nvidia"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -69,7 +68,7 @@ async fn the_autoscaler_knows_the_node_of_an_empty_group() {
         ("@nodes.taints = ['nvidia.com/gpu=a:PreferNoSchedule']", Some(["4", "a:PreferNoSchedule", "nvidia"])),
         ("-@nodes.gpu", None),
     ] {
-        let _ = updated(&world, &Spec::parse(&spec).edited(change).unwrap().text()).await;
+        let _ = world.update(&Spec::parse(&spec).edited(change).unwrap().text()).await;
         let tags = world.cloud.edit(|account| account.scaling.groups.values().next().unwrap().tags.clone());
         let keys = ["resources/nvidia.com/gpu", "taint/nvidia.com/gpu", "label/k8s.amazonaws.com/accelerator"];
         let found = keys.map(|key| tags.get(&format!("k8s.io/cluster-autoscaler/node-template/{key}")).map(String::as_str));
@@ -90,7 +89,7 @@ async fn an_instance_that_failed_the_check_makes_way_for_another_image() {
     let _ = world.run(&["update", "-f", &world.spec(&spec), "--yes"]).await.expect(7);
     let before = list_tasks(&world).len();
     let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
-    let _ = updated(&world, &spec).await;
+    let _ = world.update(&spec).await;
     assert_eq!(list_tasks(&world)[before..].iter().filter(|task| **task == NodeTask::Prepare).count(), 1);
     assert!(world.state().nodes.values().all(|node| node.instance != failed));
     let _ = world.settled().await;

@@ -1,6 +1,5 @@
 //! `create ig` and `delete ig`.
 
-use crate::scenario::order::run;
 use crate::support::racks::rack;
 use crate::support::world::{SMALL, World};
 
@@ -11,13 +10,13 @@ async fn a_group_comes_and_goes_and_the_spec_is_as_before() {
         ["--role Node --node-count 2 --node-size m5.large", "--set scale.min=2 --set scale.max=3 --set machine_types=m5.large"]
     {
         let before = world.everything().await;
-        let _ = run(&world, &format!("create ig large {flags}")).await.expect(0).says(&["create ig large", "--yes"]);
+        let _ = world.enter(&format!("create ig large {flags}")).await.expect(0).says(&["create ig large", "--yes"]);
         assert_eq!(world.everything().await, before);
-        let _ = run(&world, &format!("create ig large {flags} --yes")).await.expect(0);
-        let _ = run(&world, "get ig large").await.expect(0).says(&["2 of 2", "m5.large", "debian-12"]);
-        let _ = run(&world, "delete instancegroup large --yes").await.expect(0);
-        let _ = run(&world, "get instances -o wide").await.expect(0).silent_about("m5.large");
-        assert_eq!(run(&world, "get spec").await.out, SMALL);
+        let _ = world.enter(&format!("create ig large {flags} --yes")).await.expect(0);
+        let _ = world.enter("get ig large").await.expect(0).says(&["2 of 2", "m5.large", "debian-12"]);
+        let _ = world.enter("delete instancegroup large --yes").await.expect(0);
+        let _ = world.enter("get instances -o wide").await.expect(0).silent_about("m5.large");
+        assert_eq!(world.enter("get spec").await.out, SMALL);
     }
 }
 
@@ -25,7 +24,7 @@ async fn a_group_comes_and_goes_and_the_spec_is_as_before() {
 async fn a_new_group_has_the_containerd_of_the_first_workers() {
     for runtime in ["containerd", "containerd-upstream"] {
         let world = World::of(&crate::scenario::runtimes::with(SMALL, runtime)).await;
-        let _ = run(&world, "create ig more --yes").await.expect(0);
+        let _ = world.enter("create ig more --yes").await.expect(0);
         assert_eq!(world.state().model.group("more").unwrap().settings.runtime.as_str(), runtime);
     }
 }
@@ -46,7 +45,7 @@ async fn a_mistake_changes_nothing() {
         (&hosts, "create ig more", "hosts"),
     ] {
         let before = world.everything().await;
-        assert_ne!(run(world, &format!("{command} --yes -o json")).await.says(&[text]).code, 0, "{command}");
+        assert_ne!(world.enter(&format!("{command} --yes -o json")).await.says(&[text]).code, 0, "{command}");
         assert_eq!(world.everything().await, before, "{command}");
     }
 }

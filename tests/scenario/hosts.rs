@@ -4,7 +4,7 @@ use kubewright::inspect::Query;
 use kubewright::store::{Condition, Objects as _};
 use kubewright::task::NodeTask;
 
-use crate::scenario::members::{killed_anywhere, updated};
+use crate::scenario::members::killed_anywhere;
 use crate::support::racks::{rack, replay};
 use crate::support::world::*;
 
@@ -150,7 +150,7 @@ async fn a_dead_host_is_told_and_leaves_without_a_reset() {
     let world = World::of(&home()).await;
     let before = world.nodes.calls();
     world.nodes.inner.silence("h2");
-    let _ = updated(&world, &home()).await.says(&["host planes.h2 is left alone"]);
+    let _ = world.update(&home()).await.says(&["host planes.h2 is left alone"]);
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.says(&["planes.h2 cannot be reset", "--abandon"]);
     assert_eq!(world.nodes.calls(), before);
     let other = rack("", &[], &[1, 3, 5], &[4]);
@@ -197,7 +197,7 @@ async fn no_host_begins_to_leave_that_carries_the_quorum() {
         let _ =
             world.run(&["update", "-f", &world.spec(&spec(&[1, 2])), "--yes"]).await.expect(5).says(&["would lose its quorum"]);
         assert_eq!(world.nodes.calls(), before);
-        let _ = updated(&world, &spec(&[1])).await;
+        let _ = world.update(&spec(&[1])).await;
     }
 }
 
@@ -217,7 +217,7 @@ async fn a_roll_refreshes_the_hosts_that_are_behind_and_no_others() {
     world.nodes.inner.tell("h1", "fact reboot yes");
     world.nodes.inner.tell("h3", "fact swap 1");
     let spec = rack("", &[], &[1, 2, 3], &[4, 5]) + "kubelet.cpuManagerPolicy = 'static'\n";
-    let _ = updated(&world, &spec).await.says(&["a reboot is required", "step swap", "settings of the kubelet"]);
+    let _ = world.update(&spec).await.says(&["a reboot is required", "step swap", "settings of the kubelet"]);
     let _ = world
         .run(&["rolling-update"])
         .await
@@ -230,7 +230,8 @@ async fn a_roll_refreshes_the_hosts_that_are_behind_and_no_others() {
 #[tokio::test(start_paused = true)]
 async fn an_endpoint_is_in_the_kubeconfig_and_is_checked() {
     let world = World::of(&home()).await;
-    let _ = updated(&world, &rack("api.endpoint = 'k8s.example.org:8443'", &[], &[1, 2, 3], &[4]))
+    let _ = world
+        .update(&rack("api.endpoint = 'k8s.example.org:8443'", &[], &[1, 2, 3], &[4]))
         .await
         .says(&["+ api.sans: k8s.example.org"]);
     let _ = world.run(&["export", "kubeconfig"]).await.expect(0);
@@ -249,7 +250,7 @@ async fn a_lost_state_is_recovered_from_the_hosts() {
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.says(&["kubewright recover"]);
     let _ = world.run(&["recover", NAME, "--yes"]).await.expect(0);
     assert_eq!((world.state().uid, world.state().hosts), (before.uid, before.hosts));
-    let _ = updated(&world, &spec).await.silent_about("prepare");
+    let _ = world.update(&spec).await.silent_about("prepare");
     let _ = world.settled().await;
     replay(&world.nodes.inner.asked(), &[]).unwrap();
 }

@@ -15,10 +15,6 @@ fn answer(world: &World, query: Query, recorded: &str) {
     world.nodes.inner.answer(query, PLANE, Ok(&text));
 }
 
-async fn run(world: &World, line: &str) -> Ran {
-    world.run(&Vec::from_iter(line.split(' '))).await
-}
-
 #[tokio::test(start_paused = true)]
 async fn validate_fails_if_pods_cannot_be_created_but_not_for_a_policy_that_works() {
     let world = World::of(SMALL).await;
@@ -33,7 +29,7 @@ async fn validate_fails_if_pods_cannot_be_created_but_not_for_a_policy_that_work
         (include_str!("../recorded/refusals-policy-for-users.txt"), 0, "works"),
     ] {
         answer(&world, Query::Refusals, recorded);
-        let _ = run(&world, "validate").await.expect(code).says(&[text]).silent_about("--wait");
+        let _ = world.enter("validate").await.expect(code).says(&[text]).silent_about("--wait");
     }
 }
 
@@ -42,14 +38,14 @@ async fn validate_names_what_is_stuck_but_not_what_is_still_being_deleted() {
     let world = World::of(SMALL).await;
     let recorded = include_str!("../recorded/stuck.txt");
     answer(&world, Query::Stuck, &recorded.replace("now 20", "now 21"));
-    let _ = run(&world, "validate").await.expect(0).says(&[
+    let _ = world.enter("validate").await.expect(0).says(&[
         "the APIService v1beta1.metrics.k8s.io is not available",
         "the Node gone is stuck in Terminating: it waits for the finalizer example.com/gone",
         "kubectl -n default describe persistentvolumeclaim data",
         "the Namespace old is stuck in Terminating: Discovery failed",
     ]);
     answer(&world, Query::Stuck, recorded);
-    let _ = run(&world, "validate").await.expect(0).says(&["APIService"]).silent_about("Terminating");
+    let _ = world.enter("validate").await.expect(0).says(&["APIService"]).silent_about("Terminating");
 }
 
 #[tokio::test(start_paused = true)]
@@ -60,13 +56,13 @@ async fn a_deleted_node_is_not_joined_and_is_registered_again() {
     let without_worker: String = LABELS.split_inclusive('\n').filter(|line| !line.starts_with("i-worker")).collect();
     answer(&world, Query::NodeLabels, &without_worker);
     answer(&world, Query::Nodes, r#"{"items": []}"#);
-    let _ = run(&world, "status").await.says(&["nodes: 0 of 1 joined, 1 without a Node"]);
-    let _ = run(&world, "validate").await.expect(1).says(&["no longer has its Node", "kubewright update"]);
-    let _ = run(&world, "update").await.says(&["was deleted"]);
+    let _ = world.enter("status").await.says(&["nodes: 0 of 1 joined, 1 without a Node"]);
+    let _ = world.enter("validate").await.expect(1).says(&["no longer has its Node", "kubewright update"]);
+    let _ = world.enter("update").await.says(&["was deleted"]);
     world.nodes.inner.fail_at(NodeTask::Register, WORKER, "registered", "the Node does not register");
-    let _ = run(&world, "update --yes").await.expect(7).says(&["fix the cause first"]);
+    let _ = world.enter("update --yes").await.expect(7).says(&["fix the cause first"]);
     let before = world.nodes.inner.tasks().len();
-    let _ = run(&world, "update --set instance_group.nodes.labels.team=blue --yes").await.expect(0);
+    let _ = world.enter("update --set instance_group.nodes.labels.team=blue --yes").await.expect(0);
     assert_eq!(world.nodes.inner.tasks()[before..], [(NodeTask::Register, WORKER.into()), (NodeTask::Label, WORKER.into())]);
 }
 
@@ -75,8 +71,8 @@ async fn each_lost_label_is_noticed() {
     let world = World::of(&format!("{SMALL}labels = {{ disk = \"worker\" }}\n")).await;
     for key in ["disk", "topology.kubernetes.io/zone", "kubewright.io/instance-group", "node-role.kubernetes.io/node"] {
         answer(&world, Query::NodeLabels, &LABELS.replace(key, "other"));
-        let _ = run(&world, "validate").await.expect(1).says(&["has lost labels", key]);
-        let _ = run(&world, "update --detailed-exitcode").await.expect(2).says(&[&format!("+ label {key}")]);
+        let _ = world.enter("validate").await.expect(1).says(&["has lost labels", key]);
+        let _ = world.enter("update --detailed-exitcode").await.expect(2).says(&[&format!("+ label {key}")]);
     }
 }
 
@@ -106,15 +102,16 @@ async fn no_command_terminates_a_local_volume_until_it_is_disposable() {
         }
         let before = (world.account(), world.nodes.inner.tasks());
         for line in [command.to_owned(), format!("{command} --yes")] {
-            let _ = run(&world, &line)
+            let _ = world
+                .enter(&line)
                 .await
                 .expect(5)
                 .says(&["PVC default/data", "pv by-label data topolvm kubewright.io/disposable=true"]);
         }
         assert_eq!((world.account(), world.nodes.inner.tasks()), before, "{command}");
         answer(&world, Query::Volumes, &VOLUMES.replace(r#""kind":"PersistentVolume","metadata":{"#, consent));
-        let _ = run(&world, command).await.expect(0).says(&["disposable PV data"]);
-        let _ = run(&world, &format!("{command} --yes")).await.expect(0);
+        let _ = world.enter(command).await.expect(0).says(&["disposable PV data"]);
+        let _ = world.enter(&format!("{command} --yes")).await.expect(0);
     }
 }
 
@@ -125,13 +122,13 @@ async fn a_stop_terminates_no_scaled_machine_that_has_a_local_volume() {
     world.nodes.inner.answer(Query::Volumes, PLANE, Ok(&VOLUMES.replace("i-worker", &worker)));
     let before = world.account();
     for command in ["stop", "stop --yes"] {
-        let _ = run(&world, command).await.expect(5).says(&["PVC default/data", "kubewright.io/disposable=true"]);
+        let _ = world.enter(command).await.expect(5).says(&["PVC default/data", "kubewright.io/disposable=true"]);
     }
     assert_eq!((world.account(), world.state().stopped), (before, None));
 
     // A stopped instance keeps its disk.
     world.nodes.inner.answer(Query::Volumes, PLANE, Ok(&VOLUMES.replace("i-worker", &world.instance(PLANE))));
-    let _ = run(&world, "stop --yes").await.expect(0).silent_about("PV");
+    let _ = world.enter("stop --yes").await.expect(0).silent_about("PV");
 }
 
 #[tokio::test(start_paused = true)]
@@ -139,10 +136,10 @@ async fn machines_that_stay_keep_their_volumes_and_unknown_volumes_are_said_to_b
     let world = World::of(SMALL).await;
     answer(&world, Query::Volumes, VOLUMES);
     for command in ["rolling-update --all --instance-group control-plane", "upgrade --to 1.34.3"] {
-        let _ = run(&world, command).await.expect(0).silent_about("PV");
+        let _ = world.enter(command).await.expect(0).silent_about("PV");
     }
     world.nodes.inner.answer(Query::Volumes, PLANE, Err("connection refused"));
-    let _ = run(&world, "rolling-update --all").await.says(&["not known whether", "local PVs"]);
+    let _ = world.enter("rolling-update --all").await.says(&["not known whether", "local PVs"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -152,7 +149,7 @@ async fn validate_passes_with_pods_that_have_finished() {
     let replaced = of_job.replace("\"Job\"", "\"ReplicaSet\"");
     for (pods, code) in [(of_job, 0), (&replaced, 0), (&replaced.replace("\"Failed\"", "\"Running\""), 1)] {
         answer(&world, Query::Pods, pods);
-        let _ = run(&world, "validate").await.expect(code);
+        let _ = world.enter("validate").await.expect(code);
     }
 }
 
@@ -161,7 +158,7 @@ async fn validate_warns_of_a_copy_of_a_manifest_and_fails_once_the_kubelet_runs_
     let world = World::of(SMALL).await;
     for (more, code) in [("", 0), ("lacks etcd --quota-backend-bytes\n", 1)] {
         answer(&world, Query::Manifests, &format!("copy etcd /etc/kubernetes/manifests/etcd.old\n{more}"));
-        let _ = run(&world, "validate").await.expect(code).says(&["etcd.old"]);
+        let _ = world.enter("validate").await.expect(code).says(&["etcd.old"]);
     }
 }
 
@@ -170,7 +167,7 @@ async fn workers_wait_for_the_api_that_replaces_a_lost_control_plane() {
     for (key, task) in [("kubelet.maxPods=50", NodeTask::Configure), ("labels.team=blue", NodeTask::Label)] {
         let world = World::of(SMALL).await;
         world.lose(PLANE, Loss::Terminated);
-        let _ = run(&world, &format!("update --set instance_group.nodes.{key} --yes")).await;
+        let _ = world.enter(&format!("update --set instance_group.nodes.{key} --yes")).await;
         let tasks = world.nodes.inner.tasks();
         let find_last = |wanted| tasks.iter().rposition(|(task, _)| *task == wanted).unwrap();
         assert!(find_last(NodeTask::Init) < find_last(task), "{tasks:?}");

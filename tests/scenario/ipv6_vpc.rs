@@ -9,7 +9,6 @@ use kubewright::cloud::permissions::{balancer_policy, iam_policy, ipv6_policy};
 use kubewright::desired::{Peer, Protocol, Rule};
 use kubewright::observed::{Route, Subnet};
 
-use crate::scenario::order::run;
 use crate::support::beside::{balanced, dual_stack, own_subnets, scaled, their_network};
 use crate::support::edits::Spec;
 use crate::support::world::{NAME, PRIVATE, Ran, SMALL, World, changes};
@@ -119,7 +118,7 @@ async fn changes_by_hand_are_reverted_or_named() {
     ];
     for (hand, said) in hands {
         world.cloud.edit(hand);
-        let _ = run(&world, "update --yes").await.expect(0).says(&[said]);
+        let _ = world.enter("update --yes").await.expect(0).says(&[said]);
         let _ = world.settled().await;
         assert_eq!((world.shape(), world.cloud.edit(list_openings)), before, "{said}");
     }
@@ -127,10 +126,10 @@ async fn changes_by_hand_are_reverted_or_named() {
     let _ = apply(&world, "update", &grown).await.expect(0).says(&["2001:db8:a:102::/64", "2001:db8:a:10a::/64"]);
     assert!(!world.cloud.snapshot().contains(" AAAA "));
     world.cloud.edit(|account| subnets(account).for_each(|one| one.ipv6 = None));
-    let _ = run(&world, "update").await.says(&["IPv6 range is nothing", "--ipv6-cidr-block 2001:db8:a:102::/64"]);
+    let _ = world.enter("update").await.says(&["IPv6 range is nothing", "--ipv6-cidr-block 2001:db8:a:102::/64"]);
     world.cloud.edit(|account| account.vpcs.values_mut().for_each(|vpc| vpc.seen.ipv6 = None));
-    let _ = run(&world, "update").await.says(&["has no IPv6 range", "associate-vpc-cidr-block"]);
-    let _ = run(&world, &format!("delete cluster {NAME} --yes")).await.expect(0).silent_about("in the way");
+    let _ = world.enter("update").await.says(&["has no IPv6 range", "associate-vpc-cidr-block"]);
+    let _ = world.enter(&format!("delete cluster {NAME} --yes")).await.expect(0).silent_about("in the way");
     assert_eq!(world.cloud.snapshot(), empty);
     let policies = format!("{}{}{}", iam_policy(None, "Z1"), balancer_policy(), ipv6_policy());
     for call in world.cloud.log() {
@@ -172,7 +171,7 @@ async fn a_network_of_others_is_used_and_never_changed() {
         let _ = world.settled().await;
         let now = world.cloud.snapshot();
         assert_eq!(theirs.lines().find(|line| !now.contains(line)), None);
-        let _ = run(&world, &format!("delete cluster {NAME} --yes")).await.expect(0);
+        let _ = world.enter(&format!("delete cluster {NAME} --yes")).await.expect(0);
         assert_eq!(world.cloud.snapshot(), theirs);
     }
 }
@@ -199,7 +198,7 @@ async fn a_network_of_others_that_does_not_fit_is_refused() {
     let world = create_their_network();
     world.create(&theirs).await;
     world.cloud.edit(all_public);
-    let _ = run(&world, "update --yes").await.expect(0).says(&["its machines are not private"]);
+    let _ = world.enter("update --yes").await.expect(0).says(&["its machines are not private"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -213,9 +212,9 @@ async fn an_ipv4_cluster_in_a_dual_stack_vpc_has_no_drift() {
 async fn karpenter_needs_subnets_that_assign_addresses() {
     let world = create_their_network();
     world.create(&edited(&in_their_subnets(), "-@nodes.count; @nodes.scale = { min = 1, max = 2 }")).await;
-    assert_ne!(run(&world, "export karpenter nodes").await.says(&["--assign-ipv6-address-on-creation"]).code, 0);
+    assert_ne!(world.enter("export karpenter nodes").await.says(&["--assign-ipv6-address-on-creation"]).code, 0);
     world.cloud.edit(|account| subnets(account).for_each(|one| one.assigns_ipv6 = true));
-    let _ = run(&world, "export karpenter nodes").await.expect(0);
+    let _ = world.enter("export karpenter nodes").await.expect(0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -242,10 +241,10 @@ async fn ipv6_networks_that_cannot_work_are_named_at_their_line() {
 async fn only_a_dual_stack_cluster_has_the_calls_and_the_policy() {
     for (spec, is_dual) in [(PRIVATE.to_owned(), false), (dual_stack(PRIVATE), true)] {
         let world = World::of(&spec).await;
-        let _ = run(&world, "update --yes").await.expect(0);
+        let _ = world.enter("update --yes").await.expect(0);
         assert_eq!(world.cloud.log().iter().any(|call| call.action.contains("EgressOnly")), is_dual);
         assert_eq!(world.cloud.snapshot().contains("::/"), is_dual);
-        assert_eq!(run(&world, "export iam-policy -o json").await.expect(0).out.contains("CreateEgressOnly"), is_dual);
+        assert_eq!(world.enter("export iam-policy -o json").await.expect(0).out.contains("CreateEgressOnly"), is_dual);
         let ran = apply(&world, "update", &dual_stack(PRIVATE)).await.silent_about("associate-");
         assert_eq!(ran.code == 0, is_dual, "{ran}");
     }

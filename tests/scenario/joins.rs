@@ -5,7 +5,7 @@ use std::time::Duration;
 use kubewright::bootstrap::fake::FakeNodes;
 use kubewright::task::NodeTask;
 
-use crate::scenario::members::{killed_anywhere, updated};
+use crate::scenario::members::killed_anywhere;
 use crate::support::racks::rack;
 use crate::support::world::*;
 
@@ -34,7 +34,7 @@ async fn joins_overlap_in_a_new_cluster_and_not_in_a_live_one() {
     }
     let world = with_slow_joins();
     world.create(&rack("", &[], &[1], &[4])).await;
-    let _ = updated(&world, &rack("", &[], &[1, 2, 3], &[4])).await;
+    let _ = world.update(&rack("", &[], &[1, 2, 3], &[4])).await;
     assert_eq!(serving_at_each(&world, NodeTask::JoinControlPlane), [1, 2]);
 }
 
@@ -45,7 +45,7 @@ async fn a_join_that_fails_before_or_after_its_member_votes_is_finished_by_the_n
         world.nodes.inner.fail_at(NodeTask::JoinControlPlane, "planes.h2", step, "the disk is full");
         let _ = world.run(&["create", "-f", &world.spec(&spec), "--yes"]).await.expect(7).says(&["the disk is full"]);
         assert_eq!(serving_at_each(&world, NodeTask::JoinControlPlane).len(), started, "{step}");
-        let _ = updated(&world, &spec).await.says(&["4 of 4 nodes joined"]);
+        let _ = world.update(&spec).await.says(&["4 of 4 nodes joined"]);
         assert_eq!(serving_at_each(&world, NodeTask::JoinWorker), [3], "{step}");
         let _ = world.settled().await;
     }

@@ -9,7 +9,6 @@ use kubewright::cost::{Item, usage};
 use kubewright::observed::Instance;
 use kubewright::store::{Condition, Objects as _};
 
-use crate::scenario::order::run;
 use crate::support::beside::{balanced, dual_stack, scaled, with_pod_roles};
 use crate::support::world::{NAME, PRIVATE, SMALL, World, ZONE, edit};
 
@@ -41,7 +40,7 @@ async fn create_everything() -> (World, String) {
     let tags = ["karpenter.sh/nodepool", "aws:ec2:fleet-id"].map(|key| (key.to_owned(), "a".to_owned()));
     world.cloud.edit(|account| account.instances.get_mut(&instance).unwrap().seen.tags.extend(tags));
     for _ in 0..2 {
-        let _ = run(&world, "status").await;
+        let _ = world.enter("status").await;
         tokio::time::sleep(Duration::from_secs(100)).await;
     }
     (world, empty)
@@ -79,7 +78,7 @@ async fn the_cluster_has_every_kind_and_recover_finds_each() {
     assert_eq!(roles, read_variants(include_str!("../../src/cluster/role.rs"), "Role"));
 
     lose(&world, "state.json").await;
-    let _ = run(&world, &format!("recover {NAME} --yes")).await.expect(0);
+    let _ = world.enter(&format!("recover {NAME} --yes")).await.expect(0);
     let recovered = world.state().resources;
     for (resource, record) in state.resources.iter().filter(|(resource, _)| resource.to_string() != "security-group/default") {
         assert_eq!(recovered.get(resource).map(|found| &found.id), Some(&record.id), "{resource}");
@@ -91,13 +90,13 @@ async fn delete_takes_every_kind_with_and_without_the_state() {
     for (has_state, is_stopped) in [(true, false), (true, true), (false, false), (false, true)] {
         let (world, empty) = create_everything().await;
         if is_stopped {
-            let _ = run(&world, "stop --yes").await.expect(0).says(&["Karpenter's machines (1)"]);
+            let _ = world.enter("stop --yes").await.expect(0).says(&["Karpenter's machines (1)"]);
             assert_eq!(list_running(&world), []);
         }
         if !has_state {
             lose(&world, "").await;
         }
-        let _ = run(&world, &format!("delete cluster {NAME} --yes")).await.expect(0).says(&["0 remain"]);
+        let _ = world.enter(&format!("delete cluster {NAME} --yes")).await.expect(0).says(&["0 remain"]);
         assert_eq!(world.cloud.snapshot(), empty, "state: {has_state}, stopped: {is_stopped}");
     }
 }
@@ -107,7 +106,7 @@ async fn get_the_cost_and_a_restore_know_every_machine() {
     let (world, _) = create_everything().await;
     let (machines, state) = (list_running(&world), world.state());
     let ids = Vec::from_iter(machines.iter().map(|one| one.id.as_str()));
-    let _ = run(&world, "get instances -o json").await.expect(0).says(&ids);
+    let _ = world.enter("get instances -o json").await.expect(0).says(&ids);
 
     let usage = usage(&state.model);
     let billed = |is_meant: fn(&Item) -> bool| {
@@ -122,8 +121,8 @@ async fn get_the_cost_and_a_restore_know_every_machine() {
     let unrecorded = Vec::from_iter(ids.into_iter().filter(|id| state.nodes.values().all(|node| node.instance != *id)));
     let [reached, lost] = unrecorded[..] else { panic!("{unrecorded:?}") };
     world.nodes.inner.fail_etcd("etcd-register", lost, "no answer");
-    let _ = run(&world, "etcd snapshot").await.expect(0);
-    let _ = run(&world, "etcd restore latest --yes").await.expect(0).says(&[&format!("delete instance {lost}")]);
+    let _ = world.enter("etcd snapshot").await.expect(0);
+    let _ = world.enter("etcd restore latest --yes").await.expect(0).says(&[&format!("delete instance {lost}")]);
     assert!(world.nodes.inner.etcd_works().contains(&("etcd-register".into(), reached.into())));
 }
 
@@ -135,9 +134,9 @@ async fn a_delete_without_the_state_spares_the_roles_of_others_and_says_what_it_
     world.create(&spec).await;
     lose(&world, "").await;
     world.cloud.fail_with(|call| (call.action == "iam:ListRoles").then(|| Fault::refused("AccessDenied", "no")));
-    let _ = run(&world, &format!("delete cluster {NAME}")).await.expect(0).says(&["may remain", "iam:ListRoles"]);
+    let _ = world.enter(&format!("delete cluster {NAME}")).await.expect(0).says(&["may remain", "iam:ListRoles"]);
     world.cloud.clear_faults();
-    let _ = run(&world, &format!("delete cluster {NAME} --yes")).await.expect(0);
+    let _ = world.enter(&format!("delete cluster {NAME} --yes")).await.expect(0);
     assert_eq!(world.cloud.snapshot(), theirs);
 }
 
@@ -146,7 +145,7 @@ async fn processes_that_were_suspended_by_hand_are_reported_and_stay_so() {
     let (world, name) = (World::of(&scaled(1, 2)).await, format!("nodes.{NAME}"));
     for process in ["Terminate", "HealthCheck", "ReplaceUnhealthy"] {
         world.cloud.plant(&Change::Asg { name: name.clone(), edit: Asg::Suspend(process.into()) }).unwrap();
-        let _ = run(&world, "update --yes").await.expect(0).says(&[&format!("{process} is suspended"), "resume-processes"]);
+        let _ = world.enter("update --yes").await.expect(0).says(&[&format!("{process} is suspended"), "resume-processes"]);
     }
-    let _ = run(&world, "status").await.says(&["3 changes by hand left alone"]);
+    let _ = world.enter("status").await.says(&["3 changes by hand left alone"]);
 }

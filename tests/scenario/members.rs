@@ -2,23 +2,18 @@
 
 use kubewright::task::NodeTask;
 
-use crate::scenario::upgrade_kills::forked;
 use crate::support::racks::{apart, rack, replay};
 use crate::support::sweep::sample;
 use crate::support::world::*;
 
-pub async fn updated(world: &World, spec: &str) -> Ran {
-    world.run(&["update", "-f", &world.spec(spec), "--yes"]).await.expect(0)
-}
-
 /// Runs a command, and on copies of the world kills it at each task and repeats it. All end alike: in order, with so many members, and at rest.
 pub async fn killed_anywhere(calm: &World, words: &[&str], dead: &[&str], members: usize) -> Ran {
     let words = &[words, &["--yes"]].concat();
-    let (base, stored, start) = (forked(calm), calm.dump().await, calm.nodes.calls());
+    let (base, stored, start) = (calm.fork(), calm.dump().await, calm.nodes.calls());
     let ran = calm.run(words).await.expect(0);
     assert!(calm.nodes.calls() > start, "{ran}");
     for point in sample((0..calm.nodes.calls() - start).flat_map(|n| [(n, false), (n, true)])) {
-        let world = forked(&base);
+        let world = base.fork();
         world.restore(&stored).await;
         *world.nodes.hang.lock().unwrap() = Some(point);
         tokio::select! {
@@ -72,7 +67,7 @@ async fn they_are_upgraded_first_in_each_hop_and_restored() {
 #[tokio::test(start_paused = true)]
 async fn a_roll_replaces_members_and_control_planes() {
     let world = World::of(&apart(1, "t3.medium")).await;
-    let _ = updated(&world, &apart(1, "t3.medium").replace("t3.medium", "t3.xlarge")).await;
+    let _ = world.update(&apart(1, "t3.medium").replace("t3.medium", "t3.xlarge")).await;
     let _ = world.run(&["rolling-update"]).await.expect(0).says(&["etcd-us-east-1a-1: replace"]);
     let _ = killed_anywhere(&world, &["rolling-update"], &[], 1).await.says(&["2 created, 2 deleted"]);
 }
@@ -112,8 +107,8 @@ async fn the_example_loses_and_drops_control_planes_without_touching_etcd() {
     let before = world.account();
     world.create(example).await;
     world.lose("control-plane-us-east-1b-1", Loss::Unreachable);
-    let _ = updated(&world, example).await.says(&["4 of 4 nodes joined"]);
-    let _ = updated(&world, &edit(example, "count = 2  ", "count = 1  ")).await.says(&["1 deleted"]);
+    let _ = world.update(example).await.says(&["4 of 4 nodes joined"]);
+    let _ = world.update(&edit(example, "count = 2  ", "count = 1  ")).await.says(&["1 deleted"]);
     let _ = world.run(&["validate", "--network"]).await.expect(0).says(&["27 paths tested"]);
     assert!(world.nodes.inner.tasks().iter().all(|(task, _)| *task != NodeTask::RemoveMember));
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0);

@@ -69,6 +69,7 @@ mod runtimes;
 mod saved;
 mod scaling;
 mod scaling_beside;
+mod screens;
 mod services;
 mod settings;
 mod shared;

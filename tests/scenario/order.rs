@@ -3,20 +3,15 @@
 use kubewright::cloud::fake::Fault;
 use kubewright::task::NodeTask;
 
-use crate::scenario::upgrade_kills::forked;
-use crate::support::world::{Loss, NAME, Ran, SMALL, World};
+use crate::support::world::{Loss, NAME, SMALL, World};
 
 const PLANE: &str = "control-plane-us-east-1a-1";
 const WORKER: &str = "nodes-us-east-1a-1";
 
-pub async fn run(world: &World, line: &str) -> Ran {
-    world.run(&Vec::from_iter(line.split(' '))).await
-}
-
 /// A cluster in the middle of an operation, and the words that name it.
 async fn interrupt(operation: &str) -> (World, &'static str) {
     let world = World::of(SMALL).await;
-    let _ = run(&world, "etcd snapshot").await.expect(0);
+    let _ = world.enter("etcd snapshot").await.expect(0);
     let (fault, command, words) = match operation {
         "deletion" => (None, &*format!("delete cluster {NAME}"), "the deletion of"),
         "stopped" => (None, "stop", "has been stopped"),
@@ -39,7 +34,7 @@ async fn interrupt(operation: &str) -> (World, &'static str) {
     if operation == "deletion" {
         world.cloud.fail_with(|call| call.change.as_ref().map(|_| Fault::refused("AccessDenied", "denied by the test")));
     }
-    let _ = run(&world, &format!("{command} --yes")).await;
+    let _ = world.enter(&format!("{command} --yes")).await;
     world.cloud.fail_with(|_| None);
     (world, words)
 }
@@ -73,10 +68,10 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
         let (base, words) = interrupt(operation).await;
         for row in &rows[2..] {
             for command in row[0].split(", ").map(|command| complete(command.trim_matches('`'))) {
-                let world = forked(&base);
+                let world = base.fork();
                 world.restore(&base.dump().await).await;
                 let before = (world.everything().await, world.nodes.calls());
-                let ran = run(&world, &command).await;
+                let ran = world.enter(&command).await;
                 let is_refused = ran.code == 5 && crate::support::world::flat(&ran.err).contains(words);
                 assert!(!ran.err.contains("Usage:"), "{ran}");
                 assert!(row[column] == "depends" || is_refused == (row[column] != "yes"), "during {operation}:\n{ran}");
@@ -84,16 +79,16 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
             }
         }
         if rows[2][column] == "limited" {
-            let _ = run(&base, "update --set ssh.access=198.51.100.0/24 --yes").await.expect(0).says(&["198.51.100.0/24"]);
+            let _ = base.enter("update --set ssh.access=198.51.100.0/24 --yes").await.expect(0).says(&["198.51.100.0/24"]);
         }
-        let status = run(&base, "status").await.expect(0).says(&["unfinished", words]);
+        let status = base.enter("status").await.expect(0).says(&["unfinished", words]);
         let next = status.suggestions.last().unwrap();
-        let _ = run(&base, next.trim_start_matches("kubewright ")).await.expect(0);
+        let _ = base.enter(next.trim_start_matches("kubewright ")).await.expect(0);
         if *operation == "deletion" {
-            let _ = run(&base, "status").await.says(&[words]);
-            let _ = run(&base, "update --yes").await.expect(0);
+            let _ = base.enter("status").await.says(&[words]);
+            let _ = base.enter("update --yes").await.expect(0);
         }
-        let _ = run(&base, "status").await.silent_about(words);
+        let _ = base.enter("status").await.silent_about(words);
     }
 }
 
@@ -101,15 +96,15 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
 async fn a_restore_that_loses_its_last_member_gets_another_one_from_update() {
     let (world, _) = interrupt("restore").await;
     world.lose(PLANE, Loss::Terminated);
-    let _ = run(&world, "etcd restore latest --yes").await.expect(5).says(&["kubewright update"]);
-    let _ = run(&world, "update --yes").await.expect(0);
-    let _ = run(&world, "etcd restore latest --yes").await.expect(0);
+    let _ = world.enter("etcd restore latest --yes").await.expect(5).says(&["kubewright update"]);
+    let _ = world.enter("update --yes").await.expect(0);
+    let _ = world.enter("etcd restore latest --yes").await.expect(0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn commands_without_a_plan_say_that_the_cluster_is_stopped() {
     let (world, words) = interrupt("stopped").await;
     for command in ["ssh nodes -- true", "logs nodes", "dump", "validate", "proxy"] {
-        let _ = run(&world, command).await.expect(5).says(&[words, "kubewright start"]).silent_about("plan");
+        let _ = world.enter(command).await.expect(5).says(&[words, "kubewright start"]).silent_about("plan");
     }
 }

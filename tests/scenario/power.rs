@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use kubewright::cloud::fake::Fault;
 
-use crate::scenario::order::run;
 use crate::scenario::released::{CLUSTERS, released};
 use crate::support::beside::zoneless;
 use crate::support::racks::rack;
@@ -91,16 +90,16 @@ async fn hosts_are_not_switched() {
 async fn an_instance_without_capacity_starts_as_another_type_with_its_disk() {
     let world = World::of(SMALL).await;
     let plane = world.instance(PLANE);
-    let _ = run(&world, "stop --yes").await.expect(0);
+    let _ = world.enter("stop --yes").await.expect(0);
     world
         .cloud
         .fail_with(|call| (call.action == "ec2:StartInstances").then(|| Fault::refused("InsufficientInstanceCapacity", "no")));
     let edit = "--set instance_group.control-plane.machine_type";
-    let _ = run(&world, "start --yes").await.expect(1).says(&["Do not terminate an instance of control-plane", edit]);
+    let _ = world.enter("start --yes").await.expect(1).says(&["Do not terminate an instance of control-plane", edit]);
     world.cloud.clear_faults();
-    let _ = run(&world, &format!("update {edit}=t4g.medium")).await.says(&["stays a t3.medium"]);
-    let _ = run(&world, &format!("update {edit}=m5.large --yes")).await.expect(0).says(&["kubewright start"]);
-    let _ = run(&world, "start --yes").await.expect(0).says(&["instance-type: t3.medium -> m5.large"]);
+    let _ = world.enter(&format!("update {edit}=t4g.medium")).await.says(&["stays a t3.medium"]);
+    let _ = world.enter(&format!("update {edit}=m5.large --yes")).await.expect(0).says(&["kubewright start"]);
+    let _ = world.enter("start --yes").await.expect(0).says(&["instance-type: t3.medium -> m5.large"]);
     assert_eq!(world.instance(PLANE), plane);
     assert_eq!(world.cloud.edit(|account| account.instances[&plane].seen.machine_type.clone()), "m5.large");
     let _ = world.settled().await;
@@ -109,11 +108,11 @@ async fn an_instance_without_capacity_starts_as_another_type_with_its_disk() {
 #[tokio::test(start_paused = true)]
 async fn start_says_before_and_afterwards_that_etcd_is_lost() {
     let world = World::of(SMALL).await;
-    let _ = run(&world, "etcd snapshot").await.expect(0);
-    let _ = run(&world, "stop --yes").await.expect(0);
+    let _ = world.enter("etcd snapshot").await.expect(0);
+    let _ = world.enter("stop --yes").await.expect(0);
     tokio::time::sleep(Duration::from_secs(3600)).await;
-    let _ = run(&world, "start").await.expect(0).says(&["ssh.access allows 203.0.113.0/24"]).silent_about("etcd");
+    let _ = world.enter("start").await.expect(0).says(&["ssh.access allows 203.0.113.0/24"]).silent_about("etcd");
     world.lose(PLANE, crate::support::world::Loss::Terminated);
-    let _ = run(&world, "start").await.expect(0).says(&["empty etcd"]);
-    let _ = run(&world, "start --yes").await.expect(1).says(&["runs with an empty etcd", "kubewright etcd restore 20"]);
+    let _ = world.enter("start").await.expect(0).says(&["empty etcd"]);
+    let _ = world.enter("start --yes").await.expect(1).says(&["runs with an empty etcd", "kubewright etcd restore 20"]);
 }

@@ -15,7 +15,6 @@ use kubewright::store::Location;
 use kubewright::task::NodeTask;
 use serde_json::Value;
 
-use crate::scenario::order::run;
 use crate::support::world::{Ran, SMALL, Strict, World, edit};
 
 const WORKER: &str = "nodes-us-east-1a-1";
@@ -114,9 +113,9 @@ async fn a_step_without_effect_stops_the_roll_and_update_keeps_the_replacement()
     let old = world.instance(WORKER);
     let ran = run_meddled(&world, Some(false), &format!("delete instance {old} --yes")).await;
     let _ = ran.expect(1).says(&["no progress", &format!("cordon {WORKER}")]);
-    let _ = run(&world, "update --yes").await.expect(0);
+    let _ = world.enter("update --yes").await.expect(0);
     assert!(matches!(&list_workers(&world)[..], [new] if *new != old));
-    let _ = run(&world, "status").await.silent_about("unfinished");
+    let _ = world.enter("status").await.silent_about("unfinished");
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use kubewright::task::NodeTask;
 
-use crate::scenario::members::{killed_anywhere, updated};
+use crate::scenario::members::killed_anywhere;
 use crate::support::racks::rack;
 use crate::support::world::*;
 
@@ -18,7 +18,7 @@ async fn a_reinstalled_host_of_any_role_joins_again_by_one_update() {
         world.nodes.inner.reinstall(host);
         let _ = world.run(&["rolling-update", "--yes"]).await.expect(5).says(&["reset or reinstalled", "kubewright update"]);
         let before = world.nodes.inner.tasks().len();
-        let _ = updated(&world, spec).await.says(&["joins again"]).silent_about("kubewright/reset");
+        let _ = world.update(spec).await.says(&["joins again"]).silent_about("kubewright/reset");
         let tasks = world.nodes.inner.tasks().split_off(before);
         let joined = tasks.iter().position(|(task, of)| task.joins() && of == slot).unwrap();
         assert!(tasks[joined..].iter().all(|(_, of)| !of.ends_with("~former")), "{tasks:?}");
@@ -48,7 +48,7 @@ async fn no_reset_is_advised_at_the_address_of_a_member() {
     let spec = rack("", &[], &[1], &[4]);
     let world = World::of(&spec).await;
     world.nodes.inner.silence("h4");
-    let _ = updated(&world, &edit(&spec, "name = 'h4'", "name = 'again'")).await.silent_about("kubewright/reset");
+    let _ = world.update(&edit(&spec, "name = 'h4'", "name = 'again'")).await.silent_about("kubewright/reset");
 }
 
 #[tokio::test(start_paused = true)]
@@ -58,7 +58,7 @@ async fn hosts_move_to_another_group_where_they_stand() {
     let moved =
         edit(&edit(&spec, "name = 'nodes'", "name = 'nodes2'\nkubelet.maxPods = 9"), "name = 'planes'", "name = 'planes2'");
     let before = world.nodes.inner.tasks().len();
-    let _ = updated(&world, &moved).await.says(&["instance-group: nodes -> nodes2", "kubelet.maxPods"]);
+    let _ = world.update(&moved).await.says(&["instance-group: nodes -> nodes2", "kubelet.maxPods"]);
     let mut tasks: Vec<NodeTask> = world.nodes.inner.tasks()[before..].iter().map(|(task, _)| *task).collect();
     tasks.sort();
     assert_eq!(tasks, [NodeTask::Label, NodeTask::Label, NodeTask::Configure]);

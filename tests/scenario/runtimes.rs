@@ -2,8 +2,7 @@
 
 use kubewright::task::NodeTask;
 
-use crate::scenario::members::{killed_anywhere, updated};
-use crate::scenario::upgrade_kills::forked;
+use crate::scenario::members::killed_anywhere;
 use crate::support::racks::rack;
 use crate::support::world::*;
 
@@ -27,7 +26,7 @@ async fn hosts_change_from_every_runtime_to_every_other_wherever_the_roll_is_kil
     let way = ["containerd", UPSTREAM, "containerd", "cri-o", "docker", "containerd", "docker", UPSTREAM, "cri-o", "containerd"];
     for (from, to) in way.iter().zip(&way[1..]) {
         let before = changed_hosts(&world);
-        let _ = updated(&world, &with(&spec, to)).await.says(&[&format!("runtime {from} -> {to}")]);
+        let _ = world.update(&with(&spec, to)).await.says(&[&format!("runtime {from} -> {to}")]);
         assert_eq!(changed_hosts(&world), before, "an update drains nobody");
         let _ = killed_anywhere(&world, &["rolling-update"], &[], 1).await.says(&["2 hosts refreshed"]);
         assert_eq!(changed_hosts(&world), before + 2);
@@ -39,12 +38,12 @@ async fn hosts_change_from_every_runtime_to_every_other_wherever_the_roll_is_kil
 async fn a_change_that_was_begun_is_finished_also_if_the_spec_is_reverted() {
     let spec = rack("", &[], &[1], &[4]);
     let world = World::of(&spec).await;
-    let _ = updated(&world, &format!("{spec}runtime = 'cri-o'\n")).await;
-    let (base, stored, start) = (forked(&world), world.dump().await, world.nodes.calls());
+    let _ = world.update(&format!("{spec}runtime = 'cri-o'\n")).await;
+    let (base, stored, start) = (world.fork(), world.dump().await, world.nodes.calls());
     let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
     let mut begun = 0;
     for point in (0..world.nodes.calls() - start).flat_map(|n| [(n, false), (n, true)]) {
-        let world = forked(&base);
+        let world = base.fork();
         world.restore(&stored).await;
         *world.nodes.hang.lock().unwrap() = Some(point);
         tokio::select! {
@@ -53,7 +52,7 @@ async fn a_change_that_was_begun_is_finished_also_if_the_spec_is_reverted() {
         }
         let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
         let before = changed_hosts(&world);
-        let _ = updated(&world, &spec).await;
+        let _ = world.update(&spec).await;
         let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
         assert!(before == 0 || changed_hosts(&world) == before + 1, "{point:?}");
         begun += before;
@@ -87,10 +86,10 @@ async fn a_named_release_reaches_every_kind_of_machine_by_a_roll_and_a_mirror_ne
     let scaled = edit(SMALL, "role = \"node\"\ncount = 1", "role = \"node\"\nscale = { min = 1, max = 2 }");
     for base in [SMALL.to_owned(), scaled, rack("", &[], &[1], &[4])] {
         let (world, spec) = (World::of(&base).await, with(&base, UPSTREAM));
-        let _ = updated(&world, &spec).await.says(&["schema 1", "io_uring"]);
+        let _ = world.update(&spec).await.says(&["schema 1", "io_uring"]);
         let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);
         let mirrored = format!("{spec}[packages]\ncontainerd_mirror = 'https://files.example.com'\n");
-        let _ = updated(&world, &mirrored).await.silent_about("io_uring");
+        let _ = world.update(&mirrored).await.silent_about("io_uring");
         let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(0);
         for (named, says) in [
             (name_release("containerd", "2.4.3"), "the pinned release -> containerd 2.4.3"),
@@ -99,7 +98,7 @@ async fn a_named_release_reaches_every_kind_of_machine_by_a_roll_and_a_mirror_ne
         ] {
             let list_machines = || Vec::from_iter(world.state().nodes.into_values().map(|node| (node.instance, node.phase)));
             let (hosts, machines) = (changed_hosts(&world), list_machines());
-            let _ = updated(&world, &format!("{spec}{named}")).await.says(&[says]);
+            let _ = world.update(&format!("{spec}{named}")).await.says(&[says]);
             assert_eq!((changed_hosts(&world), list_machines()), (hosts, machines), "an update drains nobody");
             let _ = world.run(&["rolling-update", "--detailed-exitcode"]).await.expect(2);
             let _ = world.run(&["rolling-update", "--yes"]).await.expect(0);

@@ -23,7 +23,7 @@ async fn a_cluster_at_rest_with_changes_and_with_drift() {
     let (ran, json) = look(&world, 0).await;
     let ran = ran.says(&[NAME, "us-east-1", "Kubernetes 1.34.2", "revision 1, applied", "ops@build-7 (create cluster -f"]);
     let ran = ran.says(&["finished", "lock free", "bastion: 1 of 1 prepared", "nodes: 2 of 2 joined", "no changes pending"]);
-    let _ = ran.says(&["none unanswered", "kubewright validate"]).silent_about("earlier run");
+    let _ = ran.says(&["kubewright validate"]).silent_about("unanswered").silent_about("earlier run");
     assert_eq!((&json["revision"], &json["applied"], &json["interrupted"]), (&1.into(), &1.into(), &false.into()));
     assert_eq!(json["pending"]["changes"], 0);
 

@@ -2,7 +2,6 @@
 
 use kubewright::task::NodeTask;
 
-use crate::scenario::members::updated;
 use crate::support::racks::{apart, rack};
 use crate::support::world::*;
 
@@ -69,8 +68,8 @@ async fn a_cluster_without_workers_is_warned_of_until_its_control_plane_runs_wor
     let nodes = serde_json::json!({"items": [{"metadata": {"name": "h1"}, "spec": {"taints": taints}, "status": ready}]});
     world.nodes.inner.answer(kubewright::inspect::Query::Nodes, "planes.h1", Ok(&nodes.to_string()));
     let _ = world.run(&["validate"]).await.says(&["your pods cannot be scheduled"]);
-    let ran = updated(&world, &(spec.clone() + "run_workloads = true\n")).await;
+    let ran = world.update(&(spec.clone() + "run_workloads = true\n")).await;
     let _ = ran.says(&["- taint node-role.kubernetes.io/control-plane:NoSchedule"]).silent_about("no node runs workloads");
     assert_eq!(world.nodes.inner.tasks().last(), Some(&(NodeTask::Label, "planes.h1".into())));
-    let _ = updated(&world, &spec).await.says(&["+ taint node-role.kubernetes.io/control-plane:NoSchedule"]);
+    let _ = world.update(&spec).await.says(&["+ taint node-role.kubernetes.io/control-plane:NoSchedule"]);
 }

@@ -9,22 +9,18 @@ use crate::scenario::upgrade_replace::mixed;
 use crate::support::sweep::sample;
 use crate::support::world::*;
 
-pub fn forked(calm: &World) -> World {
-    World { cloud: calm.cloud.fork(), ids: calm.ids.clone(), nodes: calm.nodes.fork(), ..World::new() }
-}
-
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_that_is_killed_at_any_task_is_finished_by_the_next() {
     let calm = World::of(&mixed(1, "")).await;
     let (stored, start) = (calm.dump().await, calm.nodes.calls());
-    let base = forked(&calm);
+    let base = calm.fork();
     let _ = calm.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(0);
     let tasks = calm.nodes.calls() - start;
     assert!(tasks >= 24, "{tasks}");
     for n in sample(0..tasks) {
         for done in [false, true] {
             let what = format!("killed at task {n}, done: {done}");
-            let world = forked(&base);
+            let world = base.fork();
             world.restore(&stored).await;
             *world.nodes.hang.lock().unwrap() = Some((n, done));
             tokio::select! {
@@ -116,14 +112,14 @@ async fn an_upgrade_that_is_killed_at_any_write_of_the_store_is_finished_by_the_
     let spec = HA.replace("count = 3", "count = 1").replace("count = 4", "count = 1");
     let calm = World::of(&spec.replace("max_surge = 0, max_unavailable = 2", "upgrade = \"replace\"")).await;
     let (stored, before) = (calm.dump().await, calm.memory().writes());
-    let base = forked(&calm);
+    let base = calm.fork();
     let _ = calm.run(&["upgrade", "--to", "1.36.3", "--yes"]).await.expect(0);
     let writes = calm.memory().writes() - before;
     assert!(writes > 20, "{writes}");
     for n in sample(1..=writes) {
         for done in [false, true] {
             let what = format!("killed at write {n}, done: {done}");
-            let world = forked(&base);
+            let world = base.fork();
             world.restore(&stored).await;
             world.memory().fault(world.memory().writes() + n, kubewright::store::memory::Fault::Hang { done });
             let args = ["upgrade", "--to", "1.36.3", "--yes"];

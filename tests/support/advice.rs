@@ -14,7 +14,7 @@ use super::world::{Ran, Store, World, flat};
 
 /// A suggestion with one of these words is parsed, and not run.
 const NOT_RUN: [(&[&str], &str); 3] = [
-    (&["FILE", "DIR", "TYPE", "ZONE"], "a person fills it in"),
+    (&["FILE", "DIR", "NAME", "TYPE", "ZONE"], "a person fills it in"),
     (&["ssh", "proxy", "edit"], "it starts another program"),
     (&["--plan-out", "--kubeconfig", "--write", "bundle"], "it writes a file that the test may read"),
 ];
@@ -68,10 +68,11 @@ fn read_error(ran: &Ran) -> Option<String> {
     Some(flat(&lines.take_while(|line| line.starts_with("       ")).fold(first.to_owned(), |all, line| all + line)))
 }
 
-/// Runs each suggestion in a fork whose faults persist. None may be wrong usage, and one must get past the error.
+/// Runs each suggestion in a fork whose faults persist. None may be wrong usage. After a failure one must get past the error,
+/// and after a success none may be refused.
 /// With `KUBEWRIGHT_ADVICE_LOG=FILE` the verdicts are appended there, and no test fails for them.
 pub fn follow(world: &World, ran: &Ran) {
-    let error = read_error(ran);
+    let error = read_error(ran).filter(|_| ![0, 2, 130].contains(&ran.code));
     let shape = format!("{error:?} {:?}", ran.suggestions).replace(|c: char| c.is_ascii_digit(), "");
     if matches!(world.store, Store::Folder(..)) || !FOLLOWED.with_borrow_mut(|followed| followed.insert(shape)) {
         return;
@@ -83,7 +84,8 @@ pub fn follow(world: &World, ran: &Ran) {
     let said = flat(&ran.to_string());
     let is_excused = MAY_PERSIST.iter().any(|(phrase, _)| said.contains(phrase)) || results.len() < ran.suggestions.len();
     let is_stuck = error.is_some() && !is_excused && results.iter().all(|next| read_error(next) == error);
-    let fault = results.iter().find(|next| next.code == 64 || is_stuck);
+    let is_refused = |next: &Ran| [0, 2].contains(&ran.code) && next.code == 5;
+    let fault = results.iter().find(|next| next.code == 64 || is_stuck || is_refused(next));
     match (std::env::var_os("KUBEWRIGHT_ADVICE_LOG"), fault) {
         (Some(file), _) => {
             let mut lines: String = results.iter().map(|next| format!("typed\t{}\t{}\n", next.command, next.code)).collect();

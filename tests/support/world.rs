@@ -8,142 +8,26 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::sync::Semaphore;
 
-use kubewright::bootstrap::{EtcdWork, Events, FakeNodes, NodeError, Nodes};
 use kubewright::cli::outside::Outside;
-use kubewright::cli::ui::{Captured, Streams};
+use kubewright::cli::ui::Streams;
 use kubewright::clock::{Clock, CountingIds, VirtualClock};
 use kubewright::cloud::fake::{Call, FakeCloud};
 use kubewright::cloud::{Cloud, CloudError};
-use kubewright::cluster::Marks;
-use kubewright::inspect::Query;
 use kubewright::observed::InstanceState;
-use kubewright::recipe::Fleet;
 use kubewright::run::{Env, Here, LockOptions, OperationError};
 use kubewright::store::{FileObjects, Location, MemoryObjects, Objects};
-use kubewright::task::NodeTask;
 
 #[allow(unused_imports, reason = "each binary uses a part")]
-pub use super::specs::{EXAMPLES, LARGE, PRIVATE, SMALL};
+pub use super::{
+    nodes::Strict,
+    ran::{Ran, flat},
+    specs::{EXAMPLES, LARGE, PRIVATE, SMALL},
+};
 
 pub const NAME: &str = "demo.k8s.example.com";
 pub const ZONE: &str = "k8s.example.com";
 pub const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f demo@example";
 pub const OTHER_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPIdMxaDYhlCwc8ZfbIQVEJxpL0IX39CPxuS0Bg5dCu5 ops";
-
-/// Nodes that insist on what the real ones need, and know what the API knows of each Node.
-#[derive(Clone, Default)]
-pub struct Strict {
-    pub inner: FakeNodes,
-    pub marks: Arc<Mutex<BTreeMap<String, Marks>>>,
-    /// So many tasks from now, one never ends: the place to kill a run, before or after the task is done.
-    pub hang: Arc<Mutex<Option<(usize, bool)>>>,
-    pub hung: Arc<tokio::sync::Notify>,
-    /// How long work on etcd takes.
-    pub etcd_takes: Arc<Mutex<Duration>>,
-    /// Task, slot and instance of the one that never ends.
-    pub victim: Arc<Mutex<Option<(NodeTask, String, String)>>>,
-}
-
-impl Strict {
-    /// Nodes of their own, which start equal.
-    pub fn fork(&self) -> Self {
-        let marks = Arc::new(Mutex::new(self.marks.lock().unwrap().clone()));
-        Self { inner: self.inner.fork(), marks, ..Self::default() }
-    }
-
-    /// How often machines were asked to do something.
-    pub fn calls(&self) -> usize {
-        self.inner.asked().len() + self.inner.etcd_works().len()
-    }
-
-    /// Whether the task that begins now never ends, and is done nevertheless.
-    fn hangs(&self) -> Option<bool> {
-        let mut hang = self.hang.lock().unwrap();
-        match hang.take() {
-            Some((0, done)) => Some(done),
-            Some((n, done)) => {
-                *hang = Some((n - 1, done));
-                None
-            }
-            None => None,
-        }
-    }
-}
-
-#[async_trait]
-impl Nodes for Strict {
-    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
-        let machine = fleet.machines.get(slot).unwrap_or_else(|| panic!("{task:?}: {slot} is not in the fleet")).clone();
-        let group = fleet.group_of(&machine).unwrap_or_else(|| panic!("{task:?} {slot}: no group {}", machine.group)).marks();
-        // Of a machine that is gone others are asked.
-        let of_gone = matches!(task, NodeTask::Forget | NodeTask::RemoveMember);
-        assert!(of_gone || !machine.private_address.is_empty(), "{task:?} {slot} has no address");
-        if !matches!(task.as_str(), "prepare" | "init" | "maintain" | "renew" | "init-etcd" | "join-etcd" | "reset" | "unmanage")
-        {
-            assert!(!fleet.ready_control_planes.is_empty(), "{task:?} {slot} without an API server");
-        }
-        let hangs = self.hangs();
-        if hangs.is_some() {
-            *self.victim.lock().unwrap() = Some((task, slot.to_owned(), machine.instance.clone()));
-        }
-        if hangs == Some(false) {
-            self.hung.notify_one();
-            std::future::pending::<()>().await;
-        }
-        self.inner.run(task, slot, Arc::clone(&fleet), events).await?;
-        self.mark(task, &machine, group);
-        if hangs == Some(true) {
-            self.hung.notify_one();
-            std::future::pending::<()>().await;
-        }
-        Ok(())
-    }
-
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.inner.ask(query, slot, fleet).await
-    }
-
-    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
-        let hangs = self.hangs();
-        if hangs == Some(false) {
-            self.hung.notify_one();
-            std::future::pending::<()>().await;
-        }
-        let answer = self.inner.etcd(work, slot, fleet, events).await?;
-        let takes = *self.etcd_takes.lock().unwrap();
-        tokio::time::sleep(takes).await;
-        if hangs == Some(true) {
-            self.hung.notify_one();
-            std::future::pending::<()>().await;
-        }
-        Ok(answer)
-    }
-}
-
-impl Strict {
-    fn mark(&self, task: NodeTask, machine: &kubewright::recipe::Machine, group: Marks) {
-        let mut all = self.marks.lock().unwrap();
-        match task {
-            NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::JoinWorker | NodeTask::Adopt => {
-                drop(all.insert(machine.instance.clone(), group))
-            }
-            NodeTask::Label => {
-                // As `kubectl` does it: what is lost is what the machine was known to have.
-                let have = all.get_mut(&machine.instance).expect("only what has joined is labelled");
-                let (labels, taints) = machine.marks.lost(&group);
-                have.labels.retain(|key, _| !labels.contains(&key.as_str()));
-                have.taints.retain(|taint| !taints.contains(&(taint.key.as_str(), taint.effect)));
-                have.labels.extend(group.labels.into_iter().filter(|(key, value)| machine.marks.labels.get(key) != Some(value)));
-                for taint in group.taints.into_iter().filter(|taint| !machine.marks.taints.contains(taint)) {
-                    have.taints.retain(|old| (&old.key, old.effect) != (&taint.key, taint.effect));
-                    have.taints.push(taint);
-                }
-            }
-            NodeTask::Drain | NodeTask::Forget => drop(all.remove(&machine.instance)),
-            _ => {}
-        }
-    }
-}
 
 pub enum Store {
     Memory(Arc<MemoryObjects>),
@@ -211,62 +95,6 @@ impl Outside for World {
     async fn interrupted(&self) {
         self.interrupts.acquire().await.unwrap().forget();
     }
-}
-
-/// What a command left on the two streams.
-#[derive(Debug)]
-#[must_use]
-pub struct Ran {
-    pub command: String,
-    pub code: u8,
-    pub out: String,
-    pub err: String,
-    /// The commands that it suggests, in their order.
-    pub suggestions: Vec<String>,
-}
-
-impl Ran {
-    pub fn of(command: String, code: u8, captured: &Captured) -> Self {
-        let suggestions = captured.suggestions.text().lines().map(str::to_owned).collect();
-        let ran = Self { command, code, out: captured.out.text(), err: captured.err.text(), suggestions };
-        super::advice::check_words(&ran);
-        ran
-    }
-
-    #[track_caller]
-    pub fn expect(self, code: u8) -> Self {
-        assert_eq!(self.code, code, "{self}");
-        self
-    }
-
-    /// The texts are somewhere on the streams, wherever lines were broken.
-    #[track_caller]
-    pub fn says(self, texts: &[&str]) -> Self {
-        let flat = flat(&format!("{} {}", self.out, self.err));
-        for text in texts {
-            assert!(flat.contains(&super::world::flat(text)), "it does not say {text:?}\n{self}");
-        }
-        self
-    }
-
-    pub fn silent_about(self, text: &str) -> Self {
-        // A space at either end is part of what is looked for.
-        let edge = |is_there: bool| if is_there { " " } else { "" };
-        let phrase = format!("{}{}{}", edge(text.starts_with(' ')), flat(text), edge(text.ends_with(' ')));
-        assert!(!flat(&format!("{} {}", self.out, self.err)).contains(&phrase), "it says {text:?}\n{self}");
-        self
-    }
-}
-
-impl std::fmt::Display for Ran {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "$ kubewright {}\nexit {}\nstdout:\n{}\nstderr:\n{}", self.command, self.code, self.out, self.err)
-    }
-}
-
-/// Without the places where lines are broken.
-pub fn flat(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 impl World {
@@ -337,10 +165,22 @@ impl World {
 
     pub async fn run(&self, args: &[&str]) -> Ran {
         let ran = self.run_alone(args).await;
-        if ![0, 2, 130].contains(&ran.code) {
-            super::advice::follow(self, &ran);
-        }
+        super::advice::follow(self, &ran);
         ran
+    }
+
+    /// A command line whose words have no spaces.
+    pub async fn enter(&self, line: &str) -> Ran {
+        self.run(&Vec::from_iter(line.split(' '))).await
+    }
+
+    pub async fn update(&self, spec: &str) -> Ran {
+        self.run(&["update", "-f", &self.spec(spec), "--yes"]).await.expect(0)
+    }
+
+    /// A copy of the account and the machines, with an empty store.
+    pub fn fork(&self) -> Self {
+        Self { cloud: self.cloud.fork(), ids: self.ids.clone(), nodes: self.nodes.fork(), ..Self::new() }
     }
 
     /// Its advice is not followed.
@@ -416,13 +256,14 @@ impl World {
         lines
     }
 
-    /// Nothing to do for the registered spec.
+    /// `update` has nothing to do for the registered spec. A roll may.
     #[track_caller]
     pub fn settled(&self) -> impl Future<Output = Ran> {
         let at = std::panic::Location::caller();
         async move {
             let ran = self.run(&["update", "--detailed-exitcode"]).await;
-            assert!(ran.code == 0 && ran.out.contains("No changes"), "{at}: there is more to do\n{ran}");
+            let code = if flat(&ran.err).contains("that need an update") { 2 } else { 0 };
+            assert!(ran.code == code && ran.out.contains("No changes"), "{at}: there is more to do\n{ran}");
             ran
         }
     }
@@ -465,27 +306,6 @@ pub enum Loss {
 }
 
 pub const LOSSES: [Loss; 3] = [Loss::Terminated, Loss::Stopped, Loss::Unreachable];
-
-impl Ran {
-    /// What holds of every command: no secret, nothing that steers a terminal, nothing too wide for one except what is copied.
-    pub fn is_decent(&self, machine: bool) {
-        for text in [&self.out, &self.err] {
-            assert!(!text.chars().any(|c| c != '\n' && c.is_control()), "control characters: {text:?}");
-            for secret in ["PRIVATE KEY", "client-key-data", "<token>"] {
-                assert!(!text.contains(secret), "{secret} in\n{self}");
-            }
-            // Help has a width of its own.
-            for line in text.lines().filter(|_| !machine && !text.contains("Usage: ")) {
-                let dated = line.starts_with("202") && line.get(19..20) == Some("Z");
-                let copied =
-                    ["kubewright ", "aws ", "  kubectl ", "  ssh ", "://", ".toml"].iter().any(|sign| line.contains(sign));
-                // A word has no place to be broken.
-                let words = line.split_whitespace().map(|word| word.chars().count()).max().unwrap_or(0);
-                assert!(dated || copied || words > 60 || line.chars().count() <= 80, "wider than 80: {line:?}\n{self}");
-            }
-        }
-    }
-}
 
 /// One more of nearly everything that an update can do.
 pub fn changed() -> String {

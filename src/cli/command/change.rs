@@ -223,7 +223,8 @@ pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
         interrupted: prepared.interrupted.as_ref(),
         recorded: prepared.recorded,
         is_new: prepared.is_new,
-        whole: session.global.verbose > 0,
+        new_revision: prepared.new_revision,
+        whole: session.is_verbose(),
     };
     let mut page = view.page(session.ui.width());
     if prepared.plan.is_empty() && prepared.new_revision && !prepared.is_new {
@@ -278,8 +279,9 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     let before = planned.as_ref().and_then(|(.., before)| *before);
     let plan = planned.map(|(plan, location, reads, _)| json::plan(&plan, &location, reads));
     session.show(&serde_json::json!({ "plan": plan, "report": json::applied(&report), "timeline": timeline }), || {
-        outcome::applied(&report, width)
+        outcome::applied(&report, needs_roll && before.is_some(), width)
     })?;
+    session.show_statistics(report.calls, &report.phases);
     if let Some(end @ (End::Blocked(_) | End::Stopped)) = &report.rolled {
         return Ok(rolling::ended(session, &report.cluster, end, &report.outcome, &again, ""));
     }

@@ -185,6 +185,7 @@ async fn add_boundary(session: &Session<'_>, env: &Env, spec: Vec<u8>, is_only_p
             let edit = Assignment::set(&format!("iam.permissions_boundary={arn}")).map_err(Refusal::Usage)?;
             return Ok(assign(&spec, &[edit]).map_err(Refusal::Usage)?.0);
         }
+        Ok(None) if !session.is_verbose() => {}
         Ok(None) => session.say(&format!("Permissions boundary: none, since these credentials see no policy {name}.")),
         Err(_) if is_only_printed => {
             session.say(&format!("Permissions boundary: none, since AWS did not say whether {name} exists."))

@@ -107,7 +107,8 @@ fn page(session: &Session<'_>, prepared: &DeletePrepared) -> Page {
         interrupted: None,
         recorded: (0, 0),
         is_new: false,
-        whole: session.global.verbose > 0,
+        new_revision: false,
+        whole: session.is_verbose(),
     };
     page.append(view.page(width));
     page
@@ -161,6 +162,7 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
     }
     let plan = planned.into_inner().unwrap_or_default();
     session.show(&serde_json::json!({ "plan": plan, "report": json::deleted(&report) }), || outcome::deleted(&report, width))?;
+    session.show_statistics(report.calls, &[]);
     if let Some(left) = outcome::left_behind(&report) {
         session.complain(&Refusal::Diagnostic(left));
         return Ok(exit::DELETE_BLOCKED);

@@ -65,7 +65,7 @@ async fn dry_run(
     detailed: bool,
 ) -> Result<u8, Refusal> {
     let prepared = prepare_roll(env, request).await?;
-    let whole = session.global.verbose > 0;
+    let whole = session.is_verbose();
     session.show(&rolling::json(&prepared), || rolling::page(&prepared, session.ui.width(), whole))?;
     let (blocked, nothing) = (prepared.end.stop(), prepared.is_empty());
     if nothing && blocked.is_none() {
@@ -97,6 +97,7 @@ async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command:
         session.ui.status(&failures);
     }
     session.show(&rolling::done_json(&report), || rolling::done(&report, width))?;
+    session.show_statistics(report.calls, &[]);
     if report.moved_api {
         let label = "The API has another address. To update your kubeconfig:";
         session.next(label, Suggest::ExportKubeconfig.of(&report.cluster), None);

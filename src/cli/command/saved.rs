@@ -105,7 +105,8 @@ pub fn page(session: &Session<'_>, saved: &SavedPlan) -> Page {
         interrupted: None,
         recorded: (0, 0),
         is_new,
-        whole: session.global.verbose > 0,
+        new_revision: false,
+        whole: session.is_verbose(),
     };
     view.page(session.ui.width())
 }

@@ -106,7 +106,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         }
     }
     let mut row = |label: &str, text: String| page.labelled(2, LABEL, label, vec![text.into()]);
-    row("calls", calls(status));
+    if session.is_verbose() || !status.intents.is_empty() {
+        row("calls", calls(status));
+    }
     let now = session.outside.clock().now();
     row("snapshot", snapshot(status, now));
     if status.snapshot_overdue {

@@ -80,7 +80,7 @@ async fn dry_run(
     detailed: bool,
 ) -> Result<u8, Refusal> {
     let prepared = prepare_upgrade(env, request).await?;
-    let whole = session.global.verbose > 0;
+    let whole = session.is_verbose();
     session.show(&upgrade::json(&prepared), || upgrade::page(&prepared, session.ui.width(), whole))?;
     let (blocked, nothing) = (prepared.hops.iter().find_map(|hop| hop.end.stop()), prepared.hops.is_empty());
     Ok(planned(session, &prepared.cluster, blocked, nothing, ("To upgrade", command), detailed))

@@ -1,4 +1,4 @@
-//! The end of a run: what was done, in how long, with how many calls, what is left.
+//! The end of a run: what was done, in how long, what is left.
 
 use crate::apply::Outcome;
 use crate::cli::render::{diagnostic, plan, words};
@@ -19,7 +19,9 @@ pub fn failures(outcome: &Outcome, width: usize) -> Page {
 }
 
 /// `Applied in 1 min 48 s: ...`
-pub fn applied(report: &Report, width: usize) -> Page {
+///
+/// `only_stored`: the run has stored a spec that a roll has yet to bring to the machines.
+pub fn applied(report: &Report, only_stored: bool, width: usize) -> Page {
     let mut page = Page::new(width);
     settled(&mut page, report);
     let begun = match (&report.rolled, report.outcome.is_complete(), report.outcome.stopped) {
@@ -38,16 +40,18 @@ pub fn applied(report: &Report, width: usize) -> Page {
     if parts.is_empty() && report.outcome.partial > 0 {
         parts.push(format!("{} partly applied", report.outcome.partial));
     }
+    if parts.is_empty() && only_stored && report.outcome.is_complete() {
+        parts.push("the spec is stored, and no machine has changed yet".into());
+    }
     if parts.is_empty() {
         parts.push(if report.on_hosts { "no host was added or removed" } else { "nothing changed in the account" }.into());
     }
     let did = format!(" in {}: {}.", in_words(report.seconds), parts.join(", "));
     let (ready, total) = report.joined;
     let nodes = count(total, "node");
-    let calls = if report.on_hosts { String::new() } else { format!(" {}.", calls(report.calls)) };
     let stands = match report.waits_for_network {
-        false => format!("{ready} of {nodes} joined.{calls}"),
-        true => format!("{ready} of {nodes} registered, NotReady until you install a pod network (cni = \"none\").{calls}"),
+        false => format!("{ready} of {nodes} joined."),
+        true => format!("{ready} of {nodes} registered, NotReady until you install a pod network (cni = \"none\")."),
     };
     plan::unreset(&mut page, &report.unreset);
     if report.outcome.is_complete() {
@@ -58,11 +62,11 @@ pub fn applied(report: &Report, width: usize) -> Page {
     }
     put_off(&mut page, &report.outcome);
     if let Some(End::Blocked(stop)) = &report.rolled {
-        page.flow(0, 2, vec![format!("Dead control-plane nodes are not all replaced: {}.", stop.what).into()]);
-    }
-    if report.phases.len() > 1 {
-        let phases: Vec<String> = report.phases.iter().map(|(name, seconds)| format!("{name} {}", in_words(*seconds))).collect();
-        page.flow(0, 2, vec![ink(Ink::Faint, format!("Phases: {}.", phases.join(", ")))]);
+        page.flow(
+            0,
+            2,
+            vec![format!("Dead control-plane nodes are not all replaced: {}.", stop.what.trim_end_matches('.')).into()],
+        );
     }
     page
 }
@@ -89,8 +93,18 @@ fn settled(page: &mut Page, report: &Report) {
     }
 }
 
-fn calls(calls: Calls) -> String {
-    format!("{}, {} throttled", count((calls.reads + calls.changes) as usize, "call"), calls.throttled)
+/// What -v adds to a report.
+pub fn statistics(calls: Calls, phases: &[(String, f64)], width: usize) -> Page {
+    let mut page = Page::new(width);
+    let all = (calls.reads + calls.changes) as usize;
+    if all > 0 {
+        page.flow(0, 2, vec![ink(Ink::Faint, format!("{}, {} throttled.", count(all, "call"), calls.throttled))]);
+    }
+    if phases.len() > 1 {
+        let phases = Vec::from_iter(phases.iter().map(|(name, seconds)| format!("{name} {}", in_words(*seconds))));
+        page.flow(0, 2, vec![ink(Ink::Faint, format!("Phases: {}.", phases.join(", ")))]);
+    }
+    page
 }
 
 fn unfinished(outcome: &Outcome) -> String {
@@ -124,12 +138,11 @@ pub fn deleted(report: &DeleteReport, width: usize) -> Page {
         ink(Ink::Bad, "Deleted")
     };
     let text = format!(
-        " {} in {}. Checked again by tag and by state: {} remain.{} {}.",
+        " {} in {}. Checked again by tag and by state: {} remain.{}",
         count(gone, "resource"),
         in_words(report.seconds),
         report.remaining.len(),
-        unfinished(&report.outcome),
-        calls(report.calls)
+        unfinished(&report.outcome)
     );
     if report.on_hosts {
         let (hosts, time, left) = (count(gone, "host"), in_words(report.seconds), report.remaining.len());

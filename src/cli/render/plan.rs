@@ -36,7 +36,9 @@ pub struct PlanView<'a> {
     /// Resources and joined nodes that are recorded.
     pub recorded: (usize, usize),
     pub is_new: bool,
-    /// Every entry and every rule, however many.
+    /// The spec differs from the stored one.
+    pub new_revision: bool,
+    /// Every entry and every rule, however many, and the number of reads.
     pub whole: bool,
 }
 
@@ -267,7 +269,7 @@ impl PlanView<'_> {
 
     fn totals(&self, page: &mut Page) {
         let totals = self.plan.totals();
-        let reads = if self.plan.on_hosts { String::new() } else { count(self.reads as usize, "read") + ", " };
+        let reads = if self.plan.on_hosts || !self.whole { String::new() } else { count(self.reads as usize, "read") + ", " };
         let took = format!(" ({reads}{})", in_words(self.seconds));
         let text = if !self.plan.errors.is_empty() {
             format!("This plan cannot be applied: {}.", count(self.plan.errors.len(), "error"))
@@ -275,6 +277,9 @@ impl PlanView<'_> {
             match (self.plan.behind.len(), self.plan.drift.len()) {
                 // Only the plan of a delete is of no version.
                 _ if self.plan.kubernetes.is_empty() => "Nothing to delete in the account.".to_owned(),
+                (n @ 1.., 0) if self.new_revision => {
+                    format!("Only the spec changes; {} {}.", count(n, "machine"), need_update(n))
+                }
                 (0, 0) if self.plan.on_hosts => "No changes.".to_owned(),
                 (0, 0) => "No changes: the account matches the spec.".to_owned(),
                 (0, by_hand) => format!("No changes; {} by hand left alone.", count(by_hand, "change")),

@@ -83,6 +83,7 @@ fn view(plan: &Plan) -> PlanView<'_> {
         interrupted: None,
         recorded: (9, 2),
         is_new: false,
+        new_revision: false,
         whole: false,
     }
 }
@@ -123,7 +124,7 @@ fn a_first_plan_reads_as_a_person_thinks() {
             "Plan: ",
         ],
     );
-    assert!(text.ends_with("(12 reads, 0.4 s)\n"), "{text}");
+    assert!(text.ends_with("(0.4 s)\n"), "{text}");
     assert!(text.lines().count() < 70, "{text}");
 }
 
@@ -168,7 +169,7 @@ demo.k8s.example.com  us-east-1  Kubernetes 1.34.2          state s3://acme-clus
   node work, over SSH
     join                nodes-us-east-1a-2
 
-Plan: 1 to create, 0 to change, 0 to replace, 0 to delete.   (12 reads, 0.4 s)
+Plan: 1 to create, 0 to change, 0 to replace, 0 to delete.   (0.4 s)
 "
     );
 }

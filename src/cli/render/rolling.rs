@@ -71,7 +71,9 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     }
     page.blank();
     match &prepared.end {
-        Decision::Blocked(stop) => page.flow(0, 2, vec![ink(Ink::Bad, "Blocked: "), format!("{}.", stop.what).into()]),
+        Decision::Blocked(stop) => {
+            page.flow(0, 2, vec![ink(Ink::Bad, "Blocked: "), format!("{}.", stop.what.trim_end_matches('.')).into()])
+        }
         _ if prepared.is_empty() => page.flow(0, 2, vec!["Nothing to replace.".into()]),
         _ => page.flow(0, 2, vec![format!("Estimated: about {}, if all goes well.", in_words(prepared.seconds as f64)).into()]),
     }
@@ -129,21 +131,14 @@ pub fn done(report: &RollReport, width: usize) -> Page {
         End::Blocked(_) => ink(Ink::Bad, "Blocked"),
     };
     let calls = report.calls.reads + report.calls.changes;
-    let text = format!(
-        " after {}: {} created, {} deleted. {}, {} throttled.",
-        in_words(report.seconds),
-        counts.created,
-        counts.deleted,
-        count(calls as usize, "call"),
-        report.calls.throttled
-    );
+    let text = format!(" after {}: {} created, {} deleted.", in_words(report.seconds), counts.created, counts.deleted);
     let refreshed =
         report.outcome.done.iter().filter(|done| matches!(done.action.work, Work::Node { task: NodeTask::Refresh, .. })).count();
     let of_hosts = format!(" after {}: {} refreshed.", in_words(report.seconds), count(refreshed, "host"));
     page.flow(0, 2, vec![begun, if calls == 0 { of_hosts } else { text }.into()]);
     super::outcome::put_off(&mut page, &report.outcome);
     if let End::Blocked(stop) = &report.end {
-        page.flow(0, 2, vec![format!("{}.", stop.what).into()]);
+        page.flow(0, 2, vec![format!("{}.", stop.what.trim_end_matches('.')).into()]);
     }
     page
 }
@@ -190,7 +185,11 @@ pub(super) fn line_json(line: &Line) -> Value {
 }
 
 pub fn done_json(report: &RollReport) -> Value {
-    ended_json(&report.cluster, &report.end, &report.outcome, report.seconds)
+    let mut all = ended_json(&report.cluster, &report.end, &report.outcome, report.seconds);
+    if let Some(fields) = all.as_object_mut() {
+        fields.insert("calls".into(), super::json::calls(report.calls));
+    }
+    all
 }
 
 pub(super) fn ended_json(cluster: &str, end: &End, outcome: &Outcome, seconds: f64) -> Value {

@@ -12,8 +12,6 @@ use crate::scenario::upgrade::{HA, assert_upgraded};
 use crate::support::sweep::sample;
 use crate::support::world::*;
 
-use super::forked;
-
 /// Hops that bring the next minor of etcd, with the oldest patch that they may be begun from, as etcd's own pages name it.
 const CROSSINGS: [(&str, &str, EtcdVersion); 2] = [("1.33.13", "1.34.13", (3, 5, 26)), ("1.36.8", "1.37.4", (3, 6, 11))];
 
@@ -76,7 +74,7 @@ async fn an_upgrade_that_dies_around_a_patch_is_finished_by_the_next_run() {
     let (from, to, least) = CROSSINGS[0];
     let calm = World::of(&ha(from)).await;
     let (stored, start) = (calm.dump().await, calm.nodes.calls());
-    let base = forked(&calm);
+    let base = calm.fork();
     let args = ["upgrade", "--to", to, "--yes"];
     let _ = calm.run(&args).await.expect(0);
     let tasks = calm.nodes.calls() - start;
@@ -84,7 +82,7 @@ async fn an_upgrade_that_dies_around_a_patch_is_finished_by_the_next_run() {
     for n in sample(0..tasks) {
         for done in [false, true] {
             let what = format!("killed at task {n}, done: {done}");
-            let world = forked(&base);
+            let world = base.fork();
             world.restore(&stored).await;
             *world.nodes.hang.lock().unwrap() = Some((n, done));
             tokio::select! {
