@@ -7,9 +7,10 @@ use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
-use crate::cluster::Role;
 use crate::cluster::policy::support::warn_of_end_of_life;
+use crate::cluster::{Platform, Role};
 use crate::desired::Slot;
+use crate::desired::machines::node_name;
 use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::observed::{Observed, ScalingGroup};
@@ -20,7 +21,7 @@ use crate::operation::{Prepared, UpdateRequest, prepare_update};
 use crate::pki::Pki;
 use crate::pki::expiry;
 use crate::recipe::Machine;
-use crate::recorded::{NodePhase, Run, State};
+use crate::recorded::{Node, NodePhase, Run, State};
 use crate::run::keys::stored_pki;
 use crate::run::{CommandKind, Env, Operation, OperationError, Unfinished, unfinished};
 use crate::store::{LockStatus, Snapshot};
@@ -157,8 +158,8 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         // What cannot be read is reported with the CAs or with the plan, which read the same objects.
         status.unfinished.extend(unfinished::find(operation, &store, &held.state).await.unwrap_or_default());
     }
-    if let Some(seen) = prepared.as_ref().and_then(|prepared| prepared.node_labels.as_ref()) {
-        status.machines.iter_mut().for_each(|phases| phases.count_deleted_nodes(&held.state, seen));
+    if let Some(prepared) = &prepared {
+        status.machines.iter_mut().for_each(|phases| phases.count_absent(&held.state, prepared));
     }
     status.end_of_life = warn_of_end_of_life(&held.state.model, false, env.clock.now());
     if prepared.is_some() && !held.state.images.is_empty() {
@@ -167,16 +168,21 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         status.machines.iter_mut().for_each(|phases| phases.image_warning = missing.remove(&phases.group));
     }
     // Not everybody may read them.
-    let keys = stored_pki(&store).await.map_err(|error| error.to_string().replace('\n', "; "));
+    let keys = stored_pki(&store).await.map_err(summarize);
     let (snapshots, certificates) =
         futures::join!(store.snapshots(), certificates(env, &held.state, prepared.as_ref().map(|seen| &seen.observed), &keys));
     (status.authorities, status.certificates) = (authorities(&keys), certificates);
     let short = |snapshot: Snapshot| Newest { id: snapshot.id, taken: snapshot.taken, why: snapshot.why };
-    status.snapshot =
-        snapshots.map(|listed| newest(listed, &held.state.uid).map(short)).map_err(|error| error.to_string().replace('\n', "; "));
+    status.snapshot = snapshots.map(|listed| newest(listed, &held.state.uid).map(short)).map_err(|error| summarize(error.into()));
     status.snapshot_overdue =
         status.snapshot.as_ref().is_ok_and(|newest| is_overdue(&held.state, newest.as_ref(), env.clock.now()));
     Ok((status, failure))
+}
+
+/// What fits into a row: the first line of an error, and the object that it is about.
+fn summarize(error: OperationError) -> String {
+    let what = error.to_string().lines().next().unwrap_or_default().to_owned();
+    error.rows().into_iter().filter(|(label, _)| *label == "where").fold(what, |what, (_, place)| format!("{what} ({place})"))
 }
 
 /// The first one is due when the timers of new machines have started.
@@ -284,15 +290,27 @@ fn machines(state: &State) -> Vec<GroupPhases> {
 }
 
 impl GroupPhases {
-    /// A machine counts as joined only while the cluster has its Node.
-    fn count_deleted_nodes(&mut self, state: &State, seen: &crate::cluster::NodeLabels) {
+    /// A machine counts as joined only while it runs, and the cluster has its Node.
+    fn count_absent(&mut self, state: &State, prepared: &Prepared) {
         let has_nodes = state.model.group(&self.group).is_some_and(|group| group.role.joins());
-        let is_own = |slot: &str| has_nodes && Slot::read(slot, &state.region).is_some_and(|slot| slot.group == self.group);
-        let joined = state.nodes.iter().filter(|(slot, node)| is_own(slot) && node.phase == NodePhase::Joined);
-        let deleted = joined.filter(|(_, node)| !seen.has(crate::desired::machines::node_name(&node.instance))).count();
-        if deleted > 0 {
-            self.phases.entry("joined").and_modify(|joined| *joined = joined.saturating_sub(deleted));
-            self.phases.insert("without a Node", deleted);
+        let instances = BTreeMap::from_iter(prepared.observed.instances.iter().map(|instance| (&instance.id, instance)));
+        let find_absence = |slot: &String, node: &Node| {
+            let of_machine = match (&state.model.platform, instances.get(&node.instance)) {
+                (Platform::Hosts, _) => prepared.observed.hosts.get(slot).and_then(|host| host.dead.as_ref()).map(|_| "dead"),
+                (Platform::Ec2(_), Some(instance)) if instance.is_stopped() => Some("stopped"),
+                (Platform::Ec2(_), Some(instance)) if instance.is_live() => None,
+                (Platform::Ec2(_), _) => Some("terminated"),
+            };
+            let is_deleted = has_nodes && prepared.node_labels.as_ref().is_some_and(|seen| !seen.has(node_name(&node.instance)));
+            of_machine.or(is_deleted.then_some("without a Node"))
+        };
+        let done = if self.role == Role::Bastion.as_str() { NodePhase::Prepared } else { NodePhase::Joined };
+        for (slot, node) in state.nodes.iter().filter(|(_, node)| node.phase == done) {
+            let is_own = Slot::read(slot, &state.region).is_some_and(|slot| slot.group == self.group);
+            if let Some(absence) = find_absence(slot, node).filter(|_| is_own) {
+                self.phases.entry(self.last()).and_modify(|count| *count = count.saturating_sub(1));
+                *self.phases.entry(absence).or_default() += 1;
+            }
         }
     }
 

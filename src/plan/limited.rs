@@ -132,6 +132,10 @@ fn resize(builder: &mut Builder<'_>, machine: &Machine) {
 pub(super) fn describe_new_type(builder: &Builder<'_>, machine: &Machine) -> Option<String> {
     let was = &builder.input.previous?.group(&machine.group)?.launch()?.machine_type;
     let is = &builder.group(machine)?.launch()?.machine_type;
-    let is_resized = was != is && dead::first(builder.found, &machine.id)?.machine_type == *is;
+    let instance = dead::first(builder.found, &machine.id)?;
+    // If the spec was reverted before a roll, the Node has never had the other type.
+    let labels = builder.input.findings.node_labels.as_ref().and_then(|seen| seen.0.get(&instance.id));
+    let has_label = labels.and_then(|labels| labels.get("node.kubernetes.io/instance-type")) == Some(is);
+    let is_resized = was != is && instance.machine_type == *is && !has_label;
     is_resized.then(|| format!("~ label node.kubernetes.io/instance-type: {was} -> {is}"))
 }

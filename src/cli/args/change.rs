@@ -74,7 +74,7 @@ pub struct ApplyArgs {
     /// Apply the plan
     #[arg(short, long)]
     pub yes: bool,
-    /// Exit with 2 if a dry run finds changes
+    /// Exit with 2 if a dry run finds changes, or machines that need a rolling update
     #[arg(long)]
     pub detailed_exitcode: bool,
     /// Write an SVG timeline of the run, even if it fails

@@ -203,14 +203,14 @@ async fn dry_run(
         } else {
             session.next("Next:", Suggest::Validate.of(&plan.cluster), None);
         }
-        return Ok(exit::DONE);
+        return Ok(pending(plan, &args));
     }
     session.next("Nothing was changed. To apply:", session.with_write(command.clone()).yes(), None);
     Ok(if args.detailed_exitcode { exit::CHANGES_PENDING } else { exit::DONE })
 }
 
 fn pending(plan: &Plan, args: &ApplyArgs) -> u8 {
-    if args.detailed_exitcode && !plan.is_empty() { exit::CHANGES_PENDING } else { exit::DONE }
+    if args.detailed_exitcode && (!plan.is_empty() || plan.needs_roll()) { exit::CHANGES_PENDING } else { exit::DONE }
 }
 
 pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::cli::args::{GetArgs, Kind, Output};
 use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
-use crate::cluster::Image;
+use crate::cluster::{Image, InstanceGroup};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{ClusterSummary, InstanceRow, Registered, Resources, clusters, instances, list_resources, registered};
@@ -106,6 +106,9 @@ struct GroupRow {
     #[serde(skip_serializing_if = "Option::is_none")]
     scale: Option<crate::cluster::Scaling>,
     machine_type: String,
+    /// How many machines still have each other type.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    former_types: BTreeMap<String, usize>,
     image: String,
     volume_gib: u32,
     zones: Vec<String>,
@@ -143,6 +146,13 @@ async fn list_groups(session: &Session<'_>, env: &Env, word: Option<&str>) -> Re
         *have.entry(group.clone()).or_default() += serving;
         desired.insert(group, wanted);
     }
+    // The state alone answers the rest, also for somebody who cannot read the account.
+    let running =
+        if model.groups.iter().any(|group| group.launch().is_some()) { instances(env, Some(&name)).await } else { Ok(vec![]) };
+    if running.is_err() {
+        session.say("The account cannot be read, so it is not known which types the machines have.");
+    }
+    let running = running.unwrap_or_default();
     let rows: Vec<GroupRow> = model
         .groups
         .iter()
@@ -154,6 +164,7 @@ async fn list_groups(session: &Session<'_>, env: &Env, word: Option<&str>) -> Re
             want: desired.get(&group.name).copied().unwrap_or(group.least()),
             scale: group.scaling().cloned(),
             machine_type: group.launch().map(|launch| launch.machine_type.clone()).unwrap_or_default(),
+            former_types: count_former_types(group, &running),
             image: match group.launch().map(|launch| &launch.image) {
                 Some(Image::Alias(alias)) => alias.as_str().into(),
                 Some(Image::Ami(id)) => id.clone(),
@@ -166,6 +177,17 @@ async fn list_groups(session: &Session<'_>, env: &Env, word: Option<&str>) -> Re
     session.show(&rows, || group_table(&rows, session.global.output == Output::Wide).page())
 }
 
+/// An Auto Scaling group may choose among several types.
+fn count_former_types(group: &InstanceGroup, running: &[InstanceRow]) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    let Some(launch) = group.launch().filter(|_| group.scaling().is_none()) else { return counts };
+    for instance in running.iter().filter(|instance| instance.group == group.name && instance.machine_type != launch.machine_type)
+    {
+        *counts.entry(instance.machine_type.clone()).or_default() += 1;
+    }
+    counts
+}
+
 fn group_table(rows: &[GroupRow], wide: bool) -> Table {
     let mut headings = vec!["NAME", "ROLE", "MACHINES", "MACHINE-TYPE", "IMAGE"];
     if wide {
@@ -173,9 +195,11 @@ fn group_table(rows: &[GroupRow], wide: bool) -> Table {
     }
     let mut table = Table::new(&headings);
     for row in rows {
-        let GroupRow { name, role, have, want, scale, machine_type, image, volume_gib, zones } = row;
+        let GroupRow { name, role, have, want, scale, machine_type, former_types, image, volume_gib, zones } = row;
+        let former = former_types.iter().map(|(former, count)| format!(", {count} still {former}"));
+        let machine_type: String = [machine_type.clone()].into_iter().chain(former).collect();
         let range = scale.as_ref().map(|scale| format!(" ({}-{})", scale.min, scale.max)).unwrap_or_default();
-        let mut cells = vec![name.clone(), role.clone(), format!("{have} of {want}{range}"), machine_type.clone(), image.clone()];
+        let mut cells = vec![name.clone(), role.clone(), format!("{have} of {want}{range}"), machine_type, image.clone()];
         if wide {
             cells.extend([format!("{volume_gib} GiB"), zones.join(",")]);
         }

@@ -60,11 +60,12 @@ pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Resul
     }
     session.show(&switched, || {
         let mut page = session.ui.page();
-        page.flow(
-            0,
-            2,
-            vec![ink(Ink::Add, "Stopped"), format!(" {}. {STILL_BILLED}", count(switched.machines.len(), "machine")).into()],
-        );
+        let scaled = match switched.groups.len() {
+            0 => String::new(),
+            groups => format!(", and terminated those of {}", count(groups, "Auto Scaling group")),
+        };
+        let text = format!(" {}{scaled}. {STILL_BILLED}", count(switched.machines.len(), "machine"));
+        page.flow(0, 2, vec![ink(Ink::Add, "Stopped"), text.into()]);
         page
     })?;
     session.next("Next:", Suggest::Start.of(&name).yes(), None);
