@@ -41,8 +41,11 @@ impl From<&OperationError> for Diagnostic {
             OperationError::Node(error) => of_failure(&error.to_string(), &Failure::Node(error.clone())),
             OperationError::Refused(problems) => {
                 let mut diagnostic = Self::new("the plan cannot be applied; nothing was changed");
-                diagnostic.rows = problems.iter().map(|problem| ("why".to_owned(), problem.what.clone())).collect();
-                diagnostic.next = problems.first().and_then(|problem| problem.next.clone());
+                for problem in problems {
+                    diagnostic.rows.extend(diagnostic.next.take().map(|next| ("next".to_owned(), next)));
+                    diagnostic.rows.push(("why".to_owned(), problem.what.clone()));
+                    diagnostic.next.clone_from(&problem.next);
+                }
                 diagnostic
             }
             OperationError::Store(store) => Self::new(store.what()),

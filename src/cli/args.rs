@@ -50,8 +50,8 @@ mod words;
     max_term_width = 80,
     mut_subcommands = files::add_options,
     arg_required_else_help = true,
-    after_help = "Examples:\n  kubewright create cluster -f clusters/minimal.toml        shows the plan, changes nothing\n  \
-                  kubewright create cluster -f clusters/minimal.toml --yes  applies it"
+    after_help = "Examples:\n  kubewright create cluster dev        shows the plan, changes nothing\n  \
+                  kubewright create cluster dev --yes  writes dev.toml, and applies it"
 )]
 pub struct Cli {
     #[command(flatten)]

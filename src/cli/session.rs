@@ -195,7 +195,7 @@ impl Session<'_> {
 
     /// A spec that was made from a stored one. The files that the stored one names keep their registered content.
     pub async fn stored_spec(&self, cluster: &str, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
-        let (path, here) = (Path::new("spec.toml"), self.here());
+        let (path, here) = (Path::new("<stored spec, edited>"), self.here());
         let registered = registered_files(&self.env().await?, cluster).await?;
         let mut files = OwnFiles::or_registered(&here, &spec_files::folder(path).map_err(Refusal::Spec)?, registered);
         files.prefers_registered = true;
@@ -248,7 +248,7 @@ impl Session<'_> {
     }
 
     /// Below a report, with -v. JSON always has these.
-    pub fn show_statistics(&self, calls: crate::cloud::Calls, phases: &[(&str, f64)]) {
+    pub fn show_statistics(&self, calls: crate::cloud::Calls, phases: &[(String, f64)]) {
         if self.is_verbose() && self.is_for_people() {
             self.ui.result(&outcome::statistics(calls, phases, self.ui.width()));
         }

@@ -17,7 +17,7 @@ use crate::run::keys::stored_pki;
 
 /// Every plan asks this, so it does not wait long. Without `observed` it asks at the recorded addresses.
 pub(crate) async fn list_node_labels(env: &Env, state: &State, observed: Option<&Observed>) -> Option<NodeLabels> {
-    if state.applied == 0 || state.stopped.is_some() {
+    if !state.has_run() || state.stopped.is_some() {
         return None;
     }
     inspect::node_labels(&ask(env, state, observed, Query::NodeLabels, 5).await.ok()?)

@@ -26,7 +26,7 @@ const NAMED: usize = 3;
 /// What the control-plane nodes answer at their recorded addresses, while the account is read.
 pub(crate) async fn ask_early(env: &Env, state: &State) -> Option<Vec<String>> {
     // A stopped instance has given its public address back.
-    if state.applied == 0 || state.stopped.is_some() {
+    if !state.has_run() || state.stopped.is_some() {
         return None;
     }
     ask(env, state, &Observed::default(), PATIENCE).await.ok()
@@ -40,7 +40,7 @@ pub(crate) async fn describe(
     observed: &Observed,
     early: Option<Vec<String>>,
 ) -> Vec<String> {
-    if state.applied == 0 {
+    if !state.has_run() {
         return vec![];
     }
     let answers = match early {

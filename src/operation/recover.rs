@@ -200,13 +200,23 @@ async fn locked(run: LockedRun<'_>, opened: &Opened, sources: &Sources) -> Resul
 
 /// Whole states of this cluster that the store still has, the newest first.
 pub async fn earlier_states(env: &Env, name: &str) -> Result<Vec<Earlier>, OperationError> {
-    Ok(env.store(name)?.earlier_states().await?)
+    let store = env.store(name)?;
+    refuse_intact(&store, name).await?;
+    Ok(store.earlier_states().await?)
 }
 
 /// Puts the newest whole state in the place of a damaged or missing one, without a look at the account.
 pub async fn restore_previous(env: &Env, name: &str) -> Result<Earlier, OperationError> {
     let store = env.store(name)?;
+    refuse_intact(&store, name).await?;
     env.under_lock(&store, &CancellationToken::new(), async |_, _| Ok(store.restore_previous().await?)).await
+}
+
+async fn refuse_intact(store: &ClusterStore, name: &str) -> Result<(), OperationError> {
+    match store.load().await {
+        Ok(Some(_)) => Err(OperationError::NothingToRecover { name: name.to_owned(), location: store.location() }),
+        Ok(None) | Err(_) => Ok(()),
+    }
 }
 
 /// What the account or the hosts have told.

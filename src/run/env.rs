@@ -144,7 +144,7 @@ impl Env {
         if let Some(name) = given {
             return Ok(name.to_owned());
         }
-        let mut known = clusters(self.objects.as_ref()).await?;
+        let mut known = self.without_moved(clusters(self.objects.as_ref()).await?).await;
         match (known.pop(), known.is_empty()) {
             (Some(only), true) => Ok(only),
             (None, _) => Err(OperationError::NoClusters { location: self.objects.location() }),
@@ -153,6 +153,18 @@ impl Env {
                 Err(OperationError::WhichCluster { known })
             }
         }
+    }
+
+    /// If all have moved they stay, so that the error says where to.
+    async fn without_moved(&self, names: Vec<String>) -> Vec<String> {
+        let mut here = vec![];
+        for name in names.iter().filter(|_| names.len() > 1) {
+            let Ok(store) = self.store(name) else { continue };
+            if !store.load().await.is_err_and(|error| error.moved_to().is_some()) {
+                here.push(name.clone());
+            }
+        }
+        if here.is_empty() { names } else { here }
     }
 
     /// State of a registered cluster; an unknown name says which exist.

@@ -104,6 +104,10 @@ fn find_state(name: &str, location: Option<&str>) -> String {
     }
 }
 
+fn advise_create() -> String {
+    format!("{}, or {}", Suggest::CreateCluster.of("NAME"), Suggest::CreateCluster.unnamed().option("-f", "FILE"))
+}
+
 fn list(known: &[String]) -> String {
     if known.is_empty() { "; it holds none".into() } else { format!("; it holds {}", known.join(", ")) }
 }
@@ -151,11 +155,9 @@ impl OperationError {
     /// What to type or do next.
     pub fn next(&self) -> Option<String> {
         Some(match self {
-            Self::NoClusters { .. } => Suggest::CreateCluster.unnamed().option("-f", "FILE").into(),
+            Self::NoClusters { .. } => advise_create(),
             Self::WhichCluster { known } => format!("--name {}", known.first().map_or("NAME", String::as_str)),
-            Self::UnknownCluster { known, .. } if known.is_empty() => {
-                Suggest::CreateCluster.unnamed().option("-f", "FILE").into()
-            }
+            Self::UnknownCluster { known, .. } if known.is_empty() => advise_create(),
             Self::UnknownCluster { name, known, .. } if known.contains(name) => Suggest::Recover.of(name).to_string(),
             Self::UnknownCluster { name, known, .. } => match crate::spec::nearest(name, known.iter().map(String::as_str)) {
                 Some(near) => format!("did you mean {near}?"),

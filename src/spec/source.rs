@@ -21,7 +21,7 @@ pub(crate) fn text(label: &str, bytes: &[u8]) -> Result<String, Problems> {
         Err(error) => return Err(not_utf8(label, bytes, error.valid_up_to())),
     };
     if text.trim_start_matches('\u{feff}').trim().is_empty() {
-        let help = "start from clusters/minimal.toml";
+        let help = "`create cluster NAME --dry-run` prints a spec to start from";
         return Err(Problems::of_file(label, Code::Empty, format!("{label} is empty"), Some(help)));
     }
     Ok(text.to_owned())

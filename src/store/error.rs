@@ -168,6 +168,9 @@ impl StoreError {
             Self::NoAnswer { message, .. } | Self::Denied { message, .. } | Self::Failed { message, .. } => {
                 vec![("why", message.clone())]
             }
+            Self::State { why: why @ Unreadable::Moved(_), .. } => {
+                vec![("why", why.to_string()), ("hint", "this file only points there; delete it once the cluster is gone".into())]
+            }
             Self::State { why, earlier, .. } => {
                 let whole = earlier.as_ref().map(|earlier| {
                     let Earlier { serial, written, writer } = earlier.as_ref();
@@ -206,6 +209,9 @@ impl StoreError {
             Self::State { why: Unreadable::Moved(to), .. } => {
                 format!("run the same command with --state {}, or set KUBEWRIGHT_STATE to that", crate::shell::word(to))
             }
+            Self::Failed { location, message } if *message == describe_missing_bucket(bucket_of(location)) => {
+                format!("correct its name, or create it:  aws s3 mb s3://{}", bucket_of(location))
+            }
             Self::Denied { .. } | Self::Failed { .. } => "fix that, then run the same command again".into(),
             Self::State { why: Unreadable::Newer(_), .. } => "use that newer kubewright; nothing was changed".into(),
             Self::State { why: Unreadable::OtherCluster(name), .. } => {
@@ -226,6 +232,14 @@ impl StoreError {
             Self::NoRevision { .. } => "name one that is registered".into(),
         })
     }
+}
+
+pub(crate) fn describe_missing_bucket(bucket: &str) -> String {
+    format!("bucket {bucket} does not exist")
+}
+
+fn bucket_of(location: &str) -> &str {
+    location.strip_prefix("s3://").and_then(|rest| rest.split('/').next()).unwrap_or_default()
 }
 
 impl fmt::Display for StoreError {

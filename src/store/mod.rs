@@ -39,6 +39,7 @@ mod takeover;
 pub use cluster::{ClusterStore, Held, clusters};
 pub use descent::Stamp;
 pub use error::StoreError;
+pub(crate) use error::describe_missing_bucket;
 pub use file::FileObjects;
 pub use foreign::foreign;
 pub use key::check_key;

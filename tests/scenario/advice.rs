@@ -21,7 +21,8 @@ fn proposed(ran: &Ran) -> Vec<String> {
 
 /// Types what was proposed, and what that proposes, until something was done about it; `FILE` is a file of the user's.
 async fn obey(world: &World, ran: &Ran, file: &str) {
-    let mut command = proposed(ran).pop().unwrap_or_else(|| panic!("nothing to type is proposed\n{ran}"));
+    let first = ran.suggestions.iter().find(|command| !command.contains(" NAME")).cloned();
+    let mut command = first.unwrap_or_else(|| panic!("nothing to type is proposed\n{ran}"));
     loop {
         let typed = command.replace("FILE", file);
         let words: Vec<&str> = typed.split(' ').skip(1).collect();

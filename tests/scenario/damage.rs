@@ -60,7 +60,7 @@ async fn a_damaged_state_is_put_aside_and_never_lost() {
     for args in [&["update"][..], &["delete", "cluster", NAME, "--yes"], &["get", "instances"]] {
         let _ = world.run(args).await.expect(1).says(&["the state of demo.k8s.example.com cannot be used"]);
     }
-    let _ = world.run(&["recover", NAME]).await.expect(0).says(&["damaged"]);
+    let _ = world.run(&["recover", NAME]).await.expect(0).says(&["replaces"]);
     let _ = world.run(&["recover", NAME, "--yes"]).await.expect(0).says(&["kept", "/damaged/"]);
     let kept = world.dump().await.into_iter().find(|(key, _)| key.contains("/damaged/")).expect("the damaged state");
     assert_eq!(kept.1, damaged);

@@ -34,7 +34,7 @@ async fn a_wrong_edit_changes_nothing() {
     let before = world.everything().await;
     for (command, code, says) in [
         ("scale node --count 3", 64, "did you mean nodes?"),
-        ("scale control-plane --count 2", 3, "spec.toml"),
+        ("scale control-plane --count 2", 3, "<stored spec, edited>"),
         ("edit ig nodes --set cont=3", 64, "did you mean `count`?"),
         ("edit ig nodes --unset machine_type", 3, "machine_type"),
         ("update --set network.cidr=10.9.0.0/16", 5, "cannot be changed"),

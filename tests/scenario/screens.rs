@@ -44,3 +44,24 @@ async fn stop_counts_auto_scaling_groups_too() {
     let _ = world.enter("create ig batch --role Node --set scale.min=1 --set scale.max=2 --yes").await.expect(0);
     let _ = world.enter("stop --yes").await.expect(0).says(&["Stopped 2 machines, and terminated those of 1 Auto Scaling group"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn mistakes_are_explained_once_and_in_the_users_terms() {
+    let _ = World::new().enter("status").await.says(&["kubewright create cluster NAME"]);
+    let world = World::of(SMALL).await;
+    for (line, code, said, not_said) in [
+        ("update --set network.cni=nonsense", 3, "<stored spec, edited>", "spec.toml"),
+        ("update --set kubernetes=1.35", 3, "kubewright upgrade", "spec.toml"),
+        ("recover --previous", 1, "there is nothing to recover", "fix that"),
+        ("recover --previous --yes", 1, "there is nothing to recover", "fix that"),
+        ("export iam-policy --user alice,bob", 0, "alice,bob is one name", "error"),
+        ("stop --dry-run", 64, "without --yes", "apply"),
+        ("create ig more --role Master", 3, "control-plane", "master"),
+    ] {
+        let _ = world.enter(line).await.expect(code).says(&[said]).silent_about(not_said);
+    }
+    let refused = world.enter("update --set kubernetes=1.35.12 --set network.pods=10.200.0.0/16 --yes").await.expect(5);
+    let both = flat(&(refused.out.clone() + &refused.err));
+    assert!(both.matches("error:").count() == 1, "{refused}");
+    assert_eq!(both.matches(" next ").count(), 2, "each error has its advice\n{refused}");
+}

@@ -279,6 +279,9 @@ async fn sorted() {
     let server = Server::always(error(404, "NoSuchBucket", "none")).await;
     let error = server.objects(None).await.get("demo/state.json").await.expect_err("no bucket");
     assert!(error.to_string().contains("bucket acme does not exist"), "{error}");
+    let objects: Arc<dyn Objects> = Arc::new(server.objects(None).await);
+    let error = real_store(&objects, "ops@build-7").load().await.map(drop).expect_err("no bucket");
+    assert!(error.to_string().contains("aws s3 mb s3://acme"), "{error}");
 }
 
 async fn bounded() {

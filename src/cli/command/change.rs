@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio_util::sync::CancellationToken;
 
@@ -247,11 +248,15 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     let recording = Recording::begin(session.outside.clock(), args.timeline.as_deref())?;
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
-    let planned = Mutex::new(None);
+    let (planned, has_run) = (Mutex::new(None), AtomicBool::new(false));
     let on_plan = |prepared: &Prepared| {
-        if session.is_for_people() {
+        if session.is_for_people() && prepared.plan.errors.is_empty() {
             session.ui.result(&page(session, prepared));
+        } else if session.is_for_people() {
+            // The refusal that follows has the errors.
+            prepared.plan.warnings.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
         }
+        has_run.store(prepared.has_run(), Ordering::Relaxed);
         if let Ok(mut planned) = planned.lock() {
             *planned = Some((prepared.plan.clone(), prepared.location.clone(), prepared.calls.reads, prepared.revision_before()));
         }
@@ -290,7 +295,8 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
         return Ok(report::exit_code(&report.outcome));
     }
     let rollback = before.map(|revision| Suggest::Rollback.of(&report.cluster).option("--to", revision));
-    let way_back = rollback.or_else(|| request.create.then(|| Suggest::DeleteCluster.of(&report.cluster)));
+    let is_new = request.create && !has_run.into_inner();
+    let way_back = rollback.or_else(|| is_new.then(|| Suggest::DeleteCluster.of(&report.cluster)));
     if let Some(command) = way_back.filter(|_| !report.outcome.failed.is_empty()) {
         session.next("If the cause remains:", command, None);
     }

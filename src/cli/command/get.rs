@@ -59,7 +59,7 @@ async fn list_clusters(session: &Session<'_>, env: &Env, only: Option<&str>) -> 
     }
     if rows.is_empty() && session.is_for_people() {
         session.say(&format!("There is no cluster in {}.", env.objects.location()));
-        session.next("Next:", Suggest::CreateCluster.unnamed().option("-f", "FILE"), None);
+        session.next("Next:", Suggest::CreateCluster.of("NAME"), None);
         return Ok(());
     }
     session.show(&rows, || cluster_table(&rows, session.global.output == Output::Wide).page())

@@ -105,9 +105,10 @@ async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cl
     let (path, bytes) = match (&args.file, args.flags != SpecFlags::default()) {
         (Some(_), true) => return Err(Refusal::Usage("name a spec with -f FILE, or a new cluster with flags, not both".into())),
         (Some(path), false) => (path.clone(), spec_files::read(path).map_err(Refusal::Spec)?),
-        (None, true) => {
-            (PathBuf::from("spec.toml"), draft_spec(session, name, &args.flags, &mut edits).map_err(Refusal::Usage)?.into_bytes())
-        }
+        (None, true) => (
+            PathBuf::from("<spec of the flags>"),
+            draft_spec(session, name, &args.flags, &mut edits).map_err(Refusal::Usage)?.into_bytes(),
+        ),
         (None, false) => {
             let env = session.env().await?;
             let held = async { env.held(&env.name(name.as_deref()).await?).await }.await;
@@ -260,6 +261,9 @@ fn warn_of_wider_boundary(session: &Session<'_>, needs: &Needs<'_>) {
 fn advise_deploy(session: &Session<'_>, cluster: &str, args: &IamPolicyArgs) {
     if args.user.is_empty() && args.role.is_empty() {
         session.say("The template attaches the policies to nobody. Add --user or --role for that.");
+    }
+    for name in args.user.iter().chain(&args.role).filter(|name| name.contains(',')) {
+        session.say(&format!("{name} is one name, since IAM allows commas in it. Repeat the flag for several."));
     }
     let stack = format!("kubewright-{}", cluster.replace('.', "--"));
     let command =

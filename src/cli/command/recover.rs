@@ -153,7 +153,7 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
         page.labelled(2, 10, "differs", vec![text.into()]);
     }
     if let Some(why) = &recovery.damaged {
-        page.labelled(2, 10, "damaged", vec![format!("the existing state: {why}").into()]);
+        page.labelled(2, 10, "replaces", vec![format!("the existing state: {why}").into()]);
     }
     if let Some(place) = &recovery.set_aside {
         page.labelled(2, 10, "kept", vec![place.clone().into()]);

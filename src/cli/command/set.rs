@@ -71,7 +71,11 @@ pub(super) async fn run(
 ) -> Result<u8, Refusal> {
     session.mean_spec([stored.cluster.as_str()], &flags(edits));
     let (bytes, instructions) = assign(&stored.spec, edits).map_err(Refusal::Usage)?;
-    let spec = session.stored_spec(&stored.cluster, bytes).await?;
+    let spec = session.stored_spec(&stored.cluster, bytes).await;
+    if spec.is_err() && edits.iter().any(|edit| edit.first_key() == "kubernetes") {
+        session.next("An upgrade changes the version:", Suggest::Upgrade.of(&stored.cluster), None);
+    }
+    let spec = spec?;
     if spec.bytes != stored.spec {
         session.warn_of_stale_file(&instructions);
     }

@@ -47,7 +47,7 @@ pub fn deleted(report: &DeleteReport) -> Value {
     })
 }
 
-fn calls(calls: Calls) -> Value {
+pub(super) fn calls(calls: Calls) -> Value {
     json!({ "reads": calls.reads, "changes": calls.changes, "throttled": calls.throttled })
 }
 

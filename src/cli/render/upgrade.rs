@@ -44,7 +44,7 @@ pub fn page(prepared: &UpgradePrepared, width: usize, whole: bool) -> Page {
         one(&mut page, hop, number + 1, whole);
         if let Some(stop) = hop.end.stop() {
             page.blank();
-            page.flow(0, 2, vec![ink(Ink::Bad, "Blocked: "), format!("{}.", stop.what).into()]);
+            page.flow(0, 2, vec![ink(Ink::Bad, "Blocked: "), format!("{}.", stop.what.trim_end_matches('.')).into()]);
             return page;
         }
     }
@@ -153,7 +153,7 @@ pub fn done(report: &UpgradeReport, width: usize) -> Page {
     page.flow(0, 2, vec![begun, text.into()]);
     super::outcome::put_off(&mut page, &report.outcome);
     if let End::Blocked(stop) = &report.end {
-        page.flow(0, 2, vec![format!("{}.", stop.what).into()]);
+        page.flow(0, 2, vec![format!("{}.", stop.what.trim_end_matches('.')).into()]);
     }
     let counts = report::counts(&report.outcome);
     if counts.created + counts.deleted > 0 {

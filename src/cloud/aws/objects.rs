@@ -210,7 +210,7 @@ impl S3Objects {
         }
         let bucket = &self.bucket;
         Trouble::Error(match (status, code.as_str()) {
-            (_, "NoSuchBucket") => ObjectError::Failed { key, message: format!("bucket {bucket} does not exist") },
+            (_, "NoSuchBucket") => ObjectError::Failed { key, message: crate::store::describe_missing_bucket(bucket) },
             // A condition on an object that is gone is answered with 404.
             (409 | 412, _) | (404, "NoSuchKey") => ObjectError::Conflict { key },
             (501, _) => {

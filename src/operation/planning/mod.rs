@@ -80,6 +80,11 @@ impl Prepared {
         Some(self.state.applied).filter(|applied| ![0, self.plan.revision].contains(applied))
     }
 
+    /// Whether the cluster may hold workloads.
+    pub fn has_run(&self) -> bool {
+        self.state.has_run()
+    }
+
     /// The plan as a document: what is printed as JSON, saved, and compared.
     pub fn document(&self) -> Result<Document, OperationError> {
         let plan = self.without_uid.as_ref().unwrap_or(&self.plan);

@@ -10,7 +10,7 @@ texts! {
     Code::Login;
     IssuerUrl, "an issuer's https URL, without credentials, a query or /.well-known/", is_issuer;
     ClaimText, "a text of 1 to 255 bytes without spaces at its ends", is_name;
-    SubjectName, "a name that begins with neither `system:` nor `kubeadm:`", |text: &str| is_name(text) && !is_reserved(text);
+    SubjectName, "a name outside of `system:` and `kubeadm:`; [[login.bindings]] gives your own names their rights", |text: &str| is_name(text) && !is_reserved(text);
     NamePrefix, "a prefix other than `-`, `system:`, `kubeadm:` and `iam:`; it may be empty", is_prefix;
     RoleName, "the name of a ClusterRole", |text: &str| text.len() <= 200 && is_of(text, ":._-") && !text.starts_with('.');
     Scope, "one OAuth scope", |text: &str| is_of(text, ":._-/");

@@ -18,7 +18,7 @@ fn not<T: Text>(text: &str) -> Fault {
 
 texts! {
     Code::Login;
-    CommandText, "a program and its arguments with {instance_id} or {address}, without quotes, % tokens or shell syntax", ProxyCommand::is_valid;
+    CommandText, "a program and its arguments without quotes or shell syntax; write {instance_id} or {address} for %h, and {port} for %p", ProxyCommand::is_valid;
 }
 
 texts! {
