@@ -15,6 +15,18 @@
 //! `async`, no clock and no file access, and import nothing from the modules below them.
 
 #![forbid(unsafe_code)]
+// Input, network and disk are answered with errors.
+#![cfg_attr(
+    not(test),
+    warn(
+        clippy::unwrap_used,
+        clippy::expect_used,
+        clippy::panic,
+        clippy::unreachable,
+        clippy::indexing_slicing,
+        clippy::string_slice
+    )
+)]
 
 pub mod apply;
 pub mod bootstrap;

@@ -1,5 +1,7 @@
 //! What a host of somebody else's kubeadm cluster has: an answer to [`super::Query::Kubeadm`].
 
+#![allow(clippy::indexing_slicing, reason = "a JSON value that lacks a key or an index reads as null")]
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! A cluster that plain kubeadm has made, as its hosts report it: whether it can be adopted, and its spec.
 
+#![allow(clippy::indexing_slicing, reason = "a JSON value that lacks a key or an index reads as null")]
+
 mod comparison;
 mod containerd;
 mod defaults;

@@ -1,6 +1,6 @@
 //! What the code does not say.
 
-use crate::code::{all, positions, sources};
+use crate::code::{all, sources};
 use crate::{files, none, read};
 
 #[test]
@@ -41,17 +41,17 @@ fn no_test_is_ignored() {
     none(hits.collect(), "a test that nobody runs proves nothing");
 }
 
+/// Clippy checks that, unless somebody allows it.
 #[test]
 fn nothing_that_is_read_can_make_the_program_panic() {
-    let words = [".unwrap()", ".expect(", ".unwrap_err()", ".expect_err(", "panic!", "unreachable!"];
-    let mut findings = Vec::new();
-    for source in sources("src") {
-        for word in words {
-            let hits = positions(&source.shipped, word).map(|at| format!("{}: {word}", source.place(at)));
-            findings.extend(hits);
-        }
+    for lint in ["unwrap_used", "expect_used", "panic", "unreachable", "indexing_slicing", "string_slice"] {
+        let lint = format!("clippy::{lint}");
+        let places = sources("src").into_iter().flat_map(|source| Vec::from_iter(source.places(&source.code, &lint)));
+        let reads_json =
+            |place: &String| ["src/kubeadm/mod.rs", "src/inspect/kubeadm.rs"].iter().any(|file| place.starts_with(file));
+        let places = Vec::from_iter(places.filter(|place| lint != "clippy::indexing_slicing" || !reads_json(place)));
+        assert!(matches!(places.as_slice(), [only] if only.starts_with("src/lib.rs")), "{lint} stands in {places:?}");
     }
-    none(findings, "input, network and disk are answered with errors");
 }
 
 #[test]

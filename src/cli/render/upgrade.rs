@@ -238,6 +238,8 @@ fn by(group: Option<&Group>) -> &'static str {
 
 pub fn done_json(report: &UpgradeReport) -> Value {
     let mut all = ended_json(&report.cluster, &report.end, &report.outcome, report.seconds);
-    (all["reached"], all["revision"]) = (json!(report.reached), json!(report.revision));
+    if let Some(fields) = all.as_object_mut() {
+        fields.extend([("reached".into(), json!(report.reached)), ("revision".into(), json!(report.revision))]);
+    }
     all
 }

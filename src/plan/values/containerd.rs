@@ -47,7 +47,8 @@ fn check_mirrors(settings: &Fields) -> Option<WrongValue> {
 }
 
 fn check_shims(settings: &Fields) -> Option<WrongValue> {
-    let mut runtimes = list_plugins(settings).filter_map(|(_, table)| table["containerd"]["runtimes"].as_object()).flatten();
+    let mut runtimes =
+        list_plugins(settings).filter_map(|(_, table)| table.pointer("/containerd/runtimes")?.as_object()).flatten();
     let shim = runtimes.find_map(|(_, runtime)| REMOVED_SHIMS.into_iter().find(|shim| runtime["runtime_type"] == *shim))?;
     Some(WrongValue {
         what: format!("containerd 2 has no runtime_type {shim}, which [containerd] sets"),
