@@ -37,6 +37,7 @@ mod members;
 mod minors;
 mod networks;
 mod permissions;
+mod pipelines;
 mod pod_roles;
 mod private;
 mod probe;
@@ -74,6 +75,7 @@ type Test = fn(&Lab);
 /// `./test` skips those named `slow::`, and `./test slow` runs them.
 const TESTS: &[(&str, Test)] = &[
     ("minimal_lives_on_s3", lifecycle::minimal),
+    ("the_workflow_of_the_guide_runs_under_its_two_roles", pipelines::workflow),
     ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),

@@ -1,0 +1,55 @@
+//! The workflow of docs/pipelines.md. Each job has the policies of its role, and the simulator enforces them.
+
+use std::collections::BTreeMap;
+
+use crate::lab::permissions::log_in;
+use crate::support::cluster::{Cluster, MINIMAL};
+use crate::support::lab::Lab;
+
+const GUIDE: &str = include_str!("../../docs/pipelines.md");
+
+type Credentials = BTreeMap<&'static str, Vec<(String, String)>>;
+
+fn create_role(cluster: &mut Cluster<'_>, role: &str) -> Vec<(String, String)> {
+    let export = GUIDE.lines().find(|line| line.contains(&format!("--role {role} "))).unwrap();
+    let (export, file) = export.trim_start_matches("kubewright ").split_once(" > ").unwrap();
+    // The lab has users, and a bucket of its own.
+    let export = export.replace("--role", "--user").replace(" --state s3://acme-state", "");
+    std::fs::write(cluster.path(file), cluster.ok(&Vec::from_iter(export.split(' '))).out).unwrap();
+    log_in(cluster, &[role, "--stack", &cluster.path(file)]);
+    std::mem::take(&mut cluster.env)
+}
+
+/// Returns the exit code of the job's last command.
+fn run_job(cluster: &mut Cluster<'_>, roles: &Credentials, job: &str) -> Option<i32> {
+    let lines = GUIDE.split_once(&format!("\n  {job}:\n")).unwrap().1.lines().take_while(|line| line.starts_with("    "));
+    let mut code = Some(0);
+    for line in lines {
+        if let Some((_, role)) = line.split_once(":role/") {
+            cluster.env = roles[role].clone();
+        } else if let Some((_, command)) = line.split_once("- run: kubewright ") {
+            assert_eq!(code, Some(0), "before {command}");
+            let done = cluster.run(&Vec::from_iter(command.split(' ')));
+            assert!(matches!(done.code, Some(0 | 2)), "{done:?}");
+            code = done.code;
+        }
+    }
+    code
+}
+
+pub fn workflow(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "pipeline", true);
+    let spec = cluster.spec(MINIMAL);
+    cluster.write("cluster.toml", &spec);
+    let roles = Credentials::from(["plan", "apply"].map(|role| (role, create_role(&mut cluster, role))));
+    for job in ["plan", "apply", "drift"] {
+        assert_eq!(run_job(&mut cluster, &roles, job), Some(0), "{job}");
+    }
+    cluster.write("cluster.toml", &spec.set("[api]", "access", "[\"198.51.100.0/24\", \"203.0.113.0/24\"]"));
+    for (job, code) in [("drift", 2), ("plan", 0), ("apply", 0), ("drift", 0)] {
+        assert_eq!(run_job(&mut cluster, &roles, job), Some(code), "{job}");
+    }
+    println!("{}", lab.ask(&["iam", "check", "--user", "plan"]));
+    cluster.env = roles["apply"].clone();
+    cluster.ok(&["delete", "cluster", "-f", "cluster.toml", "--purge", "--yes"]);
+}
