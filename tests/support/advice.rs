@@ -29,6 +29,14 @@ const MAY_PERSIST: [(&str, &str); 6] = [
     ("waited too long for its steps", "a bake leaves nothing, so there is nothing to undo"),
 ];
 
+/// After a success with one of these phrases, a suggestion may be refused.
+const MAY_BE_REFUSED: [(&str, &str); 4] = [
+    ("The old ones are still trusted", "--finish comes after the user has restarted pods"),
+    ("right afterwards", "the restore comes after the update"),
+    ("a plan could not be applied", "the refusal is what the suggestion shows"),
+    ("brings it to about", "a member that is down has to come back first"),
+];
+
 thread_local! {
     /// A test that loops meets the same advice many times.
     static FOLLOWED: RefCell<BTreeSet<String>> = RefCell::default();
@@ -84,7 +92,8 @@ pub fn follow(world: &World, ran: &Ran) {
     let said = flat(&ran.to_string());
     let is_excused = MAY_PERSIST.iter().any(|(phrase, _)| said.contains(phrase)) || results.len() < ran.suggestions.len();
     let is_stuck = error.is_some() && !is_excused && results.iter().all(|next| read_error(next) == error);
-    let is_refused = |next: &Ran| [0, 2].contains(&ran.code) && next.code == 5;
+    let must_pass = [0, 2].contains(&ran.code) && !MAY_BE_REFUSED.iter().any(|(phrase, _)| said.contains(phrase));
+    let is_refused = |next: &Ran| must_pass && next.code == 5;
     let fault = results.iter().find(|next| next.code == 64 || is_stuck || is_refused(next));
     match (std::env::var_os("KUBEWRIGHT_ADVICE_LOG"), fault) {
         (Some(file), _) => {

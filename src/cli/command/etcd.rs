@@ -92,7 +92,7 @@ async fn list(session: &Session<'_>, args: EtcdListArgs) -> Result<u8, Refusal> 
     session.show(&render::list_json(&list), || {
         render::list(&list, env.clock.now(), session.ui.width(), session.global.output == Output::Wide)
     })?;
-    let last = list.snapshots.iter().rev().find(|listed| listed.snapshot.is_ok());
+    let last = list.snapshots.iter().rev().find(|listed| listed.snapshot.as_ref().is_ok_and(|snapshot| snapshot.uid == list.uid));
     if let Some(last) = last {
         session.next(
             "If you need to restore:",

@@ -34,7 +34,7 @@ pub async fn run(session: &Session<'_>, command: LockCommand) -> Result<u8, Refu
             let shown = broken.as_ref().unwrap_or(&held);
             session
                 .show(&value(&name, shown), || page(session, &format!("The lock of {name} was broken; it was held"), shown))?;
-            session.next("Next:", Suggest::Update.of(&name), Some("shows what the broken run left"));
+            session.next("Next:", Suggest::Status.of(&name), Some("shows what the broken run left"));
         }
         Some(false) => {
             session.show(&value(&name, &held), || page(session, &format!("{name} is locked"), &held))?;
