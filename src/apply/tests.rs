@@ -1,5 +1,7 @@
 //! Whole runs against an account in memory, in virtual time.
 
+mod tasks;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
