@@ -1,12 +1,22 @@
 //! Tasks on nodes, as a plan names them. What they are made of is [`crate::bootstrap`]'s business.
 
+mod description;
+mod hosts;
+mod joining;
+mod keys;
+mod leaving;
+mod settings;
+mod upgrading;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Role;
+pub use description::{Description, Needs, NodePhase, Tense};
+use description::{Effect, Journal, Runs};
 
 /// What may be asked of a node. Each task is made of steps; each is idempotent and resumes at its first unfinished step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema, strum::VariantArray)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeTask {
     /// Host keys, facts, packages, container runtime, kubelet: all that needs no API server.
@@ -134,246 +144,142 @@ pub fn upkeep(role: Role) -> u32 {
     (1..).zip(UPKEEP).filter(|(_, (_, is_for))| is_for(role)).map(|(count, _)| count).max().unwrap_or_default()
 }
 
-/// What a secret of the operator's environment is needed for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Needs {
-    Registries,
-    Customization,
-    Leaving,
-    Addons,
-    Cilium,
-}
-
 impl NodeTask {
-    pub const ALL: [Self; 50] = [
-        Self::SignKubelet,
-        Self::Adopt,
-        Self::Migrate,
-        Self::Unmanage,
-        Self::Login,
-        Self::RotateCa,
-        Self::PublishCa,
-        Self::AcceptIssuer,
-        Self::BootstrapData,
-        Self::Customize,
-        Self::BeforeLeave,
-        Self::VirtualIp,
-        Self::Authorize,
-        Self::Prepare,
-        Self::Init,
-        Self::JoinControlPlane,
-        Self::JoinWorker,
-        Self::Ready,
-        Self::Label,
-        Self::Register,
-        Self::Maintain,
-        Self::Configure,
-        Self::Renew,
-        Self::Identify,
-        Self::Rekey,
-        Self::Encrypt,
-        Self::Network,
-        Self::Drain,
-        Self::Forget,
-        Self::Cordon,
-        Self::Uncordon,
-        Self::Evict,
-        Self::DeletePods,
-        Self::Snapshot,
-        Self::MoveLeader,
-        Self::RemoveMember,
-        Self::Fetch,
-        Self::PatchEtcd,
-        Self::UpgradeFirst,
-        Self::Upgrade,
-        Self::Addons,
-        Self::AllAddons,
-        Self::Registries,
-        Self::InitEtcd,
-        Self::JoinEtcd,
-        Self::Point,
-        Self::Divert,
-        Self::ChangeRuntime,
-        Self::Refresh,
-        Self::Reset,
-    ];
+    pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
+
+    pub fn describe(self) -> &'static Description {
+        match self {
+            Self::Prepare => &joining::PREPARE,
+            Self::InitEtcd => &joining::INIT_ETCD,
+            Self::JoinEtcd => &joining::JOIN_ETCD,
+            Self::Init => &joining::INIT,
+            Self::JoinControlPlane => &joining::JOIN_CONTROL_PLANE,
+            Self::JoinWorker => &joining::JOIN_WORKER,
+            Self::Ready => &joining::READY,
+            Self::Register => &joining::REGISTER,
+            Self::BootstrapData => &joining::BOOTSTRAP_DATA,
+            Self::Registries => &settings::REGISTRIES,
+            Self::Customize => &settings::CUSTOMIZE,
+            Self::Login => &settings::LOGIN,
+            Self::VirtualIp => &settings::VIRTUAL_IP,
+            Self::Label => &settings::LABEL,
+            Self::Maintain => &settings::MAINTAIN,
+            Self::Authorize => &settings::AUTHORIZE,
+            Self::Configure => &settings::CONFIGURE,
+            Self::AcceptIssuer => &settings::ACCEPT_ISSUER,
+            Self::SignKubelet => &settings::SIGN_KUBELET,
+            Self::Network => &settings::NETWORK,
+            Self::Point => &settings::POINT,
+            Self::Divert => &settings::DIVERT,
+            Self::Addons => &settings::ADDONS,
+            Self::AllAddons => &settings::ALL_ADDONS,
+            Self::Renew => &keys::RENEW,
+            Self::Identify => &keys::IDENTIFY,
+            Self::Rekey => &keys::REKEY,
+            Self::Encrypt => &keys::ENCRYPT,
+            Self::RotateCa => &keys::ROTATE_CA,
+            Self::PublishCa => &keys::PUBLISH_CA,
+            Self::BeforeLeave => &leaving::BEFORE_LEAVE,
+            Self::Drain => &leaving::DRAIN,
+            Self::Forget => &leaving::FORGET,
+            Self::Cordon => &leaving::CORDON,
+            Self::Uncordon => &leaving::UNCORDON,
+            Self::Evict => &leaving::EVICT,
+            Self::DeletePods => &leaving::DELETE_PODS,
+            Self::Snapshot => &leaving::SNAPSHOT,
+            Self::MoveLeader => &leaving::MOVE_LEADER,
+            Self::RemoveMember => &leaving::REMOVE_MEMBER,
+            Self::Fetch => &upgrading::FETCH,
+            Self::PatchEtcd => &upgrading::PATCH_ETCD,
+            Self::Upgrade => &upgrading::UPGRADE,
+            Self::UpgradeFirst => &upgrading::UPGRADE_FIRST,
+            Self::ChangeRuntime => &hosts::CHANGE_RUNTIME,
+            Self::Refresh => &hosts::REFRESH,
+            Self::Reset => &hosts::RESET,
+            Self::Adopt => &hosts::ADOPT,
+            Self::Migrate => &hosts::MIGRATE,
+            Self::Unmanage => &hosts::UNMANAGE,
+        }
+    }
 
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Prepare => "prepare",
-            Self::Init => "init",
-            Self::JoinControlPlane => "join-control-plane",
-            Self::JoinWorker => "join",
-            Self::Ready => "ready",
-            Self::Label => "label",
-            Self::Register => "register",
-            Self::Maintain => "maintain",
-            Self::Authorize => "authorize",
-            Self::Configure => "configure",
-            Self::AcceptIssuer => "accept-issuer",
-            Self::SignKubelet => "sign-kubelet",
-            Self::Renew => "renew",
-            Self::Identify => "identify",
-            Self::Rekey => "rekey",
-            Self::Encrypt => "encrypt",
-            Self::RotateCa => "rotate-ca",
-            Self::PublishCa => "publish-ca",
-            Self::Network => "network",
-            Self::Addons => "add-ons",
-            Self::AllAddons => "all-add-ons",
-            Self::BootstrapData => "bootstrap-data",
-            Self::Drain => "drain",
-            Self::Forget => "forget",
-            Self::Cordon => "cordon",
-            Self::Uncordon => "uncordon",
-            Self::Evict => "evict",
-            Self::DeletePods => "delete-pods",
-            Self::Snapshot => "snapshot",
-            Self::MoveLeader => "move-leader",
-            Self::RemoveMember => "remove-member",
-            Self::Fetch => "fetch",
-            Self::PatchEtcd => "patch-etcd",
-            Self::Upgrade => "upgrade",
-            Self::UpgradeFirst => "upgrade-first",
-            Self::Registries => "registries",
-            Self::Login => "login",
-            Self::Customize => "customize",
-            Self::BeforeLeave => "before-leave",
-            Self::VirtualIp => "virtual-ip",
-            Self::InitEtcd => "init-etcd",
-            Self::JoinEtcd => "join-etcd",
-            Self::Point => "point",
-            Self::Divert => "divert",
-            Self::ChangeRuntime => "change-runtime",
-            Self::Refresh => "refresh",
-            Self::Reset => "reset",
-            Self::Adopt => "adopt",
-            Self::Migrate => "migrate",
-            Self::Unmanage => "unmanage",
-        }
+        self.describe().name
     }
 
-    /// Whether it may need programs and images, which a bundle has.
-    pub fn installs(self) -> bool {
-        matches!(
-            self,
-            Self::Prepare | Self::Init | Self::Network | Self::Fetch | Self::PatchEtcd | Self::Upgrade | Self::UpgradeFirst
-        ) || self == Self::ChangeRuntime
-    }
-
-    /// Whether its steps find out by themselves what is left to do, whatever the journal says.
-    pub fn looks_itself(self) -> bool {
-        matches!(
-            self,
-            Self::PatchEtcd | Self::Configure | Self::Renew | Self::Identify | Self::Rekey | Self::Encrypt | Self::Network
-        ) || matches!(self, Self::Point | Self::Divert | Self::Registries | Self::Refresh | Self::Reset | Self::Authorize)
-            || matches!(self, Self::VirtualIp | Self::BootstrapData | Self::AcceptIssuer | Self::RotateCa | Self::PublishCa)
-            || matches!(self, Self::ChangeRuntime | Self::Register | Self::Login | Self::Adopt | Self::Migrate | Self::Unmanage)
-            || self.configures()
-            || self.applies_addons()
-    }
-
-    /// Whether its steps hold such secrets.
     pub fn needs(self, secrets: Needs) -> bool {
-        match secrets {
-            Needs::Registries | Needs::Customization | Needs::Leaving if self == Self::BootstrapData => true,
-            Needs::Registries => matches!(self, Self::Prepare | Self::Registries | Self::ChangeRuntime | Self::Migrate),
-            Needs::Customization => matches!(self, Self::Prepare | Self::Customize) || self.ends_join(),
-            Needs::Leaving => self == Self::BeforeLeave,
-            Needs::Addons => self.applies_addons(),
-            Needs::Cilium => matches!(self, Self::Init | Self::Network),
+        self.describe().secrets.contains(&secrets)
+    }
+
+    pub fn looks_itself(self) -> bool {
+        self.describe().journal == Journal::Ignored
+    }
+
+    pub fn is_on_machine(self) -> bool {
+        match self.describe().runs {
+            Runs::Alone | Runs::WithOwnApiServer | Runs::WithControlPlane => true,
+            Runs::OnAnotherMachine | Runs::OnEtcdMember => false,
         }
     }
 
-    /// Whether it is the last task of a new machine.
-    pub fn ends_join(self) -> bool {
-        matches!(self, Self::JoinWorker | Self::Ready | Self::InitEtcd | Self::JoinEtcd)
+    pub fn is_about_machine(self) -> bool {
+        self.describe().runs == Runs::OnAnotherMachine
     }
 
-    /// Whether it makes a machine part of the cluster.
+    pub fn asks_nobody(self) -> bool {
+        self.describe().runs == Runs::Alone
+    }
+
+    pub fn asks_own_api_server(self) -> bool {
+        self.describe().runs == Runs::WithOwnApiServer
+    }
+
+    fn has(self, effect: Effect) -> bool {
+        self.describe().effects.contains(&effect)
+    }
+
+    pub fn installs(self) -> bool {
+        self.has(Effect::Installs)
+    }
+
     pub fn joins(self) -> bool {
-        matches!(self, Self::Init | Self::JoinControlPlane | Self::JoinWorker | Self::InitEtcd | Self::JoinEtcd)
+        self.has(Effect::Joins)
+    }
+
+    pub fn ends_join(self) -> bool {
+        self.has(Effect::EndsJoin)
     }
 
     pub fn applies_addons(self) -> bool {
-        matches!(self, Self::Addons | Self::AllAddons)
+        self.has(Effect::AppliesAddons)
     }
 
-    /// Whether it works on the machine itself, step by step. Of others the machine may be dead.
-    pub fn is_on_machine(self) -> bool {
-        !self.is_about_machine() && self != Self::Snapshot
-    }
-
-    /// Whether a control plane is asked to do something about the machine, instead of the machine itself.
-    pub fn is_about_machine(self) -> bool {
-        matches!(
-            self,
-            Self::Drain
-                | Self::Forget
-                | Self::Cordon
-                | Self::Uncordon
-                | Self::Evict
-                | Self::DeletePods
-                | Self::MoveLeader
-                | Self::RemoveMember
-        )
-    }
-
-    /// Whether all its steps run on the machine itself, so that no control plane has to answer.
-    pub fn asks_nobody(self) -> bool {
-        match self {
-            Self::Prepare | Self::Init | Self::Fetch | Self::Maintain | Self::Renew | Self::Identify | Self::Rekey => true,
-            Self::Encrypt | Self::Network | Self::Addons | Self::AllAddons | Self::Registries | Self::Reset => true,
-            Self::Point | Self::Divert | Self::Authorize | Self::Customize | Self::BeforeLeave | Self::VirtualIp => true,
-            Self::BootstrapData | Self::PublishCa | Self::ChangeRuntime | Self::Login => true,
-            Self::Adopt | Self::Migrate | Self::Unmanage => true,
-            Self::InitEtcd | Self::JoinEtcd | Self::JoinControlPlane | Self::JoinWorker | Self::Ready | Self::Label => false,
-            Self::Configure | Self::Drain | Self::Forget | Self::Cordon | Self::Uncordon | Self::Evict | Self::Register => false,
-            Self::DeletePods | Self::Snapshot | Self::MoveLeader | Self::RemoveMember | Self::PatchEtcd => false,
-            Self::Upgrade | Self::UpgradeFirst | Self::Refresh | Self::AcceptIssuer | Self::RotateCa => false,
-            Self::SignKubelet => false,
-        }
-    }
-
-    /// Whether a control-plane node answers for itself in it.
-    pub fn asks_own_api_server(self) -> bool {
-        self.configures() || matches!(self, Self::Label | Self::Register | Self::Ready | Self::RotateCa)
-    }
-
-    /// Whether it restarts components with other settings.
     pub fn configures(self) -> bool {
-        matches!(self, Self::Configure | Self::AcceptIssuer | Self::SignKubelet)
+        self.has(Effect::Configures)
     }
 
-    /// Whether it sets up a machine that has joined for the runtime of its group, and would break one that has another.
     pub fn assumes_runtime(self) -> bool {
-        self.configures() || matches!(self, Self::Refresh | Self::Upgrade | Self::UpgradeFirst)
+        self.has(Effect::SetsUpForRuntime)
     }
 
-    /// Whether it gives a machine that has joined the addresses of its peers.
     pub fn points(self) -> bool {
-        matches!(self, Self::Point | Self::Divert)
+        self.has(Effect::SetsPeers)
     }
 
-    /// Whether the machine never serves again once it has begun.
-    pub fn takes_out(self) -> bool {
-        matches!(self, Self::Drain | Self::Reset)
-    }
-
-    /// Whether it leaves the Node cordoned.
     pub fn cordons(self) -> bool {
-        matches!(self, Self::Cordon | Self::Evict | Self::DeletePods)
+        self.has(Effect::Cordons)
+    }
+
+    pub fn takes_out(self) -> bool {
+        self.has(Effect::TakesOut)
+    }
+
+    pub fn comes_back(self) -> bool {
+        self.has(Effect::ReturnsToService)
     }
 
     /// Whether the machine has all of [`UPKEEP`] afterwards.
     pub fn maintains(self) -> bool {
         self.ends_join() || self == Self::Maintain
-    }
-
-    /// Whether the machine is afterwards what it was before.
-    pub fn comes_back(self) -> bool {
-        let upgrades = matches!(self, Self::Refresh | Self::PatchEtcd | Self::Upgrade | Self::UpgradeFirst);
-        upgrades || self.cordons() || matches!(self, Self::Uncordon | Self::ChangeRuntime)
     }
 }
 

@@ -187,7 +187,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     if let Some(stored) = bootstrap_data {
         world.record.update(Box::new(move |state| state.bootstrap_data = stored)).await.map_err(Failure::Record)?;
     }
-    let phase = NodePhase::after(task);
+    let phase = task.describe().phase_after;
     let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
         || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
         || matches!(task, NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Login | NodeTask::Migrate)

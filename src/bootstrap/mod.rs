@@ -221,9 +221,3 @@ pub trait Nodes: Send + Sync {
     /// Saves or restores a control plane's etcd, one piece of work at a time; the answer is what its script printed.
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError>;
 }
-
-/// What a failure of this task leaves.
-#[cfg(test)]
-pub(crate) fn describe_left(task: NodeTask) -> String {
-    failure::Failure::default().into_error(task, "", String::new(), 0).left
-}

@@ -294,28 +294,7 @@ impl Action {
     /// The one of [`PHASES`] that this belongs to.
     pub fn phase(&self) -> &'static str {
         match (&self.work, &self.resource) {
-            (Work::Node { task: NodeTask::Prepare | NodeTask::Maintain | NodeTask::Fetch, .. }, _) => "prepare machines",
-            (
-                Work::Node {
-                    task: NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::Snapshot | NodeTask::Network, ..
-                },
-                _,
-            ) => "settings",
-            (Work::Node { task: NodeTask::Init | NodeTask::JoinControlPlane | NodeTask::Ready, .. }, _) => "control-plane node",
-            (Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, .. }, _) => "control-plane node",
-            (Work::Node { task: NodeTask::Point | NodeTask::Registries | NodeTask::Authorize | NodeTask::Login, .. }, _) => {
-                "settings"
-            }
-            (
-                Work::Node {
-                    task: NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Migrate | NodeTask::SignKubelet, ..
-                },
-                _,
-            ) => "settings",
-            (Work::Node { task: NodeTask::JoinWorker | NodeTask::BootstrapData, .. }, _) => "join nodes",
-            (Work::Node { task: NodeTask::Label | NodeTask::Register, .. }, _) => "labels",
-            (Work::Node { task, .. }, _) if task.applies_addons() => "add-ons",
-            (Work::Node { .. }, _) => "drain nodes",
+            (Work::Node { task, .. }, _) => task.describe().timeline.as_str(),
             (Work::Calls(_), ResourceId::Instance(_)) => "instances",
             (Work::Calls(_), ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_)) => "join nodes",
             (Work::Calls(_), ResourceId::Records | ResourceId::TargetGroup) if self.verb == Verb::Update => "control-plane node",

@@ -6,6 +6,7 @@ mod hosts;
 mod logins;
 mod requests;
 
+pub use crate::task::NodePhase;
 pub use adoption::{Handover, Migration};
 pub use history::Origin;
 pub use hosts::KnownHost;
@@ -22,7 +23,6 @@ use crate::change::{Change, Changed};
 use crate::cluster::{Cluster, InstanceGroup, Marks, Peers, VirtualIp, is_default};
 use crate::desired::ResourceId;
 use crate::desired::settings::Told;
-use crate::task::NodeTask;
 
 /// The whole record of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -331,57 +331,6 @@ impl Node {
 
 /// Changes of its marks that are remembered of a Node: as many snapshots are kept of each kind where a spec does not say otherwise.
 const EARLIER: usize = 10;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum NodePhase {
-    Created,
-    Prepared,
-    /// A control plane whose API server and etcd member serve; its Node need not be Ready yet.
-    Serving,
-    /// Registered with the API server and Ready (or as ready as `cni = "none"` allows); a machine of etcd has its vote.
-    Joined,
-    /// Cordoned and drained by a roll; its Node is there and can be taken back.
-    Drained,
-    /// Its Node is being deleted, or is: recorded before that begins. The machine ends, whatever the spec says by then.
-    Leaving,
-}
-
-impl NodePhase {
-    /// Whether a control plane in this phase takes part in etcd, and its API server answers.
-    pub fn serves(self) -> bool {
-        matches!(self, Self::Serving | Self::Joined)
-    }
-
-    /// What a machine is once this was done; `None`: what it was.
-    pub fn after(task: NodeTask) -> Option<Self> {
-        match task {
-            NodeTask::Prepare => Some(Self::Prepared),
-            NodeTask::Init | NodeTask::JoinControlPlane => Some(Self::Serving),
-            NodeTask::JoinWorker | NodeTask::Ready | NodeTask::Label | NodeTask::Uncordon => Some(Self::Joined),
-            NodeTask::Evict | NodeTask::DeletePods => Some(Self::Drained),
-            NodeTask::InitEtcd | NodeTask::JoinEtcd => Some(Self::Joined),
-            NodeTask::ChangeRuntime | NodeTask::Register => None,
-            NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Reset => None,
-            NodeTask::Login | NodeTask::Adopt | NodeTask::Migrate | NodeTask::Unmanage => None,
-            NodeTask::Customize | NodeTask::BeforeLeave | NodeTask::VirtualIp | NodeTask::BootstrapData => None,
-            NodeTask::Drain => Some(Self::Leaving),
-            NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Cordon | NodeTask::Authorize => None,
-            NodeTask::Configure
-            | NodeTask::AcceptIssuer
-            | NodeTask::SignKubelet
-            | NodeTask::Renew
-            | NodeTask::Identify
-            | NodeTask::Rekey
-            | NodeTask::RotateCa
-            | NodeTask::PublishCa
-            | NodeTask::Encrypt
-            | NodeTask::Network => None,
-            NodeTask::Addons | NodeTask::AllAddons | NodeTask::MoveLeader | NodeTask::RemoveMember => None,
-            NodeTask::Fetch | NodeTask::PatchEtcd | NodeTask::Upgrade | NodeTask::UpgradeFirst => None,
-        }
-    }
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {

@@ -19,6 +19,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("observed", &["desired"]),
     ("change.rs", &["cluster", "desired"]),
     ("task.rs", &["cluster"]),
+    ("task", &["cluster"]),
     ("recorded", &["cluster", "desired", "change", "task"]),
     ("remedy.rs", &[]),
     ("ownership", &[]),

@@ -306,7 +306,7 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
         let nodes = SshNodes::new(Arc::new(Console(None)), Hurried::new(), Arc::new(RandomIds));
         let nodes = nodes.with_limits(limits()).with_permission(Some(permission));
         let mut refused = vec![];
-        for task in NodeTask::ALL {
+        for &task in NodeTask::ALL {
             let error = nodes.run(task, "cp-2", Arc::clone(&all), Told::default().events()).await;
             refused.extend(
                 error
@@ -332,10 +332,10 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
             false => {
                 assert_eq!(changing, 0, "{commands}");
                 let rest: Vec<&str> =
-                    NodeTask::ALL.map(NodeTask::as_str).into_iter().filter(|task| !refused.contains(task)).collect();
+                    NodeTask::ALL.iter().map(|task| task.as_str()).filter(|task| !refused.contains(task)).collect();
                 assert_eq!(
                     rest,
-                    ["before-leave", "prepare", "network", "snapshot", "fetch", "join-etcd", "point"],
+                    ["prepare", "before-leave", "join-etcd", "network", "point", "snapshot", "fetch"],
                     "{refused:?}"
                 );
                 assert_eq!(refused.len(), NodeTask::ALL.len() - rest.len() + works.len(), "{refused:?}");

@@ -45,7 +45,7 @@ impl Site {
         let cloud = CALLS.iter().filter(|call| call.service != Service::S3);
         let cloud = cloud.map(|call| Self::Cloud(call.name(), call.kind == Kind::Change));
         let store = STORE.iter().flat_map(|(verb, kinds)| kinds.iter().map(|kind| Self::Store(verb, kind)));
-        cloud.chain(store).chain(NodeTask::ALL.map(Self::Node)).collect()
+        cloud.chain(store).chain(NodeTask::ALL.iter().copied().map(Self::Node)).collect()
     }
 
     /// The kind of object that a key of the store names.

@@ -139,7 +139,7 @@ async fn every_task_has_its_words_its_properties_and_its_writes() {
         let words = tense(&action);
         text += &format!("{} {stored}: {}\n", task.as_str(), list_properties(task));
         text += &format!("  {}; {}; {}; in {}\n", words.now, words.done, words.passive, action.phase());
-        text += &format!("  left: {}\n", crate::bootstrap::describe_left(task));
+        text += &format!("  left: {}\n", task.describe().left);
         for (case, failure) in [("succeeds", None), ("fails", Some(false)), ("is unreachable", Some(true))] {
             let mut lines = vec![];
             for joins in [NodeTask::Init, NodeTask::JoinWorker] {

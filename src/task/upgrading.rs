@@ -1,0 +1,51 @@
+//! Tasks that upgrade a machine in place.
+
+use super::description::{Description, Effect, Journal, Runs, Tense, TimelinePhase};
+
+pub(super) const FETCH: Description = Description {
+    name: "fetch",
+    words: Tense { now: "fetching packages for", done: "fetched packages for", passive: "given its packages" },
+    left: "the node keeps running with its old kubelet",
+    timeline: TimelinePhase::PrepareMachines,
+    runs: Runs::Alone,
+    journal: Journal::Trusted,
+    secrets: &[],
+    effects: &[Effect::Installs],
+    phase_after: None,
+};
+
+pub(super) const PATCH_ETCD: Description = Description {
+    name: "patch-etcd",
+    words: Tense { now: "patching etcd of", done: "patched etcd of", passive: "given a newer etcd" },
+    left: "its etcd has the old image or the new one; the same command continues with it",
+    timeline: TimelinePhase::DrainNodes,
+    runs: Runs::WithControlPlane,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[Effect::Installs, Effect::ReturnsToService],
+    phase_after: None,
+};
+
+pub(super) const UPGRADE: Description = Description {
+    name: "upgrade",
+    words: Tense { now: "upgrading", done: "upgraded", passive: "upgraded" },
+    left: "the node is cordoned; the same command continues with it",
+    timeline: TimelinePhase::DrainNodes,
+    runs: Runs::WithControlPlane,
+    journal: Journal::Trusted,
+    secrets: &[],
+    effects: &[Effect::Installs, Effect::SetsUpForRuntime, Effect::ReturnsToService],
+    phase_after: None,
+};
+
+pub(super) const UPGRADE_FIRST: Description = Description {
+    name: "upgrade-first",
+    words: Tense { now: "upgrading", done: "upgraded", passive: "upgraded" },
+    left: "the node is cordoned; the same command continues with it",
+    timeline: TimelinePhase::DrainNodes,
+    runs: Runs::WithControlPlane,
+    journal: Journal::Trusted,
+    secrets: &[],
+    effects: &[Effect::Installs, Effect::SetsUpForRuntime, Effect::ReturnsToService],
+    phase_after: None,
+};
