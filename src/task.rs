@@ -276,11 +276,6 @@ impl NodeTask {
     pub fn comes_back(self) -> bool {
         self.has(Effect::ReturnsToService)
     }
-
-    /// Whether the machine has all of [`UPKEEP`] afterwards.
-    pub fn maintains(self) -> bool {
-        self.ends_join() || self == Self::Maintain
-    }
 }
 
 #[cfg(test)]

@@ -11,15 +11,14 @@ use crate::apply::work::{Performed, Shared};
 use crate::apply::world::World;
 use crate::bootstrap::{Events, NodeError, NodeEvent};
 use crate::cluster::Role;
-use crate::desired::ResourceId;
 use crate::desired::addons::digests;
 use crate::desired::authentication::digest_logins;
 use crate::desired::customization::{cilium_values, customized};
-use crate::desired::settings::{Told, registries, told};
+use crate::desired::settings::{registries, told};
 use crate::recipe::Fleet;
 use crate::recipe::bootstrap_revision;
-use crate::recorded::{Migration, Node, NodePhase, State};
-use crate::task::{NodeTask, upkeep};
+use crate::recorded::{OnFailure, State, TaskTarget, judge_failure};
+use crate::task::NodeTask;
 
 pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone: Option<String>) -> Result<Performed, Failure> {
     let world = &shared.world;
@@ -28,79 +27,84 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         permit = wait::turn(world, &shared.node_permits, slot) => permit?,
         () = world.stop.cancelled() => return Ok(Performed::Untouched),
     };
-    let leaves = task.takes_out();
-    if leaves || task.cordons() {
-        // First of all: a cordon that nobody has written down would be taken for somebody else's, and a machine whose Node is gone for
-        // one that has joined.
+    // Before the fleet is read: a control-plane node that leaves is asked nothing.
+    if task.takes_out() || task.cordons() {
         let slot = slot.to_owned();
-        let edit = move |state: &mut State| match state.nodes.get_mut(&slot) {
-            Some(node) if leaves => node.phase = NodePhase::Leaving,
-            Some(node) => node.cordoned = true,
-            None => {}
-        };
-        world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
+        record(world, move |state| state.announce(task, &slot)).await?;
     }
     let fleet = Arc::new(fleet(shared, task, slot, gone.clone()).await?);
-    let machine = fleet.machines.get(slot).cloned();
-    let group = fleet.machines.get(slot).and_then(|machine| fleet.group_of(machine));
-    let role = group.map(|group| group.role);
-    let serves = role.is_some_and(Role::serves_api);
-    let (marks, told) = (
-        group.zip(machine.as_ref()).map(|(group, machine)| group.marks_of(&machine.node)),
-        group.map(|group| told(&fleet.cluster, group)),
-    );
-    let key = fleet.cluster.ssh.key();
-    let logins = digest_logins(&fleet.cluster).filter(|_| serves);
-    let (peers, registries) =
-        (machine.as_ref().map(|machine| machine.peers.clone()).unwrap_or_default(), registries(&fleet.cluster));
-    let customization = group.and_then(|group| customized(&fleet.cluster, group));
-    let (virtual_ip, cilium) = (machine.as_ref().and_then(|machine| machine.virtual_ip.clone()), cilium_values(&fleet.cluster));
-    let is_customizing = task == NodeTask::Customize || task == NodeTask::Prepare && customization.is_some();
-    let has_other_values = task == NodeTask::Network && cilium != world.record.state().cilium_values;
-    if has_other_values {
-        world.record.update(Box::new(|state| state.cilium_values = Some(String::new()))).await.map_err(Failure::Record)?;
+    let target = Arc::new(describe_target(&fleet, task, slot, gone, &world.uid));
+    let writes = world.record.state().list_writes_before(task, &target);
+    for write in writes {
+        let target = Arc::clone(&target);
+        record(world, move |state| state.record_begin(write, &target)).await?;
     }
-    let network_release = fleet.cluster.releases.pod_network.as_ref().map(|release| release.sha256.clone());
-    if task == NodeTask::Network && world.record.state().network_release.is_some() {
-        world.record.update(Box::new(|state| state.network_release = None)).await.map_err(Failure::Record)?;
-    }
-    let is_noted_first = matches!(task, NodeTask::Registries | NodeTask::VirtualIp | NodeTask::ChangeRuntime | NodeTask::Login);
-    if serves && (task.configures() || task == NodeTask::Maintain) {
-        forget_other_logins(world, slot, logins.as_ref()).await?;
-    }
-    if task.points() || is_customizing || task.configures() || is_noted_first {
-        // Until it is done nobody knows what the machine has.
-        let (slot, begun) = (slot.to_owned(), told.clone().map(|told| Told { live: String::new(), ..told }));
-        let edit = move |state: &mut State| {
-            if let Some(node) = state.nodes.get_mut(&slot) {
-                match task {
-                    NodeTask::Configure | NodeTask::AcceptIssuer | NodeTask::SignKubelet => node.settings = begun,
-                    NodeTask::ChangeRuntime => node.settings = begun.map(|told| Told { lasting: String::new(), ..told }),
-                    NodeTask::Registries => node.registries = Some(String::new()),
-                    NodeTask::Login => node.authentication = Some(String::new()),
-                    NodeTask::Prepare | NodeTask::Customize => node.customized = Some(String::new()),
-                    NodeTask::VirtualIp => node.virtual_ip = Some(Default::default()),
-                    _ => node.unpointed = true,
-                }
+    let (error, is_down) = match run_watched(shared, task, slot, fleet).await? {
+        TaskEnd::Untouched => return Ok(Performed::Untouched),
+        TaskEnd::Done => {
+            if State::records_success_of(task) {
+                let now = world.clock.now();
+                record(world, move |state| state.record_success(task, &target, now)).await?;
             }
-        };
-        world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
+            return Ok(Performed::Done(None));
+        }
+        TaskEnd::Failed(error) => {
+            let is_down = error.retryable;
+            (error, is_down)
+        }
+        TaskEnd::Lost(error) => (error, false),
+    };
+    match judge_failure(task, target.role, is_down) {
+        OnFailure::Stop => Err(Failure::Node(error)),
+        OnFailure::Postpone => Ok(Performed::PutOff(error.cause)),
+        OnFailure::Skip => {
+            let event = NodeEvent::Warning(format!("its scripts of {} are skipped: {}", task.as_str(), error.cause));
+            (world.events)(Event::Node { slot: slot.to_owned(), event });
+            Ok(Performed::Done(None))
+        }
     }
-    let addons = task.applies_addons().then(|| digests(&fleet.cluster, &world.uid));
-    if let Some(wanted) = addons.clone() {
-        // A spec that is set back after a failure still has to undo what was begun.
-        let edit = move |state: &mut State| {
-            let differs = |name: &&String| wanted.get(*name) != state.addons.get(*name);
-            let begun: Vec<String> = wanted.keys().chain(state.addons.keys()).filter(differs).cloned().collect();
-            state.addons.extend(begun.into_iter().map(|name| (name, String::new())));
-            state.domains.extend(state.model.features.external_dns.clone());
-        };
-        world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
+}
+
+async fn record(world: &World, edit: impl FnOnce(&mut State) + Send + 'static) -> Result<(), Failure> {
+    world.record.update(Box::new(edit)).await.map_err(Failure::Record)
+}
+
+fn describe_target(fleet: &Fleet, task: NodeTask, slot: &str, gone: Option<String>, uid: &str) -> TaskTarget {
+    let (cluster, machine) = (&fleet.cluster, fleet.machines.get(slot));
+    let group = machine.and_then(|machine| fleet.group_of(machine));
+    let role = group.map(|group| group.role);
+    TaskTarget {
+        slot: slot.to_owned(),
+        gone,
+        role,
+        marks: group.zip(machine).map(|(group, machine)| group.marks_of(&machine.node)),
+        settings: group.map(|group| told(cluster, group)),
+        key: cluster.ssh.key(),
+        peers: machine.map(|machine| machine.peers.clone()).unwrap_or_default(),
+        virtual_ip: machine.and_then(|machine| machine.virtual_ip.clone()),
+        logins: digest_logins(cluster).filter(|_| role.is_some_and(Role::serves_api)),
+        registries: registries(cluster),
+        customization: group.and_then(|group| customized(cluster, group)),
+        cilium_values: cilium_values(cluster),
+        network_release: cluster.releases.pod_network.as_ref().map(|release| release.sha256.clone()),
+        // These two render much, so only their own tasks compute them.
+        addons: if task.applies_addons() { digests(cluster, uid) } else { Default::default() },
+        bootstrap_data: if task == NodeTask::BootstrapData { bootstrap_revision(cluster) } else { None },
     }
-    let bootstrap_data = (task == NodeTask::BootstrapData).then(|| bootstrap_revision(&fleet.cluster));
-    if bootstrap_data.is_some() {
-        world.record.update(Box::new(|state| state.bootstrap_data = Some(String::new()))).await.map_err(Failure::Record)?;
-    }
+}
+
+enum TaskEnd {
+    Done,
+    Failed(Box<NodeError>),
+    /// AWS says that the instance has ended or stands still.
+    Lost(Box<NodeError>),
+    /// The run was stopped before the first step.
+    Untouched,
+}
+
+/// Runs the task while it watches the instance, passes progress on, and pins the host keys that the machine shows.
+async fn run_watched(shared: &Shared, task: NodeTask, slot: &str, fleet: Arc<Fleet>) -> Result<TaskEnd, Failure> {
+    let (world, machine) = (&shared.world, fleet.machines.get(slot).cloned());
     let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
     let last_step = Arc::new(Mutex::new(CONNECT.to_owned()));
     let events = {
@@ -150,137 +154,14 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     };
     let (done, pinned) = tokio::select! {
         ended = work => ended,
-        () = untouched => return Ok(Performed::Untouched),
+        () = untouched => return Ok(TaskEnd::Untouched),
         (cause, machine) = lost => {
-            if task == NodeTask::Maintain {
-                return Ok(Performed::PutOff(cause));
-            }
             let seconds = elapsed(begun, world.clock.now()).as_secs();
-            let error = NodeError::lost(slot, &machine.private_address, step(&last_step), cause, seconds);
-            return Err(Failure::Node(Box::new(error)));
+            return Ok(TaskEnd::Lost(Box::new(NodeError::lost(slot, &machine.private_address, step(&last_step), cause, seconds))));
         }
     };
     pinned.map_err(Failure::Record)?;
-    if let (NodeTask::Maintain, Err(error)) = (task, &done) {
-        // Whoever only changes a tag need not reach a machine for it.
-        return Ok(Performed::PutOff(error.cause.clone()));
-    }
-    if let (
-        NodeTask::Point | NodeTask::Divert | NodeTask::Register,
-        Some(Role::Node),
-        Err(error @ NodeError { retryable: true, .. }),
-    ) = (task, role, &done)
-    {
-        // A worker that is down holds no control plane up.
-        return Ok(Performed::PutOff(error.cause.clone()));
-    }
-    if let (NodeTask::BeforeLeave, Err(error @ NodeError { retryable: true, .. })) = (task, &done) {
-        // A machine that is down must not keep costing money.
-        let event = NodeEvent::Warning(format!("its scripts of before-leave are skipped: {}", error.cause));
-        (world.events)(Event::Node { slot: slot.to_owned(), event });
-        return Ok(Performed::Done(None));
-    }
-    done.map_err(|error| Failure::Node(Box::new(error)))?;
-    if let Some(applied) = addons {
-        world.record.update(Box::new(move |state| state.addons = applied)).await.map_err(Failure::Record)?;
-    }
-    if let Some(stored) = bootstrap_data {
-        world.record.update(Box::new(move |state| state.bootstrap_data = stored)).await.map_err(Failure::Record)?;
-    }
-    let phase = task.describe().phase_after;
-    let is_recorded = matches!(task, NodeTask::Snapshot | NodeTask::Forget | NodeTask::Maintain | NodeTask::Configure)
-        || matches!(task, NodeTask::Point | NodeTask::Divert | NodeTask::Registries | NodeTask::Refresh | NodeTask::Authorize)
-        || matches!(task, NodeTask::Customize | NodeTask::VirtualIp | NodeTask::Login | NodeTask::Migrate)
-        || task == NodeTask::Network;
-    if phase.is_none() && !is_recorded {
-        return Ok(Performed::Done(None));
-    }
-    let (slot, now) = (slot.to_owned(), world.clock.now());
-    let edit = move |state: &mut State| {
-        let resource = ResourceId::Instance(slot.clone());
-        let lost = |node: &Node| gone.as_ref() == Some(&node.instance) && !state.resources.contains_key(&resource);
-        if task == NodeTask::Forget {
-            // Another machine may live in its slot by now.
-            if state.nodes.get(&slot).is_some_and(lost) {
-                state.nodes.remove(&slot);
-            }
-            return;
-        }
-        if task == NodeTask::Init {
-            state.addons.clear();
-            state.bootstrap_data = None;
-        }
-        if matches!(task, NodeTask::Init | NodeTask::Network) {
-            state.cilium_values = cilium;
-            state.network_release = network_release;
-        }
-        if matches!(task, NodeTask::Snapshot | NodeTask::Configure) {
-            // The last one counts, and two may be of the same moment.
-            state.nodes.values_mut().for_each(|node| node.snapshot = None);
-        }
-        if let Some(node) = state.nodes.get_mut(&slot) {
-            if task == NodeTask::Snapshot {
-                node.snapshot = Some(now.to_string());
-            }
-            if task == NodeTask::Refresh {
-                state.replacing.values_mut().for_each(|instances| instances.retain(|instance| *instance != node.instance));
-            }
-            node.cordoned &= task != NodeTask::Uncordon;
-            if task == NodeTask::Authorize {
-                node.authorize(key);
-            }
-            if task.maintains() {
-                node.upkeep = role.map_or(0, upkeep);
-            }
-            if task == NodeTask::Migrate {
-                node.migration = Some(Migration::Settings);
-                node.peers.planes.clone_from(&peers.planes);
-            }
-            if task == NodeTask::Configure {
-                node.migration = None;
-            }
-            let joins = task.joins();
-            if joins || task.points() {
-                (node.peers, node.unpointed) = (peers, false);
-            }
-            if joins || task == NodeTask::Customize {
-                node.customized = customization;
-            }
-            if task == NodeTask::VirtualIp {
-                node.virtual_ip = virtual_ip;
-            }
-            if joins || task == NodeTask::Login {
-                node.authentication = logins;
-            }
-            if joins || task == NodeTask::Registries {
-                node.registries = registries;
-            }
-            if joins || matches!(task, NodeTask::Configure | NodeTask::Refresh) {
-                (node.settings, node.told_at) = (told, serves.then_some(now));
-            }
-            let Some(phase) = phase else { return };
-            node.phase = phase;
-            if joins || task == NodeTask::Label {
-                node.give(marks, now);
-            }
-        }
-    };
-    world.record.update(Box::new(edit)).await.map_err(Failure::Record)?;
-    Ok(Performed::Done(None))
-}
-
-/// For tasks that write the authentication file too. A spec that is reverted after their failure has to write it again.
-async fn forget_other_logins(world: &World, slot: &str, logins: Option<&String>) -> Result<(), Failure> {
-    if world.record.state().nodes.get(slot).is_none_or(|node| node.authentication.as_ref() == logins) {
-        return Ok(());
-    }
-    let slot = slot.to_owned();
-    let edit = move |state: &mut State| {
-        if let Some(node) = state.nodes.get_mut(&slot) {
-            node.authentication = Some(String::new());
-        }
-    };
-    world.record.update(Box::new(edit)).await.map_err(Failure::Record)
+    Ok(done.map_or_else(|error| TaskEnd::Failed(Box::new(error)), |()| TaskEnd::Done))
 }
 
 /// The scripts of `before-leave` get no later run, so one lost connection must not skip them.

@@ -5,6 +5,7 @@ mod history;
 mod hosts;
 mod logins;
 mod requests;
+mod tasks;
 
 pub use crate::task::NodePhase;
 pub use adoption::{Handover, Migration};
@@ -12,6 +13,7 @@ pub use history::Origin;
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
 pub use requests::{Deleting, Replacing};
+pub use tasks::{BeforeTask, OnFailure, TaskTarget, judge_failure};
 
 use std::collections::{BTreeMap, BTreeSet};
 
