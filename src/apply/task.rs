@@ -82,14 +82,14 @@ fn describe_target(fleet: &Fleet, task: NodeTask, slot: &str, gone: Option<Strin
         key: cluster.ssh.key(),
         peers: machine.map(|machine| machine.peers.clone()).unwrap_or_default(),
         virtual_ip: machine.and_then(|machine| machine.virtual_ip.clone()),
-        logins: digest_logins(cluster).filter(|_| role.is_some_and(Role::serves_api)),
-        registries: registries(cluster),
-        customization: group.and_then(|group| customized(cluster, group)),
-        cilium_values: cilium_values(cluster),
+        logins: digest_logins(cluster).filter(|_| role.is_some_and(Role::serves_api)).map(Into::into),
+        registries: registries(cluster).map(Into::into),
+        customization: group.and_then(|group| customized(cluster, group)).map(Into::into),
+        cilium_values: cilium_values(cluster).map(Into::into),
         network_release: cluster.releases.pod_network.as_ref().map(|release| release.sha256.clone()),
         // These two render much, so only their own tasks compute them.
         addons: if task.applies_addons() { digests(cluster, uid) } else { Default::default() },
-        bootstrap_data: if task == NodeTask::BootstrapData { bootstrap_revision(cluster) } else { None },
+        bootstrap_data: if task == NodeTask::BootstrapData { bootstrap_revision(cluster).map(Into::into) } else { None },
     }
 }
 

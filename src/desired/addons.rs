@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use crate::cluster::{Addon, Cluster, Manifest, TakeOver};
+use crate::desired::AppliedDigest;
 use crate::desired::machines::digest;
 
 mod bindings;
@@ -99,6 +100,6 @@ fn resolve_own(addon: &Addon) -> Wanted {
 }
 
 /// What the state records once they are applied.
-pub fn digests(cluster: &Cluster, uid: &str) -> BTreeMap<String, String> {
-    wanted(cluster, uid).into_iter().map(|addon| (addon.name, addon.digest)).collect()
+pub fn digests(cluster: &Cluster, uid: &str) -> BTreeMap<String, AppliedDigest> {
+    wanted(cluster, uid).into_iter().map(|addon| (addon.name, addon.digest.into())).collect()
 }

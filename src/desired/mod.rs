@@ -1,6 +1,7 @@
 //! Resources that the cluster calls for: computed, never fetched.
 
 pub mod addons;
+mod applied;
 pub mod authentication;
 pub mod balancer;
 pub mod boundary;
@@ -22,6 +23,7 @@ pub mod settings;
 mod slot;
 pub mod tags;
 
+pub use applied::AppliedDigest;
 pub use id::{Audience, Leftover, ResourceId};
 pub use machines::Machine;
 pub use rule::{Peer, Protocol, Rule};

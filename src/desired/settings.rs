@@ -10,15 +10,16 @@ use crate::cluster::dns::Dns;
 use crate::cluster::{
     Cluster, Component, Components, Fields, HostPath, InstanceGroup, NodeSettings, Patch, PatchTarget, Runtime,
 };
+use crate::desired::AppliedDigest;
 use crate::desired::machines::digest;
 
 /// Digests of what the components of a machine were told.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Told {
-    /// What a machine that lives can be told anew. Empty while that is done: nobody knows how far it came.
-    pub live: String,
-    /// What only a new machine takes. Empty while a host changes its runtime.
-    pub lasting: String,
+    /// What a machine that lives can be told anew.
+    pub live: AppliedDigest,
+    /// What only a new machine takes. It is begun while a host changes its runtime.
+    pub lasting: AppliedDigest,
     #[serde(default, skip_serializing_if = "crate::cluster::is_default")]
     pub runtime: Runtime,
     /// What `[releases]` named for that runtime.
@@ -36,7 +37,7 @@ impl Told {
             let [was, is] = [&self.release, &release].map(|named| named.as_deref().unwrap_or("the pinned release"));
             Some(format!("runtime: {was} -> {is}"))
         } else {
-            self.lasting.is_empty().then(|| "a change of its runtime is not finished".into())
+            (self.lasting == AppliedDigest::Begun).then(|| "a change of its runtime is not finished".into())
         }
     }
 }
@@ -181,8 +182,8 @@ pub fn told(cluster: &Cluster, group: &InstanceGroup) -> Told {
     let name =
         |of: Said| digest(&of.iter().map(|(key, value)| format!("{key}={}\n", Value::from(value.as_str()))).collect::<String>());
     Told {
-        live: name(live),
-        lasting: name(lasting),
+        live: name(live).into(),
+        lasting: name(lasting).into(),
         runtime: group.settings.runtime,
         release: cluster.named_runtime_release(group),
     }

@@ -51,7 +51,7 @@ pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launc
     }
     let pki = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?;
     template.user_data = complete_user_data(&cluster, &group, launcher, &pki)?;
-    Ok(Launched { cluster, group, template, subnets, bootstrap_data: held.state.bootstrap_data.clone() })
+    Ok(Launched { cluster, group, template, subnets, bootstrap_data: held.state.bootstrap_data.clone().map(String::from) })
 }
 
 fn complete_user_data(cluster: &Cluster, group: &InstanceGroup, launcher: Launcher, pki: &Pki) -> Result<String, OperationError> {

@@ -18,6 +18,7 @@ use crate::change::{Change, Ref};
 use crate::cluster::pod_roles::Issuer;
 use crate::cluster::rolling::resolve;
 use crate::cluster::{Cluster, Role};
+use crate::desired::AppliedDigest;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{OldCa, Query};
 use crate::pki::{CaPhase, OwnCas, Pki, expiry};
@@ -271,7 +272,7 @@ async fn store(run: &LockedRun<'_>, site: &mut LiveCluster, next: Pki) -> Result
         run.lock.check().await?;
         let set = move |state: &mut State| {
             state.trust = trust;
-            state.bootstrap_data.iter_mut().for_each(String::clear);
+            state.bootstrap_data.iter_mut().for_each(|stored| *stored = AppliedDigest::Begun);
         };
         Recorder::new(store, held).update(set).await?;
     }

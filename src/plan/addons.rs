@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::change::Change;
 use crate::cluster::{Cluster, Manifest, Packages};
+use crate::desired::AppliedDigest;
 use crate::desired::addons::{BUILT_IN, BuiltIn, Wanted, digests, list_enabled, wanted};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
@@ -27,7 +28,7 @@ pub fn follow(builder: &mut Builder<'_>) {
     if details.is_empty() {
         return;
     }
-    let is_applied = || wanted(cluster, builder.input.uid).iter().any(|addon| have.get(&addon.name) != Some(&addon.digest));
+    let is_applied = || wanted(cluster, builder.input.uid).iter().any(|addon| !is_current(&have, addon));
     if is_applied() {
         fetch_all(builder, "images of add-ons are in the bundle");
     }
@@ -57,13 +58,13 @@ pub(super) fn fetch_all(builder: &mut Builder<'_>, why: &str) {
 }
 
 /// A line for each add-on that changes, and below it what is taken over or uninstalled.
-fn describe_changes(builder: &Builder<'_>, have: &BTreeMap<String, String>) -> Vec<String> {
+fn describe_changes(builder: &Builder<'_>, have: &BTreeMap<String, AppliedDigest>) -> Vec<String> {
     let now = wanted(builder.input.cluster, builder.input.uid);
     let before = builder.input.previous.map(|previous| wanted(previous, builder.input.uid)).unwrap_or_default();
     // After a run that failed, only the cluster's ledger knows what is installed.
-    let find_installed = |name: &str| before.iter().find(|addon| addon.name == name && have.get(name) == Some(&addon.digest));
+    let find_installed = |name: &str| before.iter().find(|addon| addon.name == name && is_current(have, addon));
     let mut lines = vec![];
-    for addon in now.iter().filter(|addon| have.get(&addon.name) != Some(&addon.digest)) {
+    for addon in now.iter().filter(|addon| !is_current(have, addon)) {
         if have.contains_key(&addon.name) {
             lines.push(format!("~ {}", addon.name));
             lines.extend(describe_uninstall(&addon.name, find_installed(&addon.name), release_namespace(addon)));
@@ -77,6 +78,10 @@ fn describe_changes(builder: &Builder<'_>, have: &BTreeMap<String, String>) -> V
         lines.extend(describe_uninstall(name, find_installed(name), None));
     }
     lines
+}
+
+fn is_current(have: &BTreeMap<String, AppliedDigest>, addon: &Wanted) -> bool {
+    AppliedDigest::is_current(have.get(&addon.name), Some(&addon.digest))
 }
 
 fn release_namespace(addon: &Wanted) -> Option<&str> {

@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::cluster::Federation;
 use crate::cluster::authentication::OIDC_FLAGS;
 use crate::cluster::scaling::AUTHENTICATION;
+use crate::desired::AppliedDigest;
 use crate::desired::authentication::{describe_logins, digest_logins};
 use crate::desired::settings::differences;
 use crate::plan::ActionId;
@@ -45,7 +46,10 @@ fn reload(builder: &mut Builder<'_>, list_earlier: fn(&str) -> Vec<ActionId>) ->
     }
     let mut ids = vec![];
     for plane in builder.control_planes() {
-        let differs = state.nodes.get(&plane.name).is_some_and(|node| node.authentication != wanted);
+        let differs = state
+            .nodes
+            .get(&plane.name)
+            .is_some_and(|node| !AppliedDigest::is_current(node.authentication.as_ref(), wanted.as_ref()));
         if differs && builder.phase(plane).serves() && !builder.is_dead(&plane.name) {
             let action = task(NodeTask::Login, &plane.name, list_earlier(&plane.name));
             ids.push(action.id.clone());

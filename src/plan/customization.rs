@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::change::Change;
 use crate::cluster::{Cluster, InstanceGroup, Role, When};
+use crate::desired::AppliedDigest;
 use crate::desired::customization::{customized, hooks, listed};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::plan::action::{Action, Work};
@@ -23,7 +24,9 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     let mut due = BTreeMap::<&str, Vec<&Machine>>::new();
     for machine in &builder.desired.machines {
         let has = state.nodes.get(&machine.name).map(|node| &node.customized);
-        let differs = has.zip(wanted.get(machine.group.as_str())).is_some_and(|(has, wants)| has != wants);
+        let differs = has
+            .zip(wanted.get(machine.group.as_str()))
+            .is_some_and(|(has, wants)| !AppliedDigest::is_current(has.as_ref(), wants.as_ref()));
         if differs && builder.phase(machine).serves() && !builder.is_dead(&machine.name) {
             due.entry(&machine.group).or_default().push(machine);
         }
@@ -32,7 +35,9 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     for group in groups {
         let Some(mut machines) = due.remove(group.name.as_str()) else { continue };
         // A machine on which an earlier run failed tries the fix.
-        machines.sort_by_key(|machine| state.nodes.get(&machine.name).is_none_or(|node| node.customized.as_deref() != Some("")));
+        machines.sort_by_key(|machine| {
+            state.nodes.get(&machine.name).is_none_or(|node| node.customized != Some(AppliedDigest::Begun))
+        });
         let details = differences(builder.applied_or_begun(), cluster, group);
         let restarts = details.iter().any(|line| line.contains(" proxy ") || line.contains("/ca-certificates/"));
         for (number, machine) in machines.into_iter().enumerate() {

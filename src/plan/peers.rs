@@ -1,6 +1,7 @@
 //! Machines that have to be pointed at other control planes, members of etcd or registries.
 
 use crate::cluster::Role;
+use crate::desired::AppliedDigest;
 use crate::desired::{Machine, ResourceId, settings};
 use crate::plan::ActionId;
 use crate::plan::action::Action;
@@ -57,7 +58,12 @@ pub fn registries(builder: &mut Builder<'_>) {
     let cluster = builder.input.cluster;
     let wanted = settings::registries(cluster);
     let is_due = |machine: &&Machine| {
-        let differs = builder.input.recorded.nodes.get(&machine.name).is_some_and(|node| node.registries != wanted);
+        let differs = builder
+            .input
+            .recorded
+            .nodes
+            .get(&machine.name)
+            .is_some_and(|node| !AppliedDigest::is_current(node.registries.as_ref(), wanted.as_ref()));
         differs && builder.phase(machine).serves() && !builder.is_dead(&machine.name)
     };
     let names: Vec<&str> = cluster.registries.iter().map(|registry| registry.name.as_str()).collect();

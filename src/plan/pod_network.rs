@@ -39,7 +39,7 @@ pub fn warn_of_untested_hop(cluster: &Cluster, runs: &str, to: KubernetesVersion
 pub(super) fn follow_spec(builder: &mut Builder<'_>) {
     refuse_stale_checksum(builder);
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
-    let has_other_values = cluster.network.cni == Cni::Cilium && cilium_values(cluster) != state.cilium_values;
+    let has_other_values = cluster.network.cni == Cni::Cilium && cilium_values(cluster).map(Into::into) != state.cilium_values;
     let has_other_release =
         cluster.releases.pod_network.as_ref().is_some_and(|named| state.network_release.as_ref() != Some(&named.sha256));
     if !has_other_values && !has_other_release {

@@ -36,7 +36,7 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
 /// What the ledger has after that step.
 #[cfg(any(test, feature = "stand-ins"))]
 pub(crate) fn list_digests(fleet: &Fleet) -> std::collections::BTreeMap<String, String> {
-    crate::desired::addons::digests(&fleet.cluster, &fleet.uid)
+    crate::desired::addons::digests(&fleet.cluster, &fleet.uid).into_iter().map(|(name, digest)| (name, digest.into())).collect()
 }
 
 fn described(fleet: &Fleet, addon: &Wanted, secrets: Secrets) -> Result<Value, String> {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Node, NodePhase, State};
 use crate::cluster::{Cluster, InstanceGroup, Marks};
+use crate::desired::AppliedDigest;
 use crate::desired::settings::{Told, told};
 
 /// The command that has begun and not ended.
@@ -35,7 +36,7 @@ impl Node {
         self.phase = NodePhase::Joined;
         self.migration = Some(Migration::All);
         self.marks = Some(marks);
-        self.settings = Some(Told { live: String::new(), ..told(cluster, group) });
+        self.settings = Some(Told { live: AppliedDigest::Begun, ..told(cluster, group) });
         self.upkeep = 0;
     }
 }

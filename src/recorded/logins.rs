@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Node, State};
 use crate::cluster::{Cluster, InstanceGroup, Login, is_default};
+use crate::desired::AppliedDigest;
 use crate::desired::Slot;
 
 /// The login of a machine that was there when the spec's login changed.
@@ -28,7 +29,7 @@ impl State {
         }
         let serves_api = |slot: &str| crate::desired::Slot::role(slot, &self.model).is_some_and(|role| role.serves_api());
         for told in self.nodes.iter_mut().filter(|(slot, _)| serves_api(slot)).filter_map(|(_, node)| node.settings.as_mut()) {
-            told.live.clear();
+            told.live = AppliedDigest::Begun;
         }
     }
 

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Changed};
 use crate::cluster::{Cluster, InstanceGroup, Marks, Peers, VirtualIp, is_default};
+use crate::desired::AppliedDigest;
 use crate::desired::ResourceId;
 use crate::desired::settings::Told;
 
@@ -55,21 +56,21 @@ pub struct State {
     pub nodes: BTreeMap<String, Node>,
     /// The last run that wrote here.
     pub last_run: Option<Run>,
-    /// Digests of the add-ons that were applied, by name. An empty one: nobody knows how far it came.
+    /// Digests of the add-ons that were applied, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub addons: BTreeMap<String, String>,
-    /// The digest of the spec's values that Cilium has. An empty one: nobody knows how far that came.
+    pub addons: BTreeMap<String, AppliedDigest>,
+    /// The digest of the spec's values that Cilium has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cilium_values: Option<String>,
+    pub cilium_values: Option<AppliedDigest>,
     /// The checksum of the pod network's release, if the spec named it and it was installed completely.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network_release: Option<String>,
     /// Whose tokens the API servers take from the machines of Auto Scaling groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<crate::cluster::Federation>,
-    /// The digest of the bootstrap data that the cluster holds for them. An empty one: nobody knows how far that came.
+    /// The digest of the bootstrap data that the cluster holds for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bootstrap_data: Option<String>,
+    pub bootstrap_data: Option<AppliedDigest>,
     /// Names the CAs that those machines are launched with; `None`: the cluster's first one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<String>,
@@ -228,15 +229,15 @@ pub struct Node {
     /// It was to be pointed at others, and nobody knows how far that came.
     #[serde(default, skip_serializing_if = "is_default")]
     pub unpointed: bool,
-    /// The digest of the registries that it has. An empty one: nobody knows how far that came.
+    /// The digest of the registries that it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub registries: Option<String>,
+    pub registries: Option<AppliedDigest>,
     /// The same of its proxy, files, scripts, packages and sysctls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub customized: Option<String>,
+    pub customized: Option<AppliedDigest>,
     /// The same of the logins that its API server has loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub authentication: Option<String>,
+    pub authentication: Option<AppliedDigest>,
     /// What its keepalived was last told. An empty one: nobody knows how far that came.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_ip: Option<VirtualIp>,

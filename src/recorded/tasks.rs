@@ -6,11 +6,12 @@ use jiff::Timestamp;
 
 use super::{Migration, Node, NodePhase, State};
 use crate::cluster::{Marks, Peers, Role, SshKey, VirtualIp};
+use crate::desired::AppliedDigest;
 use crate::desired::ResourceId;
 use crate::desired::settings::Told;
 use crate::task::{NodeTask, upkeep};
 
-/// What a machine and its cluster have once a task has brought it. The texts are digests.
+/// What a machine and its cluster have once a task has brought it.
 #[derive(Clone, Debug)]
 pub struct TaskTarget {
     pub slot: String,
@@ -22,13 +23,13 @@ pub struct TaskTarget {
     pub key: SshKey,
     pub peers: Peers,
     pub virtual_ip: Option<VirtualIp>,
-    pub logins: Option<String>,
-    pub registries: Option<String>,
-    pub customization: Option<String>,
-    pub cilium_values: Option<String>,
+    pub logins: Option<AppliedDigest>,
+    pub registries: Option<AppliedDigest>,
+    pub customization: Option<AppliedDigest>,
+    pub cilium_values: Option<AppliedDigest>,
     pub network_release: Option<String>,
-    pub addons: BTreeMap<String, String>,
-    pub bootstrap_data: Option<String>,
+    pub addons: BTreeMap<String, AppliedDigest>,
+    pub bootstrap_data: Option<AppliedDigest>,
 }
 
 /// One write before a task. Until the task is done, nobody knows what the machine has of this.
@@ -186,25 +187,27 @@ impl State {
     }
 
     pub fn record_begin(&mut self, write: BeforeTask, target: &TaskTarget) {
-        let begun = target.settings.clone().map(|told| Told { live: String::new(), ..told });
+        let begun = target.settings.clone().map(|told| Told { live: AppliedDigest::Begun, ..told });
         match (write, self.nodes.get_mut(&target.slot)) {
-            (BeforeTask::CiliumValuesIfOther, _) => self.cilium_values = Some(String::new()),
+            (BeforeTask::CiliumValuesIfOther, _) => self.cilium_values = Some(AppliedDigest::Begun),
             (BeforeTask::NetworkRelease, _) => self.network_release = None,
-            (BeforeTask::BootstrapData, _) => self.bootstrap_data = Some(String::new()),
+            (BeforeTask::BootstrapData, _) => self.bootstrap_data = Some(AppliedDigest::Begun),
             (BeforeTask::Addons, _) => {
                 let differs = |name: &&String| target.addons.get(*name) != self.addons.get(*name);
                 let changing = Vec::from_iter(target.addons.keys().chain(self.addons.keys()).filter(differs).cloned());
-                self.addons.extend(changing.into_iter().map(|name| (name, String::new())));
+                self.addons.extend(changing.into_iter().map(|name| (name, AppliedDigest::Begun)));
                 self.domains.extend(self.model.features.external_dns.clone());
             }
             (_, None) => {}
             (BeforeTask::Settings, Some(node)) => node.settings = begun,
-            (BeforeTask::Runtime, Some(node)) => node.settings = begun.map(|told| Told { lasting: String::new(), ..told }),
+            (BeforeTask::Runtime, Some(node)) => node.settings = begun.map(|told| Told { lasting: AppliedDigest::Begun, ..told }),
             (BeforeTask::Peers, Some(node)) => node.unpointed = true,
             (BeforeTask::VirtualIp, Some(node)) => node.virtual_ip = Some(VirtualIp::default()),
-            (BeforeTask::Logins | BeforeTask::LoginsIfOther, Some(node)) => node.authentication = Some(String::new()),
-            (BeforeTask::Registries, Some(node)) => node.registries = Some(String::new()),
-            (BeforeTask::Customization | BeforeTask::CustomizationIfAny, Some(node)) => node.customized = Some(String::new()),
+            (BeforeTask::Logins | BeforeTask::LoginsIfOther, Some(node)) => node.authentication = Some(AppliedDigest::Begun),
+            (BeforeTask::Registries, Some(node)) => node.registries = Some(AppliedDigest::Begun),
+            (BeforeTask::Customization | BeforeTask::CustomizationIfAny, Some(node)) => {
+                node.customized = Some(AppliedDigest::Begun)
+            }
         }
     }
 

@@ -9,6 +9,7 @@ use tokio::sync::Mutex;
 use super::cluster::{ClusterStore, Held};
 use super::error::StoreError;
 use crate::clock::Clock;
+use crate::desired::AppliedDigest;
 use crate::desired::ResourceId;
 use crate::recorded::{Node, NodePhase, State};
 
@@ -66,7 +67,7 @@ fn announced(state: &State) -> [usize; 7] {
     [
         state.intents.len(),
         state.leftovers.len(),
-        state.addons.values().filter(|digest| digest.is_empty()).count(),
+        state.addons.values().filter(|digest| **digest == AppliedDigest::Begun).count(),
         nodes(|node| node.phase == NodePhase::Leaving),
         nodes(|node| node.cordoned),
         nodes(|node| node.withdrawn.is_some()),

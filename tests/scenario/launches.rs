@@ -105,7 +105,7 @@ async fn newer_steps_are_stored_by_the_next_update_and_replace_no_machine() {
         let env = world.env(&"file:///unused".parse::<Location>().unwrap(), "test").await.unwrap();
         let (store, held) = env.held(NAME).await.unwrap();
         let earlier = bootstrap_digest(&held.state.model).map(|spec| spec + earlier_steps);
-        Recorder::new(store, held).update(move |state| state.bootstrap_data = earlier).await.unwrap();
+        Recorder::new(store, held).update(move |state| state.bootstrap_data = earlier.map(Into::into)).await.unwrap();
         let before = world.nodes.inner.tasks().len();
         let _ = world.run(&["update", "--yes"]).await.expect(0).silent_about("rolling-update");
         assert!(matches!(world.nodes.inner.tasks()[before..], [(NodeTask::BootstrapData, _)]));

@@ -87,15 +87,16 @@ fn record_machine(fleet: &Fleet, machine: &Machine, applied: Applied, state: &mu
     if applied.has_done(NodeTask::Maintain) {
         node.upkeep = upkeep(group.role);
     }
-    node.customized = customized(cluster, group).filter(|_| applied.has_done(NodeTask::Customize));
-    node.registries = registries(cluster).filter(|_| applied.has_done(NodeTask::Registries));
-    node.authentication = digest_logins(cluster).filter(|_| group.role.serves_api() && applied.has_done(NodeTask::Login));
+    node.customized = customized(cluster, group).filter(|_| applied.has_done(NodeTask::Customize)).map(Into::into);
+    node.registries = registries(cluster).filter(|_| applied.has_done(NodeTask::Registries)).map(Into::into);
+    node.authentication =
+        digest_logins(cluster).filter(|_| group.role.serves_api() && applied.has_done(NodeTask::Login)).map(Into::into);
     if applied.peers == machine.peers.addresses().cloned().collect() {
         node.peers.clone_from(&machine.peers);
     } else {
         node.peers.planes = applied.peers.into_iter().collect();
     }
     if group.role.serves_api() {
-        state.addons.extend(applied.addons);
+        state.addons.extend(applied.addons.into_iter().map(|(name, digest)| (name, digest.into())));
     }
 }

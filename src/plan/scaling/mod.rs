@@ -55,7 +55,7 @@ fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<ActionId>) -> Option<Act
     let planes = builder.control_planes();
     let plane = planes.iter().find(|plane| builder.phase(plane).serves()).or(planes.first())?;
     let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
-    let have = builder.input.recorded.bootstrap_data.clone().filter(|_| !is_new);
+    let have = builder.input.recorded.bootstrap_data.clone().filter(|_| !is_new).map(String::from);
     let mut action = task(NodeTask::BootstrapData, &plane.name, after);
     let of_spec = have.as_deref().and_then(|revision| revision.split('-').next());
     if of_spec == bootstrap_digest(builder.input.cluster).as_deref() {
