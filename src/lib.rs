@@ -27,6 +27,7 @@
         clippy::string_slice
     )
 )]
+#![cfg_attr(not(test), warn(clippy::too_many_lines))]
 
 pub mod apply;
 pub mod bootstrap;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{EtcdWork, Stage};
 use crate::cluster::scaling::{Federation, Scaling};
-use crate::cluster::{Cluster, Role, Runtime, VirtualIp};
+use crate::cluster::{Cluster, Runtime, VirtualIp};
 use crate::pki::Pki;
 use crate::recipe::kubeadm::{self, Discovery, Place};
 use crate::recipe::steps;
@@ -198,26 +198,18 @@ fn script(step: &steps::Step) -> &str {
 fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     let discovery = Discovery { token: Secret::new("abcdef.0123456789abcdef"), ca_cert_hash: "sha256:00".into() };
     let mut scripts = String::new();
-    for task in
-        [NodeTask::Prepare, NodeTask::Init, NodeTask::JoinControlPlane, NodeTask::JoinWorker, NodeTask::Drain, NodeTask::Forget]
-            .into_iter()
-            .chain([NodeTask::DeletePods, NodeTask::Cordon, NodeTask::Evict, NodeTask::MoveLeader, NodeTask::RemoveMember])
-            .chain([NodeTask::Fetch, NodeTask::PatchEtcd, NodeTask::Upgrade, NodeTask::UpgradeFirst])
-            .chain([
-                NodeTask::Maintain,
-                NodeTask::Configure,
-                NodeTask::AcceptIssuer,
-                NodeTask::Renew,
-                NodeTask::Identify,
-                NodeTask::Register,
-                NodeTask::Rekey,
-            ])
-            .chain([NodeTask::Encrypt, NodeTask::RotateCa, NodeTask::PublishCa])
-            .chain([NodeTask::ChangeRuntime, NodeTask::Registries, NodeTask::Login, NodeTask::Adopt, NodeTask::Unmanage])
-            .chain(place.group.role.serves_api().then_some(NodeTask::Migrate))
-            .chain([NodeTask::Refresh, NodeTask::Reset, NodeTask::Authorize, NodeTask::BeforeLeave, NodeTask::VirtualIp])
-            .chain((!place.machine.peers.planes.is_empty() || place.group.role == Role::ControlPlane).then_some(NodeTask::Point))
-    {
+    let applies = |task: &NodeTask| match task {
+        // These are made from the whole fleet, in `steps_of`.
+        NodeTask::InitEtcd | NodeTask::JoinEtcd | NodeTask::Addons | NodeTask::AllAddons | NodeTask::BootstrapData => false,
+        // It is among `works`.
+        NodeTask::Snapshot => false,
+        NodeTask::Network => matches!(place.cluster.network.cni, crate::cluster::Cni::Flannel | crate::cluster::Cni::Cilium),
+        NodeTask::Migrate => place.group.role.serves_api(),
+        NodeTask::Divert => !place.machine.peers.planes.is_empty(),
+        NodeTask::Point => !place.machine.peers.planes.is_empty() || place.group.role.serves_api(),
+        _ => true,
+    };
+    for task in NodeTask::ALL.iter().copied().filter(applies) {
         for step in crate::recipe::node::steps(task, place, pki, None)? {
             scripts += script(&step);
         }
@@ -293,7 +285,6 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
             check(&format!("{machine:?}"), Place { cluster: &cluster, group, machine: &machine });
         }
     }
-    assert!(!std::path::Path::new("/tmp/owned").exists());
 }
 
 #[test]

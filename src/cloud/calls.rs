@@ -329,6 +329,7 @@ pub fn of_guests(kind: GuestKind) -> &'static Call {
 }
 
 /// The call that makes a change.
+#[allow(clippy::too_many_lines, reason = "one line for each change")]
 pub fn of(change: &Change) -> &'static Call {
     match change {
         Change::CreateVpc { .. } => &CREATE_VPC,

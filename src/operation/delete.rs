@@ -221,6 +221,7 @@ pub async fn apply_delete(
     env.locked(&events, &stop, open, async |run, opened| locked(run, opened, name, also, on_plan).await).await
 }
 
+#[allow(clippy::too_many_lines, reason = "the order of a delete, from its plan to its proof")]
 async fn locked(
     run: LockedRun<'_>,
     mut opened: Opened,

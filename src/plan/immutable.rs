@@ -10,6 +10,7 @@ use crate::recorded::NodePhase;
 use crate::suggestion::Suggest;
 
 /// Refuses them one by one, with the old and the new value. Every field of the model is named here, so that a new one is decided on.
+#[allow(clippy::too_many_lines, reason = "it names every field of the model")]
 pub fn refuse_changes(builder: &mut Builder<'_>) {
     // What an unfinished creation has made cannot be changed either.
     let recorded = builder.input.recorded;

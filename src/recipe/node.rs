@@ -17,6 +17,7 @@ use crate::pki::Pki;
 use crate::task::NodeTask;
 
 /// The steps of a task on a machine. `bundle` is there if the cluster's packages come from one.
+#[allow(clippy::too_many_lines, reason = "one arm for each task")]
 pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<&Bundle>) -> Result<Vec<Step>, String> {
     let cluster = place.cluster;
     let mut list = List(Vec::new());

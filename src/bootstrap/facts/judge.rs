@@ -89,6 +89,7 @@ pub(super) fn unknown(facts: &Facts) -> Option<Diagnostic> {
 }
 
 /// Everything that is wrong with a machine of a group, at once. `identity` is the cluster's, as in [`Facts::cluster`].
+#[allow(clippy::too_many_lines, reason = "one list of checks")]
 pub fn judge(facts: &Facts, cluster: &Cluster, group: &InstanceGroup, identity: &str) -> Vec<Diagnostic> {
     if let Some(problem) = unknown(facts) {
         return vec![problem];

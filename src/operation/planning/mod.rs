@@ -211,6 +211,7 @@ pub(super) enum Purpose {
     Recovery,
 }
 
+#[allow(clippy::too_many_lines, reason = "it gathers every input of the planner")]
 pub(super) async fn make_plan(
     env: &Env,
     opened: &Opened,

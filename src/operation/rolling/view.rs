@@ -123,6 +123,7 @@ fn left_something(phase: NodePhase) -> bool {
     phase >= NodePhase::Serving
 }
 
+#[allow(clippy::too_many_lines, reason = "it fills every field of one machine")]
 fn machine(
     rollout: &Rollout,
     seen: &Seen,
