@@ -8,26 +8,13 @@ use crate::cloud::{CloudError, ErrorClass};
 use crate::diagnostic::Diagnostic;
 use crate::plan::{Action, Call, Verb, Work};
 use crate::run::OperationError;
+pub use crate::run::exit;
 
 #[cfg(test)]
 mod made_up;
 pub mod picture;
 mod refusals;
 pub mod timeline;
-
-/// Exit codes of the program, see the table in the design.
-pub mod exit {
-    pub const DONE: u8 = 0;
-    pub const ERROR: u8 = 1;
-    pub const CHANGES_PENDING: u8 = 2;
-    pub const BAD_SPEC: u8 = 3;
-    pub const REFUSED: u8 = 5;
-    pub const DELETE_BLOCKED: u8 = 6;
-    pub const NODE_FAILED: u8 = 7;
-    pub const USAGE: u8 = 64;
-    /// Stopped by a signal; what shells say of a process that SIGINT ended.
-    pub const INTERRUPTED: u8 = 130;
-}
 
 impl From<&OperationError> for Diagnostic {
     fn from(error: &OperationError) -> Self {

@@ -29,12 +29,14 @@ pub(super) fn nature(change: &Change) -> Nature {
             Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) | Elb::DeleteListener(_) | Elb::Deregister { .. } => Nature::Delete,
             _ => Nature::Set,
         },
+        // "Not found" is the object, not the tag: it does not mean that the tag is gone.
+        Change::DeleteTags { .. } => Nature::Set,
         Change::Ipv6 { edit } => match edit {
-Ipv6::CreateGateway { .. } => Nature::CreateWithToken,
-Ipv6::DeleteGateway(_) => Nature::Delete,
-Ipv6::AssignAddresses(_) => Nature::Set,
-},
-Change::Asg { edit, .. } => match edit {
+            Ipv6::CreateGateway { .. } => Nature::CreateWithToken,
+            Ipv6::DeleteGateway(_) => Nature::Delete,
+            Ipv6::AssignAddresses(_) => Nature::Set,
+        },
+        Change::Asg { edit, .. } => match edit {
             Asg::CreateTemplate { .. } | Asg::Create { .. } => Nature::Create,
             Asg::DeleteTemplate(_) | Asg::Delete | Asg::Detach { .. } => Nature::Delete,
             _ => Nature::Set,
@@ -67,11 +69,10 @@ Change::Asg { edit, .. } => match edit {
         | Change::AuthorizeRules { .. }
         | Change::AssociateProfile { .. }
         | Change::ModifySourceDestCheck { .. }
-        | Change::SetPower { .. } | Change::SetMachineType { .. }
+        | Change::SetPower { .. }
+        | Change::SetMachineType { .. }
         | Change::PublicObject { .. }
         | Change::CreateImage { .. }
-        // "Not found" is the object, not the tag: it does not mean that the tag is gone.
-        | Change::DeleteTags { .. }
         | Change::CreateTags { .. }
         | Change::ChangeRecords { .. }
         | Change::AssociateZone { .. } => Nature::Set,

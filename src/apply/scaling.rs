@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use crate::apply::call::{elapsed, is_young};
 use crate::apply::event::{Event, Failure};
-use crate::apply::wait::{DEADLINE, Watch, passes, pause};
+use crate::apply::wait::{DEADLINE, Watch, pause};
 use crate::apply::work::forget;
 use crate::apply::world::World;
 use crate::cloud::{CloudError, SETTLE, Scope};
@@ -50,7 +50,7 @@ pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &
                     what
                 }
             },
-            Err(error) if passes(&error) => format!("an answer ({error})"),
+            Err(error) if error.class.is_transient() => format!("an answer ({error})"),
             Err(error) => return Err(Failure::Cloud(error)),
         };
         if elapsed(progressed, now) > DEADLINE * factor {
@@ -113,7 +113,7 @@ impl Launches {
 /// A group tries for ever and tells nobody.
 async fn refuse_failed(world: &World, group: &ScalingGroup, launches: &mut Launches) -> Result<(), Failure> {
     let activities = match world.cloud.activities(&group.name).await {
-        Err(error) if passes(&error) || is_unknown(&error) => return Ok(()),
+        Err(error) if error.class.is_transient() || is_unknown(&error) => return Ok(()),
         answer => answer.map_err(Failure::Cloud)?,
     };
     let failed = failed_launch(&activities);

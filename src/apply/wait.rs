@@ -10,7 +10,7 @@ use crate::apply::event::{Event, Failure};
 use crate::apply::world::World;
 use crate::bootstrap::NodeEvent;
 use crate::cloud::optional::if_there;
-use crate::cloud::{CloudError, ErrorClass, SETTLE, Scope};
+use crate::cloud::{CloudError, SETTLE, Scope};
 use crate::desired::balancer;
 use crate::observed::InstanceState;
 use crate::observed::{Instance, LoadBalancer, NatGateway, ScalingGroup};
@@ -92,7 +92,7 @@ pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id:
             Ok(Looked::NotYet(what)) => what,
             Ok(Looked::Never(why)) => return Err(Failure::Timeout(why)),
             Ok(Looked::Ended(reason)) => return Err(Failure::Ended { id: id.to_owned(), reason }),
-            Err(error) if passes(&error) => error.to_string(),
+            Err(error) if error.class.is_transient() => error.to_string(),
             Err(error) => return Err(Failure::Cloud(error)),
         };
         if elapsed(begun, world.clock.now()) > DEADLINE {
@@ -161,7 +161,7 @@ where
         let what = match look().await {
             Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(what)) => what,
-            Err(error) if passes(&error) => format!("an answer ({error})"),
+            Err(error) if error.class.is_transient() => format!("an answer ({error})"),
             Err(error) => return Err(Failure::Cloud(error)),
         };
         let waited = elapsed(begun, world.clock.now());
@@ -171,10 +171,6 @@ where
         (world.events)(Event::Waiting { action: action.to_owned(), what });
         world.pause(pause(3 * BETWEEN_READS, waited)).await?;
     }
-}
-
-pub(super) fn passes(error: &CloudError) -> bool {
-    matches!(error.class, ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous)
 }
 
 /// Ends only when AWS says that a machine that is worked on has ended or stands still: SSH alone would wait for it to boot.

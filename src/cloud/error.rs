@@ -31,6 +31,13 @@ pub enum ErrorClass {
     Fatal,
 }
 
+impl ErrorClass {
+    /// The same call may succeed a moment later.
+    pub fn is_transient(self) -> bool {
+        matches!(self, Self::Retryable | Self::Throttled | Self::Ambiguous)
+    }
+}
+
 /// One failed AWS call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct CloudError {

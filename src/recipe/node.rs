@@ -27,10 +27,11 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Prepare => prepare::steps(&mut list, place, pki, bundle)?,
         NodeTask::Init => {
             authentication::write_file(&mut list, place)?;
-            list.named("init", 10 * MINUTE, "kubeadm init --config /etc/kubernetes/kubewright/init.yaml", {
-                let values = json!({"cri_socket": socket, "etcd_apart": cluster.has_etcd_apart(), "kube_proxy": cluster.network.kube_proxy});
-Work::Init(body("init", values)?)
+            let values = json!({
+                "cri_socket": socket, "etcd_apart": cluster.has_etcd_apart(), "kube_proxy": cluster.network.kube_proxy,
             });
+            let command = "kubeadm init --config /etc/kubernetes/kubewright/init.yaml";
+            list.named("init", 10 * MINUTE, command, Work::Init(body("init", values)?));
             list.mix(init_files(place, &redacted())?.expose());
             list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
             if let Some((command, script)) = cni::step(cluster, bundle, Secrets::Read)? {

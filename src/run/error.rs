@@ -1,5 +1,6 @@
 //! Why an operation did not run, with its exit code.
 
+use super::exit;
 use crate::apply::Failure;
 use crate::bootstrap::NodeError;
 use crate::cloud::CloudError;
@@ -113,17 +114,18 @@ fn list(known: &[String]) -> String {
 }
 
 impl OperationError {
-    /// See design: 1 error, 4 lock held, 5 plan refused.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Store(error) => error.exit_code(),
-            Self::UnknownGroup { .. } | Self::UnknownMachine { .. } | Self::OtherRole { .. } => 64,
-            Self::Refused(_) | Self::Unfinished(_) | Self::Outdated { .. } | Self::OtherName { .. } => 5,
-            Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => 5,
-            Self::NoWay { .. } | Self::NotApplied { .. } => 5,
-            Self::Node(_) => 7,
-            Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => 130,
-            _ => 1,
+            Self::UnknownGroup { .. } | Self::UnknownMachine { .. } | Self::OtherRole { .. } => exit::USAGE,
+            Self::Refused(_) | Self::Unfinished(_) | Self::Outdated { .. } | Self::OtherName { .. } => exit::REFUSED,
+            Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => {
+                exit::REFUSED
+            }
+            Self::NoWay { .. } | Self::NotApplied { .. } => exit::REFUSED,
+            Self::Node(_) => exit::NODE_FAILED,
+            Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => exit::INTERRUPTED,
+            _ => exit::ERROR,
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod env;
 mod error;
+pub mod exit;
 pub(crate) mod files;
 mod guard;
 pub(crate) mod here;

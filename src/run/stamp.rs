@@ -147,7 +147,7 @@ impl Stamper {
         loop {
             let Err(error) = cloud.change(&change).await else { return Ok(()) };
             match (error.class, pauses.next()) {
-                (ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous, Some(seconds)) => {
+                (class, Some(seconds)) if class.is_transient() => {
                     self.env.clock.wait(Duration::from_secs(seconds)).await;
                 }
                 (ErrorClass::NotFound, _) => return Ok(()),

@@ -10,7 +10,6 @@ use crate::{files, none, read, root};
 const LONG: &[(&str, &str)] = &[
     ("src/rolling/control.rs", "one decision, whose rules are read in their order"),
     ("src/spec/file.rs", "one list, a line for every key of a spec"),
-    ("src/operation/update.rs", "create and update are one operation, told from its start to its end"),
     ("lab/src/components/catalogue.rs", "one list, an entry for every Go module"),
     ("src/cloud/calls.rs", "one list, a line for every AWS action"),
     ("src/apply/tests.rs", "one rig, and the faults that it goes through"),

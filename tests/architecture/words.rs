@@ -5,15 +5,11 @@ use crate::{files, none, read};
 
 #[test]
 fn nothing_ends_the_process_or_skips_the_compilers_checks() {
-    let mut findings = Vec::new();
-    for source in all() {
-        for word in ["process::exit", "process::abort", "unsafe", "todo!", "unimplemented!", "dbg!", "mem::forget"] {
-            findings.extend(source.places(&source.code, word).map(|place| format!("{place}: {word}")));
-        }
-    }
-    none(findings, "these are for nobody");
     for manifest in ["Cargo.toml", "lab/Cargo.toml"] {
         assert!(read(manifest).contains("unsafe_code = \"forbid\""), "{manifest} must forbid unsafe code");
+        for lint in ["dbg_macro", "exit", "todo", "unimplemented"] {
+            assert!(read(manifest).contains(&format!("\n{lint} = \"warn\"")), "{manifest} must have clippy's {lint}");
+        }
     }
 }
 

@@ -177,7 +177,7 @@ fn difference(what: &str, wanted: BTreeSet<String>, found: BTreeSet<String>) -> 
 }
 
 fn exit_codes() -> Result<(), String> {
-    let source = read("src/report.rs");
+    let source = read("src/run/exit.rs");
     let of_report = source.lines().filter_map(|line| line.trim().strip_prefix("pub const ")?.split(": u8 = ").nth(1));
     let mut wanted: BTreeSet<String> = of_report.map(|code| code.trim_end_matches(';').to_owned()).collect();
     // Held locks come from the store's errors.

@@ -48,7 +48,7 @@ pub(super) async fn roll(
         let state = world.record.state();
         let seen = match observer.look(rollout, &state, &mut memory).await {
             Ok(seen) => seen,
-            Err(OperationError::Cloud(error)) if is_passing(error.class) && refused < PATIENCE => {
+            Err(OperationError::Cloud(error)) if error.class.is_transient() && refused < PATIENCE => {
                 refused += 1;
                 world.clock.wait(Duration::from_secs(LOOK)).await;
                 continue;
@@ -303,8 +303,4 @@ fn is_want_of_room(failure: &Failure) -> bool {
     // A zone without capacity would not have it for the next machine either.
     let full = |error: &CloudError| error.class == ErrorClass::Quota || error.code == "InsufficientFreeAddressesInSubnet";
     matches!(failure, Failure::Cloud(error) if full(error))
-}
-
-fn is_passing(class: ErrorClass) -> bool {
-    matches!(class, ErrorClass::Retryable | ErrorClass::Throttled | ErrorClass::Ambiguous)
 }
