@@ -12,7 +12,7 @@ use crate::cluster::components::lay_over;
 pub(super) fn with_manifests(place: Place<'_>, name: &str, values: Value) -> Result<String, String> {
     let tools = super::steps::restart(place.cluster)?
         + &body("render", json!({}))?
-        + &etcd("settings-plane", json!({"leave": false, "watch": 0}))?;
+        + &super::settings::render_static_pod_functions(place)?;
     Ok(tools + &body(name, values)?)
 }
 

@@ -49,12 +49,21 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
 fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
     let mut script = super::steps::restart(place.cluster)? + &body("settings-kubelet", json!({}))?;
     if control_plane {
-        script += &etcd("settings-plane", json!({"leave": has_others(place.cluster), "watch": WATCH.as_secs()}))?;
+        script += &render_static_pod_functions(place)?;
         let values = json!({"cluster": kubeadm::cluster_file(place)?, "patience": rollout(place.cluster).as_secs()});
         script += &body("settings-cluster", values)?;
     }
     let values = json!({"config": kubeadm::machine_file(place)?, "control_plane": control_plane});
     Ok(script + &body("settings", values)?)
+}
+
+/// Defines how static pods get other manifests, are watched and are rolled back.
+pub(super) fn render_static_pod_functions(Place { cluster, .. }: Place<'_>) -> Result<String, String> {
+    let values = json!({
+        "leave": has_others(cluster), "watch": WATCH.as_secs(),
+        "sets_watch_grace": cluster.components.api_server.extra_args.contains_key(kubeadm::WATCH_GRACE_FLAG),
+    });
+    etcd("settings-plane", values)
 }
 
 /// Installs the release of the pod network that the spec names, or a pinned one, in a live cluster.

@@ -255,6 +255,17 @@ fn another_timeout_factor_alone_restarts_nothing() {
 }
 
 #[test]
+fn the_grace_period_of_watches_comes_with_the_next_restart() {
+    const FLAG: &str = "    - --shutdown-watch-termination-grace-period=2s\n";
+    let plane = Plane::new();
+    plane.write("render/kube-apiserver.yaml", &(plane.read("render/kube-apiserver.yaml") + FLAG));
+    plane.is_at_rest();
+    plane.edit("render/kube-apiserver.yaml", "--v=1", "--v=2");
+    assert_eq!(plane.settle().2, "start kube-apiserver, upload");
+    assert!(plane.read("etc/manifests/kube-apiserver.yaml").contains(FLAG));
+}
+
+#[test]
 fn the_trial_of_a_controller_manager_passes_with_the_words_of_every_crictl() {
     for words in ["timeout 20s exceeded", "timed out after 20s", "command \"kube-controller-manager --v=4\" timed out"] {
         let plane = Plane::new();

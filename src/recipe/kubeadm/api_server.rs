@@ -25,6 +25,8 @@ pub(crate) const CIPHERS: [&str; 6] = [
     "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
 ];
 
+pub(crate) const WATCH_GRACE_FLAG: &str = "shutdown-watch-termination-grace-period";
+
 /// Flags of the API server, with the item of the CIS benchmark.
 ///
 /// An exception: `anonymous-auth` stays on (1.2.1), because the kubelet's probes and kubeadm's discovery by token come without
@@ -51,6 +53,8 @@ pub(crate) fn flags(components: &Components) -> Vec<(&'static str, String)> {
         // 1.2.29
         ("tls-cipher-suites", CIPHERS.join(",")),
         ("tls-min-version", "VersionTLS12".into()),
+        // Without it an API server that has closed its port waits for its watches until it is killed.
+        (WATCH_GRACE_FLAG, "2s".into()),
     ]
 }
 

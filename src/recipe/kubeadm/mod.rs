@@ -11,6 +11,7 @@ mod patches;
 mod people;
 mod timeouts;
 
+pub(crate) use api_server::WATCH_GRACE_FLAG;
 pub use api_server::{api_server_files, encryption_file};
 pub use build::{
     Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_file, join_file, join_file_without_token,

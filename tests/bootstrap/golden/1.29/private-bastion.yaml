@@ -42,6 +42,7 @@ apiServer:
     "kubelet-certificate-authority": "/etc/kubernetes/pki/ca.crt"
     "profiling": "false"
     "service-account-extend-token-expiration": "false"
+    "shutdown-watch-termination-grace-period": "2s"
     "tls-cipher-suites": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"
     "tls-min-version": "VersionTLS12"
   extraVolumes:

@@ -43,6 +43,7 @@ apiServer:
   - {"name":"kubelet-certificate-authority","value":"/etc/kubernetes/pki/ca.crt"}
   - {"name":"profiling","value":"false"}
   - {"name":"service-account-extend-token-expiration","value":"false"}
+  - {"name":"shutdown-watch-termination-grace-period","value":"2s"}
   - {"name":"tls-cipher-suites","value":"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"}
   - {"name":"tls-min-version","value":"VersionTLS12"}
   extraVolumes:
