@@ -117,28 +117,27 @@ fn a_drain_waits_for_the_volumes_of_its_node_unless_the_kubelet_is_away() {
 #[test]
 fn no_pod_is_evicted_until_clients_have_reconnected_to_the_only_api_server() {
     // It is second 1000.
-    for (servers, joined, expected) in [
-        ("a @970", 500, "sleep 100\n"),
-        ("a @870", 500, ""),
-        ("a @970", 980, ""),
-        ("a @970 b @990", 500, ""),
-        ("a  b ", 500, ""),
-        ("a @9000", 500, ""),
-        ("", 500, ""),
+    for (started, joined, expected) in [
+        ("9.7e+02", "@500", "sleep 100\n"),
+        ("870", "@500", ""),
+        ("970", "@980", ""),
+        ("970", "@500 @500", ""),
+        ("9000", "@500", ""),
+        ("970", "", ""),
     ] {
         for step in ["evict", "drain"] {
             let directory = tempfile::tempdir().unwrap();
             let stub = format!(
                 "{}DIR={}\nmkdir $DIR/run\nsleep() {{ echo sleep $1 >&2; }}\n\
                  date() {{ case $* in +%s) echo 1000 ;; '-d @'*) echo ${{2#@}} ;; *) return 1 ;; esac; }}\n\
-                 kube() {{ case $* in *startedAt*) echo '{servers}' ;; *creationTimestamp*) echo @{joined} ;; drain*) echo drain >&2 ;; esac; }}\n",
+                 kube() {{ case $* in *metrics) echo process_start_time_seconds {started} ;; *creationTimestamp*) echo {joined} ;; drain*) echo drain >&2 ;; esac; }}\n",
                 prelude(),
                 directory.path().display()
             );
             let values = json!({"node": "i-2", "timeout": 9, "forced": 9, "force": "false", "excluded": "", "detached": 0});
             let script = format!("{stub}{}\nmain\n", crate::recipe::steps::body(step, values).unwrap());
             let output = Command::new("/bin/sh").args(["-c", &script]).output().unwrap();
-            assert_eq!(String::from_utf8_lossy(&output.stderr), format!("{expected}drain\n"), "{step}: {servers}");
+            assert_eq!(String::from_utf8_lossy(&output.stderr), format!("{expected}drain\n"), "{step}: {started} {joined}");
         }
     }
 }

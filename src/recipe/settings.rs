@@ -60,7 +60,7 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
 /// Defines how static pods get other manifests, are watched and are rolled back.
 pub(super) fn render_static_pod_functions(Place { cluster, .. }: Place<'_>) -> Result<String, String> {
     let values = json!({
-        "leave": has_others(cluster), "watch": WATCH.as_secs(),
+        "watch": WATCH.as_secs(),
         "sets_watch_grace": cluster.components.api_server.extra_args.contains_key(kubeadm::WATCH_GRACE_FLAG),
     });
     etcd("settings-plane", values)

@@ -22,9 +22,12 @@ timeout() { shift; "$@"; }
 journalctl() { echo 'E0101 unknown field "bad"'; }
 uname() { echo i-1; }
 
+is_restored_at_boot() { [ -s "$(awk -v path="$1" '$1 == "C" && $2 == path { print $7 }' "$ROOT"/tmpfiles.d/*)" ]; }
+
 pods() {
   for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do
     sum=$(cksum 2>/dev/null <"$ROOT/etc/manifests/$name.yaml") || sum=none
+    [ "$sum" != none ] || is_restored_at_boot "$ROOT/etc/manifests/$name.yaml" || echo "$name" >>"$ROOT/unprotected"
     [ "$(cat "$ROOT/pods/$name" 2>/dev/null)" != "$sum" ] || continue
     printf '%s\n' "$sum" >"$ROOT/pods/$name"
     rm -f "$ROOT/pods/$name-"*
@@ -220,11 +223,14 @@ impl Plane {
         let body = own
             .replace("systemd-run", "systemd_run")
             .replace("env sleep", "sleep")
+            .replace("/etc/tmpfiles.d", &format!("{root}/tmpfiles.d"))
             .replace("/etc/kubernetes", &format!("{root}/etc"))
             .replace("/var/lib/kubelet", &format!("{root}/kubelet"));
         let (code, said) =
             self.sh(&format!("{body}\nwithin() {{ shift; \"$@\"; }}\nhere() {{ :; }}\netcdctl() {{ :; }}\n{more}\nmain"));
         assert!(!self.0.path().join("closed").exists(), "the API's port stays closed");
+        assert_eq!(self.read("unprotected"), "", "a power cut would have left the node without these");
+        assert_eq!(self.read("tmpfiles.d/kubewright-manifests.conf"), "", "a rule is left");
         (code, said, self.read("did").lines().collect::<Vec<_>>().join(", "))
     }
 
