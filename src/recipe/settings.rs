@@ -8,7 +8,7 @@ use serde_json::json;
 use super::certificates::serving;
 use super::kubeadm::{self, FOLDER, Place};
 use super::secrets::Secrets;
-use super::steps::{List, MINUTE, WATCH, Work, body, etcd, files, kubelet};
+use super::steps::{List, MINUTE, SHORT_WATCH, WATCH, Work, body, etcd, files, kubelet};
 use super::upgrade::has_others;
 use super::{Bundle, cni, members};
 use crate::cluster::{Cluster, Cni, Role};
@@ -58,9 +58,10 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
 }
 
 /// Defines how static pods get other manifests, are watched and are rolled back.
-pub(super) fn render_static_pod_functions(Place { cluster, .. }: Place<'_>) -> Result<String, String> {
+pub(super) fn render_static_pod_functions(Place { cluster, group, .. }: Place<'_>) -> Result<String, String> {
     let values = json!({
-        "watch": WATCH.as_secs(),
+        "has_others": has_others(cluster), "watch": WATCH.as_secs(), "short_watch": SHORT_WATCH.as_secs(),
+        "settings": String::from(crate::desired::settings::told(cluster, group).live),
         "sets_watch_grace": cluster.components.api_server.extra_args.contains_key(kubeadm::WATCH_GRACE_FLAG),
     });
     etcd("settings-plane", values)

@@ -1,5 +1,6 @@
 //! The script that gives components other settings, on a machine whose tools work on a folder.
 
+mod proof;
 mod refusals;
 
 use std::process::Command;
@@ -190,7 +191,10 @@ impl Plane {
     /// `more` may define tools anew.
     fn settle_as(&self, role: Role, more: &str) -> (i32, String, String) {
         self.write("did", "");
-        let cluster = crate::desired::fixture::cluster();
+        let mut cluster = crate::desired::fixture::cluster();
+        if self.0.path().join("only").exists() {
+            cluster.groups.iter_mut().for_each(|group| group.set_slot_count(1));
+        }
         let group = &crate::cluster::InstanceGroup { role, ..cluster.groups_of(Role::ControlPlane).next().unwrap().clone() };
         let machine = Machine {
             is_customized: false,
@@ -384,17 +388,5 @@ fn nothing_is_restarted_while_another_control_plane_does_not_work() {
         plane.edit(&format!("render/{name}.yaml"), "--v=1", "--v=4");
         let why = "cause: nothing is restarted on this node: control-plane node i-2 does not work";
         assert_eq!(plane.settle(), (1, why.into(), String::new()));
-    }
-}
-
-#[test]
-fn a_member_that_ends_soon_after_its_first_answer_is_set_back_on_every_kind_of_machine() {
-    for role in [Role::ControlPlane, Role::Etcd] {
-        let plane = Plane::new();
-        let before = plane.read("etc/manifests/etcd.yaml");
-        plane.edit("render/etcd.yaml", "--v=1", "--v=2");
-        let (code, said, _) = plane.settle_as(role, r#"sleep() { [ "$1" != 30 ] || rm "$ROOT"/pods/etcd-running-*; }"#);
-        assert!(code == 1 && said.contains("was rolled back"), "{role:?}: {said}");
-        assert_eq!(plane.read("etc/manifests/etcd.yaml"), before, "{role:?}");
     }
 }

@@ -77,6 +77,8 @@ impl std::fmt::Debug for Work {
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 /// How long components are watched once they answer with new settings.
 pub(crate) const WATCH: Duration = Duration::from_secs(30);
+/// The same on the only control-plane node, and where another one has been watched with the same settings.
+pub(crate) const SHORT_WATCH: Duration = Duration::from_secs(10);
 
 pub(crate) struct List(pub Vec<Step>);
 
