@@ -53,6 +53,7 @@ mod scaling_beside;
 mod services;
 mod settings;
 mod snapshots;
+mod speed;
 mod steps;
 mod tenant;
 mod terminal;
@@ -149,6 +150,7 @@ const REAL: &[(&str, Test)] = &[
     ("without_kube_proxy_services_survive_a_roll_of_the_control_plane", services::roll_without_a_zone),
     ("without_kube_proxy_a_host_follows_dns_settings_a_restore_and_a_new_ca", services::live_on_a_host),
     ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),
+    ("one_flag_is_timed_beside_an_edit_of_the_manifest", speed::settings),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];

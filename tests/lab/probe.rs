@@ -133,7 +133,7 @@ impl Probe {
         self.between(from, to).iter().any(|asked| asked.answered)
     }
 
-    fn between(&self, from: f64, to: f64) -> Vec<Asked> {
+    pub fn between(&self, from: f64, to: f64) -> Vec<Asked> {
         self.asked().into_iter().filter(|asked| asked.begun >= from && asked.ended <= to).collect()
     }
 
