@@ -196,6 +196,8 @@ pub struct Meant {
     pub cluster: Option<String>,
     /// The arguments of `export iam-policy` for the spec that is applied; empty for the stored one.
     pub spec: Vec<String>,
+    /// `-f` with the spec file that was typed, and its edits. They take the place of `-f FILE`.
+    pub file: Vec<String>,
 }
 
 impl Meant {
@@ -226,11 +228,19 @@ impl Meant {
         let name = self.cluster.as_deref().map(write_name).unwrap_or_default();
         let spec = if self.spec.is_empty() { name.clone() } else { write_words(&self.spec) };
         let command = command.replace(CLUSTER, &name).replace(SPEC, &spec);
+        let command = if self.file.is_empty() { command } else { command.replace(" -f FILE", &write_words(&self.file)) };
+        // A process substitution is gone with its command.
+        let command = Vec::from_iter(command.split(' ').map(|word| if is_pipe(word) { "-" } else { word })).join(" ");
         let is_given = |option: &str| command.split(' ').any(|typed| typed.split('=').next() == Some(option));
         let lacking = self.options.iter().filter(|(option, _)| !is_given(option));
         let words: Vec<String> = lacking.flat_map(|(option, value)| [(*option).to_owned(), value.clone()]).collect();
         command + &write_words(&words)
     }
+}
+
+/// Whether a spec at this path can be read only once.
+pub fn is_pipe(path: &str) -> bool {
+    path == "-" || path == "/dev/stdin" || path.starts_with("/dev/fd/") || path.starts_with("/proc/self/fd/")
 }
 
 pub fn is_mark(character: char) -> bool {
@@ -256,7 +266,13 @@ mod tests {
     use super::*;
 
     fn meant() -> Meant {
-        Meant { options: vec![("--state", "file://my state".into())], cluster: Some("k8s".into()), spec: vec![] }
+        Meant { options: vec![("--state", "file://my state".into())], cluster: Some("k8s".into()), ..Meant::default() }
+    }
+
+    #[test]
+    fn a_pipe_that_is_gone_becomes_standard_input() {
+        let text = Suggest::Apply.unnamed().option("-f", "/dev/fd/63").to_string();
+        assert_eq!(Meant::default().complete(&text).0, "kubewright apply -f -");
     }
 
     #[test]

@@ -267,7 +267,8 @@ impl Session<'_> {
         let state = self.typed.state.iter().map(|state| ("--state", state.clone()));
         let key = own.ssh_key.iter().map(|key| ("--ssh-key", key.display().to_string()));
         let bundles = own.bundles.iter().map(|bundle| ("--bundle", bundle.display().to_string()));
-        Meant { options: state.chain(key).chain(bundles).collect(), cluster: self.typed.name.clone(), spec: vec![] }
+        let file = self.typed.files.naming.iter().flat_map(|file| ["-f".to_owned(), file.display().to_string()]).collect();
+        Meant { options: state.chain(key).chain(bundles).collect(), cluster: self.typed.name.clone(), spec: vec![], file }
     }
 
     /// From now on a denial suggests `export iam-policy` for this cluster or file, with these edits.
@@ -277,6 +278,7 @@ impl Session<'_> {
 
     pub fn mean_file(&self, path: &Path) {
         self.mean_spec(["-f", &path.display().to_string()], &self.typed.spec_flags);
+        self.ui.mean(|meant| meant.file = meant.spec.clone());
     }
 
     /// The command with the `--write` of this one.

@@ -25,7 +25,8 @@ impl SavedPlan {
     pub fn moved(&self, moved: Vec<String>) -> OperationError {
         let Document { command, basis, plan, .. } = &self.document;
         let verb = match command {
-            Command::Create => Suggest::CreateCluster.unnamed(),
+            // The cluster may exist by now.
+            Command::Create => Suggest::Apply.unnamed(),
             Command::Update => Suggest::Update.of(&plan.cluster),
         };
         let again = verb.each("-f", basis.spec.as_ref().map(|spec| &spec.file)).flag_if(basis.new_images, "--new-images");

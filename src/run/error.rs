@@ -158,7 +158,7 @@ impl OperationError {
     pub fn next(&self) -> Option<String> {
         Some(match self {
             Self::NoClusters { .. } => advise_create(),
-            Self::WhichCluster { known } => format!("--name {}", known.first().map_or("NAME", String::as_str)),
+            Self::WhichCluster { known } => format!("add --name {} to the command", known.first().map_or("NAME", String::as_str)),
             Self::UnknownCluster { known, .. } if known.is_empty() => advise_create(),
             Self::UnknownCluster { name, known, .. } if known.contains(name) => Suggest::Recover.of(name).to_string(),
             Self::UnknownCluster { name, known, .. } => match crate::spec::nearest(name, known.iter().map(String::as_str)) {

@@ -225,3 +225,22 @@ fn a_spec_is_read_from_a_pipe() {
         assert!(said.contains(answer) && output.status.success() != input.is_empty(), "{said}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn advice_has_the_file_that_was_typed_and_knows_that_a_saved_plan_is_used_up() {
+    let world = World::new();
+    let (file, plan) = (world.spec(SMALL), world.home.path().join("plan.json").display().to_string());
+    let _ = world.enter(&format!("apply -f {file} --plan-out {plan}")).await.expect(0);
+    world.cloud.fail(When::Every("RunInstances".into()), Fault::refused("VcpuLimitExceeded", "no more"));
+    let _ = world.enter(&format!("apply --plan {plan} --yes")).await.says(&["The saved plan is used up"]);
+    world.cloud.clear_faults();
+    let _ = world.enter("update --set prevent_destroy=true --yes").await.expect(0);
+    let _ = world.enter(&format!("apply --plan {plan} --yes")).await.expect(5).says(&["created meanwhile"]);
+    for line in ["create cluster", "delete cluster"] {
+        let ran = world.enter(&format!("{line} -f {file} --yes")).await.silent_about("FILE");
+        assert!(ran.suggestions.iter().any(|command| command.contains(&format!("-f {file}"))), "{ran}");
+    }
+    world.cloud.fail(When::Every("RunInstances".into()), Fault::refused("VcpuLimitExceeded", "no more"));
+    let _ = world.enter("scale nodes --count 2 --yes").await;
+    let _ = world.enter("validate").await.says(&["is not fully applied"]);
+}

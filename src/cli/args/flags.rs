@@ -170,6 +170,7 @@ const OF_OTHER_TOOLS: &[(&str, &str)] = &[
     ("--cluster", "use --name"),
     ("--config-file --filename", "use -f FILE"),
     ("--nodes --node-type", "use --node-count and --node-size; `scale` takes --count"),
+    ("--set --unset", "only commands that plan a spec edit it; name the cluster with --name"),
     ("--var --var-file", "use --set KEY=VALUE"),
     ("--subnet", "a group has a subnet in each of its --zones"),
 ];

@@ -27,7 +27,7 @@ use crate::plan::images::newer::Images;
 use crate::plan::{Plan, Work};
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
-use crate::suggestion::{Suggest, Suggestion};
+use crate::suggestion::{Suggest, Suggestion, is_pipe};
 use crate::task::NodeTask;
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
@@ -145,7 +145,17 @@ pub(super) async fn run(
         // The history tells a cluster's first revision by this word.
         env.command = format!("create by {}", env.command);
     }
-    if args.yes { apply(session, &env, &request, &args).await } else { dry_run(session, &env, &request, args, command).await }
+    let done = if args.yes {
+        apply(session, &env, &request, &args).await
+    } else {
+        dry_run(session, &env, &request, args, command).await
+    };
+    match (done, &request.saved) {
+        (Err(Refusal::Operation(OperationError::Exists { .. })), Some(saved)) if command.verb() == Suggest::Apply => {
+            Err(saved.moved(vec!["state: the cluster was created meanwhile".into()]).into())
+        }
+        (done, _) => done,
+    }
 }
 
 async fn dry_run(
@@ -192,10 +202,12 @@ async fn dry_run(
         session.say("Nothing was changed.");
         return Ok(exit::REFUSED);
     }
+    let pipe = request.spec.as_ref().filter(|spec| is_pipe(&spec.file)).map(|_| Path::new("-"));
+    let remark = pipe.map(|_| "with the same spec on standard input");
     if let Some(file) = &args.plan_out {
         saved::write(file, &prepared.to_save()?)?;
-        let command = command_of(file, command.verb(), None).with(&session.typed.spec_flags).yes();
-        session.next("Nothing was changed. To apply exactly this:", &command, None);
+        let command = command_of(file, command.verb(), pipe).with(&session.typed.spec_flags).yes();
+        session.next("Nothing was changed. To apply exactly this:", &command, remark);
         return Ok(pending(plan, &args));
     }
     if plan.is_empty() && !prepared.new_revision && prepared.new_images.is_empty() {
@@ -206,7 +218,7 @@ async fn dry_run(
         }
         return Ok(pending(plan, &args));
     }
-    session.next("Nothing was changed. To apply:", session.with_write(command.clone()).yes(), None);
+    session.next("Nothing was changed. To apply:", session.with_write(command.clone()).yes(), remark);
     Ok(if args.detailed_exitcode { exit::CHANGES_PENDING } else { exit::DONE })
 }
 
@@ -279,6 +291,9 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     let failures = outcome::failures(&report.outcome, width);
     if !failures.is_empty() {
         session.ui.status(&failures);
+        if request.saved.is_some() {
+            session.say("The saved plan is used up, so this command cannot be repeated. The last one below takes its place.");
+        }
     }
     let needs_roll = planned.as_ref().is_some_and(|(plan, ..)| plan.needs_roll());
     let before = planned.as_ref().and_then(|(.., before)| *before);

@@ -192,6 +192,10 @@ impl Examination<'_> {
             return Ok(unknown);
         }
         let mut warnings = vec![];
+        if self.state.applied > 0 && self.state.applied != self.state.revision {
+            let (revision, status) = (self.state.revision, Suggest::Status.of(&self.state.cluster));
+            warnings.push(format!("revision {revision} of the spec is not fully applied; `{status}` shows what is left"));
+        }
         let mut problems = self.ended(&certificates);
         self.cas(&mut problems, &mut warnings);
         problems.extend(machines(self.state, self.observed));
