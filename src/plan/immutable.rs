@@ -104,7 +104,11 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         refuse_settings(builder, components);
     }
     // The registered version is ahead of the applied one while an upgrade is under way.
-    let under_way = builder.input.previous.map(|_| recorded.model.kubernetes).filter(|registered| registered != kubernetes);
+    let under_way = builder
+        .input
+        .previous
+        .map(|_| recorded.model.kubernetes)
+        .filter(|registered| registered != kubernetes || recorded.is_upgrading());
     match under_way {
         // The new control plane gets the new version.
         Some(to) if to == cluster.kubernetes && super::limited::has_lost_control_plane(recorded, builder.input.observed) => {}
@@ -115,7 +119,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         _ if has_nodes && *kubernetes > cluster.kubernetes => builder.error_at(
             "kubernetes",
             format!(
-                "the spec has kubernetes {}, which is older than the cluster's {kubernetes}; there is no downgrade",
+                "the spec has kubernetes {}, which is older than the cluster's {kubernetes}; `update` does no downgrade",
                 cluster.kubernetes
             ),
             format!("write {kubernetes} there; this prints the current spec:  {}", Suggest::GetSpec.of(&cluster.name)),

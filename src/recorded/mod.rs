@@ -106,6 +106,9 @@ pub struct State {
     /// `delete cluster` has begun, and no update has followed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub delete_begun: bool,
+    /// The newest version that a machine may have, while an upgrade to an older patch is under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub downgrading_from: Option<crate::cluster::KubernetesVersion>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -155,6 +158,7 @@ impl State {
             was_adopted: false,
             stopped: None,
             delete_begun: false,
+            downgrading_from: None,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Node, State};
+use crate::cluster::KubernetesVersion;
 
 /// By instance group, the instances that `rolling-update --all` replaces.
 pub type Replacing = BTreeMap<String, BTreeSet<String>>;
@@ -25,7 +26,17 @@ impl Deleting {
 impl State {
     /// An upgrade registers its version before the first machine gets it.
     pub fn is_upgrading(&self) -> bool {
-        self.applied_model.as_ref().is_some_and(|applied| applied.kubernetes != self.model.kubernetes)
+        self.upgrading_from().is_some_and(|from| from != self.model.kubernetes) || self.downgrading_from.is_some()
+    }
+
+    /// The version that machines had before the registered one. That of an upgrade which is rolled back was never applied.
+    pub fn upgrading_from(&self) -> Option<KubernetesVersion> {
+        self.downgrading_from.or(self.applied_model.as_ref().map(|applied| applied.kubernetes))
+    }
+
+    /// What `downgrading_from` is once this version is registered.
+    pub fn downgrading_from_with(&self, to: KubernetesVersion) -> Option<KubernetesVersion> {
+        self.downgrading_from.max((to < self.model.kubernetes).then_some(self.model.kubernetes))
     }
 
     /// Whether a roll has begun to replace this machine, or was asked to.

@@ -18,7 +18,7 @@ pub(super) fn next(view: &View) -> Decision {
     if let Some(retired) = all().find(|machine| machine.drained && !view.refreshes) {
         return step(retired, Work::Replace);
     }
-    let is_due = |machine: &&Machine| view.to.map_or_else(|| view.is_asked(machine), |to| machine.kubelet < Some(to));
+    let is_due = |machine: &&Machine| view.to.map_or_else(|| view.is_asked(machine), |to| view.must_change(machine.kubelet, to));
     let lacks_patch = |machine: &Machine| {
         view.etcd.zip(member(view, machine).and_then(|member| member.version)).is_some_and(|(least, has)| is_short(has, least))
     };

@@ -30,6 +30,8 @@ pub struct View {
     pub to: Option<KubernetesVersion>,
     /// The spec has that version already, so the upgrade has to be finished before anything else.
     pub is_registered: bool,
+    /// Machines up to this patch go back to `to`. Any other newer one was upgraded by hand.
+    pub downgrading_from: Option<KubernetesVersion>,
     /// The version after that one: machines that are replaced wait for the last as long as the version skew policy lets them.
     pub then: Option<KubernetesVersion>,
     /// Patch of etcd that its members need before the first of them gets the next minor, which this version brings.
@@ -225,14 +227,14 @@ impl View {
     /// A machine is to be replaced in this roll, or in this hop of an upgrade.
     pub fn is_due(&self, machine: &Machine) -> bool {
         match self.to {
-            Some(to) => self.is_replaced(machine) && is_old(machine, to) && !self.may_wait(machine),
+            Some(to) => self.is_replaced(machine) && self.lacks(machine, to) && !self.may_wait(machine),
             None => machine.is_behind(),
         }
     }
 
     /// A machine is to be replaced, in this hop of an upgrade or in a later one.
     pub fn is_old(&self, machine: &Machine) -> bool {
-        self.to.map_or_else(|| machine.is_behind(), |to| self.is_replaced(machine) && is_old(machine, to))
+        self.to.map_or_else(|| machine.is_behind(), |to| self.is_replaced(machine) && self.lacks(machine, to))
     }
 
     /// A later hop of an upgrade replaces it.
@@ -255,15 +257,19 @@ impl View {
         machine.failed.is_some() || (machine.overdue.is_some() && !self.is_forced(machine))
     }
 
+    /// Whether a kubelet of this version has yet to be brought to `to`. A machine that tells no version has lost its Node.
+    pub fn must_change(&self, kubelet: Option<KubernetesVersion>, to: KubernetesVersion) -> bool {
+        kubelet < Some(to) || kubelet > Some(to) && kubelet <= self.downgrading_from
+    }
+
+    fn lacks(&self, machine: &Machine, to: KubernetesVersion) -> bool {
+        machine.stage == Stage::Joined && self.must_change(machine.kubelet, to)
+    }
+
     /// A budget keeps the pods of a machine for ever, and is heeded.
     pub fn is_kept(&self, machine: &Machine) -> bool {
         !self.is_forced(machine) && machine.blockers.iter().any(|blocker| blocker.never)
     }
-}
-
-/// A machine that tells no version has lost its Node.
-fn is_old(machine: &Machine, to: KubernetesVersion) -> bool {
-    machine.stage == Stage::Joined && machine.kubelet.is_none_or(|is| is < to)
 }
 
 impl Machine {

@@ -205,7 +205,7 @@ impl OperationError {
             Self::NotSettled { cluster, .. } => Suggest::Update.of(cluster).yes().to_string(),
             Self::NotApplied { cluster, .. } => Suggest::Update.of(cluster).yes().to_string(),
             Self::NoWay { cluster, to, why } => match why {
-                NoWay::Downgrade { from, .. } => format!("name {from} or a later version"),
+                NoWay::Downgrade { from, .. } => format!("name a patch of 1.{}, or a later version", from.minor),
                 NoWay::Unknown { .. } => "a newer kubewright may support it; kubewright version shows this one".into(),
                 NoWay::UnderWay(version) => Suggest::Upgrade.of(cluster).option("--to", version).yes().to_string(),
                 NoWay::NoBundle(version) => {

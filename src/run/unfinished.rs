@@ -115,7 +115,7 @@ pub(crate) async fn find(
 }
 
 fn describe_upgrade(state: &State) -> Option<(String, String)> {
-    let (from, to) = (state.applied_model.as_ref()?.kubernetes, state.model.kubernetes);
+    let (from, to) = (state.upgrading_from()?, state.model.kubernetes);
     let what = format!("an upgrade of Kubernetes {from} -> {to} is in progress and must be finished first");
     state.is_upgrading().then(|| (what, Suggest::Upgrade.of(&state.cluster).option("--to", to).yes().to_string()))
 }

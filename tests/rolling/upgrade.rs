@@ -118,8 +118,8 @@ proptest! {
         let applied = if begun { version(from.minor - 1, 0) } else { from };
         let oldest = if late { version(from.minor - 1, 0) } else { from };
         match course(&cluster, applied, Some(oldest), to, &[], &[]) {
+            Ok(hops) if to < from => prop_assert!(to.minor == from.minor && hops == [to], "{:?}", hops),
             Ok(hops) => {
-                prop_assert!(to >= from);
                 let first = hops.first().copied();
                 prop_assert_eq!(first == Some(from), begun || late, "{:?}", hops);
                 prop_assert_eq!(hops.last().copied(), (to != from || begun || late).then_some(to));
@@ -129,7 +129,7 @@ proptest! {
                 }
             }
             Err(NoWay::Unknown { .. }) => prop_assert!(!KubernetesVersion::SUPPORTED_MINORS.contains(&to.minor)),
-            Err(NoWay::Downgrade { .. }) => prop_assert!(to < from && !begun),
+            Err(NoWay::Downgrade { .. }) => prop_assert!(to.minor < from.minor && !begun),
             Err(NoWay::UnderWay(version)) => prop_assert!(to < from && begun && version == from),
             Err(other) => prop_assert!(false, "{other}"),
         }

@@ -17,6 +17,7 @@ mod counts;
 mod damage;
 mod dead;
 pub mod desk;
+mod downgrade;
 mod drains;
 mod drift;
 mod dual_stack;

@@ -184,8 +184,7 @@ async fn what_cannot_be_is_refused_before_anything_is_touched() {
     let all = world.everything().await;
     let long = |to| vec!["upgrade", "--to", to];
     for (args, code, says) in [
-        (long("1.34.1"), 5, &["1.34.1 is older than 1.34.2", "name 1.34.2 or a later version"][..]),
-        (long("1.33.9"), 5, &["is older than 1.34.2"]),
+        (long("1.33.9"), 5, &["1.33.9 is older than 1.34.2", "name a patch of 1.34"][..]),
         (long("1.39.0"), 5, &["1.39.0 is not known", "1.29 to 1.38 are"]),
         (long("2.34.2"), 5, &["2.34.2 is not known"]),
         (long("1.x"), 64, &["invalid value '1.x'", "write it as 1.34.2"]),

@@ -100,7 +100,7 @@ pub struct DiffArgs {
 
 /// Store an earlier revision of the spec as the next one, and show the plan
 ///
-/// The Kubernetes version stays, because an upgrade cannot be rolled back. Files that the spec names have their current content.
+/// The Kubernetes version stays, because only `upgrade` changes it. Files that the spec names have their current content.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  kubewright rollback demo.k8s.example.com --to 2 --yes")]
 pub struct RollbackArgs {

@@ -47,7 +47,7 @@ pub struct RollingArgs {
 ///
 /// Upgrades one minor version at a time. Control-plane nodes go first, one at a time, each after an etcd snapshot. Workers
 /// follow in place within max_unavailable, or are replaced if the group's rolling_update.upgrade says so. Each minor becomes a
-/// new revision of the spec. If the command is interrupted, run it again to continue. An upgrade cannot be rolled back.
+/// new revision of the spec. If the command is interrupted, run it again to continue. --to may name an older patch, but no older minor.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  kubewright upgrade demo.k8s.example.com --to 1.35.4\n  kubewright upgrade demo.k8s.example.com --to 1.36.3 --via 1.35.2 --yes"

@@ -96,7 +96,7 @@ impl UpgradeRun<'_> {
             }
             self.recorder
                 .update(move |state| {
-                    state.applied = state.revision;
+                    (state.applied, state.downgrading_from) = (state.revision, None);
                     state.applied_model = Some(state.model.clone());
                 })
                 .await?;
@@ -131,6 +131,7 @@ impl UpgradeRun<'_> {
             self.recorder
                 .update(move |state| {
                     state.revise(revision);
+                    state.downgrading_from = state.downgrading_from_with(model.kubernetes);
                     state.model = model;
                     // Each hop saves etcd again.
                     state.nodes.values_mut().for_each(|node| node.snapshot = None);

@@ -116,7 +116,7 @@ impl Way {
         self.runtimes.warn(to).into_iter().chain(network).collect()
     }
 
-    /// Why the hop of this number is not begun, for the sake of clients or of kubelets. One that was begun is finished: there is no way back.
+    /// Why the hop of this number is not begun, for the sake of clients or of kubelets. One that was begun is finished.
     pub(super) fn lacks(&self, number: usize, registered: &Cluster, force: bool) -> Option<Diagnostic> {
         let to = *self.hops.get(number)?;
         if force || to == registered.kubernetes {
@@ -269,21 +269,25 @@ async fn way(
     let bundles = bundles(cluster, &request.bundles).map_err(OperationError::Failed)?;
     let known: Vec<KubernetesVersion> = bundles.keys().copied().collect();
     // Before anybody is asked: what is refused anyway is refused at once.
-    course(cluster, applied.kubernetes, None, request.to, &request.via, &known).map_err(no_way)?;
+    let from = state.downgrading_from.unwrap_or(applied.kubernetes);
+    course(cluster, from, None, request.to, &request.via, &known).map_err(no_way)?;
     let rollout = rollout(cluster, request, (cluster.kubernetes, None), observed.clone())?;
     super::refusals::refuse_other_runtimes(&rollout, state)?;
     let inputs = Arc::new(NodeInputs { cluster: cluster.clone(), pki, in_place: true });
     let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let mut memory = Memory::default();
     let seen = observer.look(&rollout, state, &mut memory).await?;
-    let view = view::view(&rollout, state, &seen, &mut memory, super::observer::now(env));
+    let mut view = view::view(&rollout, state, &seen, &mut memory, super::observer::now(env));
+    view.downgrading_from = state.downgrading_from_with(request.to);
     let oldest = view.machines.iter().flat_map(|machine| machine.kubelet.into_iter().chain(machine.api)).min();
-    let hops = course(cluster, applied.kubernetes, oldest, request.to, &request.via, &known).map_err(no_way)?;
+    let mut hops = course(cluster, from, oldest, request.to, &request.via, &known).map_err(no_way)?;
+    // A way back that was itself turned round has to end too, although its versions are equal.
+    hops.extend((hops.is_empty() && state.is_upgrading()).then_some(cluster.kubernetes));
     let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&observer, state, &seen).await };
     let runtimes = ask_runtimes(&observer, state, &seen, &hops).await;
     let patches = patches(&view, cluster, &hops, &bundles, request.force);
     let network = crate::observe::updates::ask_network_release(env, state).await;
-    Ok(Way { hops, applied: applied.kubernetes, bundles, apis, runtimes, network, patches, view })
+    Ok(Way { hops, applied: view.downgrading_from.unwrap_or(from), bundles, apis, runtimes, network, patches, view })
 }
 
 /// Locks, settles what an earlier run left, and goes hop by hop until all is done, something blocks, or `stop` is cancelled.

@@ -46,6 +46,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         force: rollout.request.force,
         to: rollout.to,
         is_registered: state.is_upgrading(),
+        downgrading_from: state.downgrading_from,
         then: rollout.then,
         etcd: rollout.etcd,
         refreshes: rollout.refreshes(),

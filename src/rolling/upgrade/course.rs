@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, KubernetesVersion, Packages, policy};
 /// Why there is no way to a version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoWay {
-    #[error("Kubernetes {to} is older than {from}: control-plane nodes and etcd cannot be downgraded")]
+    #[error("Kubernetes {to} is older than {from}: kubewright goes back only to a patch of the same minor")]
     Downgrade { from: KubernetesVersion, to: KubernetesVersion },
     #[error(
         "Kubernetes {to} is not known to this version of kubewright; 1.{} to 1.{} are",
@@ -40,6 +40,15 @@ pub fn course(
     if to.major != 1 || !KubernetesVersion::SUPPORTED_MINORS.contains(&to.minor) {
         return Err(NoWay::Unknown { to });
     }
+    let is_bundle = matches!(cluster.packages, Packages::Bundle(_));
+    // The way back, and any way out of it, goes straight to the patch: what was begun may be what does not work.
+    if to.minor == registered.minor && (to < registered || registered < applied) {
+        return match (via.first(), is_bundle && !bundled.contains(&to)) {
+            (Some(via), _) => Err(NoWay::Aside { via: *via, from: registered, to }),
+            (None, true) => Err(NoWay::NoBundle(to.to_string())),
+            (None, false) => Ok(vec![to]),
+        };
+    }
     if to < registered {
         return Err(if registered > applied { NoWay::UnderWay(registered) } else { NoWay::Downgrade { from: registered, to } });
     }
@@ -47,7 +56,6 @@ pub fn course(
     if let Some(via) = via.iter().find(is_aside) {
         return Err(NoWay::Aside { via: *via, from: registered, to });
     }
-    let is_bundle = matches!(cluster.packages, Packages::Bundle(_));
     let named: BTreeMap<u32, KubernetesVersion> =
         bundled.iter().filter(|_| is_bundle).chain(via).map(|version| (version.minor, *version)).collect();
     let mut hops = vec![];
@@ -94,7 +102,7 @@ pub fn changes(from: KubernetesVersion, to: KubernetesVersion) -> Vec<String> {
         lines.push("the kubelet does not start on cgroup v1 any more".into());
     }
     if old.etcd.starts_with("3.5.") && new.etcd.starts_with("3.6.") {
-        lines.push("etcd 3.6 cannot be downgraded to 3.5, and kubewright cannot roll this upgrade back".into());
+        lines.push("kubewright does not downgrade etcd 3.6 to 3.5, so it cannot roll this upgrade back".into());
     }
     lines
 }

@@ -85,7 +85,9 @@ impl<'a> Hop<'a> {
     }
 
     fn upgrade(&self, machine: &Machine) -> Decision {
-        let first = self.is_control(machine) && !self.planes().any(|plane| self.is_there(plane));
+        // `kubeadm upgrade node` takes the version from the cluster. On the way back, a node that never left it proves nothing of that.
+        let is_stored = self.view.downgrading_from.is_none() && self.planes().any(|plane| self.is_there(plane));
+        let first = self.is_control(machine) && !is_stored;
         self.step(machine, self.to.map_or(Work::Refresh, |to| Work::Upgrade { to, first }))
     }
 
@@ -121,7 +123,9 @@ impl<'a> Hop<'a> {
                 return Some(Decision::blocked(format!("{slot} is cordoned, and not by kubewright"), next));
             }
             let Some(to) = self.to else { continue };
-            if let Some(newer) = machine.kubelet.max(machine.api).filter(|version| *version > to) {
+            if let Some(newer) =
+                machine.kubelet.max(machine.api).filter(|version| Some(*version) > self.view.downgrading_from.max(Some(to)))
+            {
                 let what = format!("{slot} runs {newer} already, newer than {to}: somebody has upgraded it by hand");
                 return Some(Decision::blocked(
                     what,

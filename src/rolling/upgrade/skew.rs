@@ -23,7 +23,7 @@ pub fn skew(view: &View) -> Result<(), String> {
             Some(own) => (own, own),
             None => (*oldest, *newest),
         };
-        if kubelet > least {
+        if kubelet.minor > least.minor || kubelet > least && view.downgrading_from.is_none() {
             return Err(format!("{}: kubelet {kubelet} is newer than the API server {least}", machine.slot));
         }
         if kubelet.minor + KUBELET_SKEW < most.minor {
