@@ -9,6 +9,8 @@ pub struct Manifests {
     pub copies: Vec<(String, String)>,
     /// Components, each with a flag of its manifest that the running process does not have.
     pub missing_flags: Vec<(String, String)>,
+    /// Components that pass their own probe now.
+    pub healthy: Vec<String>,
 }
 
 impl Manifests {
@@ -17,6 +19,7 @@ impl Manifests {
             let pairs = text.lines().filter_map(|line| line.strip_prefix(prefix)?.split_once(' '));
             pairs.map(|(component, rest)| (clean(component), clean(rest))).collect()
         };
-        Self { copies: read_pairs("copy "), missing_flags: read_pairs("lacks ") }
+        let healthy = text.lines().filter_map(|line| line.strip_prefix("healthy ")).map(clean).collect();
+        Self { copies: read_pairs("copy "), missing_flags: read_pairs("lacks "), healthy }
     }
 }

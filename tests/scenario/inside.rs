@@ -49,6 +49,26 @@ async fn validate_names_what_is_stuck_but_not_what_is_still_being_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_mirror_pod_that_lags_behind_its_process_is_no_fault() {
+    let world = World::of(SMALL).await;
+    let node = world.instance("control-plane-us-east-1a-1");
+    for (phase, probes, code) in
+        [("Pending", "healthy kube-scheduler", 0), ("Pending", "healthy etcd", 1), ("Unknown", "healthy kube-scheduler", 1)]
+    {
+        let pods = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"].map(|name| {
+            let ready = if name == "kube-scheduler" { "False" } else { "True" };
+            serde_json::json!({
+                "metadata": {"namespace": "kube-system", "name": format!("{name}-{node}")}, "spec": {"nodeName": node},
+                "status": {"phase": phase, "conditions": [{"type": "Ready", "status": ready}]},
+            })
+        });
+        answer(&world, Query::Pods, &serde_json::json!({ "items": pods }).to_string());
+        answer(&world, Query::Manifests, probes);
+        let _ = world.enter("validate").await.expect(code);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_node_is_not_joined_and_is_registered_again() {
     let world = World::of(SMALL).await;
     answer(&world, Query::NodeLabels, LABELS);

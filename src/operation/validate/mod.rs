@@ -220,6 +220,7 @@ impl Examination<'_> {
                 Ok(seen) => pods = seen,
                 Err(error) => problems.push(Diagnostic::new(error)),
             }
+            self.correct_mirror_pods(&mut pods, &answering).await;
             vitals = rest.map(|text| Vitals::parse(&text)).unwrap_or_default();
         }
         let waiting = rows.iter().filter(|row| self.waits_for_network(row)).count();

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use super::{Examination, NodeRow, Validation};
 use crate::cluster::NodeLabels;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{self, Manifests, Query, Stuck, full_etcd, quota_of};
+use crate::inspect::{self, Manifests, Query, SeenPod, Stuck, full_etcd, quota_of};
 use crate::recorded::NodePhase;
 use crate::shell::word;
 use crate::suggestion::Suggest;
@@ -36,6 +36,25 @@ impl Examination<'_> {
         }
         for (slot, answer) in with_pods.into_iter().zip(manifests) {
             self.check_manifests(validation, slot, &Manifests::parse(&answer.unwrap_or_default()));
+        }
+    }
+
+    /// A mirror pod turns Ready up to a minute after its process serves. So one that names no fault is asked itself.
+    pub(super) async fn correct_mirror_pods(&self, pods: &mut [SeenPod], answering: &[String]) {
+        for slot in answering {
+            let Some(node) = self.fleet.machines.get(slot).map(|machine| &machine.node) else { continue };
+            let is_late = |pod: &&mut SeenPod| {
+                let is_mirror = pod.namespace == "kube-system" && pod.name.ends_with(node.as_str());
+                is_mirror && ["Pending", "Running"].contains(&pod.reason.as_str())
+            };
+            let late = Vec::from_iter(pods.iter_mut().filter(is_late));
+            if late.is_empty() {
+                continue;
+            }
+            let healthy = Manifests::parse(&self.ask(Query::Manifests, slot).await.unwrap_or_default()).healthy;
+            for pod in late {
+                pod.ready = healthy.iter().any(|component| pod.name == format!("{component}-{node}"));
+            }
         }
     }
 
