@@ -70,3 +70,19 @@ fn the_map_has_every_module() {
     let missing = modules.into_iter().filter(|name| !page.contains(&format!("\n{name} ")));
     none(missing.collect(), "the map in ARCHITECTURE.md has a line for each module of src");
 }
+
+#[test]
+fn each_feature_that_has_run_names_a_test_that_exists() {
+    let scripts = files("tests").into_iter().filter(|path| path.extension().is_some_and(|end| end == "rs"));
+    let tests: String = scripts.chain(["test".into()]).map(read).collect();
+    let exists = |name: &str| ["fn ", "\"", " "].iter().any(|before| tests.contains(&format!("{before}{name}")));
+    let page = read("docs/tested.md");
+    let rows: Vec<Vec<&str>> = page.lines().map(|line| line.split('|').map(str::trim).collect()).collect();
+    let features: Vec<&Vec<&str>> = rows.iter().filter(|cells| cells.len() == 6).skip(2).collect();
+    assert!(features.len() > 40, "the table has another shape");
+    let is_wrong = |cells: &&&Vec<&str>| match (cells[2], cells[3].trim_matches('`')) {
+        ("real" | "stand-ins" | "memory", name) => name.is_empty() || !exists(name),
+        (level, name) => level != "not run" || !name.is_empty(),
+    };
+    none(features.iter().filter(is_wrong).map(|cells| cells[1..4].join(" | ")).collect(), "rows of docs/tested.md");
+}

@@ -79,9 +79,9 @@ fn every_file_says_what_it_is_for() {
 
 #[test]
 fn every_suite_is_known() {
-    let table = read("CONTRIBUTING.md");
+    let table = read("docs/internals/testing.md");
     let unknown = suites().into_iter().filter(|name| !table.contains(&format!("| `{name}` |")));
-    none(unknown.collect(), "CONTRIBUTING.md has a table of the suites");
+    none(unknown.collect(), "docs/internals/testing.md has a table of the suites");
 }
 
 #[test]
