@@ -86,3 +86,20 @@ fn each_feature_that_has_run_names_a_test_that_exists() {
     };
     none(features.iter().filter(is_wrong).map(|cells| cells[1..4].join(" | ")).collect(), "rows of docs/tested.md");
 }
+
+#[test]
+fn the_index_has_every_page() {
+    let index = read("docs/README.md");
+    let names = pages().into_iter().filter_map(|page| Some(page.strip_prefix("docs").ok()?.to_str()?.to_owned()));
+    let missing = names.filter(|name| !name.contains('/') && name != "README.md" && !index.contains(&format!("]({name})")));
+    none(missing.collect(), "docs/README.md has a line for each page");
+}
+
+/// The test of the example types the commands of its header.
+#[test]
+fn the_production_guide_has_the_commands_of_its_example() {
+    let (guide, spec) = (read("docs/production.md"), read("clusters/production.toml"));
+    let commands: Vec<&str> = spec.lines().filter_map(|line| line.strip_prefix("#   ")?.split("  ").next()).collect();
+    assert!(!commands.is_empty());
+    none(commands.into_iter().filter(|line| !guide.contains(line)).map(Into::into).collect(), "docs/production.md lacks");
+}
