@@ -328,7 +328,7 @@ pub struct RenderArgs {
     pub out: PathBuf,
 }
 
-/// Rebuild a lost state from the tags of the cluster's AWS resources
+/// Rebuild a lost state from the tags of AWS resources, or from the hosts
 ///
 /// Use it when the state is lost, damaged or older than the cluster. Lost keys are read from a control-plane node. The current state is
 /// never replaced, and nothing changes in the account.
