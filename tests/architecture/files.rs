@@ -149,13 +149,17 @@ fn every_template_is_part_of_the_program() {
         |source: Source| source.text.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();
     let shipped = sources("src").into_iter().filter(|source| !source.shipped.trim().is_empty());
     let texts = Vec::<String>::from_iter(shipped.map(without_tests).chain(files("templates").iter().map(read)));
+    // Each part that ends at a quote, with the part before it.
+    let quoted = Vec::from_iter(texts.iter().flat_map(|text| text.split('"').zip(text.split('"').skip(1))));
     let missing = files("templates").into_iter().filter(|path| {
         let name = path.strip_prefix("templates").unwrap_or(path).display().to_string();
-        let short = format!("\"{}\"", path.file_name().unwrap().to_str().unwrap().split('.').next().unwrap());
+        let short = path.file_name().unwrap().to_str().unwrap().split('.').next().unwrap();
         let renderers = if name.starts_with("addons/") { &["template:"][..] } else { &RENDERERS };
-        let mentions = Vec::from_iter(renderers.iter().map(|call| format!("{call}{short}")).chain([format!("{name}\"")]));
-        let is_computed = NAMED_IN.iter().any(|(prefix, file)| name.starts_with(prefix) && read(file).contains(&short));
-        !is_computed && !texts.iter().any(|text| mentions.iter().any(|mention| text.contains(mention)))
+        let is_mention = |(before, text): &(&str, &str)| {
+            text.ends_with(&name) || (*text == short && renderers.iter().any(|call| before.ends_with(call)))
+        };
+        let is_named_in = |file: &str| read(file).contains(&format!("\"{short}\""));
+        !NAMED_IN.iter().any(|(prefix, file)| name.starts_with(prefix) && is_named_in(file)) && !quoted.iter().any(is_mention)
     });
     none(missing.map(|path| path.display().to_string()).collect(), "templates that nothing embeds");
 }
