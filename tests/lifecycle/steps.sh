@@ -85,6 +85,7 @@ roll_workers() {
 
 # The only worker is newer than the snapshot.
 restore_snapshot() {
+  kubewright etcd restore latest
   kubewright etcd restore latest --yes
   expect "the Secrets" "$(kubectl get secrets --output name)" secret/kept
   expect_secret
@@ -92,6 +93,7 @@ restore_snapshot() {
 
 upgrade_cluster() {
   publish_new_version
+  kubewright upgrade --to "$new_version"
   kubewright upgrade --to "$new_version" --yes
   local kubelets
   kubelets=$(kubectl get nodes --output 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
