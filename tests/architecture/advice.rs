@@ -63,7 +63,7 @@ const HARMLESS: [(&str, &str, &str); 23] = [
     ("etcdctl.sh.j2", "list_images", "the image is pulled"),
     ("host.sh.j2", "route get", "the host is refused for its address"),
     ("dpkg.sh.j2", "Conffiles", "the plan says that config.toml is replaced"),
-    ("charts.sh.j2", "--filename=waited", "it only explains a failure"),
+    ("charts.sh.j2", "helm/waited", "it only explains a failure"),
     ("leaving.sh.j2", "stuck=", "it only explains a failure"),
     ("look.sh.j2", "df -P", "an empty fact reads as unknown"),
     ("restart.sh.j2", "crictl ps", "the component is restarted, or waited for"),
