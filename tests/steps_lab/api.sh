@@ -175,7 +175,7 @@ END
   # shellcheck disable=SC2317
   logged=$(kube() { case $* in *' logs '*) echo "error in $*" && echo bye ;; *) kubectl --kubeconfig="$ADMIN" "$@" ;; esac } &&
     explain_object default deployment/web | join_lines)
-  expect "$logged" '^too few; its pod web-1: container sidecar has ended with OOMKilled, exit code 137; its log says: error in .*--container=sidecar --previous=true --tail=20; probe failed$'
+  expect "$logged" '^too few; its pod web-1: container sidecar has terminated with OOMKilled, exit code 137; its log says: error in .*--container=sidecar --previous=true --tail=20; probe failed$'
 
   sh /mnt/stuck >/mnt/stuck.txt
   for line in 'unavailable v1beta1.metrics.k8s.io service/gone' 'terminating .* Node - gone example.com/gone$' 'because old Discovery'; do
