@@ -128,13 +128,14 @@ impl EtcdWork {
         let script = |values| crate::recipe::steps::body(self.as_str(), values);
         let asking = |script: String| render("lib/etcdctl.sh.j2", json!({})).map(|tool| tool + &script);
         let reading = |script: String| crate::recipe::steps::etcd_tool().map(|tool| tool + &script);
+        let restarting = |script: String| crate::recipe::steps::restart(&fleet.cluster).map(|functions| functions + &script);
         match self {
             Self::Save { name } => asking(reading(script(json!({"name": name}))?)?),
             Self::Read { name, part, size } => script(json!({"name": name, "size": size, "skip": part.saturating_sub(1)})),
             Self::Drop { name } => script(json!({"name": name})),
             Self::Compact { revision } => asking(script(json!({"revision": revision}))?),
             Self::Defrag if fleet.cluster.has_etcd_apart() => asking(script(json!({"serves_api": false}))?),
-            Self::Defrag => asking(crate::recipe::steps::restart(&fleet.cluster)? + &script(json!({"serves_api": true}))?),
+            Self::Defrag => asking(restarting(script(json!({"serves_api": true}))?)?),
             Self::Disarm => asking(script(json!({}))?),
             // Sent as a stream, by a command of its own.
             Self::Write { .. } => Ok("main() { :; }\n".into()),
@@ -150,7 +151,7 @@ impl EtcdWork {
                     "room": stage.size.saturating_mul(2).saturating_add(256 << 20),
                 }))?)
             }
-            Self::Stop => script(json!({})),
+            Self::Stop => restarting(script(json!({}))?),
             Self::Swap { restore } => script(json!({"restore": restore})),
             Self::Start => {
                 let ring = fleet.pki.encryption.for_restore();
@@ -158,9 +159,9 @@ impl EtcdWork {
                 let role = fleet.machines.get(slot).and_then(|machine| fleet.group_of(machine)).map(|group| group.role);
                 let (member, serves) = (role == Some(fleet.cluster.etcd_role()), role.is_some_and(Role::serves_api));
                 let rotated = serves && ring.phase().is_some();
-                asking(script(
+                asking(restarting(script(
                     json!({"rotated": rotated, "path": file.path, "keys": file.text.expose(), "member": member, "serves": serves}),
-                )?)
+                )?)?)
             }
             Self::Tidy { live } => Ok(crate::recipe::confinement::render_function(&fleet.cluster)?
                 + &script(json!({"live": format!(" {} ", live.join(" "))}))?),

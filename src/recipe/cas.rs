@@ -48,10 +48,7 @@ pub(super) fn rotate(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(),
     list.known_by(&format!("{} {phase:?}", pki.generation()));
     list.add("ca-kubeconfigs", MINUTE, Work::Now(body("ca-kubeconfigs", json!({"bundle": bundle}))?));
     if role.has_static_pods() {
-        let values = json!({
-            "bundle": bundle, "serves": role.serves_api(), "two": pki.trusts_two(),
-            "leave": super::upgrade::has_others(place.cluster),
-        });
+        let values = json!({"bundle": bundle, "serves": role.serves_api(), "two": pki.trusts_two()});
         list.add("ca-components", 45 * MINUTE, Work::Unit(restart(place.cluster)? + &etcd("ca-components", values)?));
         list.mix(&format!("{phase:?}"));
     }

@@ -22,14 +22,15 @@ fn members_with_the_alarm_nospace_vote() {
 
 #[test]
 fn a_restore_disarms_the_alarm_and_makes_room_for_a_snapshot_that_needs_it() {
-    let step = in_this_directory(&etcd("etcd-start", json!({"rotated": false, "member": true, "serves": false})).unwrap());
+    let step = etcd("etcd-start", json!({"rotated": false, "member": true, "serves": false})).unwrap();
+    let step = in_this_directory(&(body("restart", json!({"has_balancer": false})).unwrap() + &step));
     for (size, flag, expected) in
         [("32M", "quota-backend-bytes=33554432", 56_u64), ("9M", "quota-backend-bytes=33554432", 32), ("2G", "name=a", 2576)]
     {
         let script = format!(
             "{step}mkdir -p run manifests kubewright/stopped; truncate -s {size} db; touch alarm\n\
              printf '    - --%s\\n' data-dir=/a {flag} >kubewright/stopped/etcd.yaml\n\
-             sleep() {{ :; }}; here() {{ if [ $1 = alarm ]; then rm alarm; else [ ! -e alarm ]; fi; }}\n\
+             sleep() {{ :; }}; crictl() {{ echo id; }}; here() {{ if [ $1 = alarm ]; then rm alarm; else [ ! -e alarm ]; fi; }}\n\
              main; quota_of manifests/etcd.yaml"
         );
         assert_eq!(run(&[], 1, &script), (true, format!("{}\n", expected << 20)));
@@ -110,7 +111,7 @@ fn the_schedule_writes_to_no_bucket_that_anyone_can_read() {
 #[test]
 fn a_defragmentation_turns_clients_away_and_recognises_a_restart_by_the_kubelet() {
     let step = body("etcd-defrag", json!({"serves_api": true})).unwrap();
-    let around = "others_work() { planes='a\nb'; }; close_door() { is_closed=yes; echo closed; }; open_door() { echo opened; }\n\
+    let around = "others_work() { planes='a\nb'; }; close_api_port() { is_closed=yes; echo closed; }; open_api_port() { echo opened; }\n\
                   within() { :; }; echo 1 >pid\nmain";
     let programs = [("df", "echo 999999999"), ("pgrep", "cat pid"), ("sleep", "")];
     for (defrag, passes, end) in

@@ -215,19 +215,23 @@ fn a_mirror_with_the_path_of_a_project_is_asked_at_that_path() {
 fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens() {
     // Each rule is a file. After each change, this logs what happens to a new connection.
     let iptables = r#"
-        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *) rule=reject ;; esac
+        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *DROP) rule=drop ;; *) rule=reject ;; esac
         case "$*" in *' -I '*) touch $rule ;; *) rm $rule || exit 1 ;; esac
         if [ -e dnat ] && [ -e masquerade ]; then echo forwarded
         elif [ -e dnat ]; then echo lost
         elif [ -e reject ]; then echo refused
+        elif [ -e drop ]; then echo delayed
         else echo served
         fi >>clients"#;
     let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("sleep", "")];
-    for (has_balancer, round) in [(true, "served forwarded served"), (false, "refused served")] {
+    let two = "other True 10.0.0.2\nown True 10.0.0.1";
+    for (has_balancer, planes, round) in
+        [(true, two, "served forwarded served"), (false, two, "refused served"), (true, "own True 10.0.0.1", "delayed served")]
+    {
         let library = body("restart", json!({"has_balancer": has_balancer})).unwrap().replace("/run/", "./");
         let script = format!(
-            "{library}planes='other True 10.0.0.2'\n\
-             for round in 1 2; do close_door; close_door; open_door; uniq clients | xargs; rm clients; done"
+            "{library}planes='{planes}'\n\
+             for round in 1 2; do close_api_port; close_api_port; open_api_port; uniq clients | xargs; rm clients; done"
         );
         assert_eq!(run(&programs, 1, &script), (true, format!("{round}\n{round}\n")));
     }

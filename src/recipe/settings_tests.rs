@@ -227,6 +227,7 @@ impl Plane {
         let body = own
             .replace("systemd-run", "systemd_run")
             .replace("env sleep", "sleep")
+            .replace("/run/kubewright-", &format!("{root}/"))
             .replace("/etc/tmpfiles.d", &format!("{root}/tmpfiles.d"))
             .replace("/etc/kubernetes", &format!("{root}/etc"))
             .replace("/var/lib/kubelet", &format!("{root}/kubelet"));

@@ -20,7 +20,7 @@ fn has_word(line: &str, word: &str) -> bool {
 #[test]
 fn scripts_pause_only_in_the_shared_wait() {
     // How many pauses a script has. None of them waits for the Kubernetes API with a deadline.
-    const PAUSES: [(&str, usize, &str); 21] = [
+    const PAUSES: [(&str, usize, &str); 19] = [
         ("lib/wait", 3, "the shared wait"),
         ("lib/environment", 1, "the factor"),
         ("lib/poll", 1, "kubewright's own question to a unit"),
@@ -31,7 +31,6 @@ fn scripts_pause_only_in_the_shared_wait() {
         ("steps/ipv6", 1, "the machine's address"),
         ("steps/virtual-ip", 2, "keepalived"),
         ("steps/unmanage", 1, "a unit"),
-        ("steps/etcd-stop", 1, "containers that are being stopped"),
         ("steps/etcd-defrag", 1, "a size that stops falling"),
         ("steps/resolved", 1, "systemd-resolved rereads a file"),
         ("steps/ca-kubelet", 1, "a kubelet has to stay up"),
@@ -39,9 +38,8 @@ fn scripts_pause_only_in_the_shared_wait() {
         ("lib/settings-kubelet", 1, "a kubelet has to stay up"),
         ("lib/settings-plane", 2, "a Lease expires, and components have to stay up"),
         ("lib/settings-cluster", 1, "an alarm has to stay off"),
-        ("lib/restart", 1, "requests that are under way"),
+        ("lib/api-port", 1, "requests that are under way"),
         ("lib/swap-static-pod", 1, "the kubelet forgets a pod"),
-        ("lib/leaving", 1, "watches reconnect"),
     ];
     const BETWEEN_TRIES: [&str; 2] = ["steps/login", "queries/reach"];
     let lines = list_lines();
