@@ -92,6 +92,8 @@ pub enum NodeTask {
     RemoveMember,
     /// Brings a bundle's programs and images to a machine that runs an older version; the kubelet goes on with its own.
     Fetch,
+    /// Installs kubeadm and pulls images before the machine's turn in an upgrade.
+    Preinstall,
     /// Brings a control plane's etcd to the patch that its next minor wants.
     PatchEtcd,
     /// Brings this machine to the cluster's version of Kubernetes, where it stands, after the first control plane.
@@ -190,6 +192,7 @@ impl NodeTask {
             Self::MoveLeader => &leaving::MOVE_LEADER,
             Self::RemoveMember => &leaving::REMOVE_MEMBER,
             Self::Fetch => &upgrading::FETCH,
+            Self::Preinstall => &upgrading::PREINSTALL,
             Self::PatchEtcd => &upgrading::PATCH_ETCD,
             Self::Upgrade => &upgrading::UPGRADE,
             Self::UpgradeFirst => &upgrading::UPGRADE_FIRST,

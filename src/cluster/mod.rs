@@ -269,6 +269,15 @@ pub enum Packages {
 }
 
 impl Cluster {
+    /// The same with another version of Kubernetes, and with that version's bundle if it installs from one.
+    pub fn with_version(&self, kubernetes: KubernetesVersion, bundle: Option<&PathBuf>) -> Self {
+        let packages = match (&self.packages, bundle) {
+            (Packages::Bundle(_), Some(bundle)) => Packages::Bundle(bundle.clone()),
+            (packages, _) => packages.clone(),
+        };
+        Self { kubernetes, packages, ..self.clone() }
+    }
+
     pub fn groups_of(&self, role: Role) -> impl Iterator<Item = &InstanceGroup> {
         self.groups.iter().filter(move |group| group.role == role)
     }

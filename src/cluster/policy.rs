@@ -49,6 +49,9 @@ pub struct Policy {
     pub needs_runtime_config: bool,
     /// The kubelet starts on cgroup v1; if false, only with `failCgroupV1: false`.
     pub cgroup_v1: bool,
+    /// An upgrade to this minor may restart a control-plane node once, which is not kubeadm's documented order. That needs the phases
+    /// of `kubeadm upgrade` from 1.32, and `./test minors` must have passed with it.
+    pub restarts_once: bool,
 }
 
 const CONTAINERD: (u32, u32, u32) = (1, 6, 0);
@@ -66,6 +69,7 @@ const fn row(minor: u32, pause: &'static str, etcd: &'static str, coredns: &'sta
         containerd_minimum: CONTAINERD,
         needs_runtime_config: minor >= 38,
         cgroup_v1: minor < 35,
+        restarts_once: matches!(minor, 32..=37),
     }
 }
 

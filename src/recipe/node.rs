@@ -9,7 +9,7 @@ use super::secrets::Secrets;
 use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
-use super::upgrade::{fetch, patch, upgrade};
+use super::upgrade::{fetch, patch, preinstall, upgrade};
 use super::{adoption, authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
 use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
@@ -121,6 +121,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
             list.named("member", 2 * MINUTE, "etcdctl member remove", Work::Elsewhere(etcd("member", values)?));
         }
         NodeTask::Fetch => fetch(&mut list, place, bundle)?,
+        NodeTask::Preinstall => preinstall(&mut list, place)?,
         NodeTask::PatchEtcd => patch(&mut list, place, bundle)?,
         NodeTask::Upgrade => upgrade(&mut list, place, bundle, false)?,
         NodeTask::UpgradeFirst => upgrade(&mut list, place, bundle, true)?,

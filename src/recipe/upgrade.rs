@@ -1,11 +1,14 @@
-//! The steps that bring a machine to another version of Kubernetes where it stands: kubeadm first, then what it manages, the
-//! kubelet last, so that a Node that tells the new version has all of it.
+//! The steps that upgrade a machine in place: kubeadm first, then what it manages, then the kubelet.
+//!
+//! Where [`restarts_once`] allows it, a control-plane node gets its static pods and its kubelet together, and kubeadm does the rest.
 
 mod etcd;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use etcd::patch;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::bundle::Bundle;
 use super::kubeadm::{self, FOLDER, Place};
@@ -13,7 +16,7 @@ use super::members;
 use super::packages::{apt_packages, bundled, pull};
 use super::runtime::InstalledRelease;
 use super::steps::{List, MINUTE, Work, body, kubelet};
-use crate::cluster::{Cluster, Cni, Hardening, Packages, Role};
+use crate::cluster::{Cluster, Cni, Hardening, Packages, Role, policy};
 
 /// Programs that follow kubeadm.
 const LATER: [&str; 2] = ["kubelet", "kubectl"];
@@ -33,29 +36,69 @@ pub(crate) fn has_others(cluster: &Cluster) -> bool {
     cluster.groups_of(Role::ControlPlane).map(|group| group.slot_count()).sum::<u32>() > 1
 }
 
+/// Whether an upgrade to this cluster's version restarts each control-plane node once. Without crictl, nothing could be rolled back.
+pub(crate) fn restarts_once(cluster: &Cluster) -> bool {
+    let has_crictl = match &cluster.packages {
+        Packages::Apt { .. } => true,
+        Packages::Bundle(root) => Bundle::has(root, "bin/crictl") == Some(true),
+    };
+    policy(cluster.kubernetes).restarts_once && has_crictl
+}
+
+/// What a machine takes from a repository while it still runs its pods: kubeadm and the images of its static pods.
+pub(crate) fn preinstall(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    list.add("packages", 15 * MINUTE, Work::Unit(apt_packages(place.cluster, &["kubeadm"])?));
+    if place.group.role.has_static_pods() {
+        list.add("images", 15 * MINUTE, Work::Unit(pull(place)?));
+    }
+    Ok(())
+}
+
+/// The values of all scripts of an upgrade.
+fn list_values(place: Place<'_>, bundle: Option<&Bundle>, first: bool, restarts_once: bool) -> Result<Value, String> {
+    let cluster = place.cluster;
+    let patches = match kubeadm::patch_files(place)?.is_empty() {
+        true => String::new(),
+        false => format!("{FOLDER}/patches"),
+    };
+    let mut ignored = cluster.components.ignore_preflight_errors.clone();
+    ignored.extend(place.group.settings.ignore_preflight_errors.clone());
+    if !cluster.has_apt() {
+        // Its pod runs the new pause image on any machine, and those that are not there yet have it from nowhere.
+        ignored.push("createjob".into());
+    }
+    Ok(json!({
+        "version": format!("v{}", cluster.kubernetes), "apt": cluster.has_apt(), "first": first, "restarts_once": restarts_once,
+        "config": kubeadm::upgrade_file(cluster, &patches)?, "patches": patches, "ignored": ignored.join(","),
+        "init": kubeadm::init_document(place, vec![])?, "etcd_patch": etcd::describe_available_patch(cluster, bundle),
+    }))
+}
+
 pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>, first: bool) -> Result<(), String> {
     let cluster = place.cluster;
     let control_plane = place.group.role.serves_api();
+    let restarts_once = control_plane && restarts_once(cluster);
     let version = format!("v{}", cluster.kubernetes);
-    let apt = cluster.has_apt();
+    let values = list_values(place, bundle, first, restarts_once)?;
     super::system::runtime(list, cluster, place.group, InstalledRelease::Kept)?;
-    let mut late = String::new();
+    // Defines `from_repository`. The script that follows it has the `main` that counts.
+    let mut repository = String::new();
     match (&cluster.packages, bundle) {
         (Packages::Apt { .. }, _) => {
-            let packages = |programs: &[&str]| apt_packages(cluster, programs);
-            list.add("packages", 15 * MINUTE, Work::Unit(packages(&["kubeadm"])?));
-            late = packages(&LATER)?.replacen("main()", "programs()", 1);
-            if place.group.role.has_static_pods() {
-                list.add("images", 15 * MINUTE, Work::Unit(pull(place)?));
-            }
+            preinstall(list, place)?;
+            repository = apt_packages(cluster, &LATER)?;
         }
         (Packages::Bundle(_), Some(_)) => fetch(list, place, bundle)?,
         (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
     }
     list.add("cri", 2 * MINUTE, Work::Now(super::runtime::script("cri", cluster, place.group)?));
     list.add("kubelet", MINUTE, Work::Now(kubelet(place, true)?));
+    if first || restarts_once {
+        list.add("preflight", 15 * MINUTE, Work::Unit(body("upgrade-preflight", values.clone())?));
+        list.mix(&version);
+    }
     etcd::write_raft_snapshot(list, place)?;
-    let programs = Work::Unit(late + &body("upgrade-kubelet", json!({"version": version, "apt": apt}))?);
+    let programs = Work::Unit(repository.clone() + &body("upgrade-kubelet", values.clone())?);
     if place.group.role == Role::Etcd {
         members::configure(list, place, true)?;
         list.add("programs", 15 * MINUTE, programs);
@@ -64,24 +107,12 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     if kubeadm::patches_follow_version(place) {
         list.add("patches", MINUTE, Work::Now(super::steps::files(None, kubeadm::patch_files(place)?)?));
     }
-    let patches = match kubeadm::patch_files(place)?.is_empty() {
-        true => String::new(),
-        false => format!("{FOLDER}/patches"),
-    };
-    let mut ignored = cluster.components.ignore_preflight_errors.clone();
-    ignored.extend(place.group.settings.ignore_preflight_errors.clone());
-    if !apt {
-        // Its pod runs the new pause image on any machine, and those that are not there yet have it from nowhere.
-        ignored.push("createjob".into());
+    if control_plane {
+        let script = repository + &members::with_manifests(place, "upgrade-static-pods", values.clone())?;
+        list.add("static-pods", 45 * MINUTE, Work::Unit(script));
     }
-    let leave = control_plane && has_others(cluster);
-    let ignored = ignored.join(",");
-    let config = kubeadm::upgrade_file(cluster, &patches)?;
-    let values =
-        json!({"version": version, "first": first, "config": config, "patches": patches, "ignored": ignored, "leave": leave});
     let command = if first { "kubeadm upgrade apply" } else { "kubeadm upgrade node" };
-    let part = if leave { body("part", json!({}))? } else { String::new() };
-    list.named("upgrade", 30 * MINUTE, command, Work::Unit(part + &body("upgrade", values)?));
+    list.named("upgrade", 30 * MINUTE, command, Work::Unit(body("upgrade", values)?));
     // `upgrade node` reads it from the cluster: without this the next hop would be taken for done.
     list.mix(&version);
     if control_plane {
@@ -96,272 +127,10 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
             super::confinement::add_step(list, cluster)?;
         }
     }
-    list.add("programs", 15 * MINUTE, programs);
+    if !restarts_once {
+        list.add("programs", 15 * MINUTE, programs);
+    }
     let ready = cluster.network.cni != Cni::None;
     list.add("ready", 10 * MINUTE, Work::Registered { ready, version: Some(cluster.kubernetes) });
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-    use std::process::Command;
-
-    use super::super::kubeadm::Place;
-    use super::super::steps::Step;
-    use super::super::{Bundle, Machine};
-    use super::*;
-    use crate::cluster::KubernetesVersion;
-
-    fn cluster(version: &str) -> Cluster {
-        let mut cluster = crate::desired::fixture::cluster();
-        cluster.kubernetes = version.parse().unwrap();
-        cluster.network.cni = Cni::None;
-        cluster.packages = Packages::Apt { mirror: None, signing_key: None, key_text: None };
-        cluster
-    }
-
-    fn steps(cluster: &Cluster, role: Role, first: bool, bundle: Option<&Bundle>) -> Vec<Step> {
-        let group = cluster.groups_of(role).next().unwrap();
-        let machine = Machine {
-            is_customized: false,
-            federation: None,
-            trusts_two_cas: false,
-            spot: None,
-            virtual_ip: None,
-            login: Default::default(),
-            host: Default::default(),
-            peers: Default::default(),
-            slot: "x-1".into(),
-            group: group.name.clone(),
-            node: "i-1".into(),
-            instance: "i-1".into(),
-            zone: "us-east-1a".into(),
-            private_address: "10.20.0.4".into(),
-            public_address: None,
-            host_keys: vec![],
-            marks: Default::default(),
-        };
-        let mut list = List(vec![]);
-        upgrade(&mut list, Place { cluster, group, machine: &machine }, bundle, first).unwrap();
-        list.0
-    }
-
-    fn body_of(step: &Step) -> &str {
-        match &step.work {
-            Work::Now(body) | Work::Unit(body) | Work::Upload { body, .. } => body,
-            _ => "",
-        }
-    }
-
-    fn sh(script: &str) -> (bool, String) {
-        let output = Command::new("sh").args(["-c", script]).output().unwrap();
-        (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
-    }
-
-    #[test]
-    fn the_kubelet_comes_last_and_another_version_is_another_step() {
-        for (role, first) in [(Role::ControlPlane, true), (Role::ControlPlane, false), (Role::Node, false)] {
-            let [old, new] = ["1.34.2", "1.35.4"].map(|version| steps(&cluster(version), role, first, None));
-            let names: Vec<&str> = new.iter().map(|step| step.name.as_str()).collect();
-            let order = ["packages", "kubelet", "upgrade", "programs", "ready"].map(|name| names.iter().position(|n| *n == name));
-            assert!(order.iter().all(Option::is_some) && order.is_sorted(), "{names:?}");
-            assert_eq!(names.contains(&"api"), role == Role::ControlPlane, "{names:?}");
-            for (old, new) in old.iter().zip(&new).filter(|(old, _)| !["cri", "container-runtime"].contains(&old.name.as_str())) {
-                assert_ne!(old.hash, new.hash, "{} is taken for done", new.name);
-            }
-            for step in &new {
-                let (fine, said) = sh(&format!("set -n\n{}", body_of(step)));
-                assert!(fine, "{}: {said}", step.name);
-            }
-            let text = new.iter().map(body_of).collect::<String>();
-            assert_eq!(text.contains("kubeadm upgrade apply"), first);
-            assert_eq!(text.contains("kubeadm upgrade node"), !first);
-        }
-    }
-
-    #[test]
-    fn each_member_gets_its_raft_snapshot_before_etcd_3_7_and_no_other_machine_or_hop_does() {
-        for minor in KubernetesVersion::SUPPORTED_MINORS {
-            let stacked = cluster(&format!("1.{minor}.0"));
-            let mut external = stacked.clone();
-            let mut members = stacked.groups_of(Role::Node).next().unwrap().clone();
-            (members.name, members.role) = ("etcd".parse().unwrap(), Role::Etcd);
-            external.groups.push(members);
-            for (cluster, role, upgrades_etcd) in [
-                (&stacked, Role::ControlPlane, Some("upgrade")),
-                (&stacked, Role::Node, None),
-                (&external, Role::ControlPlane, None),
-                (&external, Role::Etcd, Some("settings")),
-            ] {
-                let steps = steps(cluster, role, false, None);
-                let position = |name: &str| steps.iter().position(|step| step.name == name);
-                match upgrades_etcd.filter(|_| minor == 37) {
-                    Some(later) => assert!(position("raft-snapshot").unwrap() < position(later).unwrap(), "{role:?}"),
-                    None => assert_eq!(position("raft-snapshot"), None, "1.{minor} {role:?}"),
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_kubelet_reads_the_name_servers_of_its_own_machine() {
-        for (resolved, own, names) in [
-            (true, false, Some("/run/systemd/resolve/resolv.conf")),
-            (false, false, Some("/etc/resolv.conf")),
-            (true, true, None),
-        ] {
-            let folder = tempfile::tempdir().unwrap();
-            let root = folder.path().display().to_string();
-            std::fs::create_dir_all(folder.path().join("run/systemd/resolve")).unwrap();
-            if resolved {
-                std::fs::write(folder.path().join("run/systemd/resolve/resolv.conf"), "nameserver 10.0.0.2\n").unwrap();
-            }
-            let mut cluster = cluster("1.34.2");
-            if own {
-                cluster.components.kubelet.insert("resolvConf".into(), "/etc/own".into());
-            }
-            let steps = steps(&cluster, Role::Node, false, None);
-            let body = body_of(steps.iter().find(|step| step.name == "kubelet").unwrap());
-            let (body, _) = body.split_once("  for program in").unwrap();
-            let body = ["/run/systemd/", "/etc/systemd/"]
-                .iter()
-                .fold(body.to_owned(), |body, path| body.replace(path, &(root.clone() + path)));
-            let put = "put() { mkdir -p \"${1%/*}\"; printf %s \"$3\" >\"$1\"; }";
-            assert_eq!(sh(&format!("set -eu\n{put}\n{body}}}\nmain\n")), (true, String::new()));
-            let unit = folder.path().join("etc/systemd/system/kubelet.service.d");
-            let read = |name: &str| std::fs::read_to_string(unit.join(name)).ok();
-            let flag = names.map(|names| format!("[Service]\nEnvironment=KUBELET_RESOLVER_ARGS=--resolv-conf={names}\n"));
-            assert_eq!(read("30-resolver.conf").map(|text| text.replace(&root, "")), flag);
-            // What the spec says of a group comes later, and wins.
-            let start = read("10-kubeadm.conf").unwrap();
-            assert!(start.contains("$KUBELET_CONFIG_ARGS $KUBELET_RESOLVER_ARGS $KUBELET_KUBEADM_ARGS"), "{start}");
-        }
-    }
-
-    #[test]
-    fn an_api_server_parts_with_its_clients_where_there_is_another_one() {
-        for (count, role) in [(3, Role::ControlPlane), (1, Role::ControlPlane), (3, Role::Node)] {
-            let mut cluster = cluster("1.35.4");
-            cluster
-                .groups
-                .iter_mut()
-                .filter(|group| group.role == Role::ControlPlane)
-                .for_each(|group| group.set_slot_count(count));
-            let steps = steps(&cluster, role, false, None);
-            let body = body_of(steps.iter().find(|step| step.name == "upgrade").unwrap());
-            // The API server answers again at the third question; nothing of kubeadm runs before.
-            let tools = "crictl() { [ \"$1\" = ps ] && echo api || echo crictl \"$1\"; }\nn=0\nme() { echo i-1; }\n\
-                         is_api_server_ready() { n=$((n + 1)); echo \"ask $n\"; [ $n = 3 ]; }\nkubeadm() { echo kubeadm \"$1\"; }\n";
-            let body =
-                body.replace("crictl stop --timeout 20 \"$id\" >/dev/null", "crictl stop").replace("  prune_backups\n", "");
-            let silenced = "exec 3>&1\nxargs() { echo \"$2 $3\" >&3; }\nkube() { echo \"$2 $3\" >&3; echo True; }\n";
-            let output = Command::new("sh")
-                .args(["-c", &format!("{}{silenced}{body}{tools}main\n", crate::recipe::scripts_tests::prelude())])
-                .output()
-                .unwrap();
-            let said = String::from_utf8(output.stdout).unwrap();
-            let parts = if (count, role) == (3, Role::ControlPlane) {
-                "crictl stop\ncrictl rm\nask 1\nask 2\nask 3\nget node\n"
-            } else {
-                ""
-            };
-            assert_eq!(said, format!("{parts}kubeadm upgrade\n"), "{count} {role:?}");
-        }
-    }
-
-    fn bundle(root: &Path, version: &str) -> Bundle {
-        // `kubeadm version -o short` says nothing but the version.
-        let program = format!("#!/bin/sh\n[ \"$1\" != version ] || exec echo v{version}\necho Kubernetes v{version}\n");
-        let mut sums = String::new();
-        for path in ["bin/kubeadm", "bin/kubelet", "bin/kubectl", "systemd/kubelet.service"] {
-            let file = root.join(path);
-            std::fs::create_dir_all(file.parent().unwrap()).unwrap();
-            std::fs::write(&file, format!("{program}# {path}\n")).unwrap();
-            let output = Command::new("sha256sum").arg(&file).output().unwrap();
-            sums += &format!("{}  {path}\n", String::from_utf8_lossy(&output.stdout).split(' ').next().unwrap());
-        }
-        std::fs::write(root.join("VERSION"), version).unwrap();
-        std::fs::write(root.join("SHA256SUMS"), sums).unwrap();
-        let version: KubernetesVersion = version.parse().unwrap();
-        assert_eq!(Bundle::version(root), Ok(version));
-        Bundle::load(root, version, Cni::None).unwrap()
-    }
-
-    #[test]
-    fn what_was_unpacked_before_a_loss_of_power_is_not_believed() {
-        let folder = tempfile::tempdir().unwrap();
-        let root = folder.path().display().to_string();
-        let incoming = folder.path().join("var/bundle/incoming");
-        std::fs::create_dir_all(&incoming).unwrap();
-        let bundle = bundle(&incoming, "1.35.4");
-        let mut cluster = cluster("1.35.4");
-        cluster.packages = Packages::Bundle(incoming.clone());
-        let steps = steps(&cluster, Role::Node, false, Some(&bundle));
-        let body = body_of(steps.iter().find(|step| step.name == "packages").unwrap());
-        let body =
-            ["/usr/bin/", "/etc/systemd/"].iter().fold(body.to_owned(), |body, path| body.replace(path, &(root.clone() + path)));
-        let plain = std::fs::read(incoming.join("bin/kubeadm")).unwrap();
-        for file in ["bin/kubeadm", "bin/kubelet", "bin/kubectl", "systemd/kubelet.service"] {
-            let (from, to) = (incoming.join(file), incoming.join(format!("packed/{file}.zst")));
-            std::fs::create_dir_all(to.parent().unwrap()).unwrap();
-            std::fs::write(to, zstd::encode_all(std::fs::File::open(&from).unwrap(), 3).unwrap()).unwrap();
-            std::fs::remove_file(from).unwrap();
-        }
-        let run =
-            |lost: &str| sh(&format!("set -eu\nDIR={root}/var\nfail() {{ echo \"$*\" >&2; exit 1; }}\n{lost}\n{body}\nmain\n")).0;
-        assert!(!run("chmod() { exit 1; }"), "the power goes when all is unpacked");
-        std::fs::write(incoming.join("bin/kubeadm"), "half").unwrap();
-        assert!(run(""));
-        assert_eq!(std::fs::read(folder.path().join("usr/bin/kubeadm")).unwrap(), plain);
-    }
-
-    #[test]
-    fn the_kubelet_of_a_bundle_waits_until_kubeadm_is_through() {
-        let folder = tempfile::tempdir().unwrap();
-        let (machine, incoming) = (folder.path().join("machine"), folder.path().join("machine/var/bundle/incoming"));
-        std::fs::create_dir_all(incoming.parent().unwrap()).unwrap();
-        let bundle = bundle(&incoming, "1.35.4");
-        let mut cluster = cluster("1.35.4");
-        cluster.packages = Packages::Bundle(incoming);
-        let steps = steps(&cluster, Role::Node, false, Some(&bundle));
-        let run = |name: &str, from: &str, to: &str| {
-            let step = steps.iter().find(|step| step.name == name).unwrap();
-            let root = machine.display().to_string();
-            let body = body_of(step).replace("/usr/bin/", &format!("{root}/usr/bin/")).replace(from, to);
-            let body =
-                ["/etc/systemd/", "/etc/kubernetes/"].iter().fold(body, |body, path| body.replace(path, &(root.clone() + path)));
-            let tools = "fail() { echo \"$*\" >&2; exit 1; }\nput() { :; }\nctr() { return 1; }\n\
-                         systemctl() { [ \"$1\" = enable ] || echo \"$@\" >>\"$DIR/calls\"; }\n";
-            sh(&format!("set -eu\nDIR={root}/var\nPATH={root}/usr/bin:$PATH\n{tools}{body}\nmain\n"))
-        };
-        let has = |path: &str| machine.join(path).is_file();
-        let is_old = |path: &str| std::fs::read_to_string(machine.join(path)).unwrap().contains("v1.34.2");
-        for old in ["usr/bin/kubelet", "usr/bin/kubectl"] {
-            std::fs::create_dir_all(machine.join("usr/bin")).unwrap();
-            std::fs::write(machine.join(old), "#!/bin/sh\necho Kubernetes v1.34.2\n").unwrap();
-            std::fs::set_permissions(machine.join(old), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-        }
-        for again in [false, true] {
-            assert_eq!(run("packages", "v1.35.4", "v1.35.4"), (true, String::new()), "again: {again}");
-            assert!(has("usr/bin/kubeadm") && has("etc/systemd/system/kubelet.service"));
-            assert!(
-                is_old("usr/bin/kubelet") && is_old("usr/bin/kubectl"),
-                "the old kubelet may be started again before kubeadm is through"
-            );
-            assert!(has("var/bundle/held/kubelet") && has("var/bundle/held/kubectl"));
-            assert_eq!(run("kubelet", "v1.35.4", "v1.35.4"), (true, String::new()), "the old kubelet still has to run");
-            let (fine, said) = run("kubelet", "= 'v1.35.4' ] || fail \"kubelet", "= 'v1.36.0' ] || fail \"kubelet");
-            assert!(!fine && said.contains("kubelet is v1.35.4, not"), "a wrong one is found before kubeadm runs: {said}");
-        }
-        for again in [false, true] {
-            assert_eq!(run("programs", "v1.35.4", "v1.35.4"), (true, String::new()), "again: {again}");
-            assert!(!is_old("usr/bin/kubelet") && !is_old("usr/bin/kubectl") && !has("var/bundle/held/kubelet"));
-            assert_eq!(run("kubelet", "v1.35.4", "v1.35.4"), (true, String::new()), "a run that is gone on with");
-        }
-        let calls = std::fs::read_to_string(machine.join("var/calls")).unwrap();
-        assert!(calls.starts_with("daemon-reload\nrestart kubelet\n"), "{calls}");
-        let (fine, said) = run("programs", "v1.35.4", "v1.36.0");
-        assert!(!fine && said.contains("kubelet is v1.35.4, not v1.36.0"), "{said}");
-    }
 }

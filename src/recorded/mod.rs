@@ -258,6 +258,9 @@ pub struct Node {
     pub adopted: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<Migration>,
+    /// A control-plane node reports its new version before `kubeadm upgrade` has run, so only this says that more is left to do.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub upgrade_begun: bool,
 }
 
 /// When a run first saw an instance stopped. EC2 tells no time for one that has shut itself down.
@@ -300,6 +303,7 @@ impl Node {
             seen_stopped: None,
             adopted: false,
             migration: None,
+            upgrade_begun: false,
         }
     }
 

@@ -50,6 +50,7 @@ pub enum BeforeTask {
     NetworkRelease,
     Addons,
     BootstrapData,
+    ControlPlaneUpgrade,
 }
 
 /// One part of the single write after a task has succeeded.
@@ -75,6 +76,7 @@ enum AfterTask {
     Migrated,
     MigrationEnded,
     Refreshed,
+    Upgraded,
     Uncordoned,
     Forgotten,
 }
@@ -137,11 +139,12 @@ fn list_writes(task: NodeTask) -> Bookkeeping {
         Task::Migrate => (&[], &[After::Migrated]),
         Task::Uncordon => (&[], &[After::Uncordoned]),
         Task::Forget => (&[], &[After::Forgotten]),
+        Task::Upgrade | Task::UpgradeFirst => (&[Before::ControlPlaneUpgrade], &[After::Upgraded]),
         // `announce` and the task's phase say all of these.
         Task::Cordon | Task::Evict | Task::DeletePods | Task::Drain | Task::Reset => (&[], &[]),
         // The cluster itself tells whether these are done.
         Task::Register | Task::MoveLeader | Task::RemoveMember | Task::Fetch | Task::PatchEtcd => (&[], &[]),
-        Task::Upgrade | Task::UpgradeFirst | Task::Renew | Task::Identify => (&[], &[]),
+        Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
         // Their operations keep records of their own.
         Task::Rekey | Task::Encrypt | Task::RotateCa | Task::PublishCa | Task::Adopt | Task::Unmanage => (&[], &[]),
         Task::BeforeLeave => (&[], &[]),
@@ -181,6 +184,7 @@ impl State {
             BeforeTask::CustomizationIfAny => target.customization.is_some(),
             BeforeTask::CiliumValuesIfOther => self.cilium_values != target.cilium_values,
             BeforeTask::NetworkRelease => self.network_release.is_some(),
+            BeforeTask::ControlPlaneUpgrade => target.role.is_some_and(Role::serves_api),
             _ => true,
         };
         list_writes(task).before.iter().filter(is_needed).copied().collect()
@@ -201,6 +205,7 @@ impl State {
             (_, None) => {}
             (BeforeTask::Settings, Some(node)) => node.settings = begun,
             (BeforeTask::Runtime, Some(node)) => node.settings = begun.map(|told| Told { lasting: AppliedDigest::Begun, ..told }),
+            (BeforeTask::ControlPlaneUpgrade, Some(node)) => node.upgrade_begun = true,
             (BeforeTask::Peers, Some(node)) => node.unpointed = true,
             (BeforeTask::VirtualIp, Some(node)) => node.virtual_ip = Some(VirtualIp::default()),
             (BeforeTask::Logins | BeforeTask::LoginsIfOther, Some(node)) => node.authentication = Some(AppliedDigest::Begun),
@@ -264,6 +269,7 @@ impl State {
             (AfterTask::SshKey, Some(node)) => node.authorize(target.key.clone()),
             (AfterTask::Upkeep, Some(node)) => node.upkeep = target.role.map_or(0, upkeep),
             (AfterTask::Snapshot, Some(node)) => node.snapshot = Some(now.to_string()),
+            (AfterTask::Upgraded, Some(node)) => node.upgrade_begun = false,
             (AfterTask::Uncordoned, Some(node)) => node.cordoned = false,
         }
     }

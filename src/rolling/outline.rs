@@ -52,8 +52,7 @@ pub fn outlined(view: &View, at_once: usize) -> Outline {
                 lines.push(Line { at: view.now - begun, step, quorum });
             }
             Decision::Wait { until, .. } => {
-                let ends =
-                    |machine: &Machine| machine.work.as_ref().map(|work| machine.since + takes(machine, work, view.balanced));
+                let ends = |machine: &Machine| machine.work.as_ref().map(|work| machine.since + takes(machine, work, &view));
                 let next = view.machines.iter().filter_map(ends).min().unwrap_or(until).min(until);
                 view.now = next.max(view.now);
                 // Nobody who is silent now begins to talk: the roll would wait for ever.
@@ -118,19 +117,21 @@ fn never(machine: &Machine) -> bool {
 }
 
 /// Seconds that a work usually takes; a drain that nothing can end has all of its time.
-fn takes(machine: &Machine, work: &Work, balanced: bool) -> Time {
+fn takes(machine: &Machine, work: &Work, view: &View) -> Time {
     match work {
         Work::Drain { within, force: false } if never(machine) => *within,
         // AWS takes three to five minutes for a new target.
-        Work::Publish if balanced => 240,
+        Work::Publish if view.balanced => 240,
+        Work::Upgrade { .. } if !view.groups.get(machine.group).is_some_and(|group| group.control_plane) => 20,
+        Work::Upgrade { .. } if view.restarts_once => 50,
         work => work.usual(),
     }
 }
 
 /// Ends what has taken its usual time.
 fn finish(view: &mut View) {
-    let (now, to, is_apart, balanced) = (view.now, view.to, view.has_etcd_apart(), view.balanced);
-    let done = |machine: &Machine| machine.work.clone().filter(|work| machine.since + takes(machine, work, balanced) <= now);
+    let (now, to, is_apart) = (view.now, view.to, view.has_etcd_apart());
+    let done = |machine: &Machine| machine.work.clone().filter(|work| machine.since + takes(machine, work, view) <= now);
     let ended: Vec<(usize, Work)> =
         view.machines.iter().enumerate().filter_map(|(place, machine)| Some((place, done(machine)?))).collect();
     let mut gone = vec![];
@@ -171,7 +172,7 @@ fn finish(view: &mut View) {
             Work::Refresh => (machine.behind, machine.health) = (vec![], Health::Ready),
             Work::Replace => (machine.behind, machine.drained) = (vec![], false),
             Work::Upgrade { to, .. } | Work::UpgradeEtcd { to } => {
-                (machine.kubelet, machine.health) = (Some(to), Health::Ready);
+                (machine.kubelet, machine.health, machine.upgrade_begun) = (Some(to), Health::Ready, false);
                 machine.api = control_plane.then_some(to);
                 has(&mut view.members, &machine.instance, etcd_version(policy(to).etcd));
             }

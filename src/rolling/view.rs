@@ -36,6 +36,8 @@ pub struct View {
     pub then: Option<KubernetesVersion>,
     /// Patch of etcd that its members need before the first of them gets the next minor, which this version brings.
     pub etcd: Option<EtcdVersion>,
+    /// A control-plane node gets its static pods and its kubelet in one restart.
+    pub restarts_once: bool,
     /// Machines that need an update are refreshed in place instead of being replaced.
     pub refreshes: bool,
     /// The API has a load balancer.
@@ -101,6 +103,8 @@ pub struct Machine {
     pub kubelet: Option<KubernetesVersion>,
     /// The version of a control plane's own API server.
     pub api: Option<KubernetesVersion>,
+    /// Its upgrade has not finished, whatever versions it reports.
+    pub upgrade_begun: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -293,6 +297,7 @@ impl Machine {
             blockers: vec![],
             kubelet: None,
             api: None,
+            upgrade_begun: false,
         }
     }
 

@@ -14,6 +14,18 @@ pub(super) const FETCH: Description = Description {
     phase_after: None,
 };
 
+pub(super) const PREINSTALL: Description = Description {
+    name: "preinstall",
+    words: Tense { now: "installing kubeadm on", done: "installed kubeadm on", passive: "given the new kubeadm" },
+    left: "the node keeps running with its old kubelet",
+    timeline: TimelinePhase::PrepareMachines,
+    runs: Runs::Alone,
+    journal: Journal::Trusted,
+    secrets: &[],
+    effects: &[Effect::Installs],
+    phase_after: None,
+};
+
 pub(super) const PATCH_ETCD: Description = Description {
     name: "patch-etcd",
     words: Tense { now: "patching etcd of", done: "patched etcd of", passive: "given a newer etcd" },

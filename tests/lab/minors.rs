@@ -1,6 +1,6 @@
 //! Every minor from 1.29 to 1.37 on real Kubernetes, installed from the lab's apt repository.
 
-use kubewright::cluster::policy::etcd::bridge;
+use kubewright::cluster::policy::{etcd::bridge, policy};
 use libtest_mimic::Trial;
 
 use crate::lab::hosts::{applied, done, restores};
@@ -54,22 +54,28 @@ pub fn apply_flannel(cluster: &Cluster<'_>) {
     cluster.ok(&["validate", "--wait", "5m"]);
 }
 
-fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
+pub fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
+    create_from(lab, version, MINIMAL, version >= TO)
+}
+
+pub fn create_from<'a>(lab: &'a Lab, version: &str, example: &str, allows_cgroup_v1: bool) -> (Cluster<'a>, Spec) {
     provide(lab, version);
     let cluster = Cluster::real(lab, "minor", false);
-    let spec = if version >= TO { on_cgroup_v1(&cluster.spec(MINIMAL)) } else { cluster.spec(MINIMAL) };
+    let spec = if allows_cgroup_v1 { on_cgroup_v1(&cluster.spec(example)) } else { cluster.spec(example) };
     let spec = from_apt(lab, &spec).set("schema", "kubernetes", &format!("{version:?}"));
     applied(&cluster, "create", &spec, &[]);
     apply_flannel(&cluster);
     (cluster, spec)
 }
 
-fn assert_runs(cluster: &Cluster<'_>, version: &str) {
+pub fn assert_runs(cluster: &Cluster<'_>, version: &str) {
     cluster.ok(&["validate", "--wait", "5m", "--network"]).says(&["Pods reach each other"]);
     let kubelets = cluster.kubectl(&["get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.kubeletVersion}"]);
-    assert_eq!(kubelets, format!("v{version} v{version}"));
+    assert_eq!(kubelets, vec![format!("v{version}"); machines(cluster.lab).len()].join(" "));
     let server = cluster.kubectl(&["get", "--raw", "/version"]);
     assert!(server.contains(&format!("\"v{version}\"")), "{server}");
+    let proxy = cluster.kubectl(&["-n", "kube-system", "get", "daemonset", "kube-proxy", "-o", "jsonpath={..image}"]);
+    assert!(proxy.ends_with(version), "{proxy}");
     cluster.ok(&["update", "--detailed-exitcode"]);
 }
 
@@ -110,6 +116,19 @@ pub fn images(cluster: &Cluster<'_>, version: &str) -> Vec<std::path::PathBuf> {
     images.chain(patched_etcd).collect()
 }
 
+/// The repository gets the packages, and the machines get the images: the lab has no registry to pull from.
+pub fn publish(cluster: &Cluster<'_>, version: &str) {
+    provide(cluster.lab, version);
+    for image in images(cluster, version) {
+        machines(cluster.lab).iter().for_each(|machine| machine.import(&image));
+    }
+}
+
+fn list_certificates(lab: &Lab) -> String {
+    machines(lab)[0]
+        .sh("cd /etc/kubernetes; sha256sum admin.conf scheduler.conf pki/apiserver*.crt pki/etcd/peer.crt pki/etcd/server.crt")
+}
+
 fn upgrades(lab: &Lab, first: &str) {
     let (cluster, mut spec) = create(lab, first);
     cluster.kubectl(&["create", "secret", "generic", "first", "--from-literal=word=kept"]);
@@ -118,12 +137,14 @@ fn upgrades(lab: &Lab, first: &str) {
             applied(&cluster, "update", &on_cgroup_v1(&spec), &[]);
         }
         spec = spec.set("schema", "kubernetes", &format!("{version:?}"));
-        provide(lab, version);
-        // The lab has no registry to pull from.
-        for image in images(&cluster, version) {
-            machines(lab).iter().for_each(|machine| machine.import(&image));
-        }
+        publish(&cluster, version);
+        let before = list_certificates(lab);
         done(&cluster, &["upgrade", "--to", version], &[]).says(&[&format!("Upgraded to {version}")]);
+        assert!(list_certificates(lab).lines().all(|line| !before.contains(line)), "a certificate was not renewed");
+        if policy(version.parse().expect("a version")).restarts_once {
+            let output = machines(lab)[0].sh("cat $(ls -t /var/lib/kubewright/run/kubewright-upgrade-*.out | head -n 1)");
+            assert!(output.contains("are equal") && !output.contains("Waiting for the kubelet to restart"), "{output}");
+        }
         assert_runs(&cluster, version);
         assert_eq!(cluster.kubectl(&["get", "secret", "first", "-o", "jsonpath={.data.word}"]), "a2VwdA==");
     }

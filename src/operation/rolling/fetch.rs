@@ -8,17 +8,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::apply::{Event, Failure, NodeInputs, Outcome, World};
-use crate::cluster::{Cluster, KubernetesVersion, Packages};
+use crate::cluster::{Cluster, KubernetesVersion, Packages, UpgradeBy};
+use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
 use crate::plan::Action;
 use crate::recipe::Bundle;
+use crate::task::NodeTask;
 
 use super::{End, run, steps};
 
 /// With `force` a machine that cannot be reached is passed by.
 pub(super) async fn fetch(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed: &Observed, force: bool) -> (Outcome, End) {
-    let plan = steps::fetched(&world.record.state());
+    let plan = steps::on_joined(&world.record.state(), NodeTask::Fetch, |_| true);
     let mut outcome = run::tried(world, Arc::clone(inputs), observed, &plan).await;
     if force {
         outcome.failed.retain(|failed| {
@@ -31,6 +33,20 @@ pub(super) async fn fetch(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed
     }
     let end = end_of(&outcome, |action| format!("{} cannot be upgraded", action.resource));
     (outcome, end)
+}
+
+/// Downloads on all machines at once, so that none waits for them while it is drained. A machine's own upgrade repeats what fails here.
+/// The version must be registered: only an upgrade works with another kubeadm than the spec's.
+pub(super) async fn preinstall(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed: &Observed) -> Outcome {
+    let cluster = &inputs.cluster;
+    let installs = |slot: &str| {
+        let group = Slot::read(slot, cluster.region()).and_then(|slot| cluster.group(&slot.group));
+        let is_in_place =
+            group.is_some_and(|group| group.role.has_kubelet() && group.rolling_update.upgrade == UpgradeBy::InPlace);
+        is_in_place && cluster.has_apt()
+    };
+    let plan = steps::on_joined(&world.record.state(), NodeTask::Preinstall, installs);
+    crate::apply::run(&plan, Arc::clone(world), Some(Arc::clone(inputs)), observed).await
 }
 
 /// `subject` says what the failure of an action means.

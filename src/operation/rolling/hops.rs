@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::apply::{Event, NodeInputs, Outcome, Record};
 use crate::cluster::policy::EtcdVersion;
-use crate::cluster::{Cluster, KubernetesVersion, Packages};
+use crate::cluster::{Cluster, KubernetesVersion};
 use crate::observed::Observed;
 use crate::operation::etcd::{Next, saving_nodes};
 use crate::plan::{Plan, addons};
@@ -18,7 +18,7 @@ use crate::run::opened::Opened;
 use crate::spec::with_version;
 use crate::store::Recorder;
 
-use super::fetch::{end_of, fetch};
+use super::fetch::{end_of, fetch, preinstall};
 use super::observer::Observer;
 use super::upgrade::{UpgradeRequest, Way, arrive, look_around, replaces, rollout};
 use super::{End, run, scaled};
@@ -104,19 +104,6 @@ impl UpgradeRun<'_> {
         Ok((reached, all, End::Done))
     }
 
-    /// The cluster of this version, and the folder of its bundle if that moves.
-    fn model<'a>(&self, to: KubernetesVersion, bundle: Option<&'a PathBuf>) -> (Cluster, Option<&'a Path>) {
-        let mut cluster = Cluster { kubernetes: to, ..self.recorder.state().model.clone() };
-        let moved = match (&mut cluster.packages, bundle) {
-            (Packages::Bundle(path), Some(bundle)) if path != bundle => {
-                path.clone_from(bundle);
-                Some(bundle.as_path())
-            }
-            _ => None,
-        };
-        (cluster, moved)
-    }
-
     /// The version becomes the spec's before the first machine moves, so that whoever comes next knows where it was going.
     async fn register(&self, cluster: &Cluster, moved: Option<&Path>) -> Result<(), OperationError> {
         let state = self.recorder.state();
@@ -147,7 +134,9 @@ impl UpgradeRun<'_> {
         bundle: Option<&PathBuf>,
         observed: Observed,
     ) -> Result<(Outcome, End), OperationError> {
-        let (cluster, moved) = self.model(to, bundle);
+        let registered = &self.recorder.state().model;
+        let cluster = registered.with_version(to, bundle);
+        let moved = bundle.map(PathBuf::as_path).filter(|_| cluster.packages != registered.packages);
         if let Some(text) = unbundled(&cluster) {
             (self.run.events)(Event::Note(text));
         }
@@ -157,11 +146,12 @@ impl UpgradeRun<'_> {
         let world = self.run.with_nodes(nodes).world(&self.opened.cloud, &self.opened.state.uid, record);
         let pki = pki_of(&self.run.env, &self.opened.store, self.run.lock).await?;
         let inputs = Arc::new(NodeInputs { cluster: cluster.clone(), pki, in_place: true });
-        let (fetched, end) = fetch(&world, &inputs, &observed, self.request.force).await;
+        let (mut fetched, end) = fetch(&world, &inputs, &observed, self.request.force).await;
         if end != End::Done {
             return Ok((fetched, end));
         }
         self.register(&cluster, moved).await?;
+        fetched.done.extend(preinstall(&world, &inputs, &observed).await.done);
         let cloud = Arc::clone(&self.opened.cloud);
         let observer = Observer { env: &self.run.env, cloud, nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
         let mut rollout = rollout(&cluster, self.request, (to, then), observed)?;

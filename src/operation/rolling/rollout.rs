@@ -27,6 +27,8 @@ pub(super) struct Rollout {
     pub then: Option<KubernetesVersion>,
     /// What etcd's members need before it.
     pub etcd: Option<EtcdVersion>,
+    /// As [`crate::rolling::View::restarts_once`].
+    pub restarts_once: bool,
     /// By instance, why a machine needs an update. A new machine may have the same slot.
     pub behind: BTreeMap<String, Vec<String>>,
     /// Instances that were stopped when this began: somebody may start them meanwhile.
@@ -51,6 +53,7 @@ impl Rollout {
             to: None,
             then: None,
             etcd: None,
+            restarts_once: false,
             behind: BTreeMap::new(),
             stopped: BTreeSet::new(),
             bastions: vec![],

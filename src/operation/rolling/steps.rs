@@ -99,18 +99,18 @@ fn replaced(rollout: &Rollout, state: &State, slot: &str) -> Result<Vec<Action>,
     Ok(actions)
 }
 
-/// Every machine that has joined gets what its next version is made of; beside each other, since nothing that runs is touched.
-pub(super) fn fetched(state: &State) -> Plan {
+/// One task on each chosen machine that has joined, all at once.
+pub(super) fn on_joined(state: &State, task: NodeTask, is_chosen: impl Fn(&str) -> bool) -> Plan {
     let live = |slot: &String, node: &Node| {
         let record = state.resources.get(&ResourceId::Instance(slot.clone()));
         has_joined(node.phase) && record.is_some_and(|record| record.id == node.instance)
     };
-    let slots = state.nodes.iter().filter(|(slot, node)| live(slot, node)).map(|(slot, _)| slot);
+    let slots = state.nodes.iter().filter(|(slot, node)| live(slot, node) && is_chosen(slot)).map(|(slot, _)| slot);
     Plan {
         cluster: state.cluster.clone(),
         uid: state.uid.clone(),
         region: state.region.clone(),
-        actions: slots.map(|slot| task_on(NodeTask::Fetch, slot, None, vec![])).collect(),
+        actions: slots.map(|slot| task_on(task, slot, None, vec![])).collect(),
         ..Plan::default()
     }
 }

@@ -20,6 +20,7 @@ use crate::observed::Observed;
 use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
 use crate::pki::Pki;
+use crate::recipe::upgrade::restarts_once;
 use crate::recorded::State;
 use crate::rolling::upgrade::{blocks, changes, course, images};
 use crate::rolling::{Address, Cordon, Decision, Line, Outline, Time, View, outlined};
@@ -149,6 +150,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
     for (number, &to) in way.hops.iter().enumerate() {
         let patch = way.patch(number);
         (view.to, view.then, view.etcd) = (Some(to), way.hops.get(number + 1).copied(), patch.least);
+        view.restarts_once = restarts_once(&opened.cluster.with_version(to, way.bundles.get(&to)));
         let waiting =
             view.machines.iter().filter(|machine| view.waits(machine)).map(|machine| machine.slot.to_string()).collect();
         let Outline { lines, seconds, end, view: after } = outlined(&view, env.node_limit);
@@ -201,7 +203,7 @@ pub(super) fn arrive(view: &mut View, to: KubernetesVersion) {
     for (machine, _) in view.machines.iter_mut().zip(waits).filter(|(_, waits)| !waits) {
         machine.kubelet = Some(to);
         machine.api = machine.api.map(|_| to);
-        machine.drained = false;
+        (machine.drained, machine.upgrade_begun) = (false, false);
         if machine.cordon == Cordon::Ours {
             machine.cordon = Cordon::No;
         }
@@ -232,6 +234,7 @@ pub(super) fn rollout(
         to: Some(to),
         then,
         etcd: None,
+        restarts_once: restarts_once(cluster),
         behind: BTreeMap::new(),
         stopped: BTreeSet::new(),
         bastions: vec![],

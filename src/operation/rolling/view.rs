@@ -49,6 +49,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         downgrading_from: state.downgrading_from,
         then: rollout.then,
         etcd: rollout.etcd,
+        restarts_once: rollout.restarts_once,
         refreshes: rollout.refreshes(),
         balanced: rollout.observed.behind_balancer().is_some(),
         in_update: rollout.request.dead.then(|| rollout.cluster.name.clone()),
@@ -239,6 +240,7 @@ fn machine(
     };
     Some(Machine {
         kubelet,
+        upgrade_begun: node.is_some_and(|node| node.upgrade_begun),
         api: seen.versions.get(&text).copied().filter(|_| control_plane),
         behind: rollout.behind.get(instance).filter(|_| !memory.refreshed.contains(&text)).cloned().unwrap_or_default(),
         stage,

@@ -53,7 +53,8 @@ pub fn cluster_file(place: Place<'_>) -> Result<String, String> {
     documents(place, vec![], cert_sans(place, false))
 }
 
-fn documents(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>, cert_sans: Vec<String>) -> Result<String, String> {
+/// The InitConfiguration alone, which has all that is particular to a machine.
+pub fn init_document(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>) -> Result<String, String> {
     let api = policy(place.cluster.kubernetes).kubeadm_api;
     let init = InitConfiguration {
         api_version: api.as_str(),
@@ -64,8 +65,13 @@ fn documents(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>, cert_sans:
         patches: patches_of(place),
         timeouts: super::timeouts::all(place.cluster),
     };
+    document("kubeadm/init.yaml.j2", &init)
+}
+
+fn documents(place: Place<'_>, bootstrap_tokens: Vec<BootstrapToken>, cert_sans: Vec<String>) -> Result<String, String> {
+    let api = policy(place.cluster.kubernetes).kubeadm_api;
     let documents = [
-        document("kubeadm/init.yaml.j2", &init)?,
+        init_document(place, bootstrap_tokens)?,
         document("kubeadm/cluster.yaml.j2", &cluster_configuration(place, api, cert_sans))?,
         document(
             "kubeadm/fields.yaml.j2",

@@ -14,8 +14,8 @@ mod timeouts;
 pub(crate) use api_server::WATCH_GRACE_FLAG;
 pub use api_server::{api_server_files, encryption_file};
 pub use build::{
-    Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_file, join_file, join_file_without_token,
-    machine_file, own_server,
+    Discovery, Place, cluster_file, control_plane_endpoint, etcd_urls, init_document, init_file, join_file,
+    join_file_without_token, machine_file, own_server,
 };
 pub(crate) use check::document;
 pub use files::component_files;

@@ -3,27 +3,35 @@
 //! kubeadm's own way, `etcd.local.imageTag`, would be a setting of the whole cluster: an upgrade that finds it keeps that etcd for ever. The image in
 //! the manifest is this machine's alone, and the next `kubeadm upgrade` writes the file anew.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::has_others;
+use crate::cluster::Cluster;
 use crate::cluster::policy::etcd::bridge;
 use crate::recipe::bundle::Bundle;
 use crate::recipe::kubeadm::{self, Place};
-use crate::recipe::steps::{List, MINUTE, Work, body, etcd};
+use crate::recipe::steps::{List, MINUTE, Work, body, etcd, restart};
 
-pub fn patch(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) -> Result<(), String> {
-    let Some(bridge) = bridge(place.cluster.kubernetes) else { return Ok(()) };
+/// `None`: the version needs no patch, or `--force` does without one that the bundle is known to lack.
+pub(super) fn describe_available_patch(cluster: &Cluster, bundle: Option<&Bundle>) -> Option<Value> {
+    let least = bridge(cluster.kubernetes)?.least;
+    let is_lacking = bundle.is_some_and(|bundle| bundle.etcd(least).is_none() && Bundle::images(bundle.root()).is_some());
+    describe_patch(cluster, bundle).filter(|_| !is_lacking)
+}
+
+fn describe_patch(cluster: &Cluster, bundle: Option<&Bundle>) -> Option<Value> {
+    let bridge = bridge(cluster.kubernetes)?;
     let tag = bundle.and_then(|bundle| bundle.etcd(bridge.least)).unwrap_or(bridge.tag);
     let (major, minor, patch) = bridge.least;
-    let serves = place.group.role.serves_api();
-    let leave = serves && has_others(place.cluster);
-    let values = json!({
-        "least": format!("{major}.{minor}.{patch}"), "tag": tag, "pull": bundle.is_none(), "leave": leave,
+    Some(json!({
+        "least": format!("{major}.{minor}.{patch}"), "tag": tag, "pull": bundle.is_none().to_string(),
         "needs_raft_snapshot": bridge.needs_raft_snapshot,
-    });
-    let part = if leave { body("part", json!({}))? } else { String::new() };
-    list.add("etcd-patch", 20 * MINUTE, Work::Unit(part + &etcd("etcd-patch", values)?));
-    if serves {
+    }))
+}
+
+pub fn patch(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) -> Result<(), String> {
+    let Some(values) = describe_patch(place.cluster, bundle) else { return Ok(()) };
+    list.add("etcd-patch", 20 * MINUTE, Work::Unit(restart(place.cluster)? + &etcd("etcd-patch", values)?));
+    if place.group.role.serves_api() {
         list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
     }
     Ok(())
@@ -35,11 +43,8 @@ pub fn write_raft_snapshot(list: &mut List, place: Place<'_>) -> Result<(), Stri
     if !is_needed || place.group.role != place.cluster.etcd_role() {
         return Ok(());
     }
-    let serves = place.group.role.serves_api();
-    let leave = serves && has_others(place.cluster);
-    let part = if leave { body("part", json!({}))? } else { String::new() };
-    let script = etcd("raft-snapshot", json!({"leave": leave, "serves": serves}))?;
-    list.add("raft-snapshot", 20 * MINUTE, Work::Unit(part + &script));
+    let script = etcd("raft-snapshot", json!({"serves": place.group.role.serves_api()}))?;
+    list.add("raft-snapshot", 20 * MINUTE, Work::Unit(restart(place.cluster)? + &script));
     Ok(())
 }
 
@@ -51,6 +56,9 @@ mod tests {
 
     const MANIFEST: &str = "spec:\n  containers:\n  - command:\n    - etcd\n    image: registry.k8s.io/etcd:TAG\n    imagePullPolicy: IfNotPresent\n";
 
+    const SWAP: &str = "begin_swaps() { :; }; answers() { :; }; resume_api_server() { :; }; wait_for_api_server() { echo api; }\n\
+                        swap_static_pod() { echo swap; cp \"$2\" \"$manifest\"; }\n";
+
     /// What becomes of a machine whose etcd is of this tag and whose containerd has these images: whether it went well, the tag in the manifest,
     /// and what was done or said. `starts`: etcd runs with the image that the manifest names then.
     fn patched(tag: &str, has: &[&str], pull: bool, starts: bool) -> (bool, String, String) {
@@ -60,13 +68,13 @@ mod tests {
         std::fs::write(folder.path().join("etcd.yaml"), MANIFEST.replace("TAG", tag)).unwrap();
         let images: String = has.iter().map(|tag| format!("registry.k8s.io/etcd:{tag}\\n")).collect();
         let runs = if starts { "$(sed -n 's/.*etcd:\\([0-9.]*\\).*/\\1/p' \"$manifest\")" } else { "3.5.24" };
-        let prelude = crate::recipe::scripts_tests::prelude();
+        let prelude = crate::recipe::scripts_tests::prelude() + &body("runtime", json!({})).unwrap();
         let tools = format!(
-            "{prelude}DIR={root}\npart() {{ echo part; }}\n\
+            "{prelude}DIR={root}\n{SWAP}\
              ctr() {{ printf '{images}'; }}\ncrictl() {{ echo \"$*\" >&2; }}\n\
              here() {{ [ \"$2\" = health ] || echo \"[{{\\\"Status\\\":{{\\\"version\\\":\\\"{runs}\\\"}}}}]\"; }}\n"
         );
-        let values = json!({"least": "3.5.26", "tag": "3.5.32-0", "pull": pull, "leave": true, "needs_raft_snapshot": false});
+        let values = json!({"least": "3.5.26", "tag": "3.5.32-0", "pull": pull.to_string(), "needs_raft_snapshot": false});
         let script = body("etcd-patch", values).unwrap();
         let script = script.replace("/etc/kubernetes/manifests", &root).replace("/etc/kubernetes", &root);
         let output = Command::new("sh").args(["-c", &format!("{tools}{script}main 2>&1\n")]).output().unwrap();
@@ -79,8 +87,8 @@ mod tests {
     #[test]
     fn a_member_that_is_too_old_gets_the_image_and_another_one_is_left_alone() {
         let did = |done, tag: &str, said: &str| (done, tag.to_owned(), said.to_owned());
-        assert_eq!(patched("3.5.24-0", &["3.5.24-0", "3.5.32-0"], false, true), did(true, "3.5.32-0", "part"));
-        let pulled = "pull registry.k8s.io/etcd:3.5.32-0\npart";
+        assert_eq!(patched("3.5.24-0", &["3.5.24-0", "3.5.32-0"], false, true), did(true, "3.5.32-0", "swap"));
+        let pulled = "pull registry.k8s.io/etcd:3.5.32-0\nswap";
         assert_eq!(patched("3.5.9-0", &["3.5.9-0"], true, true), did(true, "3.5.32-0", pulled));
         // By a run that died after it, or by kubeadm since.
         for tag in ["3.5.26-0", "3.5.32-0", "3.6.5-0"] {
@@ -119,14 +127,14 @@ mod tests {
             write(&format!("member/snap/{:016x}-{:016x}.snap", 2, index + 9), &SNAPSHOT.replace("VERSION", version));
         }
         write("next", &SNAPSHOT.replace("VERSION", "3.6.0"));
-        let prelude = crate::recipe::scripts_tests::prelude();
+        let prelude = crate::recipe::scripts_tests::prelude() + &body("runtime", json!({})).unwrap();
         let tools = format!(
-            "{prelude}DIR={root}\npart() {{ echo part; }}\nkube() {{ echo api >&3; echo ok; }}\nexec 3>&1\n\
+            "{prelude}DIR={root}\n{SWAP}\
              sleep() {{ skipped=$((skipped + 10)); ! {writes} || ! grep -q 'count=100$' \"$manifest\" || cp \"$DIR/next\" \"$DIR/member/snap/ffff.snap\"; }}\n\
              ctr() {{ echo registry.k8s.io/etcd:3.6.13-0; }}\nhere() {{ echo '\"version\":\"3.6.13\"'; }}\n"
         );
         let values = json!({
-            "least": "3.6.11", "tag": "3.6.13-0", "pull": false, "leave": true, "serves": true, "needs_raft_snapshot": true,
+            "least": "3.6.11", "tag": "3.6.13-0", "pull": "false", "serves": true, "needs_raft_snapshot": true,
         });
         let script = body(step, values).unwrap().replace("/etc/kubernetes/manifests", &root).replace("/etc/kubernetes", &root);
         let output = Command::new("sh").args(["-c", &format!("{tools}{script}main 2>&1\n")]).output().unwrap();
@@ -142,13 +150,13 @@ mod tests {
     fn a_member_writes_a_raft_snapshot_unless_its_newest_is_from_etcd_3_6() {
         let passed = |count: &str, output: &str| (true, count.to_owned(), output.to_owned());
         for old in [&[][..], &["3.5.0"], &["3.6.0", "3.5.0"]] {
-            assert_eq!(run_on_member("etcd-patch", "3.6.8-0", old, true), passed("100", "part"), "{old:?}");
-            assert_eq!(run_on_member("raft-snapshot", "3.6.13-0", old, true), passed("100", "part\napi"), "{old:?}");
+            assert_eq!(run_on_member("etcd-patch", "3.6.8-0", old, true), passed("100", "swap"), "{old:?}");
+            assert_eq!(run_on_member("raft-snapshot", "3.6.13-0", old, true), passed("100", "swap\napi"), "{old:?}");
             // kubeadm has upgraded it in a run that was interrupted.
             assert_eq!(run_on_member("raft-snapshot", "3.7.0-0", old, true), passed("10000", ""), "{old:?}");
         }
         for new in [&["3.6.0"][..], &["3.5.0", "3.6.0"]] {
-            assert_eq!(run_on_member("etcd-patch", "3.6.8-0", new, true), passed("10000", "part"), "{new:?}");
+            assert_eq!(run_on_member("etcd-patch", "3.6.8-0", new, true), passed("10000", "swap"), "{new:?}");
             assert_eq!(run_on_member("raft-snapshot", "3.6.13-0", new, true), passed("10000", ""), "{new:?}");
         }
     }

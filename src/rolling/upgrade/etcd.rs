@@ -14,7 +14,9 @@ impl Hop<'_> {
     pub(super) fn is_short(&self, members: &[Member], machine: &Machine) -> bool {
         let has = version(members, machine);
         let is_short = self.view.etcd.zip(has).is_some_and(|(least, has)| is_short(has, least));
-        is_short && !self.is_there(machine) && !self.has_new_api(machine)
+        // The only member is patched within its node's upgrade, so that the API is away once.
+        let is_apart = !self.view.restarts_once || self.planes().count() > 1;
+        is_short && is_apart && !self.is_there(machine) && !self.has_new_api(machine)
     }
 
     /// kubeadm may be in the middle of its upgrade, by a run that died: that is finished, whatever the other members have.

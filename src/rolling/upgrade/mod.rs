@@ -72,8 +72,9 @@ impl<'a> Hop<'a> {
 
     fn is_there(&self, machine: &Machine) -> bool {
         let Some(to) = self.to else { return !self.view.is_asked(machine) };
-        // The kubelet comes last, and starts the static pods anew: an API server that is silent then is waited for, not upgraded again.
-        machine.kubelet == Some(to) && (!self.is_control(machine) || machine.api.is_none_or(|api| api == to))
+        // A kubelet that comes last restarts the static pods: an API server that is silent then is waited for, not upgraded again.
+        let has_api = !self.is_control(machine) || machine.api.is_none_or(|api| api == to);
+        machine.kubelet == Some(to) && has_api && !machine.upgrade_begun
     }
 
     fn has_new_api(&self, machine: &Machine) -> bool {
@@ -176,7 +177,7 @@ impl<'a> Hop<'a> {
 
     /// What a control plane gets back that is there, or that has its patch of etcd before others have theirs.
     fn back(&self, target: &Machine) -> Decision {
-        let until = target.since + SETTLED;
+        let until = target.since + if self.view.restarts_once { 0 } else { SETTLED };
         match target.cordon {
             // The only control-plane node is uncordoned through its own API server, which the new kubelet is about to restart.
             Cordon::Ours if self.planes().count() > 1 || self.view.now >= until => self.step(target, Work::Uncordon),
