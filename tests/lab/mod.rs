@@ -60,6 +60,7 @@ mod terminal;
 mod trouble;
 mod upgrade;
 mod upgrade_replace;
+mod upgrade_speed;
 mod used;
 mod virtual_ip;
 mod vm;
@@ -151,6 +152,8 @@ const REAL: &[(&str, Test)] = &[
     ("without_kube_proxy_a_host_follows_dns_settings_a_restore_and_a_new_ca", services::live_on_a_host),
     ("a_bundle_that_is_downloaded_from_a_mirror_makes_a_cluster", bundle::makes_a_cluster),
     ("one_flag_is_timed_beside_an_edit_of_the_manifest", speed::settings),
+    ("an_upgrade_of_two_nodes_is_timed_beside_kubeadm", upgrade_speed::one_and_one),
+    ("an_upgrade_of_six_nodes_is_timed_beside_kubeadm", upgrade_speed::three_and_three),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];

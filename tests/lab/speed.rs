@@ -16,7 +16,7 @@ const FLAGS: [(&str, &str, &str, [&str; 2]); 3] = [
 ];
 
 /// Seconds in all, and seconds without an answer of the API.
-fn measure(api: &Probe, work: impl FnOnce()) -> (f64, f64) {
+pub fn measure(api: &Probe, work: impl FnOnce()) -> (f64, f64) {
     let begun = now();
     work();
     let ended = now();
