@@ -60,6 +60,7 @@ mod terminal;
 mod trouble;
 mod upgrade;
 mod upgrade_replace;
+mod upgrade_rollback;
 mod upgrade_speed;
 mod used;
 mod virtual_ip;
@@ -154,6 +155,7 @@ const REAL: &[(&str, Test)] = &[
     ("one_flag_is_timed_beside_an_edit_of_the_manifest", speed::settings),
     ("an_upgrade_of_two_nodes_is_timed_beside_kubeadm", upgrade_speed::one_and_one),
     ("an_upgrade_of_six_nodes_is_timed_beside_kubeadm", upgrade_speed::three_and_three),
+    ("a_broken_upgrade_is_rolled_back_survives_a_power_cut_and_goes_back_a_patch", upgrade_rollback::rolls_back),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];
