@@ -100,6 +100,12 @@ pub enum NodeTask {
     Upgrade,
     /// The same of the first control plane: `kubeadm upgrade apply`.
     UpgradeFirst,
+    /// Brings the images of a trial to a control-plane node, and checks that it can run them.
+    FetchTrial,
+    /// Restarts the API server, the controller manager and the scheduler with the trial's images, which emulate the spec's minor.
+    StartTrial,
+    /// Restarts them with the spec's version, without emulation.
+    EndTrial,
     /// Applies the add-ons that changed, and removes what left the spec.
     Addons,
     /// The same of all add-ons, changed or not.
@@ -196,6 +202,9 @@ impl NodeTask {
             Self::PatchEtcd => &upgrading::PATCH_ETCD,
             Self::Upgrade => &upgrading::UPGRADE,
             Self::UpgradeFirst => &upgrading::UPGRADE_FIRST,
+            Self::FetchTrial => &upgrading::FETCH_TRIAL,
+            Self::StartTrial => &upgrading::START_TRIAL,
+            Self::EndTrial => &upgrading::END_TRIAL,
             Self::ChangeRuntime => &hosts::CHANGE_RUNTIME,
             Self::Refresh => &hosts::REFRESH,
             Self::Reset => &hosts::RESET,

@@ -6,6 +6,7 @@ mod keys;
 mod kubeadm;
 mod members;
 mod resumed;
+mod trial;
 
 pub use resumed::ResumedNodes;
 
@@ -65,6 +66,8 @@ pub struct Asked {
     pub ready_control_planes: Vec<String>,
     /// Version of Kubernetes that the cluster was to have.
     pub kubernetes: Option<KubernetesVersion>,
+    /// The version of the trial that the machine was to run.
+    pub trial: Option<KubernetesVersion>,
     /// Names of the encryption keys that an API server would get; it writes with the first.
     pub keys: Vec<String>,
     /// The CAs that the machine would trust, and those that would sign for it.
@@ -84,6 +87,7 @@ impl Asked {
             instance: machine.map(|machine| machine.instance.clone()).unwrap_or_default(),
             ready_control_planes: fleet.ready_control_planes.clone(),
             kubernetes: Some(fleet.cluster.kubernetes),
+            trial: machine.and_then(|machine| Some(machine.trial.as_ref()?.kubernetes)),
             keys: fleet.pki.encryption.in_use().into_iter().map(|(name, _)| name).collect(),
             cas: (
                 fleet.pki.trusted().map(|one| sha256(&one.ca_cert)).collect(),
@@ -314,10 +318,7 @@ impl Nodes for FakeNodes {
             Query::Kubeadm => fleet.machines.get(slot).map(|machine| kubeadm::answer(&inner, machine)).unwrap_or_default(),
             Query::KubeadmKeys(_) => inner.keys.read_kubeadm(&fleet, &instance),
             Query::Reach(targets) => targets.into_iter().map(|target| target + " yes\n").collect(),
-            Query::Version => {
-                let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();
-                serde_json::json!({ "gitVersion": version(&instance) }).to_string()
-            }
+            Query::Version => trial::answer_version(&inner.tasks, &instance, &version(&instance)),
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
             Query::EventsEtcd { .. } | Query::Stuck => String::new(),
             Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),

@@ -68,6 +68,8 @@ pub(super) fn machine(group: &str) -> Machine {
         is_customized: false,
         federation: None,
         trusts_two_cas: true,
+        trial: serde_json::from_value(json!({"kubernetes": "1.35.4", "since": "2026-01-01T00:00:00Z", "phase": "running"}))
+            .unwrap(),
         spot: None,
         virtual_ip: None,
         login: Default::default(),

@@ -1,5 +1,6 @@
 //! The real [`Nodes`]: finds out how to reach a machine, and runs a task's steps on it.
 
+mod bundles;
 mod logins;
 mod proxy_command;
 mod questions;
@@ -15,12 +16,12 @@ use tokio::sync::{OnceCell, Semaphore};
 
 use super::console::Watch;
 use super::failure::Failure;
-use super::line::{Line, PROBE};
-use super::run::{Run, SHORT};
+use super::line::Line;
+use super::run::Run;
 use super::ssh::{Address, Known, Limits, SshError, Target, usable};
 use super::{Barred, Consoles, EtcdWork, Events, NodeError, NodeEvent, Nodes, Permission, UNPINNED};
 use crate::clock::{Clock, Ids};
-use crate::cluster::{HostKeys, Packages, Role, Ssh, SshAddress};
+use crate::cluster::{HostKeys, Role, Ssh, SshAddress};
 use crate::inspect::Query;
 use crate::recipe::bundle::Bundle;
 use crate::recipe::kubeadm::Place;
@@ -212,24 +213,6 @@ impl SshNodes {
         Ok(keys)
     }
 
-    async fn bundle(&self, fleet: &Fleet, machine: &Machine, events: &Events) -> Result<Option<Arc<Bundle>>, Failure> {
-        let Packages::Bundle(root) = &fleet.cluster.packages else { return Ok(None) };
-        let mut path = root.clone();
-        if Bundle::folder(root, "aarch64") != Bundle::folder(root, "x86_64") {
-            let line = self.line(fleet, machine, events).await?;
-            let arch = line.script(PROBE, "uname -m", SHORT, &|text| events(NodeEvent::Waiting(text))).await?.stdout;
-            path = Bundle::folder(root, String::from_utf8_lossy(&arch).trim());
-        }
-        let once = Arc::clone(locked(&self.bundles).entry(path.clone()).or_default());
-        let load = || async {
-            let (path, version, cni) = (path.clone(), fleet.cluster.kubernetes, fleet.cluster.network.cni);
-            let loaded = tokio::task::spawn_blocking(move || Bundle::load(&path, version, cni)).await;
-            loaded.map_err(|error| error.to_string()).and_then(|bundle| bundle).map(Arc::new)
-        };
-        let bundle = once.get_or_try_init(load).await.map_err(|error| Failure::at("packages", error))?;
-        Ok(Some(bundle.clone()))
-    }
-
     /// A ready control plane, or for a machine of etcd another one, that can be reached; where none can, the first one is waited for.
     async fn control<'a>(&self, fleet: &'a Fleet, machine: &Machine) -> Result<(&'a Machine, Arc<Line>), Failure> {
         let of_etcd = fleet.group_of(machine).is_some_and(|group| group.role == Role::Etcd);
@@ -260,7 +243,7 @@ impl SshNodes {
         let bundle = async {
             match task.installs() && group.role.has_kubelet() {
                 // `Init` installs the pod network.
-                true => self.bundle(fleet, machine, events).await,
+                true => self.bundle(task, fleet, machine, events).await,
                 false => Ok(None),
             }
         };
@@ -306,6 +289,10 @@ impl SshNodes {
             && let Some(line) = &line
         {
             line.close().await;
+        }
+        // A new runtime has no images yet, and those of a trial are in another bundle.
+        if result.is_ok() && machine.trial.is_some() && matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) {
+            return Box::pin(self.attempt(NodeTask::FetchTrial, machine, fleet, events)).await;
         }
         result
     }

@@ -44,6 +44,7 @@ pub mod scaling;
 pub mod serving;
 pub mod size;
 mod stored;
+pub mod trial;
 pub mod version;
 pub use charts::{Chart, ChartSource, Values};
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};

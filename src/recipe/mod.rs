@@ -47,6 +47,7 @@ mod task;
 pub(crate) mod template;
 pub mod terraform;
 mod timers;
+mod trial;
 pub mod upgrade;
 mod user_data;
 mod virtual_ip;
@@ -95,6 +96,8 @@ pub struct Machine {
     pub federation: Option<crate::cluster::Federation>,
     /// A rotation is under way, during which its `ca.crt` has two certificates.
     pub trusts_two_cas: bool,
+    /// The trial that its control plane is to run.
+    pub trial: Option<crate::cluster::trial::Trial>,
     /// Whether EC2 listed it as a Spot Instance. `None`: it is taken to be as its group says.
     pub spot: Option<bool>,
 }

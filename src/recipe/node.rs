@@ -10,7 +10,7 @@ use super::settings::{configure, network};
 use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, preinstall, upgrade};
-use super::{adoption, authentication, cas, cni, customization, hosts, peers, prepare, registries, virtual_ip};
+use super::{adoption, authentication, cas, cni, customization, hosts, peers, prepare, registries, trial, virtual_ip};
 use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cni, Marks, Role, Taint, When};
 use crate::pki::Pki;
@@ -125,6 +125,9 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::PatchEtcd => patch(&mut list, place, bundle)?,
         NodeTask::Upgrade => upgrade(&mut list, place, bundle, false)?,
         NodeTask::UpgradeFirst => upgrade(&mut list, place, bundle, true)?,
+        NodeTask::FetchTrial => trial::fetch(&mut list, place, bundle)?,
+        NodeTask::StartTrial => trial::start(&mut list, place)?,
+        NodeTask::EndTrial => trial::end(&mut list, place)?,
     }
     Ok(list.0)
 }

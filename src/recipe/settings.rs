@@ -58,10 +58,11 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
 }
 
 /// Defines how static pods get other manifests, are watched and are rolled back.
-pub(super) fn render_static_pod_functions(Place { cluster, group, .. }: Place<'_>) -> Result<String, String> {
+pub(super) fn render_static_pod_functions(Place { cluster, group, machine }: Place<'_>) -> Result<String, String> {
+    let trial = machine.trial.as_ref().map(|trial| format!("-{}", trial.kubernetes)).unwrap_or_default();
     let values = json!({
         "has_others": has_others(cluster), "watch": WATCH.as_secs(), "short_watch": SHORT_WATCH.as_secs(),
-        "settings": String::from(crate::desired::settings::told(cluster, group).live),
+        "settings": String::from(crate::desired::settings::told(cluster, group).live) + &trial,
         "sets_watch_grace": cluster.components.api_server.extra_args.contains_key(kubeadm::WATCH_GRACE_FLAG),
     });
     etcd("settings-plane", values)

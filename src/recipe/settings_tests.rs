@@ -2,14 +2,15 @@
 
 mod proof;
 mod refusals;
+mod upgrade;
 
 use std::process::Command;
 
 use super::Machine;
 use super::kubeadm::Place;
-use super::settings::configure;
-use super::steps::{List, Work};
+use super::steps::Work;
 use crate::cluster::Role;
+use crate::task::NodeTask;
 
 /// What the machine's programs do. The kubelet runs a pod of each manifest anew when it is another one; what is `bad` in it ends at once, and what is
 /// `late` ends as soon as the controller manager leads.
@@ -48,7 +49,7 @@ crictl() {
   shift
   [ "$verb" != logs ] || { echo 'I0101 starting'; echo 'Error: bad is invalid'; return 0; }
   case "$verb $*" in
-  exec*late*) printf '%s\n' 'level=fatal msg="exited with 1: I0101 starting\nError: bad is invalid\n"'; return 1 ;;
+  exec*=late*) printf '%s\n' 'level=fatal msg="exited with 1: I0101 starting\nError: bad is invalid\n"'; return 1 ;;
   exec*) echo 'timed out after 20s'; return 1 ;;
   esac
   while [ $# -gt 0 ]; do
@@ -118,6 +119,8 @@ kubeadm() {
 }
 "#;
 
+static PKI: std::sync::LazyLock<crate::pki::Pki> =
+    std::sync::LazyLock::new(|| crate::pki::Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap());
 const PODS: [&str; 4] = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
 /// A control plane that runs, and what kubeadm would render for it now.
@@ -190,6 +193,10 @@ impl Plane {
 
     /// `more` may define tools anew.
     fn settle_as(&self, role: Role, more: &str) -> (i32, String, String) {
+        self.run_step(role, NodeTask::Configure, "settings", more)
+    }
+
+    fn run_step(&self, role: Role, task: NodeTask, name: &str, more: &str) -> (i32, String, String) {
         self.write("did", "");
         let mut cluster = crate::desired::fixture::cluster();
         if self.0.path().join("only").exists() {
@@ -197,27 +204,17 @@ impl Plane {
         }
         let group = &crate::cluster::InstanceGroup { role, ..cluster.groups_of(Role::ControlPlane).next().unwrap().clone() };
         let machine = Machine {
-            is_customized: false,
-            federation: None,
-            trusts_two_cas: false,
-            spot: None,
-            virtual_ip: None,
-            login: Default::default(),
-            host: Default::default(),
-            peers: Default::default(),
+            trial: serde_json::from_str(&self.read("trial")).ok(),
             slot: "control-plane-us-east-1a-1".into(),
             group: group.name.clone(),
             node: "i-1".into(),
             instance: "i-1".into(),
             zone: "us-east-1a".into(),
             private_address: "10.0.0.1".into(),
-            public_address: None,
-            host_keys: vec![],
-            marks: Default::default(),
+            ..Machine::default()
         };
-        let mut list = List(vec![]);
-        configure(&mut list, Place { cluster: &cluster, group, machine: &machine }).unwrap();
-        let Some(Work::Unit(body)) = list.0.into_iter().find(|step| step.name == "settings").map(|step| step.work) else {
+        let steps = super::node::steps(task, Place { cluster: &cluster, group, machine: &machine }, &PKI, None).unwrap();
+        let Some(Work::Unit(body)) = steps.into_iter().find(|step| step.name == name).map(|step| step.work) else {
             panic!("no step")
         };
         // The tools stand for these.
@@ -230,6 +227,8 @@ impl Plane {
             .replace("/run/kubewright-", &format!("{root}/"))
             .replace("/etc/tmpfiles.d", &format!("{root}/tmpfiles.d"))
             .replace("/etc/kubernetes", &format!("{root}/etc"))
+            .replace("/usr/bin/", &format!("{root}/bin/"))
+            .replace("/var/lib/etcd", &format!("{root}/etcd"))
             .replace("/var/lib/kubelet", &format!("{root}/kubelet"));
         let (code, said) =
             self.sh(&format!("{body}\nwithin() {{ shift; \"$@\"; }}\nhere() {{ :; }}\netcdctl() {{ :; }}\n{more}\nmain"));

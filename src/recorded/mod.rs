@@ -109,6 +109,8 @@ pub struct State {
     /// The newest version that a machine may have, while an upgrade to an older patch is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub downgrading_from: Option<crate::cluster::KubernetesVersion>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<crate::cluster::trial::Trial>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -159,6 +161,7 @@ impl State {
             stopped: None,
             delete_begun: false,
             downgrading_from: None,
+            trial: None,
         }
     }
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Node, State};
 use crate::cluster::KubernetesVersion;
+use crate::cluster::trial::{Trial, TrialPhase};
 
 /// By instance group, the instances that `rolling-update --all` replaces.
 pub type Replacing = BTreeMap<String, BTreeSet<String>>;
@@ -27,6 +28,16 @@ impl State {
     /// An upgrade registers its version before the first machine gets it.
     pub fn is_upgrading(&self) -> bool {
         self.upgrading_from().is_some_and(|from| from != self.model.kubernetes) || self.downgrading_from.is_some()
+    }
+
+    /// The trial, as long as it can be aborted.
+    pub fn open_trial(&self) -> Option<&Trial> {
+        self.trial.as_ref().filter(|_| !self.is_upgrading())
+    }
+
+    /// The trial that a control-plane node gets when it joins or takes new settings.
+    pub fn wanted_trial(&self) -> Option<&Trial> {
+        self.open_trial().filter(|trial| trial.phase != TrialPhase::Aborting)
     }
 
     /// The version that machines had before the registered one. That of an upgrade which is rolled back was never applied.

@@ -147,7 +147,7 @@ fn list_writes(task: NodeTask) -> Bookkeeping {
         Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
         // Their operations keep records of their own.
         Task::Rekey | Task::Encrypt | Task::RotateCa | Task::PublishCa | Task::Adopt | Task::Unmanage => (&[], &[]),
-        Task::BeforeLeave => (&[], &[]),
+        Task::BeforeLeave | Task::FetchTrial | Task::StartTrial | Task::EndTrial => (&[], &[]),
     };
     Bookkeeping { before, after }
 }

@@ -61,3 +61,39 @@ pub(super) const UPGRADE_FIRST: Description = Description {
     effects: &[Effect::Installs, Effect::SetsUpForRuntime, Effect::ReturnsToService],
     phase_after: None,
 };
+
+pub(super) const FETCH_TRIAL: Description = Description {
+    name: "fetch-trial",
+    words: Tense { now: "preparing the trial on", done: "prepared the trial on", passive: "prepared for the trial" },
+    left: "nothing was restarted",
+    timeline: TimelinePhase::PrepareMachines,
+    runs: Runs::Alone,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[Effect::Installs],
+    phase_after: None,
+};
+
+pub(super) const START_TRIAL: Description = Description {
+    name: "start-trial",
+    words: Tense { now: "starting the trial on", done: "started the trial on", passive: "put on trial" },
+    left: "its control plane has one of the two versions; the same command continues with it",
+    timeline: TimelinePhase::Settings,
+    runs: Runs::Alone,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[],
+    phase_after: None,
+};
+
+pub(super) const END_TRIAL: Description = Description {
+    name: "end-trial",
+    words: Tense { now: "stopping the emulation on", done: "stopped the emulation on", passive: "taken out of the trial" },
+    left: "its control plane has one of the two versions; the same command continues with it",
+    timeline: TimelinePhase::Settings,
+    runs: Runs::Alone,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[],
+    phase_after: None,
+};

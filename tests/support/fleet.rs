@@ -99,6 +99,7 @@ pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machin
         is_customized: false,
         federation: None,
         trusts_two_cas: false,
+        trial: None,
         spot: None,
         virtual_ip: None,
         login: Default::default(),

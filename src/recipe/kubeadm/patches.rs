@@ -20,6 +20,7 @@ pub(crate) fn has_any(place: Place<'_>) -> bool {
     of_spec
         || has_fields(place.group)
         || of_rotation(place).is_some()
+        || place.machine.trial.is_some()
         || of_events(place).is_some()
         || patches_follow_version(place)
 }
@@ -100,5 +101,6 @@ pub fn patch_files(place: Place<'_>) -> Result<Vec<File>, String> {
         let path = format!("{}/corednsdeployment+strategic.yaml", folder());
         files.push(File { path, mode: "0600", text: Secret::new(text) });
     }
+    files.extend(crate::recipe::trial::patch_files(place));
     Ok(files)
 }
