@@ -15,6 +15,8 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => CommandKind::Roll,
         Command::Delete(args) if names_group(&args.words) => CommandKind::Update,
         Command::Delete(_) => CommandKind::Delete,
+        Command::Upgrade(args) if args.abort => CommandKind::AbortTrial,
+        Command::Upgrade(args) if args.trial || args.finish => CommandKind::Trial,
         Command::Upgrade(_) => CommandKind::Upgrade,
         Command::Stop(_) => CommandKind::Stop,
         Command::Start(_) => CommandKind::Start,

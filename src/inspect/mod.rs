@@ -324,6 +324,13 @@ pub fn version(json: &str) -> Option<KubernetesVersion> {
     release(&serde_json::from_str::<Answer>(json).ok()?.git_version)
 }
 
+/// The version as which an API server behaves and stores objects. One in a trial counts as `emulated`.
+pub fn served_version(json: &str, emulated: KubernetesVersion) -> Option<KubernetesVersion> {
+    let (binary, answer) = (version(json)?, serde_json::from_str::<serde_json::Value>(json).ok()?);
+    let minor = answer.get("emulationMinor").and_then(|minor| minor.as_str()?.parse::<u32>().ok());
+    Some(if binary.minor > emulated.minor && minor == Some(emulated.minor) { emulated } else { binary })
+}
+
 /// `v1.34.2`, also with what a builder appended: `v1.34.2+k3s1`.
 pub fn release(text: &str) -> Option<KubernetesVersion> {
     text.trim().trim_start_matches('v').split(['-', '+']).next()?.parse().ok()

@@ -89,15 +89,19 @@ async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     Ok(site)
 }
 
-/// Refuses a cluster in which a control-plane node would be left out: it could not work with the others afterwards.
 pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     let site = LiveCluster::open(env, name).await?;
+    refuse_incomplete(&site).map(|()| site)
+}
+
+/// Refuses a cluster in which a control-plane node would be left out: it could not work with the others afterwards.
+pub(super) fn refuse_incomplete(site: &LiveCluster) -> Result<(), OperationError> {
     let model = &site.state.model;
     let wanted: u32 = model.groups_of(Role::ControlPlane).map(|group| group.slot_count()).sum();
     if site.unready.is_empty() && site.planes().len() == wanted as usize {
-        return Ok(site);
+        return Ok(());
     }
     let what =
         format!("a control-plane node is joining, leaving or missing: {} serve, the spec has {wanted}", site.planes().len());
-    Err(OperationError::Refused(vec![Diagnostic::new(what).next(Suggest::Status.of(name))]))
+    Err(OperationError::Refused(vec![Diagnostic::new(what).next(Suggest::Status.of(&model.name))]))
 }

@@ -47,6 +47,9 @@ pub struct Status {
     /// Since when `stop` has parked it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Timestamp>,
+    /// A trial upgrade that can still be aborted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trial: Option<crate::cluster::trial::Trial>,
     /// Operations that have begun, and limit which commands may run.
     pub unfinished: Vec<Unfinished>,
     pub lock: Option<LockSummary>,
@@ -232,6 +235,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         interrupted: state.last_run.as_ref().is_some_and(|run| !run.finished) && !is_under_way,
         last_run: state.last_run.clone(),
         stopped: state.stopped,
+        trial: state.open_trial().cloned(),
         unfinished: vec![],
         lock: lock.map(|lock| LockSummary {
             stale: lock.stale || lock.gone,

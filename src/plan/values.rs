@@ -7,6 +7,7 @@ use std::path::Path;
 use crate::cluster::components::AUDIT_LOGS;
 use crate::cluster::policy::fields::FieldTypes;
 use crate::cluster::policy::names::unknown;
+use crate::cluster::trial::list_conflicts;
 use crate::cluster::{Cluster, Hardening, HookAction, PatchTarget, Role};
 use crate::plan::builder::Builder;
 
@@ -35,6 +36,10 @@ pub(super) fn refuse_wrong(builder: &mut Builder<'_>) {
         } else {
             builder.error(wrong.what, wrong.advice);
         }
+    }
+    let trial = builder.input.recorded.wanted_trial();
+    for conflict in trial.map(|trial| list_conflicts(cluster, trial.kubernetes)).unwrap_or_default() {
+        builder.error(conflict, "remove it, or abort the trial first");
     }
     builder.plan.warnings.extend(containerd::warn_of_ignored_fields(cluster));
 }

@@ -15,6 +15,10 @@ pub enum CommandKind {
     /// `rolling-update` and `delete instance`.
     Roll,
     Upgrade,
+    /// `upgrade --trial` and `upgrade --finish`.
+    Trial,
+    /// `upgrade --abort`. The trial may be what keeps another operation from finishing.
+    AbortTrial,
     Stop,
     Start,
     Bake,
@@ -49,6 +53,8 @@ pub enum Operation {
     Upgrade,
     RollingUpdate,
     Update,
+    /// Until it is aborted, or until `--finish` has made it an upgrade.
+    Trial,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +69,7 @@ pub enum Verdict {
 
 impl Operation {
     /// Of several that are unfinished, the first can always be continued.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Handover,
         Self::Deletion,
         Self::Stop,
@@ -74,6 +80,7 @@ impl Operation {
         Self::Upgrade,
         Self::RollingUpdate,
         Self::Update,
+        Self::Trial,
     ];
 
     /// No arm has a wildcard: a new command or operation needs a decision for every pair.
@@ -86,6 +93,7 @@ impl Operation {
                 Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Refused,
                 Renew | RotateCa | RotateKey | Delete => Verdict::Refused,
                 Read | Inspect | Recover | MoveState => Verdict::Runs,
+                Trial | AbortTrial => Verdict::Refused,
             },
             // Components do not read kubewright's files yet. The update may need new certificates, or room in etcd.
             Self::Migration => match command {
@@ -93,6 +101,7 @@ impl Operation {
                 Roll | Upgrade | Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
                 Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
                 Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
+                Trial | AbortTrial => Verdict::Refused,
             },
             // Whoever has interrupted a mistaken delete may need any command to save the cluster.
             Self::Deletion => match command {
@@ -100,6 +109,7 @@ impl Operation {
                 Read | Inspect | Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag => Verdict::Runs,
                 ImportSnapshot | Restore | Renew | RotateCa | RotateKey | Recover | MoveState => Verdict::Runs,
                 Adopt | Unmanage => Verdict::Runs,
+                Trial | AbortTrial => Verdict::Runs,
             },
             // Stopped machines would count as dead.
             Self::Stop => match command {
@@ -109,6 +119,7 @@ impl Operation {
                 Renew | RotateCa | RotateKey => Verdict::Refused,
                 Read | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
+                Trial | AbortTrial => Verdict::Refused,
             },
             // Members may hold different data. The restore may need another snapshot, or certificates that have expired.
             Self::Restore => match command {
@@ -117,6 +128,7 @@ impl Operation {
                 Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag | RotateCa | RotateKey => Verdict::Refused,
                 Read | Inspect | ImportSnapshot | Renew | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
+                Trial | AbortTrial => Verdict::Refused,
             },
             // kubeadm upgrades with one CA only. All else goes on, since the rotation waits for days.
             Self::CaRotation => match command {
@@ -125,6 +137,8 @@ impl Operation {
                 Read | Inspect | Update | Roll | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
                 Restore | Renew | RotateKey | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
+                Trial => Verdict::Refused,
+                AbortTrial => Verdict::Runs,
             },
             // Every phase is one in which all API servers read all Secrets.
             Self::KeyRotation => match command {
@@ -132,6 +146,7 @@ impl Operation {
                 Read | Inspect | Update | Roll | Upgrade | Stop | Start | Bake | Snapshot | Defrag => Verdict::Runs,
                 ImportSnapshot | Restore | Renew | RotateCa | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
+                Trial | AbortTrial => Verdict::Runs,
             },
             // The spec has a version that not all machines have.
             Self::Upgrade => match command {
@@ -141,6 +156,8 @@ impl Operation {
                 Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
                 Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
+                Trial => Verdict::Continues,
+                AbortTrial => Verdict::Refused,
             },
             // An update is how the spec is fixed that the roll has failed with.
             Self::RollingUpdate => match command {
@@ -149,6 +166,8 @@ impl Operation {
                 Read | Inspect | Update | Start | Bake | Snapshot | Defrag | ImportSnapshot | Restore => Verdict::Runs,
                 Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
+                Trial => Verdict::Refused,
+                AbortTrial => Verdict::Runs,
             },
             // Rolls, upgrades and `bake` refuse by themselves if their machines would lack what is pending.
             Self::Update => match command {
@@ -156,6 +175,14 @@ impl Operation {
                 Stop => Verdict::Refused,
                 Read | Inspect | Roll | Upgrade | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
                 Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
+                Trial | AbortTrial => Verdict::Runs,
+            },
+            // It lasts for days. Only `--finish` gives up the way back, and plain kubeadm would not know of the trial.
+            Self::Trial => match command {
+                Trial | AbortTrial => Verdict::Continues,
+                Upgrade | Unmanage => Verdict::Refused,
+                Read | Inspect | Update | Roll | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
+                Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt => Verdict::Runs,
             },
         }
     }

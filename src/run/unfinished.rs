@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::cluster::trial::TrialPhase;
 use crate::diagnostic::Diagnostic;
 use crate::pki::CaPhase;
 use crate::plan::limited::Limit;
@@ -32,6 +33,9 @@ impl Unfinished {
         }
         if self.operation == Operation::RollingUpdate {
             next += &format!("; or give it up:  {}", Suggest::RollingUpdate.of(cluster).flag("--abort").yes());
+        }
+        if self.operation == Operation::Trial && state.wanted_trial().is_some() {
+            next += &format!("; or roll it back:  {}", Suggest::Upgrade.of(cluster).flag("--abort"));
         }
         Limit { refusal: Diagnostic::new(self.what).next(next), restored_members: self.members }
     }
@@ -105,6 +109,7 @@ pub(crate) async fn find(
             (format!("{name} was adopted, and its first update is not finished"), Suggest::Update.of(name).yes().to_string())
         }),
         Operation::Upgrade => describe_upgrade(state),
+        Operation::Trial => describe_trial(state),
         Operation::RollingUpdate => describe_roll(state),
         Operation::Update => (state.applied != state.revision && !state.is_upgrading()).then(|| {
             let what = format!("revision {} of the spec of {name} is not fully applied yet", state.revision);
@@ -118,6 +123,24 @@ fn describe_upgrade(state: &State) -> Option<(String, String)> {
     let (from, to) = (state.upgrading_from()?, state.model.kubernetes);
     let what = format!("an upgrade of Kubernetes {from} -> {to} is in progress and must be finished first");
     state.is_upgrading().then(|| (what, Suggest::Upgrade.of(&state.cluster).option("--to", to).yes().to_string()))
+}
+
+/// A finish cannot be rolled back, so the advice is its dry run.
+fn describe_trial(state: &State) -> Option<(String, String)> {
+    let (trial, upgrade) = (state.open_trial()?, Suggest::Upgrade.of(&state.cluster));
+    let (is, next) = match trial.phase {
+        TrialPhase::Starting => {
+            ("has not reached all control-plane nodes", upgrade.option("--to", trial.kubernetes).flag("--trial").yes())
+        }
+        TrialPhase::Aborting => ("is only partly aborted", upgrade.flag("--abort").yes()),
+        TrialPhase::Running | TrialPhase::Finishing => ("is running", upgrade.flag("--finish")),
+    };
+    Some((format!("a trial of Kubernetes {} {is}", trial.kubernetes), next.into()))
+}
+
+/// For a command that the table lets through, and that does not fit the trial's phase or version.
+pub(crate) async fn refuse_during(operation: Operation, store: &ClusterStore, state: &State) -> Result<(), OperationError> {
+    find(operation, store, state).await?.map_or(Ok(()), |found| Err(OperationError::Unfinished(found.into_limit(state).refusal)))
 }
 
 fn describe_roll(state: &State) -> Option<(String, String)> {

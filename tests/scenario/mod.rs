@@ -82,6 +82,7 @@ mod status;
 mod store;
 mod takeover;
 mod terraform;
+mod trial;
 mod trust;
 mod unknown;
 mod upgrade;

@@ -23,6 +23,7 @@ async fn interrupt(operation: &str) -> (World, &'static str) {
             (Some((NodeTask::Evict, WORKER)), "rolling-update --all --instance-group nodes", "a rolling update is not finished")
         }
         "update" => (Some((NodeTask::JoinWorker, "nodes-us-east-1a-2")), "scale nodes --count 2", "is not fully applied"),
+        "trial" => (None, "upgrade --to 1.35.4 --trial", "a trial of Kubernetes 1.35.4"),
         other => panic!("the manual names an unknown operation: {other}"),
     };
     if let Some((task, slot)) = fault {
@@ -45,6 +46,7 @@ fn complete(command: &str) -> String {
         "update" => " --set tags.team=red --yes",
         "scale" => " nodes --count 3 --yes",
         "upgrade" => " --to 1.34.9 --yes",
+        "upgrade --trial" => " --to 1.35.4 --yes",
         "delete instance" => &format!(" {WORKER} --yes"),
         "delete cluster" => &format!(" {NAME} --yes"),
         "bake" => " nodes --yes",
@@ -84,6 +86,9 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
         let status = base.enter("status").await.expect(0).says(&["unfinished", words]);
         let next = status.suggestions.last().unwrap();
         let _ = base.enter(next.trim_start_matches("kubewright ")).await.expect(0);
+        if *operation == "trial" {
+            let _ = base.enter("upgrade --finish --yes").await.expect(0);
+        }
         if *operation == "deletion" {
             let _ = base.enter("status").await.says(&[words]);
             let _ = base.enter("update --yes").await.expect(0);

@@ -48,9 +48,12 @@ pub struct RollingArgs {
 /// Upgrades one minor version at a time. Control-plane nodes go first, one at a time, each after an etcd snapshot. Workers
 /// follow in place within max_unavailable, or are replaced if the group's rolling_update.upgrade says so. Each minor becomes a
 /// new revision of the spec. If the command is interrupted, run it again to continue. --to may name an older patch, but no older minor.
+///
+/// To keep a way back from the next minor, start with --trial, and then choose --finish or --abort.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  kubewright upgrade demo.k8s.example.com --to 1.35.4\n  kubewright upgrade demo.k8s.example.com --to 1.36.3 --via 1.35.2 --yes"
+    after_help = "Examples:\n  kubewright upgrade demo.k8s.example.com --to 1.35.4\n  kubewright upgrade demo.k8s.example.com --to 1.36.3 --via 1.35.2 --yes\n  kubewright upgrade demo.k8s.example.com --to 1.35.4 --trial",
+    group = clap::ArgGroup::new("target").args(["to", "finish", "abort"])
 )]
 pub struct UpgradeArgs {
     /// Name of the cluster; the word `cluster` may precede it
@@ -62,14 +65,23 @@ pub struct UpgradeArgs {
     /// The version to use for an intermediate minor; the default is the newest that kubewright knows. May be repeated
     #[arg(long, value_name = "VERSION", value_parser = version)]
     pub via: Vec<KubernetesVersion>,
+    /// Only run the next minor's control plane, while it emulates the present one; nothing is drained
+    #[arg(long, requires = "to", conflicts_with_all = ["via", "force", "finish", "abort"])]
+    pub trial: bool,
+    /// Complete the upgrade that is on trial; there is no way back afterwards
+    #[arg(long, conflicts_with = "via")]
+    pub finish: bool,
+    /// Roll the trial back; all objects stay
+    #[arg(long, conflicts_with_all = ["via", "force"])]
+    pub abort: bool,
     /// Proceed although the cluster is unhealthy, or clients call APIs that the version removes; etcd's quorum is still kept
     #[arg(long)]
     pub force: bool,
     /// Upgrade
-    #[arg(short, long, requires = "to")]
+    #[arg(short, long, requires = "target")]
     pub yes: bool,
     /// Exit with 2 if a dry run finds something to upgrade
-    #[arg(long, requires = "to")]
+    #[arg(long, requires = "target")]
     pub detailed_exitcode: bool,
 }
 

@@ -35,6 +35,7 @@ pub mod ssh;
 pub mod state;
 pub mod status;
 mod terraform;
+mod trial;
 pub mod upgrade;
 pub mod validate;
 pub mod version;

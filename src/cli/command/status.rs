@@ -46,10 +46,10 @@ fn next(session: &Session<'_>, status: &Status) {
     session.next("Next:", &command, (!is_still).then_some("shows the changes"));
 }
 
-/// Rotations come last, because they need all machines as the spec has them.
+/// Rotations and trials come last, because they need all machines as the spec has them.
 fn find_continuation(status: &Status) -> Option<String> {
-    let is_rotation = |one: &&Unfinished| matches!(one.operation, Operation::CaRotation | Operation::KeyRotation);
-    if let Some(first) = status.unfinished.iter().find(|one| !is_rotation(one)) {
+    let can_wait = |one: &&Unfinished| matches!(one.operation, Operation::CaRotation | Operation::KeyRotation | Operation::Trial);
+    if let Some(first) = status.unfinished.iter().find(|one| !can_wait(one)) {
         return Some(first.next.clone());
     }
     if status.interrupted {
@@ -89,6 +89,10 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
     row("revision", format!("{}, {applied}", status.revision));
     for unfinished in &status.unfinished {
         row("unfinished", unfinished.what.clone());
+    }
+    if let Some(trial) = &status.trial {
+        let age = crate::clock::in_words(session.outside.clock().now().duration_since(trial.since).as_secs_f64());
+        row("trial", format!("{}, for {age}, since {}", trial.kubernetes, trial.since.strftime("%F %H:%M UTC")));
     }
     row("last run", status.last_run.as_ref().map_or_else(|| "none".to_owned(), |run| last_run(run, status.interrupted)));
     row(

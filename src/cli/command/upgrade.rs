@@ -11,15 +11,17 @@ use crate::cli::session::{Refusal, Session};
 use crate::cluster::KubernetesVersion;
 use crate::cluster::policy::newest;
 use crate::diagnostic::Diagnostic;
-use crate::operation::{UpgradeRequest, apply_upgrade, prepare_upgrade};
+use crate::operation::{TrialRequest, UpgradeRequest, apply_upgrade, prepare_upgrade};
 use crate::report::exit;
 use crate::run::Env;
 use crate::suggestion::{Suggest, Suggestion};
 
 pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal> {
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
-    let Some(to) = args.to else { return list_versions(session, given).await };
-    let all: Vec<&KubernetesVersion> = args.via.iter().chain([&to]).collect();
+    if args.to.is_none() && !args.finish && !args.abort {
+        return list_versions(session, given).await;
+    }
+    let all: Vec<&KubernetesVersion> = args.via.iter().chain(&args.to).collect();
     let clashes =
         |via: &&KubernetesVersion| all.iter().any(|other| (other.major, other.minor) == (via.major, via.minor) && other != via);
     if let Some(via) = all.iter().copied().find(clashes) {
@@ -31,11 +33,14 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         (env.here.bundle, env.here.insists) = (None, false);
     }
     let name = env.name(session.cluster(given).as_deref()).await?;
-    let UpgradeArgs { via, force, yes, detailed_exitcode, .. } = args;
+    let UpgradeArgs { to, via, trial, finish, abort, force, yes, detailed_exitcode, .. } = args;
     let bundles = &session.global.own.bundles;
     let command = Suggest::Upgrade
         .of(&name)
-        .option("--to", to)
+        .each("--to", to)
+        .flag_if(trial, "--trial")
+        .flag_if(finish, "--finish")
+        .flag_if(abort, "--abort")
         .each("--via", &via)
         .each("--bundle", bundles.iter().map(|bundle| bundle.display()))
         .flag_if(force, "--force");
@@ -45,11 +50,28 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         std::path::absolute(path).map_err(failed)
     };
     let bundles = bundles.iter().map(absolute).collect::<Result<_, _>>()?;
+    let to = match to {
+        Some(to) if !trial => to,
+        None if finish => find_trial_version(&env, &name).await?,
+        _ => {
+            let request = to.map_or(TrialRequest::Abort, |to| TrialRequest::Start { to, bundles });
+            return match yes {
+                true => super::trial::apply(session, &env, &name, &request, &command).await,
+                false => super::trial::dry_run(session, &env, &name, &request, &command, detailed_exitcode).await,
+            };
+        }
+    };
     let request = UpgradeRequest { name: Some(name), to, via, bundles, force };
     match yes {
         true => apply(session, &env, &request, &command).await,
         false => dry_run(session, &env, &request, &command, detailed_exitcode).await,
     }
+}
+
+/// Without a trial it is the spec's version, so that `--finish` can be repeated.
+async fn find_trial_version(env: &Env, name: &str) -> Result<KubernetesVersion, Refusal> {
+    let state = env.held(name).await?.1.state;
+    Ok(state.open_trial().map_or(state.model.kubernetes, |trial| trial.kubernetes))
 }
 
 /// The newest patch of the cluster's minor and of each later one.
@@ -66,7 +88,9 @@ async fn list_versions(session: &Session<'_>, given: Option<&str>) -> Result<u8,
         page.flow(0, 2, vec![format!("{} runs Kubernetes {current}. This kubewright knows {rest}.", state.cluster).into()]);
         page
     })?;
-    if let Some(first) = newer.first() {
+    if state.open_trial().is_some() {
+        session.next("Next:", Suggest::Status.of(&state.cluster), Some("shows the trial that is in progress"));
+    } else if let Some(first) = newer.first() {
         session.next("Next:", Suggest::Upgrade.of(&state.cluster).option("--to", first), Some("shows the plan"));
     }
     Ok(exit::DONE)

@@ -161,7 +161,9 @@ impl LiveCluster {
     async fn version(&self) -> KubernetesVersion {
         let asked = self.planes().iter().map(|slot| self.nodes.ask(Query::Version, slot, Arc::clone(&self.fleet)));
         let said = futures::future::join_all(asked).await.into_iter().flatten();
-        said.filter_map(|json| inspect::version(&json)).max().unwrap_or(self.state.model.kubernetes)
+        said.filter_map(|json| inspect::served_version(&json, self.applied().kubernetes))
+            .max()
+            .unwrap_or(self.state.model.kubernetes)
     }
 
     /// Asks every member.

@@ -8,12 +8,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::apply::{Event, Failure, NodeInputs, Outcome, World};
-use crate::cluster::{Cluster, KubernetesVersion, Packages, UpgradeBy};
+use crate::cluster::{KubernetesVersion, Packages, Role, UpgradeBy};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
-use crate::plan::Action;
+use crate::plan::{Action, Plan};
 use crate::recipe::Bundle;
+use crate::recipe::upgrade::restarts_once;
+use crate::recorded::State;
 use crate::task::NodeTask;
 
 use super::{End, run, steps};
@@ -21,7 +23,40 @@ use super::{End, run, steps};
 /// With `force` a machine that cannot be reached is passed by.
 pub(super) async fn fetch(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed: &Observed, force: bool) -> (Outcome, End) {
     let plan = steps::on_joined(&world.record.state(), NodeTask::Fetch, |_| true);
-    let mut outcome = run::tried(world, Arc::clone(inputs), observed, &plan).await;
+    run_plan(world, inputs, observed, &plan, force).await
+}
+
+/// Takes the flags of a trial from one control-plane node after the other. This comes before any `kubeadm upgrade`, which upgrades
+/// kube-proxy as soon as all API servers have one image: kube-proxy must not be newer than the minor that one of them emulates.
+pub(super) async fn end_emulation(
+    world: &Arc<World>,
+    inputs: &Arc<NodeInputs>,
+    observed: &Observed,
+    force: bool,
+) -> (Outcome, End) {
+    let state = world.record.state();
+    let is_live = |slot: &str| {
+        observed.instances.iter().any(|one| one.is_live() && state.nodes.get(slot).is_some_and(|node| node.instance == one.id))
+    };
+    let is_chosen = |slot: &str| Slot::role(slot, &inputs.cluster).is_some_and(Role::serves_api) && is_live(slot);
+    let (plan, mut all) = (steps::on_joined(&state, NodeTask::EndTrial, is_chosen), Outcome::default());
+    // The only node loses them with its one restart.
+    if plan.actions.len() == 1 && restarts_once(&inputs.cluster) {
+        return (all, End::Done);
+    }
+    for action in &plan.actions {
+        let (outcome, end) =
+            run_plan(world, inputs, observed, &Plan { actions: vec![action.clone()], ..plan.clone() }, force).await;
+        all.append(outcome);
+        if end != End::Done {
+            return (all, end);
+        }
+    }
+    (all, End::Done)
+}
+
+async fn run_plan(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed: &Observed, plan: &Plan, force: bool) -> (Outcome, End) {
+    let mut outcome = run::tried(world, Arc::clone(inputs), observed, plan).await;
     if force {
         outcome.failed.retain(|failed| {
             let lost = run::is_lost(&failed.failure);
@@ -65,9 +100,12 @@ pub(super) fn end_of(outcome: &Outcome, subject: fn(&Action) -> String) -> End {
     }
 }
 
-/// Bundles by the version that each says it holds: the registered one, then those that are given.
-pub(super) fn bundles(cluster: &Cluster, given: &[PathBuf]) -> Result<BTreeMap<KubernetesVersion, PathBuf>, String> {
-    let Packages::Bundle(registered) = &cluster.packages else {
+/// Bundles by the version that each says it holds: the registered one, that of a trial, then those that are given.
+pub(in crate::operation) fn list_bundles(
+    state: &State,
+    given: &[PathBuf],
+) -> Result<BTreeMap<KubernetesVersion, PathBuf>, String> {
+    let Packages::Bundle(registered) = &state.model.packages else {
         return match given.first() {
             Some(path) => {
                 Err(format!("the cluster's packages come from apt, so the bundle {} would not be used", path.display()))
@@ -77,6 +115,7 @@ pub(super) fn bundles(cluster: &Cluster, given: &[PathBuf]) -> Result<BTreeMap<K
     };
     let read = |path: &Path| Bundle::version(path).map(|version| (version, path.to_owned()));
     let mut all: BTreeMap<_, _> = read(registered).ok().into_iter().collect();
+    all.extend(state.trial.iter().filter_map(|trial| read(trial.bundle.as_ref()?).ok()));
     for path in given {
         all.extend([read(path)?]);
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::apply::{Event, NodeInputs, Outcome, Record};
 use crate::cluster::policy::EtcdVersion;
+use crate::cluster::trial::TrialPhase;
 use crate::cluster::{Cluster, KubernetesVersion};
 use crate::observed::Observed;
 use crate::operation::etcd::{Next, saving_nodes};
@@ -18,7 +19,7 @@ use crate::run::opened::Opened;
 use crate::spec::with_version;
 use crate::store::Recorder;
 
-use super::fetch::{end_of, fetch, preinstall};
+use super::fetch::{end_emulation, end_of, fetch, preinstall};
 use super::observer::Observer;
 use super::upgrade::{UpgradeRequest, Way, arrive, look_around, replaces, rollout};
 use super::{End, run, scaled};
@@ -96,7 +97,7 @@ impl UpgradeRun<'_> {
             }
             self.recorder
                 .update(move |state| {
-                    (state.applied, state.downgrading_from) = (state.revision, None);
+                    (state.applied, state.downgrading_from, state.trial) = (state.revision, None, None);
                     state.applied_model = Some(state.model.clone());
                 })
                 .await?;
@@ -152,6 +153,14 @@ impl UpgradeRun<'_> {
         }
         self.register(&cluster, moved).await?;
         fetched.done.extend(preinstall(&world, &inputs, &observed).await.done);
+        if self.recorder.state().trial.as_ref().is_some_and(|trial| trial.phase != TrialPhase::Finishing) {
+            let (outcome, end) = end_emulation(&world, &inputs, &observed, self.request.force).await;
+            fetched.append(outcome);
+            if end != End::Done {
+                return Ok((fetched, end));
+            }
+            self.recorder.update(|state| state.trial.iter_mut().for_each(|trial| trial.phase = TrialPhase::Finishing)).await?;
+        }
         let cloud = Arc::clone(&self.opened.cloud);
         let observer = Observer { env: &self.run.env, cloud, nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
         let mut rollout = rollout(&cluster, self.request, (to, then), observed)?;

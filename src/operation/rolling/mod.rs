@@ -22,6 +22,7 @@ mod upgrade;
 mod view;
 
 pub use apis::{ApiUse, ApiUses};
+pub(super) use fetch::list_bundles;
 pub use scaled::ScaledRoll;
 pub(super) use scaled::is_about_templates;
 pub use upgrade::{Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};

@@ -134,12 +134,13 @@ impl Observer<'_> {
         }
         let mut versions = BTreeMap::new();
         if rollout.to.is_some() {
+            let applied = state.applied_model.as_ref().unwrap_or(&state.model).kubernetes;
             let asked = answering
                 .iter()
                 .chain(&fleet.etcd_machines)
                 .map(|slot| async { (slot.clone(), self.ask(Query::Version, slot, &fleet).await) });
             for (slot, said) in futures::future::join_all(asked).await {
-                versions.extend(said.ok().and_then(|json| Some((slot, inspect::version(&json)?))));
+                versions.extend(said.ok().and_then(|json| Some((slot, inspect::served_version(&json, applied)?))));
             }
         }
         Ok(Seen { instances, records, nodes, silent, etcd, kept: memory.kept.clone(), versions })

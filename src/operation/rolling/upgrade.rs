@@ -13,6 +13,7 @@ use crate::apply::resume::{Settled, adopt};
 use crate::apply::{Event, NodeInputs, Outcome, Sink};
 use crate::cloud::{Calls, Scope};
 use crate::cluster::policy::etcd_version;
+use crate::cluster::trial::TrialPhase;
 use crate::cluster::{Cluster, KubernetesVersion, Packages, Role, UpgradeBy, policy};
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::observe_settled;
@@ -27,13 +28,14 @@ use crate::rolling::{Address, Cordon, Decision, Line, Outline, Time, View, outli
 use crate::run::keys::stored_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
-use crate::run::{Env, OperationError};
+use crate::run::unfinished::refuse_during;
+use crate::run::{Env, Operation, OperationError};
 use crate::store::Recorder;
 use crate::suggestion::Suggest;
 
 use super::apis::{self, ApiUse, ApiUses};
 use super::etcd::{Patch, patches};
-use super::fetch::bundles;
+use super::fetch::list_bundles;
 use super::hops::UpgradeRun;
 use super::observer::{Memory, Observer};
 use super::runtimes::{RuntimeSupport, ask_runtimes};
@@ -165,6 +167,10 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         if matches!(opened.cluster.packages, Packages::Bundle(_)) {
             changes.push("the bundle: sent to every machine before the first one is cordoned".into());
         }
+        if number == 0 && opened.state.open_trial().is_some() {
+            changes
+                .insert(0, "the trial: the control plane stops emulating first, and cannot be rolled back from then on".into());
+        }
         let when =
             if number + 1 == way.hops.len() { "are replaced last" } else { "wait for a later hop if the version skew allows" };
         changes.extend(opened.cluster.scaled().map(|(group, ..)| {
@@ -269,7 +275,10 @@ async fn way(
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
     }
     let no_way = |why| OperationError::NoWay { cluster: cluster.name.clone(), to: request.to, why };
-    let bundles = bundles(cluster, &request.bundles).map_err(OperationError::Failed)?;
+    if state.open_trial().is_some_and(|trial| trial.phase != TrialPhase::Running || trial.kubernetes != request.to) {
+        refuse_during(Operation::Trial, &opened.store, state).await?;
+    }
+    let bundles = list_bundles(state, &request.bundles).map_err(OperationError::Failed)?;
     let known: Vec<KubernetesVersion> = bundles.keys().copied().collect();
     // Before anybody is asked: what is refused anyway is refused at once.
     let from = state.downgrading_from.unwrap_or(applied.kubernetes);

@@ -61,6 +61,10 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
             view.machines.push(machine);
         }
     }
+    if state.trial.is_some() {
+        // The new API server of a trial does not mean that kubeadm has begun on its node, or that its etcd needs no patch.
+        view.machines.iter_mut().for_each(|machine| machine.api = machine.api.min(machine.kubelet));
+    }
     for (slot, work, since) in memory.works.values() {
         let known = view.machines.iter().any(|machine| machine.slot == *slot);
         let place = view.groups.iter().position(|group| group.name == slot.group);
