@@ -57,6 +57,7 @@ mod speed;
 mod steps;
 mod tenant;
 mod terminal;
+mod trial;
 mod trouble;
 mod upgrade;
 mod upgrade_replace;
@@ -156,6 +157,8 @@ const REAL: &[(&str, Test)] = &[
     ("an_upgrade_of_two_nodes_is_timed_beside_kubeadm", upgrade_speed::one_and_one),
     ("an_upgrade_of_six_nodes_is_timed_beside_kubeadm", upgrade_speed::three_and_three),
     ("a_broken_upgrade_is_rolled_back_survives_a_power_cut_and_goes_back_a_patch", upgrade_rollback::rolls_back),
+    ("a_trial_loses_a_node_is_aborted_and_then_finished_without_a_failed_request", trial::is_aborted_and_finished),
+    ("a_trial_keeps_pod_roles_and_its_snapshot_is_restored_after_an_abort", trial::keeps_pod_roles_and_snapshots),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];

@@ -91,14 +91,28 @@ restore_snapshot() {
   expect_secret
 }
 
-upgrade_cluster() {
+expect_api_server() { [[ $(kubectl get --raw /version) == *"\"v$1\""* ]] || fail "the API server is not $1"; }
+
+try_and_abort_upgrade() {
   publish_new_version
-  kubewright upgrade --to "$new_version"
-  kubewright upgrade --to "$new_version" --yes
+  kubewright upgrade --to "$new_version" --trial
+  kubewright upgrade --to "$new_version" --trial --yes
+  expect_api_server "$new_version"
+  expect_no_changes
+  kubectl create configmap from-the-trial
+  kubewright upgrade --abort --yes
+  expect_api_server "$old_version"
+  kubectl get configmap from-the-trial
+}
+
+upgrade_cluster() {
+  kubewright upgrade --to "$new_version" --trial --yes
+  kubewright upgrade --finish
+  kubewright upgrade --finish --yes
   local kubelets
   kubelets=$(kubectl get nodes --output 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
   expect "the kubelets" "$kubelets" "v$new_version v$new_version"
-  [[ $(kubectl get --raw /version) == *"\"v$new_version\""* ]] || fail "the API server is not $new_version"
+  expect_api_server "$new_version"
   expect_dns_settings
   expect_secret
   expect_no_changes
