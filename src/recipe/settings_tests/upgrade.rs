@@ -134,3 +134,13 @@ fn a_trial_is_refused_for_an_alpha_gate_an_unknown_flag_and_an_image_of_ones_own
         assert!((code == 0) == cause.is_empty() && said.contains(cause) && did.is_empty(), "{to}: {said}");
     }
 }
+
+#[test]
+fn a_kubelet_that_does_not_delete_the_old_pod_is_restarted() {
+    for (has_sandbox, did) in [(true, "restart kubelet, start kube-scheduler, upload"), (false, "start kube-scheduler, upload")] {
+        let plane = Plane::new();
+        plane.edit("render/kube-scheduler.yaml", "--v=1", "--v=2");
+        let kubelet = format!("find_pod_uid() {{ echo 1; }}; has_no_cgroup() {{ false; }}; has_sandbox() {{ {has_sandbox}; }}");
+        assert_eq!(plane.settle_as(Role::ControlPlane, &kubelet).2, did);
+    }
+}
