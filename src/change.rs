@@ -191,6 +191,9 @@ pub enum Change {
         instance: Ref,
         running: bool,
     },
+    RebootInstance {
+        instance: Ref,
+    },
     /// Only of a stopped instance.
     SetMachineType {
         instance: Ref,
@@ -293,6 +296,7 @@ impl Change {
             Self::DeleteKeyPair { .. } => "DeleteKeyPair",
             Self::RunInstance { .. } => "RunInstances",
             Self::TerminateInstance { .. } => "TerminateInstances",
+            Self::RebootInstance { .. } => "RebootInstances",
             Self::SetPower { running: true, .. } => "StartInstances",
             Self::SetPower { running: false, .. } => "StopInstances",
             Self::ModifySourceDestCheck { .. } | Self::SetMachineType { .. } => "ModifyInstanceAttribute",
@@ -355,6 +359,7 @@ impl Change {
             Self::AssociateProfile { instance, .. }
             | Self::TerminateInstance { instance }
             | Self::SetPower { instance, .. }
+            | Self::RebootInstance { instance }
             | Self::SetMachineType { instance, .. }
             | Self::CreateImage { instance, .. }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],

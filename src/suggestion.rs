@@ -79,6 +79,7 @@ verbs! {
     Unmanage "unmanage",
     Update "update",
     Upgrade "upgrade",
+    Repair "repair",
     Validate "validate",
 }
 

@@ -70,6 +70,7 @@ pub(super) fn nature(change: &Change) -> Nature {
         | Change::AssociateProfile { .. }
         | Change::ModifySourceDestCheck { .. }
         | Change::SetPower { .. }
+        | Change::RebootInstance { .. }
         | Change::SetMachineType { .. }
         | Change::PublicObject { .. }
         | Change::CreateImage { .. }

@@ -21,8 +21,9 @@ pub use files::SharedFiles;
 pub use flags::{Dns, SpecFlags, Visibility, find_counterpart, list_spec_flags};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
-pub use rolling::{RollingArgs, UpgradeArgs};
+pub use rolling::{RepairArgs, RollingArgs, UpgradeArgs};
 pub use state::StateCommand;
+pub use validate::ValidateArgs;
 pub use words::{cluster_in, names_group};
 
 mod adopt;
@@ -38,6 +39,7 @@ mod machines;
 mod own;
 mod rolling;
 mod state;
+mod validate;
 mod words;
 
 /// Kubernetes clusters on AWS or on your own machines, from one TOML file
@@ -125,6 +127,7 @@ pub enum Command {
     Apply(UpdateArgs),
     RollingUpdate(RollingArgs),
     Upgrade(UpgradeArgs),
+    Repair(RepairArgs),
     Delete(DeleteArgs),
     Get(GetArgs),
     Edit(EditArgs),
@@ -296,21 +299,6 @@ pub struct StatusArgs {
     /// Name of the cluster; the word `cluster` may precede it
     #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
     pub words: Vec<String>,
-}
-
-/// Check that a cluster works, and name the first problem to fix
-#[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubewright validate demo.k8s.example.com --wait 10m")]
-pub struct ValidateArgs {
-    /// Name of the cluster; the word `cluster` may precede it
-    #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
-    pub words: Vec<String>,
-    /// Retry until the cluster works, for at most this long
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    pub wait: Option<Duration>,
-    /// Start a pod on each node, and test that the pods reach each other
-    #[arg(long)]
-    pub network: bool,
 }
 
 /// Write each node's configuration files to a directory, and change nothing else

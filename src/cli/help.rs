@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Change", &["apply", "update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
     ("Inspect", &["get", "status", "validate", "history", "diff", "render"]),
     ("Troubleshoot", &["ssh", "logs", "proxy", "dump", "lock", "recover"]),
-    ("Maintain", &["etcd", "certs", "state", "bake", "bundle"]),
+    ("Maintain", &["repair", "etcd", "certs", "state", "bake", "bundle"]),
     ("Other", &["schema", "completion", "version"]),
 ];
 

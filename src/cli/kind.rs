@@ -18,6 +18,7 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Upgrade(args) if args.abort => CommandKind::AbortTrial,
         Command::Upgrade(args) if args.trial || args.finish => CommandKind::Trial,
         Command::Upgrade(_) => CommandKind::Upgrade,
+        Command::Repair(_) => CommandKind::Repair,
         Command::Stop(_) => CommandKind::Stop,
         Command::Start(_) => CommandKind::Start,
         Command::Bake(_) => CommandKind::Bake,

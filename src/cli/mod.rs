@@ -169,6 +169,7 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Apply(args) => boxed(|| command::change::update(session, args, Suggest::Apply)).await,
         Command::RollingUpdate(args) => boxed(|| command::rolling::run(session, args)).await,
         Command::Upgrade(args) => boxed(|| command::upgrade::run(session, args)).await,
+        Command::Repair(args) => boxed(|| command::repair::run(session, args)).await,
         Command::Delete(args) => boxed(|| command::delete::run(session, args)).await,
         Command::Edit(args) => boxed(|| command::edit::run(session, args)).await,
         Command::Scale(args) => boxed(|| command::set::scale(session, args)).await,

@@ -189,6 +189,7 @@ calls! {
     RUN_INSTANCES = Ec2 Change "RunInstances"
         creates(&["instance", "network-interface", "volume"], &["image", "key-pair", "security-group", "subnet"]);
     START_INSTANCES = Ec2 Change "StartInstances" Grant::Owned;
+    REBOOT_INSTANCES = Ec2 Change "RebootInstances" Grant::Owned;
     STOP_INSTANCES = Ec2 Change "StopInstances" Grant::Owned;
     TERMINATE_INSTANCES = Ec2 Change "TerminateInstances" Grant::Owned;
     MODIFY_INSTANCE_ATTRIBUTE = Ec2 Change "ModifyInstanceAttribute" Grant::Owned;
@@ -360,6 +361,7 @@ pub fn of(change: &Change) -> &'static Call {
         Change::ImportKeyPair { .. } => &IMPORT_KEY_PAIR,
         Change::DeleteKeyPair { .. } => &DELETE_KEY_PAIR,
         Change::RunInstance { .. } => &RUN_INSTANCES,
+        Change::RebootInstance { .. } => &REBOOT_INSTANCES,
         Change::SetPower { running: true, .. } => &START_INSTANCES,
         Change::SetPower { running: false, .. } => &STOP_INSTANCES,
         Change::TerminateInstance { .. } => &TERMINATE_INSTANCES,

@@ -72,6 +72,8 @@ pub trait Cloud: Send + Sync {
     /// Running instances of the whole account that fail their status check, with the time since when (RFC 3339): they answer not even ARP
     /// (EC2 user guide, "Status checks for Amazon EC2 instances").
     async fn unreachable(&self) -> Result<BTreeMap<String, String>, CloudError>;
+    /// Instances of the whole account that EC2 is going to retire or stop, with the code of the event.
+    async fn retirements(&self) -> Result<BTreeMap<String, String>, CloudError>;
 
     /// Public and private hosted zones of exactly this name, or the one of this id.
     async fn hosted_zones(&self, name: &str) -> Result<Vec<HostedZone>, CloudError>;

@@ -41,6 +41,7 @@ empty! {
     security_groups(_: &Scope) -> Vec<SecurityGroup>;
     key_pairs(_: &Scope) -> Vec<KeyPair>;
     instances(_: &Scope) -> Vec<Instance>;
+    retirements() -> BTreeMap<String, String>;
     unreachable() -> BTreeMap<String, String>;
     hosted_zone_names() -> BTreeMap<String, String>;
     hosted_zones(_: &str) -> Vec<HostedZone>;

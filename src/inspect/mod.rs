@@ -136,6 +136,11 @@ pub struct SeenNode {
     /// It has kubeadm's taint of the control plane.
     #[serde(skip)]
     pub is_reserved: bool,
+    /// When its condition Ready last changed.
+    #[serde(skip)]
+    pub since: Option<jiff::Timestamp>,
+    #[serde(skip)]
+    pub skips_repair: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -169,6 +174,7 @@ struct Metadata {
     name: String,
     namespace: String,
     owner_references: Vec<Owner>,
+    annotations: Option<std::collections::BTreeMap<String, serde::de::IgnoredAny>>,
 }
 
 #[derive(Deserialize, Default)]
@@ -221,6 +227,7 @@ struct Condition {
     status: String,
     reason: String,
     message: String,
+    last_transition_time: Option<String>,
     /// Set where the container has ended.
     exit_code: i64,
 }
@@ -281,6 +288,8 @@ pub fn nodes(json: &str) -> Result<Vec<SeenNode>, String> {
                     .flatten()
                     .any(|taint| taint.key == crate::cluster::Taint::control_plane().key),
                 pressure,
+                since: ready.and_then(|condition| condition.last_transition_time.as_ref()?.parse().ok()),
+                skips_repair: item.metadata.annotations.is_some_and(|all| all.contains_key("kubewright.io/skip-repair")),
             }
         })
         .collect())

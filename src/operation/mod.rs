@@ -60,6 +60,7 @@ pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_reco
 pub use render::render_files;
 pub use request::UpdateRequest;
 pub use resources::{Resources, list_resources};
+pub use rolling::repair;
 pub use rolling::{ApiUse, ApiUses, Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};
 pub use rolling::{End, RollPrepared, RollReport, RollRequest, ScaledRoll, apply_roll, prepare_roll};
 pub use rotate::{Rotation, apply_rotation, prepare_rotation};

@@ -27,6 +27,10 @@ use crate::task::NodeTask;
 const SUSPICIOUS: usize = 55;
 const AT_LEAST: usize = 3;
 
+pub fn is_mass_failure(away: usize, all: usize) -> bool {
+    away >= AT_LEAST && away * 100 >= all * SUSPICIOUS
+}
+
 /// What is dead in a cluster, and what a person has to know of it.
 #[derive(Default)]
 pub struct Lost<'a> {
@@ -129,7 +133,7 @@ impl<'a> Lost<'a> {
             let stopped = here().filter(|one| one.is_stopped()).count();
             let (away, all) =
                 (stopped + here().filter(|one| !one.is_stopped() && one.unreachable.is_some()).count(), here().count());
-            if away < AT_LEAST || away * 100 < all * SUSPICIOUS {
+            if !is_mass_failure(away, all) {
                 continue;
             }
             let (is, rather, look) = match stopped * 2 > away {

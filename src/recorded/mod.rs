@@ -4,6 +4,7 @@ mod adoption;
 mod history;
 mod hosts;
 mod logins;
+mod repairs;
 mod requests;
 mod tasks;
 
@@ -12,6 +13,7 @@ pub use adoption::{Handover, Migration};
 pub use history::Origin;
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
+pub use repairs::{Repairs, Replacement};
 pub use requests::{Deleting, Replacing};
 pub use tasks::{BeforeTask, OnFailure, TaskTarget, judge_failure};
 
@@ -111,6 +113,8 @@ pub struct State {
     pub downgrading_from: Option<crate::cluster::KubernetesVersion>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<crate::cluster::trial::Trial>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub repairs: Repairs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -162,6 +166,7 @@ impl State {
             delete_begun: false,
             downgrading_from: None,
             trial: None,
+            repairs: Repairs::default(),
         }
     }
 }

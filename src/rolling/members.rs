@@ -18,6 +18,11 @@ pub(super) fn next(view: &View) -> Decision {
     if let Some(retired) = all().find(|machine| machine.drained && !view.refreshes) {
         return step(retired, Work::Replace);
     }
+    // Its plan removes the member first, and counts the quorum at that moment.
+    let is_lost = |machine: &&Machine| machine.stage == Stage::Lost && view.is_asked(machine);
+    if let Some(lost) = all().find(is_lost).filter(|_| view.force && !view.is_in_place()) {
+        return step(lost, Work::Replace);
+    }
     let is_due = |machine: &&Machine| view.to.map_or_else(|| view.is_asked(machine), |to| view.must_change(machine.kubelet, to));
     let lacks_patch = |machine: &Machine| {
         view.etcd.zip(member(view, machine).and_then(|member| member.version)).is_some_and(|(least, has)| is_short(has, least))

@@ -174,6 +174,10 @@ impl Cloud for Guarded {
         self.cloud.instances(scope).await
     }
 
+    async fn retirements(&self) -> Result<BTreeMap<String, String>, CloudError> {
+        self.cloud.retirements().await
+    }
+
     async fn unreachable(&self) -> Result<BTreeMap<String, String>, CloudError> {
         self.cloud.unreachable().await
     }

@@ -14,6 +14,7 @@ pub enum CommandKind {
     Update,
     /// `rolling-update` and `delete instance`.
     Roll,
+    Repair,
     Upgrade,
     /// `upgrade --trial` and `upgrade --finish`.
     Trial,
@@ -94,6 +95,7 @@ impl Operation {
                 Renew | RotateCa | RotateKey | Delete => Verdict::Refused,
                 Read | Inspect | Recover | MoveState => Verdict::Runs,
                 Trial | AbortTrial => Verdict::Refused,
+                Repair => Verdict::Refused,
             },
             // Components do not read kubewright's files yet. The update may need new certificates, or room in etcd.
             Self::Migration => match command {
@@ -102,6 +104,7 @@ impl Operation {
                 Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
                 Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
                 Trial | AbortTrial => Verdict::Refused,
+                Repair => Verdict::Refused,
             },
             // Whoever has interrupted a mistaken delete may need any command to save the cluster.
             Self::Deletion => match command {
@@ -110,6 +113,7 @@ impl Operation {
                 ImportSnapshot | Restore | Renew | RotateCa | RotateKey | Recover | MoveState => Verdict::Runs,
                 Adopt | Unmanage => Verdict::Runs,
                 Trial | AbortTrial => Verdict::Runs,
+                Repair => Verdict::Refused,
             },
             // Stopped machines would count as dead.
             Self::Stop => match command {
@@ -120,6 +124,7 @@ impl Operation {
                 Read | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
                 Trial | AbortTrial => Verdict::Refused,
+                Repair => Verdict::Refused,
             },
             // Members may hold different data. The restore may need another snapshot, or certificates that have expired.
             Self::Restore => match command {
@@ -129,6 +134,7 @@ impl Operation {
                 Read | Inspect | ImportSnapshot | Renew | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
                 Trial | AbortTrial => Verdict::Refused,
+                Repair => Verdict::Refused,
             },
             // kubeadm upgrades with one CA only. All else goes on, since the rotation waits for days.
             Self::CaRotation => match command {
@@ -139,6 +145,7 @@ impl Operation {
                 Unmanage => Verdict::Refused,
                 Trial => Verdict::Refused,
                 AbortTrial => Verdict::Runs,
+                Repair => Verdict::Refused,
             },
             // Every phase is one in which all API servers read all Secrets.
             Self::KeyRotation => match command {
@@ -147,6 +154,7 @@ impl Operation {
                 ImportSnapshot | Restore | Renew | RotateCa | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
                 Trial | AbortTrial => Verdict::Runs,
+                Repair => Verdict::Refused,
             },
             // The spec has a version that not all machines have.
             Self::Upgrade => match command {
@@ -158,6 +166,7 @@ impl Operation {
                 Unmanage => Verdict::Refused,
                 Trial => Verdict::Continues,
                 AbortTrial => Verdict::Refused,
+                Repair => Verdict::Refused,
             },
             // An update is how the spec is fixed that the roll has failed with.
             Self::RollingUpdate => match command {
@@ -168,6 +177,8 @@ impl Operation {
                 Unmanage => Verdict::Refused,
                 Trial => Verdict::Refused,
                 AbortTrial => Verdict::Runs,
+                // It continues its own roll, and refuses any other by itself.
+                Repair => Verdict::Runs,
             },
             // Rolls, upgrades and `bake` refuse by themselves if their machines would lack what is pending.
             Self::Update => match command {
@@ -176,6 +187,7 @@ impl Operation {
                 Read | Inspect | Roll | Upgrade | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
                 Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
                 Trial | AbortTrial => Verdict::Runs,
+                Repair => Verdict::Refused,
             },
             // It lasts for days. Only `--finish` gives up the way back, and plain kubeadm would not know of the trial.
             Self::Trial => match command {
@@ -183,6 +195,7 @@ impl Operation {
                 Upgrade | Unmanage => Verdict::Refused,
                 Read | Inspect | Update | Roll | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
                 Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt => Verdict::Runs,
+                Repair => Verdict::Runs,
             },
         }
     }

@@ -138,7 +138,7 @@ fn describe_trial(state: &State) -> Option<(String, String)> {
     Some((format!("a trial of Kubernetes {} {is}", trial.kubernetes), next.into()))
 }
 
-/// For a command that the table lets through, and that does not fit the trial's phase or version.
+/// For a command that the table lets through, and that finds by itself that it does not fit.
 pub(crate) async fn refuse_during(operation: Operation, store: &ClusterStore, state: &State) -> Result<(), OperationError> {
     find(operation, store, state).await?.map_or(Ok(()), |found| Err(OperationError::Unfinished(found.into_limit(state).refusal)))
 }

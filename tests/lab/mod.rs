@@ -44,6 +44,7 @@ mod probe;
 mod production;
 mod race;
 pub mod rack;
+mod repair;
 mod rolling;
 mod rpm;
 mod rules;
@@ -159,6 +160,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_broken_upgrade_is_rolled_back_survives_a_power_cut_and_goes_back_a_patch", upgrade_rollback::rolls_back),
     ("a_trial_loses_a_node_is_aborted_and_then_finished_without_a_failed_request", trial::is_aborted_and_finished),
     ("a_trial_keeps_pod_roles_and_its_snapshot_is_restored_after_an_abort", trial::keeps_pod_roles_and_snapshots),
+    ("two_runners_repair_a_kubelet_an_instance_and_an_etcd_member", repair::heals),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];

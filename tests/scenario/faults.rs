@@ -130,9 +130,11 @@ async fn a_refused_call_of_any_kind_is_named_and_costs_nothing_but_another_run()
         assert_eq!(life.world.cloud.snapshot(), *empty, "{}", call.action);
         hit.extend(life.hit);
     }
-    // Only nodes ask for a console. `power.rs` refuses the calls of `stop` and `start`.
+    // Only nodes ask for a console. `power.rs` refuses the calls of `stop` and `start`, and `repair.rs` the reboot.
     let mut all: BTreeSet<String> = in_account.iter().map(|call| call.name()).collect();
-    all.retain(|call| !["ec2:GetConsoleOutput", "ec2:StartInstances", "ec2:StopInstances"].contains(&call.as_str()));
+    all.retain(|call| {
+        !["ec2:GetConsoleOutput", "ec2:RebootInstances", "ec2:StartInstances", "ec2:StopInstances"].contains(&call.as_str())
+    });
     assert_eq!(all, hit, "a call that this test does not reach");
 }
 

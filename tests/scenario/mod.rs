@@ -63,6 +63,7 @@ mod production;
 mod progress;
 mod rejoin;
 mod released;
+mod repair;
 mod revisions;
 mod rolling;
 mod rotation;

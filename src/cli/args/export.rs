@@ -183,6 +183,9 @@ pub struct IamPolicyArgs {
     /// Allow only what a dry run needs; it can still read the cluster's keys
     #[arg(long)]
     pub read_only: bool,
+    /// Allow only that, and what `repair --yes` needs
+    #[arg(long, conflicts_with = "read_only")]
+    pub repair: bool,
     /// Pack the policies into as few as IAM's size limit allows; --user and --role imply it
     #[arg(long)]
     pub pack: bool,

@@ -85,6 +85,27 @@ pub struct UpgradeArgs {
     pub detailed_exitcode: bool,
 }
 
+/// Reboot or replace dead machines, and change nothing else
+///
+/// Runs once and exits, so that a timer can repeat it. An unhealthy machine is rebooted after 15 minutes, and replaced 15 minutes
+/// later. One that is terminated, or that EC2 is going to retire, is replaced at once. It exits with 5 if a machine needs a person.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubewright repair demo.k8s.example.com --yes")]
+pub struct RepairArgs {
+    /// Name of the cluster; the word `cluster` may precede it
+    #[arg(value_names = ["cluster", "NAME"], num_args = 0..=2)]
+    pub words: Vec<String>,
+    /// Wait this long before a reboot and before a replacement, in place of 15 minutes
+    #[arg(long, value_name = "DURATION", value_parser = super::duration)]
+    pub after: Option<std::time::Duration>,
+    /// Repair
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Exit with 2 if a dry run finds something to repair
+    #[arg(long)]
+    pub detailed_exitcode: bool,
+}
+
 fn version(text: &str) -> Result<KubernetesVersion, String> {
     match text.strip_prefix("1.").and_then(|minor| minor.parse().ok()) {
         Some(minor) => newest(minor).ok_or_else(|| format!("1.{minor} is not supported")),

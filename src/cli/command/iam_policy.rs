@@ -13,7 +13,7 @@ use crate::cli::ssh_key::Key;
 use crate::cli::starter::{self, Found};
 use crate::cloud::aws::partition;
 use crate::cloud::permissions::packing::{PER_ROLE, PER_USER, pack};
-use crate::cloud::permissions::reads::keep_reads;
+use crate::cloud::permissions::reads::{keep_reads, keep_repairs};
 use crate::cloud::permissions::tailored::{MAX_SIZE, Needs};
 use crate::cluster::{Bucket, Cluster};
 use crate::desired::boundary;
@@ -52,17 +52,20 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     }
     if args.read_only {
         policies = keep_reads(policies);
+    } else if args.repair {
+        policies = keep_repairs(policies);
     }
+    let purpose = args.read_only.then_some("read").or(args.repair.then_some("repair"));
     // Policies that people attach by hand keep their names, unless they ask.
-    let is_packed = args.pack || args.read_only || !args.user.is_empty() || !args.role.is_empty();
+    let is_packed = args.pack || purpose.is_some() || !args.user.is_empty() || !args.role.is_empty();
     if is_packed {
         policies = pack(policies);
     }
     let attached = policies.len();
-    policies.extend(needs.boundary().filter(|_| !args.read_only).map(|policy| (BOUNDARY, policy)));
+    policies.extend(needs.boundary().filter(|_| purpose.is_none()).map(|policy| (BOUNDARY, policy)));
     check(&needs, &policies)?;
     // They stand beside the operator's policies, in a stack of their own.
-    let owner = if args.read_only { format!("{}-read", cluster.name) } else { cluster.name.clone() };
+    let owner = purpose.map_or_else(|| cluster.name.clone(), |purpose| format!("{}-{purpose}", cluster.name));
     match &args.out {
         Some(directory) => write_documents(session, directory, &cluster.name, &owner, &policies)?,
         None if session.global.output == Output::Yaml => {
@@ -74,7 +77,7 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     session.say(&format!(
         "Managed policies to attach: {attached}. IAM's default quota is {PER_USER} for a user and {PER_ROLE} for a role.{fewer}"
     ));
-    if args.read_only {
+    if purpose.is_some() {
         session.say("A plan reads the cluster's keys, so whoever has these policies can log in as its administrator.");
     } else {
         warn_of_reach(session, &needs, state.as_ref(), args);

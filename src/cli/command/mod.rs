@@ -27,6 +27,7 @@ pub mod power;
 pub mod recording;
 pub mod recover;
 pub mod render;
+pub mod repair;
 pub mod rolling;
 pub mod rotate_ca;
 pub mod saved;

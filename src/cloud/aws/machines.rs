@@ -49,6 +49,27 @@ impl AwsCloud {
         Ok(Changed::default())
     }
 
+    pub(super) async fn reboot_instance(&self, instance: &Ref) -> Result<Changed> {
+        let call = &calls::REBOOT_INSTANCES;
+        let id = known(instance).map_err(hole(call))?;
+        send(&self.pace, call, Repeat::Harmless, || self.ec2.reboot_instances().instance_ids(id).send()).await?;
+        Ok(Changed::default())
+    }
+
+    /// An event that is over stays listed for a week, and its description then begins with `[Completed]` or `[Canceled]`.
+    pub(super) async fn list_retirements(&self) -> Result<BTreeMap<String, String>> {
+        const CODES: [&str; 2] = ["instance-retirement", "instance-stop"];
+        let request = self.ec2.describe_instance_status().filters(filter("event.code", CODES)).max_results(PAGE);
+        let fetch = |token| request.clone().set_next_token(token).send();
+        let pages = pages(&self.pace, &calls::DESCRIBE_INSTANCE_STATUS, fetch, |page| page.next_token()).await?;
+        let seen = pages.iter().flat_map(|page| page.instance_statuses()).filter_map(|status| {
+            let open = status.events().iter().filter(|event| !event.description().unwrap_or_default().starts_with('['));
+            let code = open.filter_map(|event| Some(event.code()?.as_str())).find(|code| CODES.contains(code))?;
+            Some((status.instance_id()?.to_owned(), code.to_owned()))
+        });
+        Ok(seen.collect())
+    }
+
     pub(super) async fn list_instances(&self, scope: &Scope) -> Result<Vec<Instance>> {
         let request = self.ec2_long.describe_instances().filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();

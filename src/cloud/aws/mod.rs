@@ -175,6 +175,10 @@ impl Cloud for AwsCloud {
         self.list_instances(scope).await
     }
 
+    async fn retirements(&self) -> Result<BTreeMap<String, String>> {
+        self.list_retirements().await
+    }
+
     async fn unreachable(&self) -> Result<BTreeMap<String, String>> {
         self.list_unreachable().await
     }
@@ -355,6 +359,7 @@ impl Cloud for AwsCloud {
             Change::RunInstance { token, request } => self.run_instance(token, request).await,
             Change::CreateImage { instance, name, tags } => self.create_image(instance, name, tags).await,
             Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type).await,
+            Change::RebootInstance { instance } => self.reboot_instance(instance).await,
             Change::SetPower { instance, running } => self.set_power(instance, *running).await,
             Change::TerminateInstance { instance } => self.terminate_instance(instance).await,
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value).await,

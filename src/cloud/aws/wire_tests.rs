@@ -180,6 +180,19 @@ async fn machines_that_answer_nothing_are_told_with_the_time_since_when() {
     assert!(bodies.lock().unwrap()[0].contains("instance-status.status"), "{bodies:?}");
 }
 
+#[tokio::test]
+async fn only_open_retirements_and_stops_are_listed() {
+    let events =
+        [("instance-stop", "degraded"), ("instance-retirement", "[Completed] degraded"), ("system-reboot", "maintenance")];
+    let statuses = String::from_iter((1..).zip(events).map(|(n, (code, text))| {
+        let event = format!("<item><code>{code}</code><description>{text}</description></item>");
+        format!("<item><instanceId>i-{n}</instanceId><eventsSet>{event}</eventsSet></item>")
+    }));
+    let name = "DescribeInstanceStatusResponse";
+    let (cloud, _) = cloud(vec![xml(200, &format!("<{name}><instanceStatusSet>{statuses}</instanceStatusSet></{name}>"))]).await;
+    assert_eq!(cloud.retirements().await.unwrap(), [("i-1".to_owned(), "instance-stop".to_owned())].into());
+}
+
 /// Since when a machine is stopped EC2 says in words, and of some not at all.
 #[tokio::test]
 async fn the_time_of_a_stop_is_read_from_its_reason() {

@@ -39,6 +39,7 @@ impl World {
             Change::RunInstance { token, request } => self.run_instance(token, request),
             Change::CreateImage { instance, name, .. } => self.create_image(instance, name),
             Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type),
+            Change::RebootInstance { instance } => self.reboot_instance(instance),
             Change::SetPower { instance, running } => self.set_power(instance, *running),
             Change::TerminateInstance { instance } => self.terminate_instance(instance),
             Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value),

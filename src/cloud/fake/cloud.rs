@@ -72,6 +72,10 @@ impl Cloud for FakeCloud {
         Ok(found)
     }
 
+    async fn retirements(&self) -> Result<BTreeMap<String, String>> {
+        self.perform("ec2:DescribeInstanceStatus", None, |world| Ok(world.retirements.clone())).await
+    }
+
     async fn unreachable(&self) -> Result<BTreeMap<String, String>> {
         self.perform("ec2:DescribeInstanceStatus", None, |world| Ok(world.list_silent())).await
     }

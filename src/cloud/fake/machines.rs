@@ -222,6 +222,11 @@ impl World {
     }
 
     /// A stopped instance loses its public address, and gets another one when it runs. A start is a new launch time.
+    pub(super) fn reboot_instance(&self, instance: &Ref) -> Answer<Changed> {
+        let id = known(instance)?;
+        self.instances.get(id).map(|_| Changed::default()).ok_or_else(|| not_found(id))
+    }
+
     pub(super) fn set_power(&mut self, instance: &Ref, running: bool) -> Answer<Changed> {
         let now = self.tick().to_string();
         let id = known(instance)?;

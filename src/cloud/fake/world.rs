@@ -108,6 +108,8 @@ pub struct World {
     pub instances: BTreeMap<String, FakeInstance>,
     /// Instances that answer nothing, and since when, RFC 3339.
     pub silent: BTreeMap<String, String>,
+    /// By instance, the code of a scheduled event.
+    pub retirements: BTreeMap<String, String>,
     pub hosted_zones: BTreeMap<String, FakeZone>,
     /// Interfaces that are neither an instance's nor a NAT gateway's: load balancers and the like.
     pub interfaces: Vec<NetworkInterface>,
@@ -168,6 +170,7 @@ impl World {
             key_pairs: BTreeMap::new(),
             instances: BTreeMap::new(),
             silent: BTreeMap::new(),
+            retirements: BTreeMap::new(),
             hosted_zones: BTreeMap::new(),
             interfaces: Vec::new(),
             guests: Vec::new(),

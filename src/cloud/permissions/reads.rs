@@ -1,4 +1,4 @@
-//! The part of the operator's policies that a dry run needs.
+//! The parts of the operator's policies that a dry run needs, and that `repair` needs.
 
 use serde_json::Value;
 
@@ -8,16 +8,45 @@ fn is_read(action: &Value) -> bool {
     ["Describe", "Get", "List", "Decrypt"].iter().any(|verb| name.starts_with(verb))
 }
 
-/// Statements and policies without a read are dropped.
-pub fn keep_reads(mut policies: Vec<(&'static str, Value)>) -> Vec<(&'static str, Value)> {
+/// It replaces machines, publishes their addresses and writes the state. It changes no network, security group or role.
+fn is_for_repair(action: &Value) -> bool {
+    const CHANGES: [&str; 12] = [
+        "ec2:RunInstances",
+        "ec2:RebootInstances",
+        "ec2:TerminateInstances",
+        "ec2:ModifyInstanceAttribute",
+        "ec2:CreateTags",
+        "iam:PassRole",
+        "route53:ChangeResourceRecordSets",
+        "elasticloadbalancing:RegisterTargets",
+        "elasticloadbalancing:DeregisterTargets",
+        "autoscaling:DetachInstances",
+        "s3:PutObject",
+        "s3:DeleteObject",
+    ];
+    is_read(action) || action.as_str().is_some_and(|action| CHANGES.contains(&action) || action.starts_with("kms:"))
+}
+
+type Policies = Vec<(&'static str, Value)>;
+
+pub fn keep_reads(policies: Policies) -> Policies {
+    keep(policies, is_read)
+}
+
+pub fn keep_repairs(policies: Policies) -> Policies {
+    keep(policies, is_for_repair)
+}
+
+/// Statements and policies without such an action are dropped.
+fn keep(mut policies: Policies, is_kept: fn(&Value) -> bool) -> Policies {
     policies.retain_mut(|(_, policy)| {
         let Some(statements) = policy.get_mut("Statement").and_then(Value::as_array_mut) else { return false };
         statements.retain_mut(|statement| match statement.get_mut("Action") {
             Some(Value::Array(actions)) => {
-                actions.retain(is_read);
+                actions.retain(is_kept);
                 !actions.is_empty()
             }
-            other => other.is_some_and(|action| is_read(action)),
+            other => other.is_some_and(|action| is_kept(action)),
         });
         !statements.is_empty()
     });

@@ -13,6 +13,7 @@ mod observer;
 mod progress;
 mod publication;
 mod refusals;
+pub mod repair;
 mod rollout;
 mod run;
 mod runtimes;

@@ -139,15 +139,19 @@ fn made(rollout: &Rollout, state: &State, step: &Step, wanted: impl Fn(&Action) 
 fn ended(state: &State, slot: &str) -> Result<Vec<Action>, String> {
     let resource = ResourceId::Instance(slot.to_owned());
     let Some(record) = state.resources.get(&resource) else { return Err(format!("no instance of {slot} is recorded")) };
-    let this = || Ref::Known(record.id.clone());
+    let delete = terminate(slot, &record.id);
+    let forget = task_on(NodeTask::Forget, slot, Some(record.id.clone()), vec![delete.id.clone()]);
+    Ok(vec![delete, forget])
+}
+
+pub(super) fn terminate(slot: &str, instance: &str) -> Action {
+    let this = || Ref::Known(instance.to_owned());
     let calls =
         vec![Call::Change(Change::TerminateInstance { instance: this() }), Call::Wait(Until::InstanceTerminatedFirst, this())];
-    let delete = Action {
-        id: ActionKind::Delete.of(&resource),
+    Action {
+        id: ActionKind::Delete.of(&ResourceId::Instance(slot.to_owned())),
         verb: Verb::Delete,
         work: Does::Calls(calls),
         ..task_on(NodeTask::Forget, slot, None, vec![])
-    };
-    let forget = task_on(NodeTask::Forget, slot, Some(record.id.clone()), vec![delete.id.clone()]);
-    Ok(vec![delete, forget])
+    }
 }

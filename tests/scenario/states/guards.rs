@@ -38,7 +38,7 @@ const WAYS: [Way; 6] = [Way::WithState, Way::WithoutState, Way::WithCopy, Way::A
 const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-1a-2", "control-plane-us-east-1a-3"];
 const WORKER: &str = "nodes-us-east-1a-1";
 const DELETE: &str = "delete cluster demo.k8s.example.com";
-const COMMANDS: [&str; 9] = [
+const COMMANDS: [&str; 10] = [
     DELETE,
     "delete instance nodes-us-east-1a-1",
     "delete instance control-plane-us-east-1a-1",
@@ -48,6 +48,7 @@ const COMMANDS: [&str; 9] = [
     "rolling-update --all",
     "rolling-update --all --force",
     "upgrade --to 1.34.3",
+    "repair",
 ];
 
 fn explain_gap(guard: Guard, command: &str, way: Way) -> Option<&'static str> {
@@ -81,8 +82,12 @@ impl Team {
         team
     }
 
-    /// `FILE` is a spec without workers.
+    /// `FILE` is a spec without workers. `repair` gets two machines that EC2 is going to retire.
     fn complete(&self, command: &str) -> String {
+        if command == "repair" {
+            let events = [PLANES[0], WORKER].map(|slot| (self.find_instance(slot), "instance-retirement".to_owned()));
+            self.world.cloud.edit(|account| account.retirements.extend(events));
+        }
         let file = self.world.home.path().join("fewer.toml");
         std::fs::write(&file, edit(&spec(), "count = 1", "count = 0")).unwrap();
         command.replace("FILE", file.to_str().unwrap())

@@ -1,0 +1,168 @@
+//! Reads the health of all machines from EC2, the Nodes and etcd. It changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::verdicts::{ClusterHealth, Fault, MachineHealth};
+use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::cloud::optional::or_poorer;
+use crate::cluster::{Platform, Quorum, Role};
+use crate::desired::Slot;
+use crate::desired::machines::node_name;
+use crate::inspect::{self, Etcd, Member, Query, SeenNode};
+use crate::observe::unreachable::refuse_blind;
+use crate::observe::{account, scaling};
+use crate::observed::{Instance, Observed};
+use crate::operation::rolling::upgrade::look_around;
+use crate::recipe::Fleet;
+use crate::recorded::{NodePhase, State};
+use crate::remedy::Fact;
+use crate::run::keys::stored_pki;
+use crate::run::opened::Opened;
+use crate::run::{Env, OperationError};
+
+type Faulty = Option<(Fault, String)>;
+
+/// Also returns what could not be read.
+pub(super) async fn read_health(
+    env: &Env,
+    opened: &Opened,
+    state: &State,
+) -> Result<(ClusterHealth, Option<String>), OperationError> {
+    let observed = observe_machines(env, opened, state).await?;
+    let ((impaired, events), warning) = match state.model.platform {
+        Platform::Ec2(_) => or_poorer(futures::try_join!(opened.cloud.unreachable(), opened.cloud.retirements()))?,
+        Platform::Hosts => Default::default(),
+    };
+    let mut machines = list_machines(state, &observed);
+    for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
+        let since = impaired.get(&machine.instance);
+        machine.fault = since.map(|since| (Fault::Unhealthy { since: since.parse().ok() }, "fails EC2's status check".into()));
+    }
+    let pki = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: state.cluster.clone() })?;
+    let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
+    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(state, &observed.instances)));
+    let has_quorum = ask_cluster(env, opened, &fleet, &mut machines).await?;
+    for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
+        machine.fault = events.get(&machine.instance).map(|event| (Fault::Retiring, format!("has the scheduled event {event}")));
+    }
+    Ok((ClusterHealth { machines, has_quorum, now: env.clock.now() }, warning))
+}
+
+async fn observe_machines(env: &Env, opened: &Opened, state: &State) -> Result<Observed, OperationError> {
+    let cloud = opened.cloud.as_ref();
+    let (instances, scaling_groups) = futures::try_join!(account::machines(cloud, state), scaling::groups(cloud, state))?;
+    let listed = BTreeSet::from_iter(instances.iter().map(|instance| &instance.id));
+    if state.nodes.values().all(|node| listed.contains(&node.instance)) {
+        return Ok(Observed { instances, scaling_groups, ..Observed::default() });
+    }
+    // An instance that is not listed may be new, or may only have lost its tags.
+    Box::pin(look_around(env, opened, state)).await
+}
+
+/// Those that have come into service, with the faults that their instances' states show.
+fn list_machines(state: &State, observed: &Observed) -> Vec<MachineHealth> {
+    let instances = BTreeMap::from_iter(observed.instances.iter().map(|instance| (&instance.id, instance)));
+    let counted = state.nodes.iter().filter_map(|(slot, node)| {
+        let Slot { group, zone, .. } = Slot::read(slot, &state.region)?;
+        let role = state.model.group(&group)?.role;
+        let fault = judge_instance(instances.get(&node.instance).copied());
+        let machine =
+            MachineHealth { slot: slot.clone(), instance: node.instance.clone(), group, zone, role, fault, opt_out: None };
+        (role == Role::Bastion || node.phase >= NodePhase::Serving).then_some(machine)
+    });
+    let scaled = observed.scaling_groups.iter().flat_map(|group| {
+        group.members.iter().filter(|member| member.serves()).map(|member| MachineHealth {
+            slot: member.id.clone(),
+            instance: member.id.clone(),
+            group: group.instance_group().to_owned(),
+            zone: member.zone.clone(),
+            role: Role::Node,
+            fault: None,
+            opt_out: None,
+        })
+    });
+    counted.chain(scaled).collect()
+}
+
+fn judge_instance(instance: Option<&Instance>) -> Faulty {
+    let Some(instance) = instance.filter(|instance| instance.is_live()) else {
+        return Some((Fault::Terminated, "is terminated".into()));
+    };
+    // A shutdown from inside may be a person's too. Only the reasons that begin with `Server.` are AWS's own.
+    let by_aws = instance.reason.as_ref().filter(|reason| reason.starts_with("Server."));
+    instance.is_stopped().then(|| match by_aws {
+        Some(reason) => (Fault::StoppedByAws, format!("was stopped by AWS ({reason})")),
+        None => (Fault::StoppedByPerson, "is stopped".into()),
+    })
+}
+
+/// Adds the faults that the cluster sees, and returns whether etcd has its quorum.
+async fn ask_cluster(
+    env: &Env,
+    opened: &Opened,
+    fleet: &Arc<Fleet>,
+    machines: &mut [MachineHealth],
+) -> Result<Fact<bool>, OperationError> {
+    let of_role = |role| machines.iter().filter(move |machine| machine.role == role);
+    let running =
+        |role| Vec::from_iter(of_role(role).filter(|machine| machine.fault.is_none()).map(|machine| machine.slot.clone()));
+    let (planes, members) = (running(Role::ControlPlane), running(fleet.cluster.etcd_role()));
+    if members.len() * 2 < of_role(fleet.cluster.etcd_role()).count() {
+        return Ok(Fact::Known(false));
+    }
+    if of_role(Role::Bastion).next().is_some() && running(Role::Bastion).is_empty() {
+        return Ok(Fact::Unknown("its bastion does not run".into()));
+    }
+    let ssh = env.nodes(Arc::clone(&opened.cloud));
+    let ask = |query, slot: String| {
+        let (ssh, fleet) = (&ssh, Arc::clone(fleet));
+        async move { ssh.ask(query, &slot, fleet).await }
+    };
+    // Each member is asked, because one that is cut off takes all others for unhealthy.
+    let answers = futures::future::join_all(members.into_iter().map(|slot| ask(Query::Etcd, slot))).await;
+    refuse_blind(&fleet.cluster.name, &answers)?;
+    let views = answers.iter().flatten().map(|text| Etcd::parse(text)).filter(|etcd| etcd.health).filter_map(|etcd| etcd.members);
+    let Some(members) = views.max_by_key(|members| count_votes(members).healthy) else {
+        return Ok(Fact::Unknown("no etcd member reports the health of the others".into()));
+    };
+    if !count_votes(&members).is_kept() {
+        return Ok(Fact::Known(false));
+    }
+    for slot in planes {
+        let Some(nodes) = ask(Query::Nodes, slot).await.ok().and_then(|json| inspect::nodes(&json).ok()) else { continue };
+        let nodes = BTreeMap::from_iter(nodes.iter().map(|node| (node.name.as_str(), node)));
+        for machine in machines {
+            let name = node_name(&machine.instance);
+            let (node, member) = (nodes.get(name).copied(), members.iter().find(|member| member.name == name));
+            add_cluster_view(machine, node, member);
+        }
+        return Ok(Fact::Known(true));
+    }
+    Ok(Fact::Unknown("no API server lists the Nodes".into()))
+}
+
+/// An alarm makes etcdctl call every member unhealthy, and no new machine would clear it.
+fn votes(member: &Member) -> bool {
+    member.healthy || !member.alarms().is_empty()
+}
+
+fn count_votes(members: &[Member]) -> Quorum {
+    let voters = || members.iter().filter(|member| !member.learner);
+    Quorum { voters: voters().count(), healthy: voters().filter(|member| votes(member)).count() }
+}
+
+fn add_cluster_view(machine: &mut MachineHealth, node: Option<&SeenNode>, member: Option<&Member>) {
+    // A new machine would lack the pod network too.
+    let is_down = |node: &&SeenNode| !node.ready && !node.message.contains("NetworkPluginNotReady");
+    let of_node =
+        node.filter(is_down).map(|node| (Fault::Unhealthy { since: node.since }, format!("is not Ready ({})", node.message)));
+    let of_member = member.filter(|member| !member.learner && !votes(member));
+    let of_member = of_member.map(|_| (Fault::Unhealthy { since: None }, "has an unhealthy etcd member".into()));
+    machine.fault = machine.fault.take().or(of_node).or(of_member);
+    machine.opt_out = node.and_then(|node| match (node.skips_repair, node.unschedulable) {
+        (true, _) => Some("its Node has the annotation kubewright.io/skip-repair"),
+        (false, true) => Some("its Node is cordoned"),
+        (false, false) => None,
+    });
+}
