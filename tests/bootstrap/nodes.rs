@@ -328,14 +328,24 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
             true => {
                 assert!(changing > NodeTask::ALL.len() && asked.load(Ordering::Relaxed) >= changing, "{changing}: {commands}")
             }
-            // The spec has no scripts. This machine is unfit for two tasks, its pod network for one, it has no etcd to join or point at, and a snapshot is made of works.
+            // The spec has no scripts, and the cluster no trial. This machine is unfit for two tasks, its pod network for one, it has no etcd to join or point at, and a snapshot is made of works.
             false => {
                 assert_eq!(changing, 0, "{commands}");
                 let rest: Vec<&str> =
                     NodeTask::ALL.iter().map(|task| task.as_str()).filter(|task| !refused.contains(task)).collect();
                 assert_eq!(
                     rest,
-                    ["prepare", "before-leave", "join-etcd", "network", "point", "snapshot", "fetch"],
+                    [
+                        "prepare",
+                        "before-leave",
+                        "join-etcd",
+                        "network",
+                        "point",
+                        "snapshot",
+                        "fetch",
+                        "fetch-trial",
+                        "start-trial"
+                    ],
                     "{refused:?}"
                 );
                 assert_eq!(refused.len(), NodeTask::ALL.len() - rest.len() + works.len(), "{refused:?}");
