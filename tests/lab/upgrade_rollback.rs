@@ -48,9 +48,9 @@ pub fn rolls_back(lab: &Lab) {
     done(&cluster, &UPGRADE_TO[..3], &["step static-pods"]);
     assert_runs(&cluster, "1.34.3");
 
-    publish(&cluster, "1.34.2");
-    done(&cluster, &["upgrade", "--to", "1.34.2"], &[]);
-    assert_runs(&cluster, "1.34.2");
+    publish(&cluster, "1.34.0");
+    done(&cluster, &["upgrade", "--to", "1.34.0"], &[]);
+    assert_runs(&cluster, "1.34.0");
     cluster.kubectl(&["get", "secret", "kept"]);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
 }
