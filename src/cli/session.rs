@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::cli::args::{Global, Output, SharedFiles};
 use crate::cli::outside::Outside;
 use crate::cli::progress::Progress;
+use crate::cli::render::metrics::{Measured, encode};
 use crate::cli::render::{diagnostic, outcome};
 use crate::cli::spec_files::{self, OwnFiles};
 use crate::cli::text::{Ink, Page, ink};
@@ -227,7 +228,7 @@ impl Session<'_> {
     pub fn show(&self, value: &impl Serialize, page: impl FnOnce() -> Page) -> Result<(), Refusal> {
         let failed = |why: String| Refusal::Diagnostic(Diagnostic::new("the result cannot be written").row("why", why));
         match self.global.output {
-            Output::Table | Output::Wide | Output::Toml => self.ui.result(&page()),
+            Output::Table | Output::Wide | Output::Toml | Output::Prometheus => self.ui.result(&page()),
             Output::Json => {
                 let text = serde_json::to_string_pretty(value).map_err(|error| failed(error.to_string()))?;
                 self.ui.data(&format!("{}\n", unmarked(&text)));
@@ -240,6 +241,16 @@ impl Session<'_> {
                 self.ui.data(&format!("{}\n", text.trim_end()));
             }
         }
+        Ok(())
+    }
+
+    /// The same of a result that has metrics.
+    pub fn show_or_export(&self, value: &(impl Serialize + Measured), page: impl FnOnce() -> Page) -> Result<(), Refusal> {
+        if self.global.output != Output::Prometheus {
+            return self.show(value, page);
+        }
+        let text = encode(value, self.outside.clock().now());
+        self.ui.data(&text.map_err(|error| Diagnostic::new("the metrics cannot be written").row("why", error.to_string()))?);
         Ok(())
     }
 

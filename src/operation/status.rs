@@ -50,6 +50,9 @@ pub struct Status {
     /// A trial upgrade that can still be aborted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trial: Option<crate::cluster::trial::Trial>,
+    /// Instances that `repair` has given up on.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub repairs_given_up: BTreeSet<String>,
     /// Operations that have begun, and limit which commands may run.
     pub unfinished: Vec<Unfinished>,
     pub lock: Option<LockSummary>,
@@ -236,6 +239,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         last_run: state.last_run.clone(),
         stopped: state.stopped,
         trial: state.open_trial().cloned(),
+        repairs_given_up: state.repairs.given_up.clone(),
         unfinished: vec![],
         lock: lock.map(|lock| LockSummary {
             stale: lock.stale || lock.gone,

@@ -44,6 +44,7 @@ mod life;
 mod login;
 mod lost;
 mod members;
+mod metrics;
 mod names;
 mod news;
 mod order;

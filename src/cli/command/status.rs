@@ -22,7 +22,7 @@ pub async fn run(session: &Session<'_>, args: StatusArgs) -> Result<u8, Refusal>
     let name = session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?);
     let env = session.env().await?;
     let (status, failure) = status(&env, name.as_deref()).await?;
-    session.show(&status, || page(session, &status))?;
+    session.show_or_export(&status, || page(session, &status))?;
     if let Some(error) = failure {
         session.complain(&Refusal::Operation(error));
         return Ok(exit::ERROR);
@@ -93,6 +93,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
     if let Some(trial) = &status.trial {
         let age = crate::clock::in_words(session.outside.clock().now().duration_since(trial.since).as_secs_f64());
         row("trial", format!("{}, for {age}, since {}", trial.kubernetes, trial.since.strftime("%F %H:%M UTC")));
+    }
+    for instance in &status.repairs_given_up {
+        row("repair", format!("has given up on {instance}"));
     }
     row("last run", status.last_run.as_ref().map_or_else(|| "none".to_owned(), |run| last_run(run, status.interrupted)));
     row(

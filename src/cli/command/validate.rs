@@ -24,7 +24,7 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
     let result = validate(&env, name.as_deref(), args.wait, args.network, &looked).await;
     progress.end();
     let validation = result?;
-    session.show(&validation, || page(&validation))?;
+    session.show_or_export(&validation, || page(&validation))?;
     validation.warnings.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
     let Some((first, others)) = validation.problems.split_first() else {
         session.next("Next:", "kubectl get nodes", Some(&format!("after {}", Suggest::ExportKubeconfig.of_this_cluster())));

@@ -4,6 +4,7 @@ pub mod diagnostic;
 mod entry;
 pub mod etcd;
 pub mod json;
+pub mod metrics;
 pub mod outcome;
 pub mod plan;
 pub mod rolling;

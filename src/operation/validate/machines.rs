@@ -139,6 +139,7 @@ impl Examination<'_> {
             waits_for_network: false,
             vitals: Default::default(),
             certificates: vec![],
+            etcd_quota: None,
             ways: None,
         })
     }

@@ -58,6 +58,9 @@ pub struct Validation {
     /// What could not be asked is null.
     #[serde(flatten)]
     pub vitals: Vitals,
+    /// In bytes, by the spec; `None`: etcd has none.
+    #[serde(skip)]
+    pub etcd_quota: Option<u64>,
     /// The first certificate to end on each control plane that tells it, the earliest first.
     pub certificates: Vec<CertificateEnd>,
     /// How many ways between pods were tried, where that was asked for.
@@ -267,6 +270,7 @@ impl Examination<'_> {
             waits_for_network,
             vitals,
             certificates,
+            etcd_quota: inspect::quota_of(&self.state.model),
             ways: None,
         };
         self.check_results(&mut validation, &answering, first_node).await;
