@@ -81,6 +81,7 @@ type Test = fn(&Lab);
 const TESTS: &[(&str, Test)] = &[
     ("minimal_lives_on_s3", lifecycle::minimal),
     ("the_workflow_of_the_guide_runs_under_its_two_roles", pipelines::workflow),
+    ("the_runner_of_the_guide_repairs_and_measures_under_its_role", pipelines::runner),
     ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),

@@ -1,17 +1,19 @@
-//! The workflow of docs/pipelines.md. Each job has the policies of its role, and the simulator enforces them.
+//! The workflows of docs/pipelines.md and docs/unattended.md. Each job has the policies of its role, and the simulator enforces them.
 
 use std::collections::BTreeMap;
 
 use crate::lab::permissions::log_in;
-use crate::support::cluster::{Cluster, MINIMAL};
-use crate::support::lab::Lab;
+use crate::lab::scaling::aws;
+use crate::support::cluster::{Cluster, Done, HA, MINIMAL};
+use crate::support::lab::{Lab, finish};
+use crate::support::machine::machines;
 
-const GUIDE: &str = include_str!("../../docs/pipelines.md");
+const GUIDES: &str = concat!(include_str!("../../docs/pipelines.md"), include_str!("../../docs/unattended.md"));
 
 type Credentials = BTreeMap<&'static str, Vec<(String, String)>>;
 
 fn create_role(cluster: &mut Cluster<'_>, role: &str) -> Vec<(String, String)> {
-    let export = GUIDE.lines().find(|line| line.contains(&format!("--role {role} "))).unwrap();
+    let export = GUIDES.lines().find(|line| line.contains(&format!("--role {role} "))).unwrap();
     let (export, file) = export.trim_start_matches("kubewright ").split_once(" > ").unwrap();
     // The lab has users, and a bucket of its own.
     let export = export.replace("--role", "--user").replace(" --state s3://acme-state", "");
@@ -22,7 +24,7 @@ fn create_role(cluster: &mut Cluster<'_>, role: &str) -> Vec<(String, String)> {
 
 /// Returns the exit code of the job's last command.
 fn run_job(cluster: &mut Cluster<'_>, roles: &Credentials, job: &str) -> Option<i32> {
-    let lines = GUIDE.split_once(&format!("\n  {job}:\n")).unwrap().1.lines().take_while(|line| line.starts_with("    "));
+    let lines = GUIDES.split_once(&format!("\n  {job}:\n")).unwrap().1.lines().take_while(|line| line.starts_with("    "));
     let mut code = Some(0);
     for line in lines {
         if let Some((_, role)) = line.split_once(":role/") {
@@ -51,5 +53,42 @@ pub fn workflow(lab: &Lab) {
     }
     println!("{}", lab.ask(&["iam", "check", "--user", "plan"]));
     cluster.env = roles["apply"].clone();
+    cluster.ok(&["delete", "cluster", "-f", "cluster.toml", "--purge", "--yes"]);
+}
+
+/// A shell stands in for systemd.
+fn run_unit(cluster: &Cluster<'_>, unit: &str, instance: &str) -> Done {
+    let mut lines = GUIDES.split_once(&format!("# {unit}\n")).unwrap().1.lines();
+    let start = lines.find_map(|line| line.strip_prefix("ExecStart=")).unwrap().replace("%i", instance);
+    let mut command = cluster.lab.command(&[
+        cluster.way,
+        "--",
+        "sh",
+        "-c",
+        &format!("PATH=${{0%/*}}:$PATH; {start}"),
+        env!("CARGO_BIN_EXE_kubewright"),
+    ]);
+    command.envs(cluster.env.clone()).env("KUBEWRIGHT_STATE", &cluster.state).env("KUBEWRIGHT_CLUSTER", &cluster.name);
+    Done::of(finish(command.current_dir(cluster.path(".")))).expect(0)
+}
+
+pub fn runner(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "runner", true);
+    cluster.write("cluster.toml", &cluster.spec(HA).count("nodes", 1));
+    cluster.ok(&["apply", "-f", "cluster.toml", "--yes"]);
+    let roles = Credentials::from([("repair", create_role(&mut cluster, "repair"))]);
+    let terminate = |index: usize| aws(lab, &["ec2", "terminate-instances", "--instance-ids", &machines(lab)[index].instance]);
+
+    terminate(3);
+    assert_eq!(run_job(&mut cluster, &roles, "repair"), Some(0));
+    terminate(1);
+    run_unit(&cluster, "kubewright@repair.service", "repair").says(&["Replaced: control-plane"]);
+    for command in ["status", "validate"] {
+        run_unit(&cluster, "kubewright@.service", command);
+        let metrics = std::fs::read_to_string(cluster.path(&format!("kubewright-{command}.prom"))).unwrap();
+        assert!(metrics.lines().any(|line| line.starts_with("kubewright_run_complete") && line.ends_with(" 1")), "{metrics}");
+    }
+    cluster.env.clear();
+    cluster.assert_no_op();
     cluster.ok(&["delete", "cluster", "-f", "cluster.toml", "--purge", "--yes"]);
 }
