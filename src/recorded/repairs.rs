@@ -29,6 +29,8 @@ pub struct Replacement {
     pub instance: String,
     pub group: String,
     pub why: String,
+    /// The machine still works.
+    pub is_retiring: bool,
     pub begun: Timestamp,
     pub finished: Option<Timestamp>,
     /// Attempts that have failed, also those for the machines that this one succeeded.

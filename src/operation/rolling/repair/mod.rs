@@ -75,9 +75,14 @@ fn is_bastion(state: &State, finding: &Finding) -> bool {
     state.model.group(&finding.group).is_some_and(|group| group.role == Role::Bastion)
 }
 
-/// Other machines may be dead too, hence `force`. It never gives up the quorum.
+/// Other machines may be dead too, hence `force`, which never gives up the quorum. A machine that works leaves only a healthy cluster.
 fn request_roll(name: &str, finding: &Finding) -> RollRequest {
-    RollRequest { name: Some(name.to_owned()), instance: Some(finding.instance.clone()), force: true, ..RollRequest::default() }
+    RollRequest {
+        name: Some(name.to_owned()),
+        instance: Some(finding.instance.clone()),
+        force: !finding.is_retiring,
+        ..RollRequest::default()
+    }
 }
 
 async fn open_for_repair(env: &Env, name: &str) -> Result<Opened, OperationError> {
@@ -195,10 +200,10 @@ async fn replace(
     (finding, failures): (&Finding, u32),
 ) -> Result<(End, Outcome), OperationError> {
     let record = async |replacement: Replacement| recorder.update(move |state| state.repairs.record(replacement)).await;
-    let Finding { slot, instance, group, why, .. } = finding.clone();
+    let Finding { slot, instance, group, why, is_retiring, .. } = finding.clone();
     let begun = recorder.state().unfinished_repair().map_or(before.now, |earlier| earlier.begun);
     let mut replacement =
-        Replacement { slot, instance, group, why, begun, finished: None, failures, successors: BTreeSet::new() };
+        Replacement { slot, instance, group, why, is_retiring, begun, finished: None, failures, successors: BTreeSet::new() };
     record(replacement.clone()).await?;
     let (end, outcome) = if is_bastion(&opened.state, finding) {
         Box::pin(replace_bastion(run, opened, recorder, finding)).await?

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::cluster::{Platform, Role};
 use crate::plan::is_mass_failure;
-use crate::recorded::{Repairs, State};
+use crate::recorded::{Repairs, Replacement, State};
 use crate::remedy::{self, Fact};
 use crate::suggestion::Suggest;
 
@@ -77,6 +77,7 @@ pub struct Finding {
     pub instance: String,
     pub group: String,
     pub why: String,
+    pub is_retiring: bool,
     #[serde(flatten)]
     pub verdict: Verdict,
 }
@@ -88,8 +89,8 @@ pub fn decide(state: &State, health: &ClusterHealth, rules: Rules) -> (Vec<Findi
     if let Some(begun) = state.unfinished_repair().cloned() {
         let role = state.model.group(&begun.group).map_or(Role::Node, |group| group.role);
         let verdict = judge.require_quorum(role).unwrap_or_else(|| judge.limit_attempts(&begun.instance, role, begun.failures));
-        let finding = Finding { slot: begun.slot, instance: begun.instance, group: begun.group, why: begun.why, verdict };
-        return (vec![finding], judge.repairs);
+        let Replacement { slot, instance, group, why, is_retiring, .. } = begun;
+        return (vec![Finding { slot, instance, group, why, is_retiring, verdict }], judge.repairs);
     }
     let mut faulty = Vec::from_iter(health.machines.iter().filter_map(|machine| Some((machine, machine.fault.as_ref()?))));
     // Everything is reached through the bastion, and workers need the control plane. What still works comes last.
@@ -106,7 +107,7 @@ pub fn decide(state: &State, health: &ClusterHealth, rules: Rules) -> (Vec<Findi
     let findings = Vec::from_iter(faulty.into_iter().map(|(machine, (fault, why))| {
         let verdict = judge.refuse(machine, *fault).unwrap_or_else(|| judge.escalate(machine, *fault));
         let MachineHealth { slot, instance, group, .. } = machine.clone();
-        Finding { slot, instance, group, why: why.clone(), verdict }
+        Finding { slot, instance, group, why: why.clone(), is_retiring: *fault == Fault::Retiring, verdict }
     }));
     (findings, judge.repairs)
 }
