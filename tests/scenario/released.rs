@@ -43,6 +43,7 @@ const RENEWED: &str = "launch templates had the earlier programs, and left tags 
 const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
     ("ec2:StopInstances", "stop"),
     ("ec2:StartInstances", "start"),
+    ("ec2:RebootInstances", "repair, which does without it"),
     ("ec2:DescribeVpcAttribute", "clusters in a VPC that exists"),
     ("route53:AssociateVPCWithHostedZone", "clusters in a private hosted zone"),
     ("route53:DisassociateVPCFromHostedZone", "clusters in a private hosted zone"),
@@ -91,6 +92,7 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["status"], 0),
     (&["lock", "status"], 0),
     (&["validate"], 0),
+    (&["repair", "--yes"], 0),
     (&["export", "kubeconfig"], 0),
     (&["export", "iam-policy", "-o", "json"], 0),
     (&["render", "--out", "HOME/rendered"], 0),

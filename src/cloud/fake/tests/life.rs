@@ -150,6 +150,8 @@ async fn every_change_shows_in_a_listing_and_its_undo_leaves_nothing() {
     }
     // The lives of `tests/promises` make and undo roles and leftovers.
     let ours = |call: &&&Call| call.is_change() && call.service != Service::S3 && !matches!(call.grant, Grant::Apart(_));
+    // A reboot shows in no listing.
+    seen.insert(crate::cloud::calls::REBOOT_INSTANCES.action);
     let all: BTreeSet<&str> = CALLS.iter().filter(ours).map(|call| call.action).collect();
     assert_eq!(seen, all, "a change that this test does not make");
 }
