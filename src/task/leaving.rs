@@ -65,7 +65,7 @@ pub(super) const UNCORDON: Description = Description {
 pub(super) const EVICT: Description = Description {
     name: "evict",
     words: Tense { now: "draining", done: "drained", passive: "drained" },
-    left: "the node is cordoned, some of its pods are still there; --abort uncordons it",
+    left: "the node is cordoned, and some of its pods are still there",
     timeline: TimelinePhase::DrainNodes,
     runs: Runs::OnAnotherMachine,
     journal: Journal::Trusted,
@@ -77,7 +77,7 @@ pub(super) const EVICT: Description = Description {
 pub(super) const DELETE_PODS: Description = Description {
     name: "delete-pods",
     words: Tense { now: "deleting pods of", done: "deleted pods of", passive: "cleared of its pods" },
-    left: "the node is cordoned, some of its pods are still there; --abort uncordons it",
+    left: "the node is cordoned, and some of its pods are still there",
     timeline: TimelinePhase::DrainNodes,
     runs: Runs::OnAnotherMachine,
     journal: Journal::Trusted,

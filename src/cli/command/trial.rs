@@ -43,7 +43,7 @@ pub async fn apply(
     let plan = done?;
     session.show(&plan, || show_result(session, &plan))?;
     match request {
-        TrialRequest::Abort => session.next("Next:", Suggest::Validate.of(name), None),
+        TrialRequest::Abort => session.next("Next:", Suggest::Validate.of(name).option("--wait", "10m"), None),
         TrialRequest::Start { .. } => {
             session.next("To roll it back:", Suggest::Upgrade.of(name).flag("--abort"), None);
             session.next("To complete the upgrade:", Suggest::Upgrade.of(name).flag("--finish"), None);
