@@ -151,6 +151,9 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
     let scaled_seconds = super::scaled::estimate_hops(&opened.cluster, &observed.scaling_groups, &way.hops);
     for (number, &to) in way.hops.iter().enumerate() {
         let patch = way.patch(number);
+        let begun = number == 0 && to == opened.cluster.kubernetes;
+        // Each hop saves etcd again.
+        view.snapshot = view.snapshot.filter(|_| begun);
         (view.to, view.then, view.etcd) = (Some(to), way.hops.get(number + 1).copied(), patch.least);
         view.restarts_once = restarts_once(&opened.cluster.with_version(to, way.bundles.get(&to)));
         let waiting =
@@ -159,7 +162,6 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
         view = after;
         let seconds = seconds + scaled_seconds.get(number).copied().unwrap_or_default();
         let blocked = blocks(&opened.cluster, to).first().map(|what| stop(what, &opened.cluster.name));
-        let begun = number == 0 && to == opened.cluster.kubernetes;
         let blocked = blocked.or(end.stop().cloned()).or(losses.refusal.take());
         let blocked = blocked.or(patch.stop).or_else(|| way.lacks(number, &opened.cluster, request.force));
         let end = blocked.map_or(end, Decision::Blocked);
