@@ -16,7 +16,8 @@ use super::members;
 use super::packages::{apt_packages, bundled, pull};
 use super::runtime::InstalledRelease;
 use super::steps::{List, MINUTE, Work, body, kubelet};
-use crate::cluster::{Cluster, Cni, Hardening, Packages, Role, policy};
+use crate::cluster::policy::names::lost;
+use crate::cluster::{Cluster, Cni, Hardening, KubernetesVersion, Packages, Role, policy};
 
 /// Programs that follow kubeadm.
 const LATER: [&str; 2] = ["kubelet", "kubectl"];
@@ -67,7 +68,11 @@ fn list_values(place: Place<'_>, bundle: Option<&Bundle>, first: bool, restarts_
         // Its pod runs the new pause image on any machine, and those that are not there yet have it from nowhere.
         ignored.push("createjob".into());
     }
+    let previous = KubernetesVersion { minor: cluster.kubernetes.minor.saturating_sub(1), ..cluster.kubernetes };
+    let removed_flags =
+        lost(previous, cluster.kubernetes).into_iter().find(|(component, _)| *component == "kubelet").unwrap_or_default().1;
     Ok(json!({
+        "removed_flags": removed_flags.join("|"),
         "version": format!("v{}", cluster.kubernetes), "apt": cluster.has_apt(), "first": first, "restarts_once": restarts_once,
         "config": kubeadm::upgrade_file(cluster, &patches)?, "patches": patches, "ignored": ignored.join(","),
         "init": kubeadm::init_document(place, vec![])?, "etcd_patch": etcd::describe_available_patch(cluster, bundle),

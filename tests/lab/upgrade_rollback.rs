@@ -49,6 +49,9 @@ pub fn rolls_back(lab: &Lab) {
     assert_runs(&cluster, "1.34.3");
 
     publish(&cluster, "1.34.0");
+    assert!(cluster.ok(&["upgrade", "--to", "1.34.0"]).out.contains(": etcd snapshot"));
+    // No node is left for kubeadm's test Job.
+    cluster.kubectl(&["taint", "node", &machines(lab)[1].instance, "CriticalAddonsOnly:NoSchedule"]);
     done(&cluster, &["upgrade", "--to", "1.34.0"], &[]);
     assert_runs(&cluster, "1.34.0");
     cluster.kubectl(&["get", "secret", "kept"]);

@@ -144,3 +144,32 @@ fn a_kubelet_that_does_not_delete_the_old_pod_is_restarted() {
         assert_eq!(plane.settle_as(Role::ControlPlane, &kubelet).2, did);
     }
 }
+
+#[test]
+fn kubeadms_test_job_is_ignored_only_if_no_node_can_run_it() {
+    let cases = [
+        ("", false),
+        ("a:PreferNoSchedule", false),
+        ("node-role.kubernetes.io/control-plane:NoSchedule", false),
+        ("a:NoSchedule", true),
+        ("a:NoExecute", true),
+    ];
+    for (taint, is_ignored) in cases {
+        let nodes = format!("kube() {{ echo node node.kubernetes.io/unschedulable:NoSchedule; echo node {taint}; }}\n");
+        let tools = nodes + "mkdir -p \"$DIR/run\"\nrun_kubeadm_upgrade() { echo \"$*\" >>\"$ROOT/did\"; }\n";
+        let (code, _, did) = Plane::new().run_step(Role::ControlPlane, NodeTask::UpgradeFirst, "preflight", &tools);
+        assert_eq!((code, did.contains("createjob")), (0, is_ignored), "{taint}: {did}");
+    }
+}
+
+#[test]
+fn a_worker_keeps_its_kubelet_while_it_has_a_removed_flag() {
+    for (flag, kubelet) in
+        [("--register-schedulable=true", "1.33.4"), ("--cloud-config x", "1.33.4"), ("--cloud-provider=external", "1.34.2")]
+    {
+        let plane = with_versions("3.5.32");
+        plane.edit("kubelet/kubeadm-flags.env", "--a=b", flag);
+        let (code, cause, _) = plane.run_step(Role::Node, NodeTask::Upgrade, "programs", TOOLS);
+        assert!(plane.read("bin/kubelet").contains(kubelet) && (code == 0) == (kubelet == "1.34.2"), "{flag}: {cause}");
+    }
+}
