@@ -81,7 +81,6 @@ type Test = fn(&Lab);
 const TESTS: &[(&str, Test)] = &[
     ("minimal_lives_on_s3", lifecycle::minimal),
     ("the_workflow_of_the_guide_runs_under_its_two_roles", pipelines::workflow),
-    ("the_runner_of_the_guide_repairs_and_measures_under_its_role", pipelines::runner),
     ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),
@@ -161,6 +160,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_broken_upgrade_is_rolled_back_survives_a_power_cut_and_goes_back_a_patch", upgrade_rollback::rolls_back),
     ("a_trial_loses_a_node_is_aborted_and_then_finished_without_a_failed_request", trial::is_aborted_and_finished),
     ("a_trial_keeps_pod_roles_and_its_snapshot_is_restored_after_an_abort", trial::keeps_pod_roles_and_snapshots),
+    ("the_runner_of_the_guide_repairs_and_measures_under_its_role", pipelines::runner),
     ("two_runners_repair_a_kubelet_an_instance_and_an_etcd_member", repair::heals),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),

@@ -73,7 +73,7 @@ fn run_unit(cluster: &Cluster<'_>, unit: &str, instance: &str) -> Done {
 }
 
 pub fn runner(lab: &Lab) {
-    let mut cluster = Cluster::new(lab, "runner", true);
+    let mut cluster = Cluster::real(lab, "runner", true);
     cluster.write("cluster.toml", &cluster.spec(HA).count("nodes", 1));
     cluster.ok(&["apply", "-f", "cluster.toml", "--yes"]);
     let roles = Credentials::from([("repair", create_role(&mut cluster, "repair"))]);

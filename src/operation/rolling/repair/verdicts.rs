@@ -170,7 +170,7 @@ impl Judge<'_> {
         match &self.health.has_quorum {
             _ if role == Role::Bastion => None,
             Fact::Known(true) => None,
-            Fact::Unknown(_) => Some(leave("the control plane could not be checked", self.suggest_validate())),
+            Fact::Unknown(why) => Some(leave(&format!("the control plane could not be checked: {why}"), self.suggest_validate())),
             Fact::Known(false) if left == 0 => Some(leave("no etcd member is left", Suggest::Update.of(name))),
             // A restore loses writes, so it is advised only if no start or reboot can bring the quorum back.
             Fact::Known(false) => {
