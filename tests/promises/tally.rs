@@ -73,7 +73,7 @@ pub fn of_kill(at: At) -> String {
 }
 
 /// Places that no command of these lives reaches, and why.
-const UNREACHED: [(&str, &str); 14] = [
+const UNREACHED: [(&str, &str); 19] = [
     ("node:adopt", "killed at every task and every write: tests/scenario/adoption.rs"),
     ("node:migrate", "the same"),
     ("node:unmanage", "the same"),
@@ -88,6 +88,11 @@ const UNREACHED: [(&str, &str); 14] = [
     ("node:upgrade-first", "killed at every task and every write of an upgrade: tests/scenario/upgrade_kills.rs"),
     ("node:upgrade", "the same"),
     ("node:fetch", "the same"),
+    ("node:preinstall", "the same"),
+    ("node:fetch-trial", "killed at every task and every write of a trial: tests/scenario/trial.rs"),
+    ("node:start-trial", "the same"),
+    ("node:end-trial", "the same"),
+    ("ec2:RebootInstances", "only for a machine that stays unhealthy; allowed and denied in tests/scenario/repair.rs"),
 ];
 
 fn reachable() -> impl Iterator<Item = Site> {
