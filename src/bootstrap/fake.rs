@@ -183,9 +183,7 @@ impl FakeNodes {
 
     /// What a real etcd would not have survived, and control planes that do not run.
     pub fn etcd_violations(&self) -> Vec<String> {
-        let inner = self.lock();
-        let stopped = inner.etcd.stopped.iter().map(|slot| format!("{slot} does not run"));
-        inner.etcd.violations.iter().cloned().chain(stopped).collect()
+        self.lock().etcd.list_violations()
     }
 
     /// The next work of this name on this slot fails.
@@ -356,6 +354,8 @@ impl Nodes for FakeNodes {
         let (number, duration) = {
             let mut inner = self.lock();
             inner.tasks.push(Asked::of(task, slot, &fleet));
+            // A restore has stopped the slot's earlier machine.
+            inner.etcd.stopped.retain(|stopped| stopped != slot || task != NodeTask::JoinControlPlane);
             inner.working += 1;
             inner.most_at_once = inner.most_at_once.max(inner.working);
             (inner.tasks.len() - 1, inner.durations.get(&task).copied().unwrap_or_default())

@@ -54,6 +54,11 @@ impl FakeEtcd {
         if data.is_empty() { b"a new etcd" } else { data }
     }
 
+    pub fn list_violations(&self) -> Vec<String> {
+        let stopped = self.stopped.iter().map(|slot| format!("{slot} does not run"));
+        self.violations.iter().cloned().chain(stopped).collect()
+    }
+
     /// `planes`: slot and instance of every control plane of the fleet.
     pub fn work(&mut self, work: &EtcdWork, slot: &str, planes: &[(String, String)]) -> Result<Vec<u8>, String> {
         let at = |name: &str| (slot.to_owned(), name.to_owned());

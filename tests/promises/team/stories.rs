@@ -9,6 +9,7 @@ pub const KEPT: &[&str] = &[
     "create small; copy; update --set instance_group.control-plane.count=3 --yes; colleague update --yes",
     "create small; certs rotate encryption-key --yes",
     "create scaled",
+    "create large; etcd snapshot; kill 59 etcd restore latest --yes; terminate control-plane",
     "create large; terminate control-plane; kill 60 repair --yes; repair --yes",
     "create small; copy; terminate node; repair --yes; colleague repair --yes",
     "create hosts; copy; kill 50 rolling-update --all --yes; move 50; colleague update --yes",
