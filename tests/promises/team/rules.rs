@@ -7,7 +7,7 @@ use kubewright::task::NodeTask;
 
 use super::{Checked, Team};
 use crate::promises::gate::Script;
-use crate::support::world::{NAME, changes, flat};
+use crate::support::world::{changes, flat};
 
 impl Team {
     /// Runs the dry run and then the command, and holds both to the rules.
@@ -16,11 +16,9 @@ impl Team {
         self.is_warned |= shown.contains("empty etcd") || shown.contains("start empty");
         let (instances, founder, had_quorum, changes) =
             (self.list_instances(), self.find_founder(), self.has_quorum(), self.count_changes());
-        let key = format!("{NAME}/state.json");
-        let state = self.rig.world.dump().await.remove(&key);
         self.last = self.run(command, script).await?;
-        // Some commands, such as `certs renew`, record nothing. They outdate no copy.
-        if self.count_changes() != changes && self.rig.world.dump().await.remove(&key) != state {
+        // It records nothing, so it outdates no copy. The state's serial still rises if it takes over a lock.
+        if self.count_changes() != changes && !command.starts_with("certs renew") {
             self.copy.iter_mut().for_each(|(_, is_old)| *is_old = true);
         }
         let broken = if self.find_founder() != founder && !std::mem::take(&mut self.is_warned) {
