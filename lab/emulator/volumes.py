@@ -6,6 +6,8 @@ import contextlib
 import os
 import stat
 import subprocess
+import threading
+import time
 from pathlib import Path
 
 from actions import around
@@ -15,6 +17,9 @@ from moto.ec2.models import EC2Backend
 FOLDER = Path(__file__).parent / "volumes"
 # By volume: its loop device, open.
 _devices = {}
+# By volume: its instance, and its path there.
+_places: dict[str, tuple[str, str]] = {}
+_attaching = threading.Lock()
 
 
 def _run(*words):
@@ -42,28 +47,48 @@ def _sized(volume):
     return FOLDER / volume.id
 
 
+def _show_devices() -> None:
+    """A machine has a new /dev at each boot, and may not run yet when RunInstances attaches a volume."""
+    with _attaching:
+        for volume_id, place in _places.items():
+            # Until its first process is systemd, its root may still be that of the lab's own machine.
+            with contextlib.suppress(OSError):
+                if (node := _inside(*place)) and (node.parents[2] / "comm").read_text() == "systemd\n":
+                    os.mknod(node, stat.S_IFBLK | 0o660, os.fstat(_devices[volume_id].fileno()).st_rdev)
+
+
+def _follow_boots() -> None:
+    while True:
+        time.sleep(2)
+        _show_devices()
+
+
 def attach_volume(original, backend, volume_id, instance_id, device_path, *args, **kwargs):
-    # The first is the root volume, a record only. The machine may be booting while RunInstances attaches it.
+    # The first is the root volume, a record only.
     is_root = not backend.get_instance(instance_id).block_device_mapping
-    volume, node = backend.get_volume(volume_id), None if is_root else _inside(instance_id, device_path)
+    volume = backend.get_volume(volume_id)
     if volume.attachment:
         raise EC2ClientError("VolumeInUse", f"{volume_id} is already attached to an instance")
-    if node:
+    if not is_root:
         if volume.zone.name != backend.get_instance(instance_id).placement.zone:
             raise EC2ClientError("InvalidVolume.ZoneMismatch", f"The volume '{volume_id}' is not in the zone of '{instance_id}'")
-        device = _run("losetup", "--find", "--show", _sized(volume))
-        _devices[volume_id] = open(device, "rb")
-        _run("losetup", "--detach", device)
-        os.mknod(node, stat.S_IFBLK | 0o660, os.stat(device).st_rdev)
+        # Without root there are no machines either.
+        if os.access("/dev/loop-control", os.W_OK):
+            device = _run("losetup", "--find", "--show", _sized(volume))
+            with _attaching:
+                _devices[volume_id], _places[volume_id] = open(device, "rb"), (instance_id, device_path)
+            _run("losetup", "--detach", device)
+            _show_devices()
     return original(backend, volume_id, instance_id, device_path, *args, **kwargs)
 
 
 def detach_volume(original, backend, volume_id, instance_id, device_path):
     attachment = original(backend, volume_id, instance_id, device_path)
-    if device := _devices.pop(volume_id, None):
-        if node := _inside(instance_id, attachment.device):
-            node.unlink(missing_ok=True)
-        device.close()
+    with _attaching:
+        if device := _devices.pop(volume_id, None):
+            if node := _inside(*_places.pop(volume_id)):
+                node.unlink(missing_ok=True)
+            device.close()
     return attachment
 
 
@@ -95,5 +120,6 @@ def delete_volume(original, backend, volume_id):
 
 def install():
     FOLDER.mkdir(exist_ok=True)
+    threading.Thread(target=_follow_boots, daemon=True).start()
     for patch in (attach_volume, detach_volume, create_volume, create_snapshot, modify_volume, delete_volume):
         around(EC2Backend, patch)
