@@ -9,11 +9,12 @@ use ipnet::{IpNet, Ipv4Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{Tuning, is_default};
+use crate::cluster::is_default;
 use crate::desired::{Leftover, Rule};
 
 mod elb;
 mod iam;
+mod instance;
 mod ipv6;
 mod records;
 mod reference;
@@ -21,40 +22,13 @@ mod scaling;
 
 pub use elb::Elb;
 pub use iam::Iam;
+pub use instance::RunInstance;
 pub use ipv6::Ipv6;
 pub use records::{RecordChange, RecordVerb};
 pub use reference::Ref;
 pub use scaling::{Asg, GroupRequest, TemplateRequest};
 
 pub type Tags = BTreeMap<String, String>;
-
-/// `RunInstances` for one machine (`MinCount` = `MaxCount` = 1).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct RunInstance {
-    pub image: String,
-    pub machine_type: String,
-    pub subnet: Ref,
-    pub security_groups: Vec<Ref>,
-    pub public_address: bool,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub ipv6_address: bool,
-    pub key_name: String,
-    /// Plain text; the call encodes it in base64. Never a secret.
-    pub user_data: String,
-    pub root_device: String,
-    pub volume_gib: u32,
-    pub volume_kind: String,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub volume_tuning: Tuning,
-    pub instance_profile: Option<String>,
-    pub metadata_hop_limit: u8,
-    pub source_dest_check: bool,
-    /// A one-time Spot request, at no more than the On-Demand price.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub spot: bool,
-    /// Also put on the root volume and the network interface.
-    pub tags: Tags,
-}
 
 /// One mutating AWS call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -194,6 +168,15 @@ pub enum Change {
     RebootInstance {
         instance: Ref,
     },
+    AttachVolume {
+        volume: String,
+        instance: Ref,
+        device: String,
+    },
+    DetachVolume {
+        volume: String,
+        instance: Ref,
+    },
     /// Only of a stopped instance.
     SetMachineType {
         instance: Ref,
@@ -296,6 +279,8 @@ impl Change {
             Self::DeleteKeyPair { .. } => "DeleteKeyPair",
             Self::RunInstance { .. } => "RunInstances",
             Self::TerminateInstance { .. } => "TerminateInstances",
+            Self::AttachVolume { .. } => "AttachVolume",
+            Self::DetachVolume { .. } => "DetachVolume",
             Self::RebootInstance { .. } => "RebootInstances",
             Self::SetPower { running: true, .. } => "StartInstances",
             Self::SetPower { running: false, .. } => "StopInstances",
@@ -360,6 +345,8 @@ impl Change {
             | Self::TerminateInstance { instance }
             | Self::SetPower { instance, .. }
             | Self::RebootInstance { instance }
+            | Self::AttachVolume { instance, .. }
+            | Self::DetachVolume { instance, .. }
             | Self::SetMachineType { instance, .. }
             | Self::CreateImage { instance, .. }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],

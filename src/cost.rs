@@ -47,7 +47,9 @@ fn usage_at(cluster: &Cluster, size: fn(&InstanceGroup) -> u32) -> BTreeMap<Item
     for (group, launch) in cluster.launches() {
         let count = f64::from(size(group));
         add(Item::Instance(launch.machine_type.clone()), count * HOURS);
-        add(Item::Volume(launch.volume.kind.clone()), count * f64::from(launch.volume.size_gib));
+        for volume in [&launch.volume].into_iter().chain(cluster.etcd_volume_of(group.role)) {
+            add(Item::Volume(volume.kind.clone()), count * f64::from(volume.size_gib));
+        }
         if cluster.network.topology == Topology::Public || group.role == Role::Bastion {
             add(Item::PublicAddress, count * HOURS);
         }

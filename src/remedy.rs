@@ -31,21 +31,6 @@ pub fn restore(cluster: &str, has_quorum: &Fact<bool>) -> Option<Suggestion> {
     has_quorum.is(false).then(|| Suggest::EtcdRestore.of(cluster).operand("latest"))
 }
 
-/// The warning of a plan that starts a new etcd, because no machine of the old one is left.
-pub fn restore_afterwards(cluster: &str, what: &str) -> String {
-    format!("{what}; restore the data right afterwards with `{}`", Suggest::EtcdRestore.of(cluster).operand("latest").yes())
-}
-
-/// What to do with an etcd that was just initialised empty. `snapshot` is the last one of the old etcd.
-pub fn refill_etcd(cluster: &str, snapshot: Option<&str>) -> String {
-    match snapshot {
-        Some(id) => Suggest::EtcdRestore.of(cluster).operand(id).yes().to_string(),
-        None => {
-            format!("no snapshot can be restored, so deploy your workloads again after:  {}", Suggest::Update.of(cluster).yes())
-        }
-    }
-}
-
 /// What to do with instances that do not start. `members` is the size of etcd, if this group runs it.
 pub fn replace_stopped(group: &str, members: Option<u32>) -> String {
     match members {

@@ -31,6 +31,8 @@ pub enum NodeTask {
     BeforeLeave,
     /// Starts keepalived on a control-plane node, gives it other peers, or stops it.
     VirtualIp,
+    /// Puts the data of a lost etcd on the disk of its first new member.
+    RestoreEtcd,
     /// Starts the first member of etcd on a machine of its own.
     InitEtcd,
     /// Adds another one as a learner, and promotes it.
@@ -158,6 +160,7 @@ impl NodeTask {
     pub fn describe(self) -> &'static Description {
         match self {
             Self::Prepare => &joining::PREPARE,
+            Self::RestoreEtcd => &joining::RESTORE_ETCD,
             Self::InitEtcd => &joining::INIT_ETCD,
             Self::JoinEtcd => &joining::JOIN_ETCD,
             Self::Init => &joining::INIT,
@@ -212,6 +215,11 @@ impl NodeTask {
             Self::Migrate => &hosts::MIGRATE,
             Self::Unmanage => &hosts::UNMANAGE,
         }
+    }
+
+    /// The task that starts the first member of a cluster's etcd.
+    pub fn starting_etcd(cluster: &crate::cluster::Cluster) -> Self {
+        if cluster.has_etcd_apart() { Self::InitEtcd } else { Self::Init }
     }
 
     pub fn as_str(self) -> &'static str {

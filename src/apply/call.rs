@@ -39,6 +39,15 @@ pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -
         let waited = elapsed(begun, world.clock.now());
         let again = match (error.class, nature) {
             _ if error.code == ISSUER_UNREACHABLE => waited < SETTLE,
+            // EC2 refuses to repeat these, and a volume is in use until its old instance has shut down.
+            (ErrorClass::InUse | ErrorClass::Retryable | ErrorClass::NotFound, _)
+                if matches!(change, Change::AttachVolume { .. } | Change::DetachVolume { .. }) =>
+            {
+                match find_once(world, change).await.map_err(Failure::Cloud)? {
+                    Some(changed) => return Ok(changed),
+                    None => waited < PATIENCE,
+                }
+            }
             (ErrorClass::Retryable | ErrorClass::Throttled, _) => waited < PATIENCE,
             (ErrorClass::Ambiguous, _) => {
                 maybe_done = true;
@@ -122,7 +131,9 @@ fn names_young(world: &World, change: &Change, error: &CloudError) -> bool {
 fn rests_on_a_new_tag(world: &World, change: &Change) -> bool {
     let by_tag = matches!(
         calls::of(change).grant,
-        Grant::Owned | Grant::Tagging | Grant::Apart(Part::Machines | Part::Api | Part::MakeIpv6 | Part::Ipv6)
+        Grant::Owned
+            | Grant::Tagging
+            | Grant::Apart(Part::Machines | Part::EtcdVolumes | Part::Api | Part::MakeIpv6 | Part::Ipv6)
     );
     if let (Change::Asg { name, .. }, Grant::Apart(Part::Scaling)) = (change, calls::of(change).grant) {
         return is_young(world, name);
@@ -208,6 +219,8 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         }
         Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
         Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => carrying(&cloud.launch_templates(&scope).await?, tags),
+        Change::AttachVolume { volume, instance, .. } => is_attached(world, volume, instance).await?.then(Changed::default),
+        Change::DetachVolume { volume, instance } => (!is_attached(world, volume, instance).await?).then(Changed::default),
         // Nobody looks for these once they are forgotten.
         Change::Iam { name, edit: Iam::DeleteRole } => cloud.role(name).await?.is_none().then(Changed::default),
         Change::Iam { name, edit: Iam::DeleteProfile } => cloud.profile(name).await?.is_none().then(Changed::default),
@@ -264,6 +277,10 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         }
         _ => None,
     })
+}
+
+async fn is_attached(world: &World, volume: &str, instance: &Ref) -> Result<bool, CloudError> {
+    Ok(world.cloud.etcd_volumes(&world.uid).await?.iter().any(|one| one.id == volume && one.instance() == instance.known()))
 }
 
 /// The live object with the attempt of these tags.

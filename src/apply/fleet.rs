@@ -44,6 +44,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
                 .filter(|_| group.role.serves_api() && node.is_some_and(|node| node.phase != NodePhase::Leaving)),
             spot: None,
             trusts_two_cas: inputs.pki.trusts_two(),
+            restores_etcd: state.restores_etcd(),
             trial: state.wanted_trial().filter(|_| group.role.serves_api()).cloned(),
             federation: federation.clone().filter(|_| group.role.serves_api()),
             host_keys: node.map(|node| node.host_keys.clone()).unwrap_or_default(),

@@ -71,6 +71,8 @@ pub(super) fn nature(change: &Change) -> Nature {
         | Change::ModifySourceDestCheck { .. }
         | Change::SetPower { .. }
         | Change::RebootInstance { .. }
+        | Change::AttachVolume { .. }
+        | Change::DetachVolume { .. }
         | Change::SetMachineType { .. }
         | Change::PublicObject { .. }
         | Change::CreateImage { .. }

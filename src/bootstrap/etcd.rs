@@ -26,6 +26,8 @@ use crate::task::NodeTask;
 pub enum EtcdWork {
     /// Takes a snapshot into a file of this name and checks it; answers what [`Saved`] reads.
     Save { name: String },
+    /// Reads the volume of a lost member. With a name it does the same as [`Self::Save`], and otherwise it answers the end of its log.
+    Salvage { volume: String, device: String, name: Option<String> },
     /// Part of that file, from 1; answers its bytes.
     Read { name: String, part: u32, size: usize },
     /// Takes that file away.
@@ -80,6 +82,7 @@ impl EtcdWork {
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Save { .. } => "etcd-save",
+            Self::Salvage { .. } => "etcd-salvage",
             Self::Read { .. } => "etcd-read",
             Self::Drop { .. } => "etcd-drop",
             Self::Write { .. } => "etcd-write",
@@ -106,14 +109,14 @@ impl EtcdWork {
             | Self::Node { .. }
             | Self::Labels { .. }
             | Self::LabelIpv6 { .. } => 6 * MINUTE,
-            Self::Save { .. } | Self::Stage(_) | Self::Start => 20 * MINUTE,
+            Self::Save { .. } | Self::Salvage { .. } | Self::Stage(_) | Self::Start => 20 * MINUTE,
             Self::Compact { .. } | Self::Defrag | Self::Disarm => 20 * MINUTE,
         }
     }
 
     fn left(&self) -> &'static str {
         match self {
-            Self::Save { .. } | Self::Read { .. } | Self::Drop { .. } => "etcd is unchanged",
+            Self::Save { .. } | Self::Salvage { .. } | Self::Read { .. } | Self::Drop { .. } => "etcd is unchanged",
             Self::Compact { .. } | Self::Defrag | Self::Disarm => "etcd has all its objects; later members were not touched",
             Self::Write { .. } | Self::Stage(_) => "etcd is unchanged; the restored data is not in place yet",
             Self::Stop | Self::Swap { .. } | Self::Start => "control-plane nodes are stopped; the same command continues",
@@ -131,6 +134,7 @@ impl EtcdWork {
         let restarting = |script: String| crate::recipe::steps::restart(&fleet.cluster).map(|functions| functions + &script);
         match self {
             Self::Save { name } => asking(reading(script(json!({"name": name}))?)?),
+            Self::Salvage { volume, device, name } => crate::recipe::etcd_recovery::read_volume(volume, device, name.as_deref()),
             Self::Read { name, part, size } => script(json!({"name": name, "size": size, "skip": part.saturating_sub(1)})),
             Self::Drop { name } => script(json!({"name": name})),
             Self::Compact { revision } => asking(script(json!({"revision": revision}))?),

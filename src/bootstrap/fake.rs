@@ -166,31 +166,6 @@ impl FakeNodes {
         self.lock().silent.remove(instance);
     }
 
-    /// Gives etcd this content.
-    pub fn write_etcd(&self, data: &[u8]) {
-        self.lock().etcd.write(data);
-    }
-
-    /// What the etcd of a control plane holds.
-    pub fn etcd_data(&self, slot: &str) -> Vec<u8> {
-        self.lock().etcd.data(slot).to_vec()
-    }
-
-    /// Work on etcd in the order of the starts: its name and the slot.
-    pub fn etcd_works(&self) -> Vec<(String, String)> {
-        self.lock().works.clone()
-    }
-
-    /// What a real etcd would not have survived, and control planes that do not run.
-    pub fn etcd_violations(&self) -> Vec<String> {
-        self.lock().etcd.list_violations()
-    }
-
-    /// The next work of this name on this slot fails.
-    pub fn fail_etcd(&self, work: &str, slot: &str, cause: &str) {
-        self.lock().etcd_faults.push((work.into(), slot.into(), cause.into()));
-    }
-
     /// How long each task of this kind takes.
     pub fn take(&self, task: NodeTask, duration: Duration) {
         self.lock().durations.insert(task, duration);
@@ -342,6 +317,7 @@ impl Nodes for FakeNodes {
         let members = fleet.members().iter().filter_map(|slot| fleet.machines.get(slot));
         let planes: Vec<(String, String)> = members.map(|machine| (machine.slot.clone(), machine.instance.clone())).collect();
         if matches!(work, EtcdWork::Swap { .. })
+            && planes.iter().any(|(member, _)| member == slot)
             && fleet.ready_control_planes.iter().any(|plane| !inner.etcd.stopped.contains(plane))
         {
             inner.etcd.violations.push(format!("{slot} gets other data while an API server runs"));
@@ -378,6 +354,14 @@ impl Nodes for FakeNodes {
         inner.working -= 1;
         let faults = inner.faults.get_mut(&(task, slot.to_string()));
         let fault = faults.filter(|faults| !faults.is_empty()).map(|faults| faults.remove(0));
+        if let Some(machine) = machine.filter(|_| task == NodeTask::starting_etcd(&fleet.cluster) && fault.is_none())
+            && !inner
+                .tasks
+                .iter()
+                .any(|asked| asked.task.joins() && asked.instance == machine.instance && asked.succeeded == Some(true))
+        {
+            inner.etcd.start_first(slot, &machine.node);
+        }
         if let Some(asked) = inner.tasks.get_mut(number) {
             asked.succeeded = Some(fault.is_none());
         }

@@ -34,6 +34,13 @@ impl FakeEtcd {
         self.revision += 1;
     }
 
+    /// The first member of a new etcd starts with what is on its disk, and the others copy that.
+    pub fn start_first(&mut self, slot: &str, instance: &str) {
+        let is_restored = self.swapped.remove(slot).is_some_and(|(_, members)| members == [instance]);
+        self.common = std::mem::take(&mut self.own).remove(slot).filter(|_| is_restored).unwrap_or_default();
+        self.stopped.remove(slot);
+    }
+
     pub fn fill(&mut self, size: u64, live: u64, is_full: bool) {
         (self.filled, self.is_full, self.is_compacted) = (Some((size, live)), is_full, false);
         self.defragmented.clear();
@@ -63,10 +70,15 @@ impl FakeEtcd {
     pub fn work(&mut self, work: &EtcdWork, slot: &str, planes: &[(String, String)]) -> Result<Vec<u8>, String> {
         let at = |name: &str| (slot.to_owned(), name.to_owned());
         match work {
-            EtcdWork::Save { name } => {
-                if self.stopped.contains(slot) {
-                    return Err("etcd does not run on this control-plane node".into());
-                }
+            EtcdWork::Save { .. } if self.stopped.contains(slot) => {
+                return Err("etcd does not run on this control-plane node".into());
+            }
+            EtcdWork::Salvage { name: None, .. } => {
+                return Ok(serde_json::json!({"cluster": 1, "last": [2, self.revision], "written": i64::MAX})
+                    .to_string()
+                    .into_bytes());
+            }
+            EtcdWork::Save { name } | EtcdWork::Salvage { name: Some(name), .. } => {
                 let data = self.data(slot).to_vec();
                 let sum = sha256(&data);
                 let said = format!(
@@ -107,7 +119,8 @@ impl FakeEtcd {
             EtcdWork::Disarm => self.is_full = false,
             EtcdWork::Stop => drop(self.stopped.insert(slot.to_owned())),
             EtcdWork::Swap { restore } => {
-                let running = planes.iter().find(|(plane, _)| !self.stopped.contains(plane));
+                let is_member = planes.iter().any(|(plane, _)| plane == slot);
+                let running = planes.iter().find(|(plane, _)| is_member && !self.stopped.contains(plane));
                 self.violations.extend(running.map(|(plane, _)| format!("{slot} gets other data while {plane} runs")));
                 let staged = self.staged.get(slot).filter(|(of, ..)| of == restore);
                 let (of, members, data) = staged.cloned().ok_or("the new data is not there")?;

@@ -3,6 +3,8 @@
 #[path = "../../tests/support/size.rs"]
 mod size;
 
+mod features;
+
 use std::io::Write;
 use std::process::{Command, Stdio};
 
@@ -68,6 +70,7 @@ pub(super) fn machine(group: &str) -> Machine {
         is_customized: false,
         federation: None,
         trusts_two_cas: true,
+        restores_etcd: false,
         trial: serde_json::from_value(json!({"kubernetes": "1.35.4", "since": "2026-01-01T00:00:00Z", "phase": "running"}))
             .unwrap(),
         spot: None,
@@ -165,6 +168,7 @@ fn works(machine: &Machine) -> Vec<EtcdWork> {
     };
     vec![
         EtcdWork::Save { name: instance.clone() },
+        EtcdWork::Salvage { volume: instance.clone(), device: instance.clone(), name: Some(instance.clone()) },
         EtcdWork::Read { name: instance.clone(), part: 1, size: 1 },
         EtcdWork::Drop { name: instance.clone() },
         EtcdWork::Stage(Box::new(stage)),
@@ -204,7 +208,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         // These are made from the whole fleet, in `steps_of`.
         NodeTask::InitEtcd | NodeTask::JoinEtcd | NodeTask::Addons | NodeTask::AllAddons | NodeTask::BootstrapData => false,
         // It is among `works`.
-        NodeTask::Snapshot => false,
+        NodeTask::Snapshot | NodeTask::RestoreEtcd => false,
         NodeTask::Network => matches!(place.cluster.network.cni, crate::cluster::Cni::Flannel | crate::cluster::Cni::Cilium),
         NodeTask::Migrate => place.group.role.serves_api(),
         NodeTask::Divert => !place.machine.peers.planes.is_empty(),
@@ -286,42 +290,6 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
         for machine in hostile_machines(&group.name) {
             check(&format!("{machine:?}"), Place { cluster: &cluster, group, machine: &machine });
         }
-    }
-}
-
-#[test]
-fn every_string_of_a_spec_goes_through_the_scripts_for_auto_scaling_groups() {
-    let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
-    let mut spec = cluster();
-    spec["groups"][1]["scaling"] = json!(Scaling::default());
-    spec["api"]["dns_zone"] = json!("");
-    for text in HOSTILE {
-        spec["groups"][1]["labels"]["team"] = json!(text);
-        spec["hooks"][0]["action"]["file"]["content"]["text"] = json!(text);
-        let cluster: Cluster = serde_json::from_value(spec.clone()).unwrap();
-        let federation = Some(Federation {
-            issuer: text.into(),
-            role: text.into(),
-            vpc: Some(text.into()),
-            own_roles: [(text.into(), text.into())].into(),
-        });
-        let machine = Machine { federation, ..machine("control-plane") };
-        let machines = [(machine.slot.clone(), machine.clone())].into();
-        let (etcd_machines, iam_arns) = Default::default();
-        let fleet = Fleet {
-            etcd_machines,
-            iam_arns,
-            uid: text.into(),
-            cluster,
-            pki: pki.clone(),
-            machines,
-            ready_control_planes: vec![],
-        };
-        let place = Place { cluster: &fleet.cluster, group: &fleet.cluster.groups[0], machine: &machine };
-        let steps = [NodeTask::Prepare, NodeTask::BootstrapData].map(|task| steps_of(task, &fleet, place, None).unwrap());
-        let steps: Vec<_> = steps.iter().flatten().collect();
-        assert!(["admission", "bootstrap-data"].iter().all(|name| steps.iter().any(|step| step.name == *name)));
-        assert!(steps.iter().all(|step| sh(&["-n"], script(step)).0), "{text:?}");
     }
 }
 

@@ -60,6 +60,7 @@ pub enum Part {
     ReadLeftovers,
     Balancers,
     Volumes,
+    EtcdVolumes,
     ReadApi,
     /// What makes the API's load balancer and its target group.
     MakeApi,
@@ -245,6 +246,8 @@ calls! {
     DELETE_LOAD_BALANCER = Elb Change "DeleteLoadBalancer" Grant::Apart(Part::Balancers);
     DELETE_TARGET_GROUP = Elb Change "DeleteTargetGroup" Grant::Apart(Part::Balancers);
     DELETE_VOLUME = Ec2 Change "DeleteVolume" Grant::Apart(Part::Volumes);
+    ATTACH_VOLUME = Ec2 Change "AttachVolume" Grant::Apart(Part::EtcdVolumes);
+    DETACH_VOLUME = Ec2 Change "DetachVolume" Grant::Apart(Part::EtcdVolumes);
     DELETE_SNAPSHOT = Ec2 Change "DeleteSnapshot" Grant::Apart(Part::Volumes);
 
     DESCRIBE_LISTENERS = Elb Read "DescribeListeners" Grant::Apart(Part::ReadApi);
@@ -361,6 +364,8 @@ pub fn of(change: &Change) -> &'static Call {
         Change::ImportKeyPair { .. } => &IMPORT_KEY_PAIR,
         Change::DeleteKeyPair { .. } => &DELETE_KEY_PAIR,
         Change::RunInstance { .. } => &RUN_INSTANCES,
+        Change::AttachVolume { .. } => &ATTACH_VOLUME,
+        Change::DetachVolume { .. } => &DETACH_VOLUME,
         Change::RebootInstance { .. } => &REBOOT_INSTANCES,
         Change::SetPower { running: true, .. } => &START_INSTANCES,
         Change::SetPower { running: false, .. } => &STOP_INSTANCES,

@@ -126,6 +126,8 @@ pub trait Cloud: Send + Sync {
     async fn balancers(&self, vpc: &str, cluster: &str) -> Result<Vec<Balancer>, CloudError>;
     /// Whether the load balancer with this ARN has deletion protection.
     async fn is_protected(&self, balancer: &str) -> Result<bool, CloudError>;
+    /// The volumes that were launched for a cluster's etcd members, attached or not.
+    async fn etcd_volumes(&self, uid: &str) -> Result<Vec<crate::observed::EtcdVolume>, CloudError>;
     /// Volumes of the claims of a cluster, and their snapshots: two actions.
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>, CloudError>;
 

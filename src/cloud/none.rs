@@ -64,6 +64,7 @@ empty! {
     targets(_: &str) -> Vec<Target>;
     balancers(_: &str, _: &str) -> Vec<Balancer>;
     is_protected(_: &str) -> bool;
+    etcd_volumes(_: &str) -> Vec<crate::observed::EtcdVolume>;
     claimed(_: &str) -> Vec<Claimed>;
     scaling_groups(_: &Scope) -> Vec<ScalingGroup>;
     launch_templates(_: &Scope) -> Vec<LaunchTemplate>;

@@ -91,6 +91,15 @@ pub fn leftovers_policy(cluster: &str) -> Value {
     ])
 }
 
+/// For clusters with `etcd.volume`.
+pub fn etcd_volume_policy() -> Value {
+    let changes = [of(Part::EtcdVolumes), vec![calls::DELETE_VOLUME.name()]].concat();
+    document(vec![
+        allow("Read", vec![calls::DESCRIBE_VOLUMES.name()], json!("*"), None),
+        allow("Owned", changes, json!("*"), has(tags::CLUSTER_UID)),
+    ])
+}
+
 /// For clusters whose API has a load balancer. A listener has no tags, so its name alone limits who deletes it.
 pub fn balancer_policy() -> Value {
     let kinds = ["loadbalancer/net", "listener/net", "targetgroup"];
@@ -231,7 +240,8 @@ mod tests {
             balancer_policy(),
             scaling_policy("cluster")
         ) + &issuer_policy("provider", "bucket", "*").to_string()
-            + &ipv6_policy().to_string();
+            + &ipv6_policy().to_string()
+            + &etcd_volume_policy().to_string();
         for call in CALLS {
             let is_apart = matches!(call.grant, Grant::Apart(_));
             assert_eq!(allowed.contains(&call.name()), !is_apart, "{}", call.name());

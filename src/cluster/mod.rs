@@ -103,6 +103,9 @@ pub struct Cluster {
     /// Days for which the last snapshot of each day stays as well.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshots_kept_for: Option<u32>,
+    /// `None`: etcd's data is on the root volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_volume: Option<Box<Volume>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<Schedule>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -330,6 +333,7 @@ impl Cluster {
             prevent_destroy: false,
             snapshots_kept: snapshots_kept(),
             snapshots_kept_for: None,
+            etcd_volume: None,
             schedule: None,
             features: Default::default(),
             addons: vec![],

@@ -64,13 +64,20 @@ pub struct Launch {
     pub spot: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Volume {
     pub size_gib: u32,
     /// `gp3`, `gp2`, `io1`, `io2`.
     pub kind: String,
     #[serde(default, skip_serializing_if = "is_default")]
     pub tuning: Tuning,
+}
+
+impl Volume {
+    /// The default size of etcd's own volume.
+    pub const ETCD_GIB: u32 = 20;
+    /// Where an instance has it.
+    pub const ETCD_DEVICE: &str = "/dev/sdf";
 }
 
 /// What is left to AWS unless a spec says it.
@@ -96,6 +103,11 @@ impl Cluster {
             Platform::Ec2(aws) => &aws.zones,
             Platform::Hosts => &[],
         }
+    }
+
+    /// The second volume that new instances of this role get.
+    pub fn etcd_volume_of(&self, role: super::Role) -> Option<&Volume> {
+        self.etcd_volume.as_deref().filter(|_| role == self.etcd_role())
     }
 
     /// The groups whose machines EC2 launches.

@@ -54,6 +54,7 @@ pub fn cluster() -> Cluster {
         prevent_destroy: false,
         snapshots_kept: 10,
         snapshots_kept_for: None,
+        etcd_volume: None,
         login: None,
         schedule: None,
         features: Default::default(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::cluster::{Cluster, Cni, InstanceGroup, Launch, Machines, NodeSettings, Role, SshAddress, Topology};
+use crate::cluster::{Cluster, Cni, InstanceGroup, Launch, Machines, NodeSettings, Role, SshAddress, Topology, Volume};
 use crate::desired::{Audience, ResourceId, Slot};
 use crate::digest::sha256;
 
@@ -86,7 +86,7 @@ pub struct MadeFrom(String);
 
 impl MadeFrom {
     /// `key` and `user_data` are digests.
-    fn of(launch: &Launch, own: &NodeSettings, key: &str, user_data: &str) -> Self {
+    fn of(launch: &Launch, etcd: Option<&Volume>, own: &NodeSettings, key: &str, user_data: &str) -> Self {
         let Launch { volume, instance_profile, metadata_hop_limit, security_groups, .. } = launch;
         let with = |tuning: &str| {
             format!(
@@ -98,10 +98,13 @@ impl MadeFrom {
                 if_said(" groups=", security_groups)
             )
         };
-        let speeds = [(volume.tuning.iops, "iops"), (volume.tuning.throughput, "mibps")];
-        let speeds: String = speeds.into_iter().filter_map(|(speed, unit)| Some(format!("-{}{unit}", speed?))).collect();
-        let readable = with(&(speeds + &if_said("-kms-", &volume.tuning.kms_key)));
-        Self(if readable.len() <= 256 { readable } else { with(&if_said("-", &volume.tuning)) })
+        let of_etcd = etcd.map(|etcd| format!("+etcd-{}-{}{}", etcd.size_gib, etcd.kind, describe_tuning(etcd)));
+        let readable = with(&(describe_tuning(volume) + &of_etcd.unwrap_or_default()));
+        Self(match etcd {
+            _ if readable.len() <= 256 => readable,
+            None => with(&if_said("-", &volume.tuning)),
+            Some(etcd) => with(&if_said("+", &Some((&volume.tuning, etcd)))),
+        })
     }
 
     pub fn as_str(&self) -> &str {
@@ -119,6 +122,17 @@ impl MadeFrom {
             .map(|(key, value)| (key.to_owned(), was.get(key).copied().unwrap_or("unknown").to_owned(), value.to_owned()))
             .collect()
     }
+}
+
+/// Whether an instance with this tag was launched with a volume for etcd.
+pub fn names_etcd_volume(tag: &str) -> bool {
+    parts(tag).any(|(key, value)| key == "volume" && value.contains('+'))
+}
+
+fn describe_tuning(Volume { tuning, .. }: &Volume) -> String {
+    let speeds = [(tuning.iops, "iops"), (tuning.throughput, "mibps")];
+    let speeds: String = speeds.into_iter().filter_map(|(speed, unit)| Some(format!("-{}{unit}", speed?))).collect();
+    speeds + &if_said("-kms-", &tuning.kms_key)
 }
 
 /// The settings in a tag; one without security groups does not name them.
@@ -182,7 +196,8 @@ pub fn machines(
         .flat_map(|group| {
             let text = user_data.get(&group.name).map_or("", String::as_str);
             let user_data = digests.entry(text).or_insert_with(|| digest(&lasting(text)));
-            let made_from = group.launch().map(|launch| Arc::new(MadeFrom::of(launch, &group.settings, &key, user_data)));
+            let etcd = cluster.etcd_volume_of(group.role);
+            let made_from = group.launch().map(|launch| Arc::new(MadeFrom::of(launch, etcd, &group.settings, &key, user_data)));
             slots(group, taken, closed).into_iter().map(move |slot| (group, slot, made_from.clone()))
         })
         .map(|(group, slot, made_from)| {

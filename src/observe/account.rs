@@ -70,7 +70,7 @@ pub async fn observe(
         (of_pods, providers),
         (load_balancer, target_group),
         (scaling_groups, launch_templates),
-        borrowed,
+        (borrowed, etcd_volumes),
     ) = futures::try_join!(
         cloud.vpcs(scope),
         cloud.subnets(scope),
@@ -86,7 +86,7 @@ pub async fn observe(
         Box::pin(super::pod_roles::roles_and_providers(cloud, cluster, recorded)),
         Box::pin(balancer(cloud, cluster, recorded)),
         Box::pin(super::scaling::groups_and_templates(cloud, scope, recorded)),
-        Box::pin(borrowed(cloud, recorded)),
+        Box::pin(futures::future::try_join(borrowed(cloud, recorded), etcd_volumes(cloud, recorded))),
     )?;
     // One listing has all security groups, unless the cluster's VPC is gone or has a twin.
     if vpc.is_some() && !matches!(vpcs.as_slice(), [only] if *groups_of == Scope::Vpc(only.id.clone())) {
@@ -113,6 +113,7 @@ pub async fn observe(
         security_groups,
         key_pairs,
         instances,
+        etcd_volumes,
         hosted_zones,
         records,
         roles: [roles, of_pods].concat(),
@@ -136,6 +137,15 @@ pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>,
     match state.model.platform {
         Platform::Ec2(_) => cloud.instances(&Scope::Uid(state.uid.clone())).await,
         Platform::Hosts => Ok(hosts(state)),
+    }
+}
+
+/// Without a state they are looked for by whoever may.
+pub async fn etcd_volumes(cloud: &dyn Cloud, state: Option<&State>) -> Result<Vec<crate::observed::EtcdVolume>, CloudError> {
+    match state {
+        Some(state) if state.may_have_etcd_volumes() => cloud.etcd_volumes(&state.uid).await,
+        Some(state) if state.model.is_unknown() => Ok(if_allowed(cloud.etcd_volumes(&state.uid).await)?.unwrap_or_default()),
+        Some(_) | None => Ok(vec![]),
     }
 }
 

@@ -10,6 +10,7 @@ use crate::desired::Rule;
 mod around;
 mod balancer;
 mod catalogue;
+mod etcd_volume;
 mod key;
 mod leftovers;
 mod roles;
@@ -17,6 +18,7 @@ mod scaling;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};
 pub use balancer::{Listener, LoadBalancer, Target, TargetGroup, interfaces_of};
 pub use catalogue::{AccountPlan, Catalogue, MachineType};
+pub use etcd_volume::{Attachment, EtcdVolume};
 pub use key::{KeyAccess, KmsKey, SERVICE_ROLE};
 pub use leftovers::{Balancer, Claimed, is_made_in};
 pub use roles::{IamRole, InstanceProfile, OidcProvider};
@@ -50,6 +52,8 @@ pub struct Observed {
     pub key_pairs: Vec<KeyPair>,
     /// Every state, terminated ones too.
     pub instances: Vec<Instance>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub etcd_volumes: Vec<EtcdVolume>,
     /// Hosted zones of the wanted name; usually one.
     pub hosted_zones: Vec<HostedZone>,
     /// Record sets of the hosted zone at or below the cluster's name.

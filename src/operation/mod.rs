@@ -45,7 +45,7 @@ pub use delete::{Also, DeletePrepared, DeleteReport, OpenStore, apply_delete, pr
 pub use dump::{Dumped, dump};
 pub use etcd::{
     Defrag, DefragMember, EtcdReport, RestorePlan, RestoreReport, SnapshotList, SnapshotReport, apply_defrag, apply_restore,
-    etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_defrag, prepare_restore,
+    etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_defrag, prepare_restore, request_recovery,
 };
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use launch::node_class;

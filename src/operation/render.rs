@@ -50,6 +50,7 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
                 virtual_ip: None,
                 federation: None,
                 trusts_two_cas: false,
+                restores_etcd: false,
                 trial: None,
                 spot: None,
                 peers: state.map_or(unknown, |state| state.peers(cluster, machine.role)),

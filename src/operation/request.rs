@@ -32,6 +32,8 @@ pub struct UpdateRequest {
     pub capacity: Option<(String, u32)>,
     /// The hosts that have etcd's data are gone for good.
     pub abandon: bool,
+    /// What a lost etcd is to start from, in place of its most recent data. The planner fills in a list of volumes.
+    pub etcd_source: Option<crate::recorded::EtcdSource>,
     /// The CAs that a new cluster gets in the place of generated ones.
     pub own_cas: Option<crate::pki::OwnCas>,
 }

@@ -10,13 +10,13 @@ use crate::cloud::Calls;
 use crate::cluster::{Cni, Platform, Role};
 use crate::desired::ResourceId;
 use crate::observe::updates;
-use crate::operation::etcd::{Next, saving_nodes};
+use crate::operation::etcd::{Next, recovery, saving_nodes};
 use crate::operation::login;
 use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::request::UpdateRequest;
 use crate::operation::rolling::{End, Rolled, replace_dead};
 use crate::plan::{ActionKind, Blocker, PHASES};
-use crate::recorded::{NodePhase, State};
+use crate::recorded::{EtcdSource, NodePhase, State};
 use crate::run::keys::{pki_of, pki_with, refuse_other_cas};
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
@@ -118,14 +118,7 @@ async fn locked(
         pki_with(env, &opened.store, run.lock, own).await?;
     }
     let recorder = register(&run, &opened, &prepared, request, recorder).await?;
-    let saving = run.with_nodes(saving_nodes(env, &opened.store, &recorder, run.lock, Next::Configured));
-    let world = saving.world(&opened.cloud, &opened.state.uid, Arc::clone(&recorder) as Arc<dyn Record>);
-    adopt(&world, &prepared.observed).await.map_err(OperationError::Unsettled)?;
-    let pki = pki_of(env, &opened.store, run.lock).await?;
-    let inputs = Arc::new(NodeInputs { cluster: prepared.state.with_leaving(&prepared.cluster), pki, in_place: false });
-
-    (run.events)(Event::Phase("apply"));
-    let mut outcome = run.watched(apply::run(&prepared.plan, Arc::clone(&world), Some(inputs), &prepared.observed)).await;
+    let mut outcome = Box::pin(carry_out(&run, &opened, &recorder, &prepared)).await?;
     let mut rolled = None;
     if outcome.is_complete() && !outcome.stopped && !prepared.plan.dead.is_empty() {
         let Rolled { outcome: then, end, .. } = replace_dead(&run, &mut opened, &recorder).await?;
@@ -151,9 +144,41 @@ async fn locked(
         outcome,
         rolled,
         settled,
-        calls: world.cloud.calls(),
+        calls: opened.cloud.calls(),
         seconds: run.seconds(),
     })
+}
+
+/// Applies the plan of a registered cluster.
+pub(super) async fn carry_out(
+    run: &LockedRun<'_>,
+    opened: &Opened,
+    recorder: &Arc<Recorder>,
+    prepared: &Prepared,
+) -> Result<Outcome, OperationError> {
+    let env = &run.env;
+    // A source that was recorded may be gone, and then the plan has none.
+    if prepared.plan.etcd_source.is_some() || (recorder.state().restores_etcd() && prepared.continuation.is_none()) {
+        let source = prepared.plan.etcd_source.clone().unwrap_or(EtcdSource::Empty);
+        recorder.update(move |state| state.begin_recovery(source)).await?;
+    }
+    recovery::add_older_keys(run, &opened.store, &prepared.plan).await?;
+    let saving = run.with_nodes(saving_nodes(env, &opened.store, recorder, run.lock, Next::Configured));
+    let world = saving.world(&opened.cloud, &opened.state.uid, Arc::clone(recorder) as Arc<dyn Record>);
+    adopt(&world, &prepared.observed).await.map_err(OperationError::Unsettled)?;
+    let pki = pki_of(env, &opened.store, run.lock).await?;
+    let inputs = Arc::new(NodeInputs { cluster: prepared.state.with_leaving(&prepared.cluster), pki, in_place: false });
+
+    (run.events)(Event::Phase("apply"));
+    let mut outcome = run.watched(apply::run(&prepared.plan, Arc::clone(&world), Some(inputs), &prepared.observed)).await;
+    let is_complete = outcome.is_complete() && !outcome.stopped;
+    if prepared.continuation.is_none() {
+        recovery::finish(run, recorder, is_complete).await?;
+        if is_complete {
+            outcome.append(run.watched(recovery::delete_unused_volumes(&world)).await?);
+        }
+    }
+    Ok(outcome)
 }
 
 /// Writes the revision and the state that names it, before anything is made.

@@ -53,6 +53,12 @@ pub(super) fn leaving_by(plan: &Plan, state: &State, observed: &Observed) -> BTr
             }
         }
     }
+    // No API server could be asked about these, and they run no workloads.
+    for (_, instance) in
+        crate::plan::etcd_recovery::list_stranded(state, observed).into_iter().filter(|_| plan.etcd_source.is_some())
+    {
+        leaving.remove(instance.id.as_str());
+    }
     list_disks(observed).filter(|instance| leaving.contains(instance.as_str())).cloned().collect()
 }
 

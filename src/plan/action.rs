@@ -51,6 +51,9 @@ pub struct Plan {
     /// To be recorded when the plan is applied, as in [`crate::recorded::State::federation`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<crate::cluster::Federation>,
+    /// All members of etcd are lost, and the new ones start from this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_source: Option<crate::recorded::EtcdSource>,
     /// By instance group, what an Auto Scaling group launches and into which subnets.
     #[serde(skip)]
     pub launches: BTreeMap<String, (crate::change::TemplateRequest, Vec<Ref>)>,

@@ -40,6 +40,8 @@ pub struct Lost<'a> {
     pub planes: Vec<Dead>,
     /// Control planes had joined, and none of them is left: there is no etcd whose members would have to be asked.
     pub all_planes: bool,
+    /// Members without a quorum, by slot. The plan terminates them.
+    pub stranded: Vec<(&'a String, &'a Instance)>,
     /// Instances that may hold a member of etcd.
     of_etcd: BTreeSet<&'a str>,
     /// Zones whose network is suspected.
@@ -60,6 +62,12 @@ impl<'a> Lost<'a> {
 
     fn instances(input: &Input<'a>, found: &mut Found<'a>) -> Self {
         let mut lost = Self::default();
+        if input.findings.has_lost_quorum {
+            lost.stranded = super::etcd_recovery::list_stranded(input.recorded, input.observed);
+            found
+                .instances
+                .retain(|resource, _| lost.stranded.iter().all(|(slot, _)| *resource != ResourceId::Instance((*slot).clone())));
+        }
         // Without an API server no Node can be deleted; and whoever stopped the whole cluster wants to start it again.
         let asleep = lost.control_planes(input, found);
         if asleep {
@@ -216,7 +224,7 @@ fn group_of(cluster: &Cluster, slot: &str) -> Option<(String, Role)> {
 }
 
 /// The machine that had a slot before, as a resource of its own.
-fn end_id(resource: &ResourceId, instance: &str) -> ActionId {
+pub(super) fn end_id(resource: &ResourceId, instance: &str) -> ActionId {
     delete_id(resource, Some(instance))
 }
 
@@ -251,8 +259,8 @@ pub fn workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
         }
         builder.add(end);
     }
-    // A new etcd knows no Nodes.
-    if lost.all_planes {
+    // A new etcd knows no Nodes, and a restore deletes those that have no machine.
+    if lost.all_planes || !lost.stranded.is_empty() || builder.input.recorded.unstarted_recovery().is_some() {
         return;
     }
     let cluster = builder.input.recorded.with_leaving(builder.input.cluster);

@@ -295,6 +295,7 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
         scaling_groups,
         launch_templates,
         providers,
+        etcd_volumes: _,
         borrowed: _,
         hosts: _,
     } = observed;

@@ -93,6 +93,7 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         scaling_groups,
         providers,
         launch_templates,
+        etcd_volumes: _,
         borrowed: _,
         hosts: _,
     } = observed;

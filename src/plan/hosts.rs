@@ -83,7 +83,6 @@ pub(super) fn forget_dead(builder: &mut Builder<'_>) {
     }
     if !serves && !planes.is_empty() && !cluster.has_etcd_apart() {
         refuse_empty_etcd(builder);
-        builder.plan.warnings.push(remedy::restore_afterwards(&cluster.name, machines::ALL_GONE));
     }
     let mut last = vec![];
     for (slot, role, phase) in builder.hosts().filter(|(_, role, _)| role.joins()) {
@@ -135,8 +134,9 @@ pub(super) fn let_go(builder: &mut Builder<'_>) {
 /// Hosts may only be out of reach, and one failed attempt to reach them must not cost etcd's data.
 pub(super) fn refuse_empty_etcd(builder: &mut Builder<'_>) {
     if let Some(command) = builder.input.options.abandon_command {
+        let start = builder.input.findings.newest_snapshot.as_ref().map_or("with an empty etcd", |_| "from a snapshot");
         builder.error(
-            "no host that has etcd's data answers, so the new ones would start with an empty etcd",
+            format!("no host that has etcd's data answers, so the new ones would start {start}"),
             format!("bring one back; or, if they are gone for good:  {command}"),
         );
     }

@@ -33,6 +33,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         prevent_destroy: _,
         snapshots_kept: _,
         snapshots_kept_for: _,
+        etcd_volume: _,
         schedule: _,
         features: _,
         addons: _,

@@ -128,15 +128,15 @@ fn before_network(plan: &mut Plan, actions: Vec<Action>) {
     plan.actions.splice(first..first, actions);
 }
 
-fn ids(plan: &Plan, wanted: fn(&ResourceId) -> bool) -> Vec<ActionId> {
+pub(super) fn ids(plan: &Plan, wanted: fn(&ResourceId) -> bool) -> Vec<ActionId> {
     plan.actions.iter().filter(|action| wanted(&action.resource)).map(|action| action.id.clone()).collect()
 }
 
-fn delete(kind: Leftover, id: &str) -> Call {
+pub(super) fn delete(kind: Leftover, id: &str) -> Call {
     Call::Change(Change::DeleteLeftover { kind, id: id.to_owned() })
 }
 
-fn action(kind: Leftover, name: &str, calls: Vec<Call>, reason: String, after: &[ActionId]) -> Action {
+pub(super) fn action(kind: Leftover, name: &str, calls: Vec<Call>, reason: String, after: &[ActionId]) -> Action {
     let resource = ResourceId::Leftover(kind, name.to_owned());
     Action {
         id: delete_id(&resource, None),

@@ -125,15 +125,8 @@ fn keep_port(builder: &mut Builder<'_>) {
     builder.error(format!("ssh.port cannot be changed while there are machines: {was} -> {is}"), next);
 }
 
-pub(super) const ALL_GONE: &str =
-    "all control-plane nodes are gone: the new ones start with an empty etcd, and pods are stopped on the nodes that are left";
-
-/// `all_lost`: of the control planes.
-pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
+pub fn instances(builder: &mut Builder<'_>) {
     keep_port(builder);
-    if all_lost && !builder.input.cluster.has_etcd_apart() {
-        builder.plan.warnings.push(crate::remedy::restore_afterwards(&builder.input.cluster.name, ALL_GONE));
-    }
     let mut after = BTreeMap::new();
     for machine in &builder.desired.machines {
         let slot = &machine.name;
@@ -177,6 +170,8 @@ pub fn instances(builder: &mut Builder<'_>, all_lost: bool) {
             after.entry((&machine.subnet, machine.role)).or_insert_with(|| before(builder, &machine.subnet, machine.role));
         let mut after = after.clone();
         after.extend(builder.planned(vec![task_id(NodeTask::Forget, slot)]));
+        let stranded = gone.filter(|id| machine.role.has_static_pods() && builder.ends(&machine.id, id));
+        after.extend(stranded.map(|id| super::dead::end_id(&machine.id, id)));
         create_instance(builder, machine, after, reason);
     }
     room::check(builder);
@@ -234,6 +229,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Acti
         volume_gib: launch.volume.size_gib,
         volume_kind: launch.volume.kind.clone(),
         volume_tuning: launch.volume.tuning.clone(),
+        etcd_volume: cluster.etcd_volume_of(machine.role).cloned(),
         instance_profile: launch.instance_profile.clone().or_else(|| roles::profile(builder, machine)),
         metadata_hop_limit: launch.metadata_hop_limit,
         source_dest_check: machine.source_dest_check,

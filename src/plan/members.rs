@@ -78,6 +78,9 @@ pub fn follow(builder: &mut Builder<'_>) {
     }
     for machine in new {
         let kind = if std::mem::replace(&mut runs, true) { NodeTask::JoinEtcd } else { NodeTask::InitEtcd };
+        if kind == NodeTask::InitEtcd {
+            last.extend(super::etcd_recovery::restore_first(builder, machine));
+        }
         builder.then(&mut last, task(kind, &machine.name, vec![task_id(NodeTask::Prepare, &machine.name)]));
     }
     for member in live.iter().filter(|member| member.phase == NodePhase::Joined) {
@@ -110,8 +113,7 @@ fn check_quorum(builder: &mut Builder<'_>, all: &[Member<'_>], runs: bool) {
             Platform::Ec2(_) => {}
             Platform::Hosts => hosts::refuse_empty_etcd(builder),
         }
-        let what = "all etcd machines are gone: the new ones start empty, and pods are stopped";
-        return builder.plan.warnings.push(remedy::restore_afterwards(name, what));
+        return;
     }
     let text = format!("etcd may have no quorum without {}", dead.join(", "));
     match runs {

@@ -16,6 +16,8 @@ mod departures;
 mod dns;
 pub mod document;
 mod drift;
+pub mod etcd_recovery;
+pub mod etcd_volumes;
 mod existing;
 pub mod external_records;
 pub mod failed_launches;

@@ -254,7 +254,13 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
         };
         let mut after = vec![task_id(NodeTask::Prepare, slot)];
         after.extend(previous.take().into_iter().chain(told.clone()));
+        if kind == NodeTask::starting_etcd(builder.input.cluster) {
+            after.extend(super::etcd_recovery::restore_first(builder, machine));
+        }
         builder.add(task(kind, slot, after));
+        if kind == NodeTask::Init {
+            super::etcd_recovery::point_workers(builder, machine);
+        }
         // The first address is published while the cluster is started: nobody is sent away from a server that answers, and the name
         // servers take up to a minute to know it.
         let (after, why) = match kind {

@@ -42,7 +42,11 @@ pub(super) fn point(builder: &mut Builder<'_>, last: &mut Vec<ActionId>, role: R
             _ => "the address of the API on the loopback interface",
         };
         let restart = if role == Role::Node && cluster.network.kube_proxy { "; kube-proxy restarts" } else { "" };
-        let after = before.iter().cloned().chain([task_id(NodeTask::JoinWorker, slot)]).collect();
+        let after = before
+            .iter()
+            .cloned()
+            .chain([NodeTask::JoinWorker, NodeTask::Divert].map(|earlier| task_id(earlier, slot)))
+            .collect();
         let action = Action { details: vec![format!("{detail}{restart}")], ..task(NodeTask::Point, slot, after) };
         if role == Role::Node {
             last.push(action.id.clone());

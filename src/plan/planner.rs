@@ -47,6 +47,7 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     pod_network::move_to_new_release(&mut builder);
     addons::apply_all(&mut builder);
     failed_launches::refuse(&mut builder);
+    super::etcd_recovery::warn_if_unfinished(&mut builder);
     request::add_findings(&mut builder);
     builder.plan
 }
@@ -104,7 +105,8 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     dns::ownership(builder);
     dead::workers(builder, lost);
     departures::dead_control_planes(builder);
-    machines::instances(builder, lost.all_planes);
+    super::etcd_recovery::terminate_stranded(builder, &lost.stranded);
+    machines::instances(builder);
     if builder.gains_zone() {
         // Workers that join look the name up.
         dns::refresh(builder, false);
@@ -118,6 +120,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     dns::refresh(builder, publishing);
     scaling::leaving::remove(builder);
     deletion::surplus(builder);
+    builder.plan.actions.extend(super::etcd_volumes::delete_unused(builder.input.recorded, builder.input.observed));
     retag::existing(builder);
     builder.strangers();
     builder.revoke_first();

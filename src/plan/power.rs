@@ -27,9 +27,10 @@ pub fn assume_started(state: &State, observed: &mut Observed) {
 
 /// Whether a plan initialises etcd on a machine that it launches.
 pub fn begins_empty_etcd(plan: &Plan, cluster: &Cluster) -> bool {
-    let first = if cluster.has_etcd_apart() { NodeTask::InitEtcd } else { NodeTask::Init };
+    let first = NodeTask::starting_etcd(cluster);
     let init = plan.actions.iter().find(|action| matches!(action.work, Work::Node { task, .. } if task == first));
-    init.is_some_and(|init| plan.actions.iter().any(|action| action.id == ActionKind::Create.of(&init.resource)))
+    plan.etcd_source.is_none()
+        && init.is_some_and(|init| plan.actions.iter().any(|action| action.id == ActionKind::Create.of(&init.resource)))
 }
 
 /// Control-plane nodes stop first, so that nothing evicts the pods of workers that are gone. All start at once.

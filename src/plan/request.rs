@@ -17,8 +17,10 @@ pub struct Options<'a> {
     pub all_addons: bool,
     /// Without `--retry`: refuse to launch instances like those that AWS terminated before they ran.
     pub refuse_failed_launches: bool,
-    /// Without `--abandon`: refuse to start an empty etcd while the hosts with its data do not answer. This is the command that allows it.
+    /// Without `--abandon`: refuse to start another etcd while the hosts with its data do not answer. This is the command that allows it.
     pub abandon_command: Option<&'a str>,
+    /// What a lost etcd is to start from, in place of its most recent data.
+    pub etcd_source: Option<&'a crate::recorded::EtcdSource>,
     /// `scale`: the desired capacity that this Auto Scaling group is to get.
     pub capacity: Option<(&'a str, u32)>,
     /// The unfinished operation that limits this plan.
@@ -62,6 +64,10 @@ pub struct Findings {
     pub node_labels: Option<crate::cluster::NodeLabels>,
     /// The refusal to terminate machines that have the data of local PVs.
     pub lost_volumes: Option<Diagnostic>,
+    /// The id of the newest snapshot. It is only looked up if etcd may be lost.
+    pub newest_snapshot: Option<String>,
+    /// The members that are left have said so.
+    pub has_lost_quorum: bool,
     /// The bucket that holds the state.
     pub state_bucket: Option<String>,
     /// Groups whose user data EC2 would refuse.

@@ -24,8 +24,10 @@ pub(super) fn join(list: &mut List, fleet: &Fleet, place: Place<'_>, is_first: b
         return Err("etcd's members have changed since the plan was made; run the same command again".into());
     }
     kubelet(list, place)?;
-    let values =
-        json!({"address": place.machine.private_address, "others": etcd_urls(&others).join(" "), "config": machine_file(place)?});
+    let values = json!({
+        "address": place.machine.private_address, "others": etcd_urls(&others).join(" "), "config": machine_file(place)?,
+        "is_restored": place.machine.restores_etcd,
+    });
     list.named("member", 20 * MINUTE, "kubeadm init phase etcd local", Work::Unit(with_manifests(place, "etcd-join", values)?));
     maintain(list, place)
 }

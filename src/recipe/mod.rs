@@ -17,6 +17,7 @@ pub mod downloads;
 #[cfg(test)]
 mod drain_tests;
 mod ecr;
+pub(crate) mod etcd_recovery;
 #[cfg(test)]
 mod etcd_tests;
 pub(crate) mod events_etcd;
@@ -96,6 +97,8 @@ pub struct Machine {
     pub federation: Option<crate::cluster::Federation>,
     /// A rotation is under way, during which its `ca.crt` has two certificates.
     pub trusts_two_cas: bool,
+    /// All members of etcd were lost, and the first new one starts from restored data.
+    pub restores_etcd: bool,
     /// The trial that its control plane is to run.
     pub trial: Option<crate::cluster::trial::Trial>,
     /// Whether EC2 listed it as a Spot Instance. `None`: it is taken to be as its group says.

@@ -25,6 +25,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
     match task {
         NodeTask::Prepare if !place.group.role.has_kubelet() => {}
         NodeTask::Prepare => prepare::steps(&mut list, place, pki, bundle)?,
+        NodeTask::Init if place.machine.restores_etcd => super::etcd_recovery::init(&mut list, place)?,
         NodeTask::Init => {
             authentication::write_file(&mut list, place)?;
             let values = json!({
@@ -111,7 +112,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Addons | NodeTask::AllAddons => return Err("add-ons are the cluster's, not a machine's".into()),
         NodeTask::BootstrapData => return Err("bootstrap data is the cluster's, not a machine's".into()),
         // Its bytes go to whoever asks, piece by piece: `EtcdWork`.
-        NodeTask::Snapshot => return Err("a snapshot is not a step of one machine".into()),
+        NodeTask::Snapshot | NodeTask::RestoreEtcd => return Err("a snapshot is not a step of one machine".into()),
         NodeTask::MoveLeader => {
             let body = etcd("leader", json!({"address": place.machine.private_address}))?;
             list.named("leader", 2 * MINUTE, "etcdctl move-leader", Work::Elsewhere(body));

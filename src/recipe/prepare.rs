@@ -25,6 +25,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>, pki: &Pki, bundle: Option
     list.add("hosts", MINUTE, Work::Now(body("hosts", json!({"lines": own_name(place.machine)}))?));
     super::customization::before_packages(list, place)?;
     super::ipv6::prepare_machine(list, place)?;
+    super::etcd_recovery::mount_volume(list, place)?;
     list.add("time", 10 * MINUTE, Work::Now(body("time", json!({"apt": apt}))?));
     // Before containerd restarts.
     list.add("defaults", 2 * MINUTE, Work::Now(defaults(place)?));

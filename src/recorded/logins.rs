@@ -35,6 +35,7 @@ impl State {
 
     /// Makes this the registered model, and keeps what is needed to reach the machines of the one before.
     pub fn register(&mut self, model: Cluster) {
+        self.had_etcd_volumes |= model.etcd_volume.is_some();
         let before = self.with_leaving(&self.model);
         let keys_change = !self.model.has_keys_of(&model);
         for (slot, node) in &mut self.nodes {

@@ -1,6 +1,7 @@
 //! What the state store remembers: ids, intents, node progress. The envelope around it (format, checksum, write id) is the store's.
 
 mod adoption;
+mod etcd_recovery;
 mod history;
 mod hosts;
 mod logins;
@@ -10,6 +11,7 @@ mod tasks;
 
 pub use crate::task::NodePhase;
 pub use adoption::{Handover, Migration};
+pub use etcd_recovery::{EtcdRecovery, EtcdSource, Restored, SurvivingVolume};
 pub use history::Origin;
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
@@ -115,6 +117,11 @@ pub struct State {
     pub trial: Option<crate::cluster::trial::Trial>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub repairs: Repairs,
+    /// A revision had `etcd.volume`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub had_etcd_volumes: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_recovery: Option<EtcdRecovery>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -138,6 +145,7 @@ impl State {
             partition: partition.to_owned(),
             region: model.region().to_owned(),
             revision: 0,
+            had_etcd_volumes: model.etcd_volume.is_some(),
             model,
             applied: 0,
             applied_model: None,
@@ -167,6 +175,7 @@ impl State {
             downgrading_from: None,
             trial: None,
             repairs: Repairs::default(),
+            etcd_recovery: None,
         }
     }
 }

@@ -54,7 +54,7 @@ pub enum BeforeTask {
 }
 
 /// One part of the single write after a task has succeeded.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum AfterTask {
     Settings,
     Peers,
@@ -147,7 +147,7 @@ fn list_writes(task: NodeTask) -> Bookkeeping {
         Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
         // Their operations keep records of their own.
         Task::Rekey | Task::Encrypt | Task::RotateCa | Task::PublishCa | Task::Adopt | Task::Unmanage => (&[], &[]),
-        Task::BeforeLeave | Task::FetchTrial | Task::StartTrial | Task::EndTrial => (&[], &[]),
+        Task::RestoreEtcd | Task::BeforeLeave | Task::FetchTrial | Task::StartTrial | Task::EndTrial => (&[], &[]),
     };
     Bookkeeping { before, after }
 }
@@ -221,8 +221,14 @@ impl State {
     }
 
     pub fn record_success(&mut self, task: NodeTask, target: &TaskTarget, now: Timestamp) {
-        for part in list_writes(task).after {
+        let starts_etcd = task == NodeTask::starting_etcd(&self.model);
+        // Restored data brings its own pod network and add-ons.
+        let kept: &[_] = if starts_etcd && self.restores_etcd() { &[AfterTask::EmptyEtcd, AfterTask::PodNetwork] } else { &[] };
+        for part in list_writes(task).after.iter().filter(|part| !kept.contains(*part)) {
             self.record_part(*part, target, now);
+        }
+        if let Some(recovery) = &mut self.etcd_recovery {
+            recovery.has_started |= starts_etcd;
         }
         if let (Some(node), Some(phase)) = (self.nodes.get_mut(&target.slot), task.describe().phase_after) {
             node.phase = phase;

@@ -310,6 +310,10 @@ impl Cloud for Guarded {
         self.cloud.is_protected(balancer).await
     }
 
+    async fn etcd_volumes(&self, uid: &str) -> Result<Vec<crate::observed::EtcdVolume>, CloudError> {
+        self.cloud.etcd_volumes(uid).await
+    }
+
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>, CloudError> {
         self.cloud.claimed(uid).await
     }

@@ -70,7 +70,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     for group in groups.iter_mut().filter(|group| features.ecr && group.role.joins()) {
         group.settings.kubelet_args.extend(crate::cluster::ECR_FLAGS.map(|(flag, value)| (flag.to_owned(), value.to_owned())));
     }
-    let mut components = components?;
+    let (mut components, etcd) = (components?, &spec.etcd.as_ref()?.value);
     components.signed_kubelets =
         components.has(crate::cluster::Hardening::VerifyKubelets) && can_sign_kubelets(&components, &groups);
     Some(Cluster {
@@ -126,9 +126,10 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         components: Box::new(components),
         prevent_destroy: value(&spec.prevent_destroy)?,
         timeout_factor: value(&spec.timeout_factor)?.0,
-        snapshots_kept: value(&spec.etcd.as_ref()?.value.snapshots_kept)?.0,
-        snapshots_kept_for: value(&spec.etcd.as_ref()?.value.snapshots_kept_for).map(|days| days.0),
-        schedule: features::schedule(&spec.etcd.as_ref()?.value),
+        snapshots_kept: value(&etcd.snapshots_kept)?.0,
+        snapshots_kept_for: value(&etcd.snapshots_kept_for).map(|days| days.0),
+        etcd_volume: etcd.volume.as_ref().and_then(|at| build_volume(&at.value, Volume::ETCD_GIB)).map(Box::new),
+        schedule: features::schedule(etcd),
         hooks: all_hooks?,
         extras: Box::new(hooks::extras(&spec.packages.as_ref()?.value.extra, &spec.sysctls)),
         proxy: proxy?,
@@ -205,23 +206,26 @@ fn scaling(keys: &GroupKeys, machine_types: &[String]) -> Option<Scaling> {
     })
 }
 
+fn build_volume(keys: &super::file::VolumeKeys, default_gib: u32) -> Option<Volume> {
+    Some(Volume {
+        size_gib: value(&keys.size_gib).map_or(default_gib, |size| size.0),
+        kind: value(&keys.kind)?.0,
+        tuning: Tuning {
+            iops: value(&keys.iops).map(|iops| iops.0),
+            throughput: value(&keys.throughput).map(|speed| speed.0),
+            kms_key: value(&keys.kms_key).map(|key| key.0),
+        },
+    })
+}
+
 fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[String]) -> Option<Launch> {
     let own: Option<&List<Zone>> = keys.zones.as_ref().map(|at| &at.value);
     let wanted = |zone: &&String| own.is_none_or(|own| own.values().any(|wanted| wanted.0 == **zone));
-    let volume = &keys.volume.as_ref()?.value;
     Some(Launch {
         zones: cluster_zones.iter().filter(wanted).cloned().collect(),
         machine_type,
         image: value(&keys.image)?,
-        volume: Volume {
-            size_gib: value(&volume.size_gib).map_or(role.default_volume_gib(), |size| size.0),
-            kind: value(&volume.kind)?.0,
-            tuning: Tuning {
-                iops: value(&volume.iops).map(|iops| iops.0),
-                throughput: value(&volume.throughput).map(|speed| speed.0),
-                kms_key: value(&volume.kms_key).map(|key| key.0),
-            },
-        },
+        volume: build_volume(&keys.volume.as_ref()?.value, role.default_volume_gib())?,
         tags: tags(&keys.tags)?,
         security_groups: sorted(&keys.security_groups, |name| &name.0),
         subnets: sorted(&keys.subnets, |name| &name.0),

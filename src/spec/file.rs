@@ -385,6 +385,8 @@ table! {
         snapshot_region: FileName = optional on Hosts;
         /// With a bucket: environment variable that holds `ACCESS_KEY_ID:SECRET_ACCESS_KEY`.
         snapshot_credentials_env: EnvName = optional on Hosts;
+        /// An EBS volume for each member's data. It outlives its instance, so a lost control plane comes back with all writes.
+        volume: VolumeKeys = optional on Ec2;
         /// An etcd that you run, which holds the Events.
         events: EventsEtcdKeys = optional;
     }
@@ -434,7 +436,7 @@ table! {
 table! {
     /// Root volume.
     VolumeKeys {
-        /// Size in GiB. Default: 40 for control-plane nodes and etcd, 60 for workers, 10 for bastions.
+        /// Size in GiB. Default: 40 for control-plane nodes and etcd, 60 for workers, 10 for bastions, 20 for `etcd.volume`.
         size_gib: Int<8, 16384> = optional;
         /// EBS volume type.
         kind: VolumeKind = default("gp3");

@@ -14,6 +14,18 @@ pub(super) const PREPARE: Description = Description {
     phase_after: Some(NodePhase::Prepared),
 };
 
+pub(super) const RESTORE_ETCD: Description = Description {
+    name: "restore-etcd",
+    words: Tense { now: "restoring", done: "restored", passive: "restored" },
+    left: "the API is still down; pods keep running, and etcd's volumes and snapshots are unchanged",
+    timeline: TimelinePhase::ControlPlane,
+    runs: Runs::Alone,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[],
+    phase_after: None,
+};
+
 pub(super) const INIT_ETCD: Description = Description {
     name: "init-etcd",
     words: Tense { now: "starting", done: "started", passive: "started" },

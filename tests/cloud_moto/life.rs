@@ -201,6 +201,7 @@ async fn groups(script: &mut Script<'_>, vpc: &str) -> [String; 2] {
 pub fn request((subnet, group, key): (&str, &str, &str), image: &Image, tags: Tags) -> RunInstance {
     RunInstance {
         volume_tuning: Default::default(),
+        etcd_volume: None,
         image: image.id.clone(),
         machine_type: "t3.medium".into(),
         subnet: known(subnet),

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use kubewright::cloud::permissions::{
-    balancer_policy, iam_policy, ipv6_policy, issuer_policy, leftovers_policy, roles_policy, scaling_policy,
+    balancer_policy, etcd_volume_policy, iam_policy, ipv6_policy, issuer_policy, leftovers_policy, roles_policy, scaling_policy,
 };
 use kubewright::cluster::releases::NetworkRelease;
 use kubewright::cluster::{Cni, KubernetesVersion};
@@ -194,6 +194,7 @@ fn policy() -> Result<(), String> {
     one_policy("clusters/iam-policy-scaling.json", scaling_policy("CLUSTER-NAME"))?;
     one_policy("clusters/iam-policy-issuer.json", issuer_policy("ISSUER-BUCKET.s3.*", "ISSUER-BUCKET", "*"))?;
     one_policy("clusters/iam-policy-api.json", balancer_policy())?;
+    one_policy("clusters/iam-policy-etcd.json", etcd_volume_policy())?;
     one_policy("clusters/iam-policy-ipv6.json", ipv6_policy())?;
     one_policy("clusters/iam-policy-leftovers.json", leftovers_policy("CLUSTER-NAME"))?;
     neighbour::check()

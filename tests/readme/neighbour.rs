@@ -26,6 +26,7 @@ pub fn check() -> Result<(), String> {
         existing: Default::default(),
         domains: cluster.features.external_dns.clone(),
         passed_roles: &[],
+        had_etcd_volumes: true,
         lists_clusters: false,
     };
     let driver =

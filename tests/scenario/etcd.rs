@@ -343,15 +343,9 @@ async fn when_all_control_planes_are_lost_new_ones_get_the_data_back() {
     end(&lost[..1]);
     let _ = world.run(&["update"]).await.expect(0).says(&["its etcd member is removed"]).silent_about("empty etcd");
     end(&lost);
-    let _ = world
-        .run(&["etcd", "restore", &id, "--yes"])
-        .await
-        .expect(5)
-        .says(&["no control-plane node is left", "kubewright update"]);
-    let dry = world.run(&["update"]).await.expect(0);
-    let _ = dry.says(&["all control-plane nodes are gone", "empty etcd", "etcd restore latest"]);
-    world.nodes.inner.write_etcd(b"empty");
+    let _ = world.run(&["update"]).await.expect(0).says(&["all control-plane nodes are gone", &id]).silent_about("empty etcd");
     let _ = world.run(&["update", "--yes"]).await.expect(0);
+    assert!(PLANES.iter().all(|slot| world.nodes.inner.etcd_data(slot) == THEN));
     let new: Vec<String> = PLANES.iter().map(|slot| world.instance(slot)).collect();
     assert!(new.iter().all(|instance| !lost.contains(instance)), "{lost:?} {new:?}");
     let _ = world.run(&["etcd", "restore", "latest", "--yes"]).await.expect(0).says(&["Restored", &id]);

@@ -181,8 +181,7 @@ async fn whoever_does_not_get_in_forgets_no_host_and_begins_no_second_cluster() 
     let file = world.spec(&rack("", &[], &[5], &[4]));
     let _ = world.run(&["update", "-f", &file, "--yes"]).await.expect(5).says(&["would start with an empty etcd", "--abandon"]);
     assert_eq!(world.nodes.calls(), before);
-    let _ =
-        world.run(&["update", "-f", &file, "--abandon", "--yes"]).await.expect(0).says(&["empty etcd", "etcd restore latest"]);
+    let _ = world.run(&["update", "-f", &file, "--abandon", "--yes"]).await.expect(0).says(&["empty etcd", "has no snapshot"]);
     let _ = world.settled().await;
 }
 

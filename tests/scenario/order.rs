@@ -101,8 +101,8 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
 async fn a_restore_that_loses_its_last_member_gets_another_one_from_update() {
     let (world, _) = interrupt("restore").await;
     world.lose(PLANE, Loss::Terminated);
-    let _ = world.enter("etcd restore latest --yes").await.expect(5).says(&["kubewright update"]);
-    let _ = world.enter("update --yes").await.expect(0);
+    let _ = world.enter("update --yes").await.expect(0).says(&["etcd is restored from the snapshot"]);
+    let _ = world.settled().await;
     let _ = world.enter("etcd restore latest --yes").await.expect(0);
 }
 

@@ -147,6 +147,7 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         providers: _,
         launch_templates: _,
         borrowed: _,
+        etcd_volumes: _,
         // `balancer.rs` changes these.
         load_balancers: _,
         target_groups: _,

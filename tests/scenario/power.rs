@@ -106,13 +106,14 @@ async fn an_instance_without_capacity_starts_as_another_type_with_its_disk() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn start_says_before_and_afterwards_that_etcd_is_lost() {
+async fn start_restores_an_etcd_that_was_lost_meanwhile() {
     let world = World::of(SMALL).await;
     let _ = world.enter("etcd snapshot").await.expect(0);
     let _ = world.enter("stop --yes").await.expect(0);
     tokio::time::sleep(Duration::from_secs(3600)).await;
     let _ = world.enter("start").await.expect(0).says(&["ssh.access allows 203.0.113.0/24"]).silent_about("etcd");
     world.lose(PLANE, crate::support::world::Loss::Terminated);
-    let _ = world.enter("start").await.expect(0).says(&["empty etcd"]);
-    let _ = world.enter("start --yes").await.expect(1).says(&["runs with an empty etcd", "kubewright etcd restore 20"]);
+    let _ = world.enter("start").await.expect(0).says(&["etcd is restored from the snapshot"]);
+    let _ = world.enter("start --yes").await.expect(0).silent_about("empty etcd");
+    let _ = world.settled().await;
 }

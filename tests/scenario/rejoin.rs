@@ -34,12 +34,8 @@ async fn the_only_control_plane_node_begins_anew_only_when_its_data_is_given_up(
     let world = World::of(&spec).await;
     world.nodes.inner.reinstall("h1");
     let _ = world.run(&["update", "--yes"]).await.expect(5).says(&["would start with an empty etcd", "--abandon"]);
-    let _ = world
-        .run(&["update", "--abandon", "--yes"])
-        .await
-        .expect(0)
-        .says(&["etcd restore latest"])
-        .silent_about("kubewright/reset");
+    let _ =
+        world.run(&["update", "--abandon", "--yes"]).await.expect(0).says(&["has no snapshot"]).silent_about("kubewright/reset");
     let _ = world.settled().await;
 }
 

@@ -90,6 +90,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         prevent_destroy: false,
         snapshots_kept: 10,
         snapshots_kept_for: None,
+        etcd_volume: None,
         login: None,
     }
 }
@@ -99,6 +100,7 @@ pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machin
         is_customized: false,
         federation: None,
         trusts_two_cas: false,
+        restores_etcd: false,
         trial: None,
         spot: None,
         virtual_ip: None,

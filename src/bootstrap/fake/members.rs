@@ -4,6 +4,31 @@ use super::*;
 use crate::bootstrap::fake_etcd::FakeEtcd;
 
 impl super::FakeNodes {
+    /// Gives etcd this content.
+    pub fn write_etcd(&self, data: &[u8]) {
+        self.lock().etcd.write(data);
+    }
+
+    /// What the etcd of a control plane holds.
+    pub fn etcd_data(&self, slot: &str) -> Vec<u8> {
+        self.lock().etcd.data(slot).to_vec()
+    }
+
+    /// Work on etcd in the order of the starts: its name and the slot.
+    pub fn etcd_works(&self) -> Vec<(String, String)> {
+        self.lock().works.clone()
+    }
+
+    /// What a real etcd would not have survived, and control planes that do not run.
+    pub fn etcd_violations(&self) -> Vec<String> {
+        self.lock().etcd.list_violations()
+    }
+
+    /// The next work of this name on this slot fails.
+    pub fn fail_etcd(&self, work: &str, slot: &str, cause: &str) {
+        self.lock().etcd_faults.push((work.into(), slot.into(), cause.into()));
+    }
+
     /// Every member's database has `size` bytes, of which a compaction leaves `live`. `is_full` raises the alarm NOSPACE.
     pub fn fill_etcd(&self, size: u64, live: u64, is_full: bool) {
         self.lock().etcd.fill(size, live, is_full);

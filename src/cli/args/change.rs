@@ -60,9 +60,12 @@ pub struct UpdateArgs {
     /// Launch instances again that AWS terminated before they ran
     #[arg(long, conflicts_with = "plan")]
     pub retry: bool,
-    /// Start an empty etcd on new hosts if none of the old ones answers; then run `etcd restore`
+    /// Start etcd on new hosts, from the newest snapshot, if none of the old ones answers
     #[arg(long, conflicts_with = "plan")]
     pub abandon: bool,
+    /// If all members of etcd are lost, give up its data instead of restoring it; all pods are stopped
+    #[arg(long, conflicts_with_all = ["plan", "plan_out"])]
+    pub empty_etcd: bool,
     #[command(flatten)]
     pub set: super::SetArgs,
     #[command(flatten)]

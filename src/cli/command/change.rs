@@ -102,6 +102,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> R
         .flag_if(args.new_network, "--new-network")
         .flag_if(args.all_addons, "--all-addons")
         .flag_if(args.retry, "--retry")
+        .flag_if(args.empty_etcd, "--empty-etcd")
         .flag_if(args.abandon, "--abandon");
     let request = UpdateRequest {
         name,
@@ -110,6 +111,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> R
         images,
         retry: args.retry,
         abandon: args.abandon,
+        etcd_source: args.empty_etcd.then_some(crate::recorded::EtcdSource::Empty),
         new_network: args.new_network,
         all_addons: args.all_addons,
         ..UpdateRequest::default()

@@ -2,14 +2,16 @@
 
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::args::{EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, Output, RestoreArgs, SnapshotArgs};
+use crate::cli::args::{ApplyArgs, EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, Output, RestoreArgs, SnapshotArgs};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::full_etcd;
-use crate::operation::{apply_restore, etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore};
+use crate::operation::{
+    apply_restore, etcd_import, etcd_snapshot, etcd_snapshots, etcd_status, prepare_restore, request_recovery,
+};
 use crate::remedy::{self, Fact};
 use crate::report::exit;
 use crate::run::Env;
@@ -125,7 +127,12 @@ async fn import(session: &Session<'_>, args: EtcdImportArgs) -> Result<u8, Refus
 async fn restore(session: &Session<'_>, args: RestoreArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
-    let again = Suggest::EtcdRestore.of(&name).operand(&args.snapshot).yes();
+    let command = Suggest::EtcdRestore.of(&name).operand(&args.snapshot);
+    if let Some(request) = request_recovery(&env, &name, &args.snapshot).await? {
+        return Box::pin(super::change::run(session, request, ApplyArgs { yes: args.yes, ..ApplyArgs::default() }, &command))
+            .await;
+    }
+    let again = command.yes();
     match args.yes {
         true => apply(session, &env, &name, &args.snapshot, &again).await,
         false => {

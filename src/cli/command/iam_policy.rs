@@ -35,6 +35,7 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     let (cluster, state) = load_cluster(session, args).await?;
     let bucket = state_bucket(session);
     let existing = state.iter().flat_map(|state| &state.resources).map(|(id, record)| (id.clone(), record.id.clone())).collect();
+    let had_etcd_volumes = state.as_ref().is_some_and(|state| state.may_have_etcd_volumes());
     let mut domains = state.as_ref().map(|state| state.domains.clone()).unwrap_or_default();
     domains.extend(cluster.features.external_dns.clone());
     let needs = Needs {
@@ -42,6 +43,7 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         state: bucket.as_ref(),
         existing,
         domains: Vec::from_iter(domains),
+        had_etcd_volumes,
         passed_roles: &args.pass_role,
         lists_clusters: args.list_clusters,
     };

@@ -20,7 +20,7 @@ use crate::cloud::ErrorClass;
 use crate::cluster::{Cluster, Role};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
-use crate::operation::{End, Prepared, Switched, UpdateRequest, apply_power, apply_update, etcd_snapshots, prepare_power};
+use crate::operation::{End, Prepared, Switched, UpdateRequest, apply_power, apply_update, prepare_power};
 use crate::plan::Plan;
 use crate::plan::power::begins_empty_etcd;
 use crate::remedy;
@@ -142,7 +142,7 @@ async fn update_and_validate(
     again: &Suggestion,
     stop: CancellationToken,
 ) -> Result<u8, Refusal> {
-    let (progress, begun) = (Progress::begin(&session.ui, session.outside.clock()), env.clock.now());
+    let progress = Progress::begin(&session.ui, session.outside.clock());
     let request = UpdateRequest { name: Some(name.to_owned()), ..UpdateRequest::default() };
     let is_empty = AtomicBool::new(false);
     let on_plan = |update: &Prepared| {
@@ -167,12 +167,10 @@ async fn update_and_validate(
         return Ok(report::exit_code(&report.outcome));
     }
     if is_empty.into_inner() {
-        // By its name: a scheduled snapshot of the empty etcd may be the latest soon.
-        let list = etcd_snapshots(env, Some(name)).await?;
-        let mut snapshots = list.snapshots.into_iter().filter_map(|listed| listed.snapshot.ok());
-        let last = snapshots.rfind(|snapshot| snapshot.uid == list.uid && snapshot.taken <= begun);
         let what = Diagnostic::new(format!("{name} runs with an empty etcd: the machines that had its data are gone"));
-        return Err(what.next(remedy::refill_etcd(name, last.as_ref().map(|snapshot| snapshot.id.as_str()))).into());
+        let next =
+            format!("no snapshot can be restored, so deploy your workloads again after:  {}", Suggest::Update.of(name).yes());
+        return Err(what.next(next).into());
     }
     session.say("Waiting until the cluster works.");
     let words = vec!["cluster".into(), name.to_owned()];

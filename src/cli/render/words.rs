@@ -40,7 +40,9 @@ pub fn resource(id: &ResourceId) -> String {
 pub fn subject(action: &Action) -> String {
     match &action.work {
         Work::Node { task: NodeTask::Init, slot, .. } => format!("cluster on {slot}"),
-        Work::Node { task: NodeTask::InitEtcd | NodeTask::JoinEtcd, slot, .. } => format!("etcd on {slot}"),
+        Work::Node { task: NodeTask::RestoreEtcd | NodeTask::InitEtcd | NodeTask::JoinEtcd, slot, .. } => {
+            format!("etcd on {slot}")
+        }
         Work::Node { task, .. } if task.applies_addons() => "add-ons".into(),
         Work::Node { task: NodeTask::BootstrapData, .. } => "bootstrap data".into(),
         Work::Node { slot, .. } => format!("node {slot}"),

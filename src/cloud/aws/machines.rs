@@ -21,6 +21,9 @@ use crate::change::RunInstance;
 use crate::change::{Changed, Ref};
 use crate::cloud::resolve::known;
 use crate::cloud::{NetworkInterface, Scope, calls};
+use crate::cluster::Volume;
+use crate::desired::machines::names_etcd_volume;
+use crate::desired::tags::MADE_FROM;
 use crate::observed::InstanceState;
 use crate::observed::{Instance, Unreachable};
 
@@ -92,8 +95,8 @@ impl AwsCloud {
         Ok(seen.collect())
     }
 
-    /// One machine, with its interface, root volume and tags in one request. IMDSv2 only; the volume is encrypted and goes with
-    /// the machine. `source_dest_check` is a change of its own: the request has no place for it.
+    /// One machine, with its interface, volumes and tags in one request. IMDSv2 only; the volumes are encrypted.
+    /// `source_dest_check` is a change of its own: the request has no place for it.
     pub(super) async fn run_instance(&self, token: &str, wanted: &RunInstance) -> Result<Changed> {
         let call = &calls::RUN_INSTANCES;
         let groups = wanted
@@ -131,7 +134,7 @@ impl AwsCloud {
             .instance_type(InstanceType::from(wanted.machine_type.as_str()))
             .key_name(&wanted.key_name)
             .network_interfaces(interface)
-            .block_device_mappings(root_volume(wanted))
+            .set_block_device_mappings(Some(map_volumes(wanted)))
             .metadata_options(metadata)
             .set_instance_market_options(wanted.spot.then(build_spot_options))
             .set_iam_instance_profile(profile)
@@ -242,19 +245,24 @@ fn build_spot_options() -> sdk::InstanceMarketOptionsRequest {
     sdk::InstanceMarketOptionsRequest::builder().market_type(sdk::MarketType::Spot).spot_options(options).build()
 }
 
-fn root_volume(wanted: &RunInstance) -> BlockDeviceMapping {
-    let size = i32::try_from(wanted.volume_gib).unwrap_or(i32::MAX);
-    let tuning = &wanted.volume_tuning;
+fn map_volumes(wanted: &RunInstance) -> Vec<BlockDeviceMapping> {
+    let root = Volume { size_gib: wanted.volume_gib, kind: wanted.volume_kind.clone(), tuning: wanted.volume_tuning.clone() };
+    let of_etcd = wanted.etcd_volume.iter().map(|volume| map_volume(Volume::ETCD_DEVICE, volume));
+    [map_volume(&wanted.root_device, &root)].into_iter().chain(of_etcd).collect()
+}
+
+fn map_volume(device: &str, Volume { size_gib, kind, tuning }: &Volume) -> BlockDeviceMapping {
+    let size = i32::try_from(*size_gib).unwrap_or(i32::MAX);
     let volume = EbsBlockDevice::builder()
         .volume_size(size)
-        .volume_type(VolumeType::from(wanted.volume_kind.as_str()))
-        .set_iops(iops(&wanted.volume_kind, wanted.volume_gib, tuning))
+        .volume_type(VolumeType::from(kind.as_str()))
+        .set_iops(iops(kind, *size_gib, tuning))
         .set_throughput(tuning.throughput.map(u32::cast_signed))
         .set_kms_key_id(tuning.kms_key.clone())
         .encrypted(true)
-        .delete_on_termination(true)
+        .delete_on_termination(device != Volume::ETCD_DEVICE)
         .build();
-    BlockDeviceMapping::builder().device_name(&wanted.root_device).ebs(volume).build()
+    BlockDeviceMapping::builder().device_name(device).ebs(volume).build()
 }
 
 fn seen(instance: &sdk::Instance) -> Option<Instance> {
@@ -268,9 +276,16 @@ fn seen(instance: &sdk::Instance) -> Option<Instance> {
         ([], Some(interface)) => interface.groups(),
         (groups, _) => groups,
     };
-    let root = instance.block_device_mappings().iter().find(|device| device.device_name() == instance.root_device_name());
-    let attached =
-        [root.and_then(|device| device.ebs()?.volume_id()), first.and_then(|interface| interface.network_interface_id())];
+    let find_volume =
+        |name| instance.block_device_mappings().iter().find(|device| device.device_name() == name)?.ebs()?.volume_id();
+    // Anybody may have attached a volume under that name to another instance.
+    let has_etcd_volume =
+        instance.tags().iter().any(|tag| tag.key() == Some(MADE_FROM) && tag.value().is_some_and(names_etcd_volume));
+    let attached = [
+        find_volume(instance.root_device_name()),
+        first.and_then(|interface| interface.network_interface_id()),
+        find_volume(Some(Volume::ETCD_DEVICE)).filter(|_| has_etcd_volume),
+    ];
     Some(Instance {
         attached: attached.into_iter().filter_map(some).collect(),
         id: instance.instance_id()?.to_owned(),

@@ -14,6 +14,7 @@ pub mod connect;
 mod credentials;
 mod dns;
 mod ending;
+mod etcd_volumes;
 mod guests;
 mod ipv6;
 mod keys;
@@ -269,6 +270,10 @@ impl Cloud for AwsCloud {
         self.has_deletion_protection(balancer).await
     }
 
+    async fn etcd_volumes(&self, uid: &str) -> Result<Vec<crate::observed::EtcdVolume>> {
+        self.list_etcd_volumes(uid).await
+    }
+
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         self.list_claimed(uid).await
     }
@@ -359,6 +364,8 @@ impl Cloud for AwsCloud {
             Change::RunInstance { token, request } => self.run_instance(token, request).await,
             Change::CreateImage { instance, name, tags } => self.create_image(instance, name, tags).await,
             Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type).await,
+            Change::AttachVolume { volume, instance, device } => self.attach_volume(volume, instance, device).await,
+            Change::DetachVolume { volume, instance } => self.detach_volume(volume, instance).await,
             Change::RebootInstance { instance } => self.reboot_instance(instance).await,
             Change::SetPower { instance, running } => self.set_power(instance, *running).await,
             Change::TerminateInstance { instance } => self.terminate_instance(instance).await,

@@ -289,6 +289,7 @@ pub(super) fn known(id: &str) -> Ref {
 fn machine(tags: Tags) -> Change {
     let request = RunInstance {
         volume_tuning: Default::default(),
+        etcd_volume: None,
         image: "ami-1".into(),
         machine_type: "t3.medium".into(),
         subnet: known("subnet-1"),

@@ -39,6 +39,8 @@ impl World {
             Change::RunInstance { token, request } => self.run_instance(token, request),
             Change::CreateImage { instance, name, .. } => self.create_image(instance, name),
             Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type),
+            Change::AttachVolume { volume, instance, device } => self.attach_volume(volume, instance, device),
+            Change::DetachVolume { volume, instance } => self.detach_volume(volume, instance),
             Change::RebootInstance { instance } => self.reboot_instance(instance),
             Change::SetPower { instance, running } => self.set_power(instance, *running),
             Change::TerminateInstance { instance } => self.terminate_instance(instance),

@@ -208,6 +208,10 @@ impl Cloud for FakeCloud {
         self.perform(&calls::DESCRIBE_LOAD_BALANCER_ATTRIBUTES.name(), None, |world| Ok(world.protected.contains(balancer))).await
     }
 
+    async fn etcd_volumes(&self, uid: &str) -> Result<Vec<crate::observed::EtcdVolume>> {
+        self.perform("ec2:DescribeVolumes", None, |world| Ok(world.list_etcd_volumes(uid))).await
+    }
+
     async fn claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         self.also(&[&calls::DESCRIBE_SNAPSHOTS]).await?;
         self.perform("ec2:DescribeVolumes", None, |world| Ok(world.list_claimed(uid))).await

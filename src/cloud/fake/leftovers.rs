@@ -39,6 +39,7 @@ impl World {
         }
         match kind {
             Leftover::BalancerGroup => return self.delete_security_group(&Ref::Known(id.to_owned())),
+            Leftover::Volume if self.etcd_volumes.contains_key(id) => return self.delete_etcd_volume(id),
             Leftover::Volume | Leftover::VolumeSnapshot => self.claimed.retain(|one| one.id != id),
             Leftover::ClassicBalancer | Leftover::Balancer | Leftover::TargetGroup => {
                 let Some((_, one)) = self.balancers.iter().find(|(_, one)| one.id == id) else { return Ok(Changed::default()) };

@@ -103,6 +103,7 @@ impl World {
             spot: request.spot,
             attached: ["vol", "eni"].map(|kind| id.replacen('i', kind, 1)).into(),
         };
+        request.etcd_volume.iter().for_each(|_| self.launch_etcd_volume(&seen));
         let reads_left = self.options.reads_until_running;
         let console_left = self.options.reads_until_console;
         let public_key = self.key_pairs.get(&request.key_name).and_then(|pair| pair.public_key.clone()).unwrap_or_default();
@@ -221,12 +222,12 @@ impl World {
         Ok(Changed::default())
     }
 
-    /// A stopped instance loses its public address, and gets another one when it runs. A start is a new launch time.
     pub(super) fn reboot_instance(&self, instance: &Ref) -> Answer<Changed> {
         let id = known(instance)?;
         self.instances.get(id).map(|_| Changed::default()).ok_or_else(|| not_found(id))
     }
 
+    /// A stopped instance loses its public address, and gets another one when it runs. A start is a new launch time.
     pub(super) fn set_power(&mut self, instance: &Ref, running: bool) -> Answer<Changed> {
         let now = self.tick().to_string();
         let id = known(instance)?;

@@ -18,6 +18,7 @@ mod change;
 mod cloud;
 mod delays;
 mod dns;
+mod etcd_volumes;
 mod faults;
 mod fill;
 mod ipv6;

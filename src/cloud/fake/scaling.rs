@@ -198,6 +198,7 @@ impl World {
             volume_gib: data.volume_gib,
             volume_kind: data.volume_kind,
             volume_tuning: data.volume_tuning,
+            etcd_volume: None,
             instance_profile: Some(data.instance_profile),
             metadata_hop_limit: data.metadata_hop_limit,
             source_dest_check: true,

@@ -92,6 +92,7 @@ impl World {
             lines.push(line("auto-scaling-group", &one.name, [&shape as &dyn Display], &one.tags));
         }
         lines.extend(self.balancers.iter().map(|(_, one)| line(one.kind.as_str(), &one.name, [], &one.tags)));
+        lines.extend(self.etcd_volumes.values().map(|one| line("etcd-volume", &one.id, [], &one.tags)));
         lines.extend(self.claimed.iter().map(|one| line(one.kind.as_str(), &one.id, [], &one.tags)));
         for interface in &self.interfaces {
             lines.push(format!("interface {} {} {}", interface.id, interface.subnet, interface.description));

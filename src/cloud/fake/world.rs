@@ -128,6 +128,7 @@ pub struct World {
     pub target_groups: BTreeMap<String, FakeTargetGroup>,
     /// Those of controllers, each with its VPC. Their interfaces are among `interfaces`.
     pub balancers: Vec<(String, Balancer)>,
+    pub etcd_volumes: BTreeMap<String, crate::observed::EtcdVolume>,
     pub claimed: Vec<Claimed>,
     pub scaling: super::FakeScaling,
     /// Descriptions of the interfaces of deleted balancers, with the time at which they go.
@@ -182,6 +183,7 @@ impl World {
             load_balancers: BTreeMap::new(),
             target_groups: BTreeMap::new(),
             balancers: Vec::new(),
+            etcd_volumes: BTreeMap::new(),
             claimed: Vec::new(),
             scaling: Default::default(),
             lingering: BTreeMap::new(),
@@ -324,6 +326,7 @@ pub(super) fn not_found(id: &str) -> Refusal {
         "rtbassoc" => ("InvalidAssociationID.NotFound", "association ID"),
         "sg" => ("InvalidGroup.NotFound", "security group"),
         "i" => ("InvalidInstanceID.NotFound", "instance ID"),
+        "vol" => ("InvalidVolume.NotFound", "volume"),
         "ami" => ("InvalidAMIID.NotFound", "image id"),
         "key" => ("InvalidKeyPair.NotFound", "key pair"),
         "lt" => ("InvalidLaunchTemplateId.NotFound", "launch template"),

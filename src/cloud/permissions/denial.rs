@@ -49,6 +49,7 @@ fn policy_of(part: Part) -> &'static str {
         Part::ReadLeftovers | Part::Balancers | Part::Volumes => "leftovers",
         Part::ReadApi | Part::MakeApi | Part::Api => "api",
         Part::Provider => "issuer",
+        Part::EtcdVolumes => "etcd",
         Part::Images | Part::ReadScaling | Part::MakeScaling | Part::Scaling => "scaling",
     }
 }

@@ -34,7 +34,9 @@ pub fn keep_reads(policies: Policies) -> Policies {
 }
 
 pub fn keep_repairs(policies: Policies) -> Policies {
-    keep(policies, is_for_repair)
+    // It deletes etcd's volumes, but none of a PVC.
+    let (of_etcd, others) = policies.into_iter().partition(|(name, _)| *name == "etcd");
+    [keep(others, is_for_repair), of_etcd].concat()
 }
 
 /// Statements and policies without such an action are dropped.

@@ -24,6 +24,8 @@ pub struct Needs<'a> {
     pub existing: BTreeMap<ResourceId, String>,
     /// The domains in which external-dns may have left records.
     pub domains: Vec<String>,
+    /// Whether volumes of etcd may exist, whatever the spec says.
+    pub had_etcd_volumes: bool,
     /// ARNs of the roles in the user's own instance profiles.
     pub passed_roles: &'a [String],
     /// Whether the operator may read the states of the bucket's other clusters.
@@ -73,6 +75,7 @@ impl Needs<'_> {
             cluster.iam.issuer.as_ref().map(|issuer| ("issuer", issuer_policy(&issuer.0, issuer.bucket(), &issuer.key("*")))),
         );
         all.extend(cluster.network.is_dual_stack().then(|| ("ipv6", super::ipv6_policy())));
+        all.extend((cluster.etcd_volume.is_some() || self.had_etcd_volumes).then(|| ("etcd", super::etcd_volume_policy())));
         all.extend(cluster.has_iam_login().then(|| ("login", login_policy(&cluster.name))));
         all.extend(self.machines_policy().map(|policy| ("machines", policy)));
         all
@@ -134,7 +137,8 @@ impl Needs<'_> {
 
     /// For Spot Instances, and the user's own KMS keys and instance profiles.
     fn machines_policy(&self) -> Option<Value> {
-        let keys: BTreeSet<_> = self.cluster.launches().filter_map(|(_, launch)| launch.volume.tuning.kms_key.as_ref()).collect();
+        let volumes = self.cluster.launches().map(|(_, launch)| &launch.volume).chain(self.cluster.etcd_volume.as_deref());
+        let keys: BTreeSet<_> = volumes.filter_map(|volume| volume.tuning.kms_key.as_ref()).collect();
         let use_key =
             |(n, key): (usize, &String)| allow_key(&format!("VolumeKey{n}"), boundary::volume_key_actions(), key, "ec2");
         let mut statements: Vec<Value> = keys.into_iter().enumerate().map(use_key).collect();

@@ -1,4 +1,5 @@
 //! The snapshot before a control plane is replaced or upgraded: taken as `etcd snapshot` takes one, and kept where those are.
+//! The task that restores a lost etcd needs the store too.
 
 use std::sync::Arc;
 
@@ -64,7 +65,7 @@ pub(in crate::operation) fn saving_nodes(
 }
 
 impl SavingNodes {
-    async fn save(&self, slot: &str, fleet: Arc<Fleet>, events: &Events) -> Result<(), OperationError> {
+    async fn use_store(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: &Events) -> Result<(), OperationError> {
         let site = LiveCluster {
             store: self.store.clone(),
             state: Arc::unwrap_or_clone(self.recorder.state()),
@@ -73,6 +74,7 @@ impl SavingNodes {
             unready: vec![],
         };
         let why = match self.next {
+            _ if task == NodeTask::RestoreEtcd => "from the volume of a lost member".to_owned(),
             Next::Upgraded(to) => format!("before {slot} was upgraded to {to}"),
             Next::Replaced => match site.fleet.cluster.platform {
                 Platform::Ec2(_) => format!("before {slot} was replaced"),
@@ -95,28 +97,38 @@ impl SavingNodes {
             stop: &CancellationToken::new(),
             tell: &tell,
         };
-        let stored = store(&site, &order).await?;
-        for warning in stored.warnings {
+        let warnings = match task {
+            NodeTask::RestoreEtcd => Box::pin(super::recovery::restore_first(&site, slot, &order, &self.recorder)).await?,
+            _ => store(&site, &order).await?.warnings,
+        };
+        for warning in warnings {
             events(NodeEvent::Warning(warning));
         }
         Ok(())
     }
 }
 
-/// The control plane is as it was; the roll stops at it.
-fn not_saved(slot: &str, error: OperationError) -> NodeError {
-    let left = "etcd and its members are unchanged; etcd is never changed without a snapshot".to_owned();
+fn explain_failure(task: NodeTask, slot: &str, error: OperationError) -> NodeError {
+    let (step, what, left) = match task {
+        NodeTask::RestoreEtcd => ("etcd-restore", "", task.describe().left),
+        _ => (
+            "etcd-snapshot",
+            "a current snapshot could not be stored: ",
+            "etcd and its members are unchanged; etcd is never changed without a snapshot",
+        ),
+    };
+    let left = left.to_owned();
     match error {
         OperationError::Node(error) => NodeError { left, ..*error },
         error => NodeError {
             slot: slot.to_owned(),
             address: String::new(),
-            step: "etcd-snapshot".into(),
+            step: step.into(),
             command: None,
             exit: None,
             stderr: vec![],
             log: vec![],
-            cause: format!("a current snapshot could not be stored: {error}").replace('\n', "; "),
+            cause: format!("{what}{error}").replace('\n', "; "),
             left,
             retryable: false,
             here: false,
@@ -129,7 +141,9 @@ fn not_saved(slot: &str, error: OperationError) -> NodeError {
 impl Nodes for SavingNodes {
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         match task {
-            NodeTask::Snapshot => self.save(slot, fleet, &events).await.map_err(|error| not_saved(slot, error)),
+            NodeTask::Snapshot | NodeTask::RestoreEtcd => {
+                self.use_store(task, slot, fleet, &events).await.map_err(|error| explain_failure(task, slot, error))
+            }
             task => self.nodes.run(task, slot, fleet, events).await,
         }
     }

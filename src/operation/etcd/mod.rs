@@ -3,7 +3,9 @@
 mod before;
 mod defrag;
 mod import;
+pub(in crate::operation) mod recovery;
 mod restore;
+mod salvage;
 mod save;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +36,7 @@ use crate::task::NodeTask;
 pub(in crate::operation) use before::{Next, saving_nodes};
 pub use defrag::{Defrag, DefragMember, apply_defrag, prepare_defrag};
 pub use import::etcd_import;
+pub use recovery::request_recovery;
 pub use restore::{RestorePlan, RestoreReport, apply_restore, prepare_restore};
 pub(in crate::operation) use save::take_snapshot;
 pub use save::{SnapshotReport, etcd_snapshot};

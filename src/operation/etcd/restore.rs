@@ -5,7 +5,7 @@
 //! that old and new data never serve beside each other.
 
 mod nodes;
-mod revision;
+pub(super) mod revision;
 mod scaled;
 mod since;
 
@@ -16,17 +16,18 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::{Event, Sink};
 use crate::bootstrap::{EtcdWork, Events, NodeEvent, Stage};
 use crate::cluster::policy;
+use crate::recorded::State;
 use crate::run::keys::{outdate_copies, set_keyring};
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
-use crate::store::{Restore, RestorePhase, Snapshot};
+use crate::store::{ClusterStore, Restore, RestorePhase, Snapshot};
 use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
 use super::{LiveCluster, Reader, newest};
 
 /// The snapshot that is meant where no name is.
-const LATEST: &str = "latest";
+pub const LATEST: &str = "latest";
 
 /// What a restore would do.
 #[derive(Debug)]
@@ -106,25 +107,32 @@ fn members(site: &LiveCluster) -> Vec<String> {
     site.fleet.members().iter().map(|slot| site.instance(slot)).collect()
 }
 
-/// The snapshot of that name, if it may be put into this cluster; and the revision that runs.
-async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>), OperationError> {
-    let listed = site.store.snapshots().await?;
+/// The snapshot of that name, if it is one of this cluster.
+pub(super) async fn find_snapshot(store: &ClusterStore, state: &State, id: &str) -> Result<Snapshot, OperationError> {
+    let listed = store.snapshots().await?;
     let names: Vec<String> = listed.iter().map(|listed| listed.id.clone()).collect();
     let found = match id {
-        LATEST => newest(listed, &site.state.uid).map(Ok),
+        LATEST => newest(listed, &state.uid).map(Ok),
         id => listed.into_iter().find(|listed| listed.id == id).map(|listed| listed.snapshot),
     };
-    let cluster = &site.state.cluster;
+    let cluster = &state.cluster;
     let snapshot = match found {
         Some(Ok(snapshot)) => snapshot,
         Some(Err(why)) => return Err(refused(id, why, Suggest::EtcdList.of(cluster).to_string())),
         None => return Err(OperationError::UnknownSnapshot { cluster: cluster.clone(), id: id.to_owned(), known: names }),
     };
     let list = Suggest::EtcdList.of(cluster).to_string();
-    if snapshot.uid != site.state.uid {
-        let why = format!("it belongs to another cluster of that name (uid {}, this one is {})", snapshot.uid, site.state.uid);
+    if snapshot.uid != state.uid {
+        let why = format!("it belongs to another cluster of that name (uid {}, this one is {})", snapshot.uid, state.uid);
         return Err(refused(&snapshot.id, why, list));
     }
+    Ok(snapshot)
+}
+
+/// The snapshot of that name, if it may be put into this cluster; and the revision that runs.
+async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>), OperationError> {
+    let (snapshot, cluster) = (find_snapshot(&site.store, &site.state, id).await?, &site.state.cluster);
+    let list = Suggest::EtcdList.of(cluster).to_string();
     if let Some(slot) = site.unready.first() {
         let why = format!("control-plane node {slot} has not joined, or is about to leave: it would keep its old data");
         let next =
@@ -188,15 +196,16 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     // API servers without a member stop before the members, and start after them.
     let servers = if site.fleet.cluster.has_etcd_apart() { site.planes() } else { &[] };
     if is_new {
-        run.stage(&record, revision::raise(snapshot.revision, running, locked.begun)).await?;
+        let raise = revision::raise(snapshot.revision, running, locked.begun);
+        stage(site, site.fleet.members(), &snapshot, (&record.id, raise), &|text| run.go_on().map(|()| run.note(&text))).await?;
     }
     if record.phase == RestorePhase::Swapping {
         run.reach(&record).await?;
         run.note("stopping the control-plane nodes");
-        run.on_each(servers, |_| EtcdWork::Stop).await?;
-        run.on_all(|_| EtcdWork::Stop).await?;
+        work_on_each(site, servers, EtcdWork::Stop).await?;
+        work_on_each(site, site.fleet.members(), EtcdWork::Stop).await?;
         run.note("swapping in the restored data");
-        run.on_all(|_| EtcdWork::Swap { restore: record.id.clone() }).await?;
+        work_on_each(site, site.fleet.members(), EtcdWork::Swap { restore: record.id.clone() }).await?;
         record.phase = RestorePhase::Starting;
     }
     run.reach(&record).await?;
@@ -206,19 +215,13 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
         set_keyring(&site.store, locked.lock, &site.fleet.pki, keys).await?;
     }
     run.note("starting etcd and the API servers");
-    run.on_all(|_| EtcdWork::Start).await?;
-    run.on_each(servers, |_| EtcdWork::Start).await?;
+    work_on_each(site, site.fleet.members(), EtcdWork::Start).await?;
+    work_on_each(site, servers, EtcdWork::Start).await?;
     // The snapshot names the members of its time to control planes that join.
     if let Some(slot) = servers.first() {
         site.run(&locked, NodeTask::Point, slot).await?;
     }
-    let (removed, mut registered) = run.nodes().await?;
-    run.cas().await?;
-    let scaled = run.register_scaled().await?;
-    let unready = run.settled(&scaled).await;
-    registered.extend(scaled);
-    run.settings().await;
-    run.addons().await;
+    let [removed, registered, unready] = run.catch_up().await?;
     locked.lock.check().await?;
     site.store.set_restore(None).await?;
     outdate_copies(&site.store, locked.lock).await?;
@@ -235,13 +238,25 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     })
 }
 
-struct Restoring<'a> {
-    locked: &'a LockedRun<'a>,
-    site: &'a LiveCluster,
-    snapshot: &'a Snapshot,
+pub(super) struct Restoring<'a> {
+    pub locked: &'a LockedRun<'a>,
+    pub site: &'a LiveCluster,
+    pub snapshot: &'a Snapshot,
 }
 
 impl Restoring<'_> {
+    /// Brings the restored objects in line with today's machines and spec. Returns the removed, registered and unready Nodes.
+    pub async fn catch_up(&self) -> Result<[Vec<String>; 3], OperationError> {
+        let (removed, mut registered) = self.nodes().await?;
+        self.cas().await?;
+        let scaled = self.register_scaled().await?;
+        let unready = self.settled(&scaled).await;
+        registered.extend(scaled);
+        self.settings().await;
+        self.addons().await;
+        Ok([removed, registered, unready])
+    }
+
     /// Records what is done next, unless the run is to stop.
     async fn reach(&self, record: &Restore) -> Result<(), OperationError> {
         self.go_on()?;
@@ -272,40 +287,33 @@ impl Restoring<'_> {
         let done = self.site.nodes.etcd(&work, slot, Arc::clone(&self.site.fleet), self.listener(slot)).await;
         done.map_err(|error| OperationError::Node(Box::new(error)))
     }
+}
 
-    /// On every member.
-    async fn on_all(&self, work: impl Fn(&str) -> EtcdWork) -> Result<(), OperationError> {
-        self.on_each(self.site.fleet.members(), work).await
+/// Makes the data of an etcd with these members, beside what they have. One reading of the store feeds all of them.
+pub(super) async fn stage(
+    site: &LiveCluster,
+    slots: &[String],
+    snapshot: &Snapshot,
+    (restore, raise): (&str, u64),
+    announce: &(dyn Fn(String) -> Result<(), OperationError> + Sync),
+) -> Result<(), OperationError> {
+    let name = snapshot.id.clone();
+    let mut reader = Reader::new(&site.store, snapshot);
+    while let Some((part, bytes)) = reader.next().await.map_err(|trouble| damaged(snapshot, trouble))? {
+        announce(format!("sending part {part} of {} to the control-plane nodes", snapshot.parts))?;
+        work_on_each(site, slots, EtcdWork::Write { name: name.clone(), part, bytes: Arc::new(bytes) }).await?;
     }
+    let machines = slots.iter().filter_map(|slot| site.fleet.machines.get(slot));
+    let members = machines.map(|machine| (machine.node.clone(), machine.private_address.clone())).collect();
+    let stage = Stage { restore: restore.to_owned(), name, sha256: snapshot.sha256.clone(), size: snapshot.size, raise, members };
+    announce("restoring the data next to the old".into())?;
+    work_on_each(site, slots, EtcdWork::Stage(Box::new(stage))).await
+}
 
-    /// At once; each is waited for, also when another one fails.
-    async fn on_each(&self, slots: &[String], work: impl Fn(&str) -> EtcdWork) -> Result<(), OperationError> {
-        let all = slots.iter().map(|slot| self.on(work(slot), slot));
-        futures::future::join_all(all).await.into_iter().try_for_each(|done| done.map(drop))
-    }
-
-    /// One reading of the store feeds all control planes.
-    async fn stage(&self, record: &Restore, raise: u64) -> Result<(), OperationError> {
-        let name = self.snapshot.id.clone();
-        let mut reader = Reader::new(&self.site.store, self.snapshot);
-        while let Some((part, bytes)) = reader.next().await.map_err(|trouble| damaged(self.snapshot, trouble))? {
-            self.go_on()?;
-            self.note(&format!("sending part {part} of {} to the control-plane nodes", self.snapshot.parts));
-            let bytes = Arc::new(bytes);
-            self.on_all(|_| EtcdWork::Write { name: name.clone(), part, bytes: Arc::clone(&bytes) }).await?;
-        }
-        let machines = self.site.fleet.members().iter().filter_map(|slot| self.site.fleet.machines.get(slot));
-        let stage = Stage {
-            restore: record.id.clone(),
-            name: name.clone(),
-            sha256: self.snapshot.sha256.clone(),
-            size: self.snapshot.size,
-            raise,
-            members: machines.map(|machine| (machine.node.clone(), machine.private_address.clone())).collect(),
-        };
-        self.note("restoring the data next to the old");
-        self.on_all(|_| EtcdWork::Stage(Box::new(stage.clone()))).await
-    }
+/// At once; each is waited for, also when another one fails.
+async fn work_on_each(site: &LiveCluster, slots: &[String], work: EtcdWork) -> Result<(), OperationError> {
+    let all = Vec::from_iter(slots.iter().map(|slot| super::save::work(site, work.clone(), slot)));
+    futures::future::join_all(all).await.into_iter().try_for_each(|done| done.map(drop))
 }
 
 #[cfg(test)]

@@ -104,9 +104,21 @@ pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Store
     let slot = source(&status).ok_or_else(|| OperationError::NoEtcd { cluster: site.state.cluster.clone() })?;
     let id = Snapshot::name(order.clock.now(), &order.fresh);
     (order.tell)(format!("taking a snapshot on {slot}"));
-    let result = take(site, &slot, &id, order).await;
-    // Whatever became of it, the machine needs it no longer.
-    if work(site, EtcdWork::Drop { name: id.clone() }, &slot).await.is_err() {
+    let snapshot = transfer(site, EtcdWork::Save { name: id.clone() }, (&slot, &id), order, &mut warnings).await?;
+    let dropped = retain(site, &snapshot, order).await?;
+    Ok(Stored { snapshot, dropped, warnings })
+}
+
+/// `saving` makes the snapshot of this id on this slot. It is in the store afterwards, and no longer on the machine.
+pub(super) async fn transfer(
+    site: &LiveCluster,
+    saving: EtcdWork,
+    (slot, id): (&str, &str),
+    order: &Order<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Snapshot, OperationError> {
+    let result = take(site, saving, slot, id, order).await;
+    if work(site, EtcdWork::Drop { name: id.to_owned() }, slot).await.is_err() {
         warnings.push(format!(
             "the snapshot's file is still on {slot} (/var/lib/kubewright/etcd); the next snapshot there removes it"
         ));
@@ -114,8 +126,7 @@ pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Store
     let snapshot = result?;
     order.hold.confirm().await?;
     site.store.describe(&snapshot).await?;
-    let dropped = retain(site, &snapshot, order).await?;
-    Ok(Stored { snapshot, dropped, warnings })
+    Ok(snapshot)
 }
 
 /// The control plane whose member has come farthest, rather not the leader, who has more to do. Without a quorum, any that answers.
@@ -137,10 +148,10 @@ pub(super) async fn work(site: &LiveCluster, work: EtcdWork, slot: &str) -> Resu
 }
 
 /// Stores all parts and reads them back.
-async fn take(site: &LiveCluster, slot: &str, id: &str, order: &Order<'_>) -> Result<Snapshot, OperationError> {
+async fn take(site: &LiveCluster, saving: EtcdWork, slot: &str, id: &str, order: &Order<'_>) -> Result<Snapshot, OperationError> {
     let begun = order.clock.now();
     let name = id.to_owned();
-    let text = work(site, EtcdWork::Save { name: name.clone() }, slot).await?;
+    let text = work(site, saving, slot).await?;
     let saved = Saved::parse(&String::from_utf8_lossy(&text))
         .ok_or_else(|| OperationError::Failed(format!("{slot} took a snapshot and did not report its contents")))?;
     let parts = u32::try_from(saved.size.div_ceil(PART as u64))

@@ -60,6 +60,8 @@ pub(super) async fn gather(
         bootstrap_data: bootstrap_revision(cluster),
         node_labels: None,
         lost_volumes: None,
+        newest_snapshot: None,
+        has_lost_quorum: false,
         oversized_user_data: vec![],
         host_errors,
         unreadable_bundle: match &cluster.packages {

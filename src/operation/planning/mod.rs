@@ -251,6 +251,9 @@ pub(super) async fn make_plan(
     let user_data = user_data_of(cluster)?;
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
+    if purpose != Purpose::Roll && purpose != Purpose::Recovery {
+        Box::pin(super::etcd::recovery::add_findings(env, &opened.store, &state, &observed, &mut findings)).await?;
+    }
     if purpose != Purpose::Roll {
         findings.node_labels = match early_labels {
             Some(labels) => labels,
@@ -272,6 +275,7 @@ pub(super) async fn make_plan(
         refuse_failed_launches: asks_for_consent && !request.retry && purpose != Purpose::Roll,
         abandon_command: (asks_for_consent && !request.abandon).then_some(&abandon_command),
         capacity: request.capacity.as_ref().map(|(group, count)| (group.as_str(), *count)),
+        etcd_source: request.etcd_source.as_ref(),
         limit,
         locate_key: Some(&locate_key),
     };

@@ -267,7 +267,13 @@ async fn rolled(
     (run.events)(Event::Phase("apply"));
     let observer =
         Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
-    let (outcome, end) = run.watched(async { scaled::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
+    let (mut outcome, mut end) =
+        run.watched(async { scaled::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
+    if end == End::Done {
+        let deleted = run.watched(Box::pin(super::etcd::recovery::delete_unused_volumes(&world))).await?;
+        end = fetch::end_of(&deleted, |action| format!("{} cannot be deleted", action.resource));
+        outcome.append(deleted);
+    }
     Ok(Rolled { settled, outcome, end, finished_groups: rollout.finishes(&recorder.state()) })
 }
 

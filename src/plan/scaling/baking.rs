@@ -56,6 +56,7 @@ pub fn launch(state: &State, resource: &ResourceId, name: &str, template: Templa
         volume_gib: template.volume_gib,
         volume_kind: template.volume_kind,
         volume_tuning: template.volume_tuning,
+        etcd_volume: None,
         instance_profile: Some(template.instance_profile),
         metadata_hop_limit: template.metadata_hop_limit,
         source_dest_check: true,

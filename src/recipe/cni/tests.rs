@@ -115,6 +115,7 @@ fn the_step_is_another_one_when_pods_or_release_change() {
             is_customized: false,
             federation: None,
             trusts_two_cas: false,
+            restores_etcd: false,
             trial: None,
             spot: None,
             virtual_ip: None,

@@ -23,6 +23,7 @@ fn steps(cluster: &Cluster, role: Role, first: bool, bundle: Option<&Bundle>) ->
         is_customized: false,
         federation: None,
         trusts_two_cas: false,
+        restores_etcd: false,
         trial: None,
         spot: None,
         virtual_ip: None,

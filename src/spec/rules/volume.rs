@@ -1,18 +1,23 @@
 //! What EBS allows of a volume's speed (EBS user guide, "Amazon EBS volume types").
 
-use crate::spec::file::{GroupKeys, SpecFile};
+use crate::cluster::Volume;
+use crate::spec::file::{SpecFile, VolumeKeys};
 use crate::spec::problem::{Code, Fault, Findings};
 
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     for group in spec.instance_group.iter().flat_map(|groups| groups.value.values()) {
-        speed(group, findings);
+        if let (Some(volume), Some(role)) = (&group.volume, &group.role) {
+            check_speed(&volume.value, role.value.default_volume_gib(), findings);
+        }
+    }
+    if let Some(volume) = spec.etcd.as_ref().and_then(|etcd| etcd.value.volume.as_ref()) {
+        check_speed(&volume.value, Volume::ETCD_GIB, findings);
     }
 }
 
-fn speed(group: &GroupKeys, findings: &mut Findings) {
-    let (Some(volume), Some(role)) = (group.volume.as_ref().map(|at| &at.value), &group.role) else { return };
+fn check_speed(volume: &VolumeKeys, default_gib: u32, findings: &mut Findings) {
     let Some(kind) = volume.kind.as_ref().map(|at| at.value.0.as_str()) else { return };
-    let size = volume.size_gib.as_ref().map_or(role.value.default_volume_gib(), |at| at.value.0);
+    let size = volume.size_gib.as_ref().map_or(default_gib, |at| at.value.0);
     let allowed = match kind {
         "gp3" => Some((3000, (500 * size).min(80_000))),
         "io1" => Some((100, (50 * size).min(64_000))),

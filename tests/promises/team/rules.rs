@@ -13,7 +13,7 @@ impl Team {
     /// Runs the dry run and then the command, and holds both to the rules.
     pub async fn run_checked(&mut self, command: &str, script: Script) -> Checked {
         let shown = self.run_dry(command).await?;
-        self.is_warned |= shown.contains("empty etcd") || shown.contains("start empty");
+        self.is_warned |= ["empty etcd", "start empty", "etcd is restored from"].iter().any(|words| shown.contains(words));
         let (instances, founder, had_quorum, changes) =
             (self.list_instances(), self.find_founder(), self.has_quorum(), self.count_changes());
         self.last = self.run(command, script).await?;

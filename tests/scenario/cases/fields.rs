@@ -23,6 +23,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         prevent_destroy: _,
         snapshots_kept: _,
         snapshots_kept_for: _,
+        etcd_volume: _,
         // `workloads.rs` changes it, with a state in a bucket.
         schedule: _,
         features: _,

@@ -32,6 +32,7 @@ fn machine(subnet: &str, group: &str) -> RunInstance {
     let image = fake.edit(|world| world.catalogue.images.first().cloned()).unwrap();
     RunInstance {
         volume_tuning: Default::default(),
+        etcd_volume: None,
         image: image.id,
         machine_type: "t3.medium".to_owned(),
         subnet: known(subnet),

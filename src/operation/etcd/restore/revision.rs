@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 /// By how much the snapshot's revision is raised. A watcher that has seen a higher one, as after an earlier restore, would wait for
 /// ever. etcd may not answer, so the clock gives a revision too, which grows faster than a cluster writes.
-pub(super) fn raise(snapshot: u64, running: Option<u64>, now: Timestamp) -> u64 {
+pub fn raise(snapshot: u64, running: Option<u64>, now: Timestamp) -> u64 {
     /// More than is written until etcd is stopped.
     const MARGIN: u64 = 10_000_000;
     const PER_SECOND: u64 = 1_000_000;

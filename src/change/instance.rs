@@ -1,0 +1,38 @@
+//! The request that launches an instance.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Ref, Tags};
+use crate::cluster::{Tuning, Volume, is_default};
+
+/// `RunInstances` for one machine (`MinCount` = `MaxCount` = 1).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RunInstance {
+    pub image: String,
+    pub machine_type: String,
+    pub subnet: Ref,
+    pub security_groups: Vec<Ref>,
+    pub public_address: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ipv6_address: bool,
+    pub key_name: String,
+    /// Plain text; the call encodes it in base64. Never a secret.
+    pub user_data: String,
+    pub root_device: String,
+    pub volume_gib: u32,
+    pub volume_kind: String,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub volume_tuning: Tuning,
+    /// It is not deleted with the instance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_volume: Option<Volume>,
+    pub instance_profile: Option<String>,
+    pub metadata_hop_limit: u8,
+    pub source_dest_check: bool,
+    /// A one-time Spot request, at no more than the On-Demand price.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spot: bool,
+    /// Also put on the volumes and the network interface.
+    pub tags: Tags,
+}
