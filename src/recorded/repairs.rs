@@ -48,6 +48,12 @@ impl Repairs {
 }
 
 impl State {
+    /// The repair that has begun the unfinished recovery of etcd.
+    pub fn unfinished_restore(&self) -> Option<&Replacement> {
+        let recovery = self.etcd_recovery.as_ref().filter(|recovery| matches!(recovery.source, super::EtcdSource::Volumes(_)));
+        recovery.and(self.repairs.replacements.last()).filter(|last| last.finished.is_none())
+    }
+
     /// A repair replaces a machine as `delete instance` does, so any roll that finishes also finishes it.
     pub fn unfinished_repair(&self) -> Option<&Replacement> {
         self.repairs

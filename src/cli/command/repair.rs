@@ -68,13 +68,19 @@ fn show(session: &Session<'_>, report: &RepairReport) -> Page {
         page.flow(0, 2, vec![ink(Ink::Strong, format!("{label}: ")), format!("{slot} ({instance}) {why}{rest}.").into()]);
     };
     for finding in &report.done {
-        add(if finding.verdict == Verdict::Reboot { "Rebooted" } else { "Replaced" }, finding, String::new());
+        let label = match finding.verdict {
+            Verdict::Reboot => "Rebooted",
+            Verdict::Restore { .. } => "Restored from etcd's volume",
+            _ => "Replaced",
+        };
+        add(label, finding, String::new());
     }
     for finding in &report.left {
         match &finding.verdict {
             Verdict::Wait { until } => add("Waiting", finding, format!("; it has until {}", until.strftime("%F %H:%M UTC"))),
             Verdict::Reboot => add("To reboot", finding, String::new()),
             Verdict::Replace { .. } => add("To replace", finding, String::new()),
+            Verdict::Restore { .. } => add("To restore from etcd's volume", finding, String::new()),
             Verdict::Leave { because, .. } => add("Left", finding, format!("; {because}")),
         }
     }

@@ -14,6 +14,8 @@ use crate::observe::unreachable::refuse_blind;
 use crate::observe::{account, scaling};
 use crate::observed::{Instance, Observed};
 use crate::operation::rolling::upgrade::look_around;
+use crate::plan::etcd_recovery::list_stranded;
+use crate::plan::etcd_volumes::list_surviving;
 use crate::recipe::Fleet;
 use crate::recorded::{NodePhase, State};
 use crate::remedy::Fact;
@@ -29,7 +31,7 @@ pub(super) async fn read_health(
     opened: &Opened,
     state: &State,
 ) -> Result<(ClusterHealth, Option<String>), OperationError> {
-    let observed = observe_machines(env, opened, state).await?;
+    let mut observed = observe_machines(env, opened, state).await?;
     let ((impaired, events), warning) = match state.model.platform {
         Platform::Ec2(_) => or_poorer(futures::try_join!(opened.cloud.unreachable(), opened.cloud.retirements()))?,
         Platform::Hosts => Default::default(),
@@ -46,7 +48,20 @@ pub(super) async fn read_health(
     for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
         machine.fault = events.get(&machine.instance).map(|event| (Fault::Retiring, format!("has the scheduled event {event}")));
     }
-    Ok((ClusterHealth { machines, has_quorum, now: env.clock.now() }, warning))
+    let is_restorable = has_quorum == Fact::Known(false) && {
+        observed.etcd_volumes = account::etcd_volumes(opened.cloud.as_ref(), Some(state)).await?;
+        has_all_writes(state, &observed)
+    };
+    Ok((ClusterHealth { machines, has_quorum, is_restorable, now: env.clock.now() }, warning))
+}
+
+/// Whether an update would restore etcd from the volumes of a majority. Nobody's stopped instance is terminated for it.
+fn has_all_writes(state: &State, observed: &Observed) -> bool {
+    let members = state.list_members();
+    let live = observed.instances.iter().filter(|one| one.is_live() && members.iter().any(|(_, node)| node.instance == one.id));
+    let stranded = list_stranded(state, observed).into_iter().filter(|(_, instance)| instance.runs()).count();
+    let volumes = list_surviving(observed, Instance::is_live).len() + stranded;
+    live.count() == stranded && Quorum { voters: members.len(), healthy: volumes }.is_kept()
 }
 
 async fn observe_machines(env: &Env, opened: &Opened, state: &State) -> Result<Observed, OperationError> {

@@ -3,6 +3,7 @@
 //! A machine is replaced by the roll of `delete instance`, which applies no plan. So drift stays, and so do machines that need an update.
 
 mod health;
+mod restore;
 mod verdicts;
 
 use std::collections::BTreeSet;
@@ -68,7 +69,7 @@ impl RepairReport {
 }
 
 fn is_action(finding: &Finding) -> bool {
-    matches!(finding.verdict, Verdict::Reboot | Verdict::Replace { .. })
+    matches!(finding.verdict, Verdict::Reboot | Verdict::Replace { .. } | Verdict::Restore { .. })
 }
 
 fn is_bastion(state: &State, finding: &Finding) -> bool {
@@ -87,6 +88,13 @@ fn request_roll(name: &str, finding: &Finding) -> RollRequest {
 
 async fn open_for_repair(env: &Env, name: &str) -> Result<Opened, OperationError> {
     let opened = open(env, Target { name: Some(name), spec: None, create: false }).await?;
+    if opened.state.unfinished_restore().is_some() {
+        return Ok(opened);
+    }
+    if opened.state.etcd_recovery.is_some() {
+        let refusal = crate::diagnostic::Diagnostic::new("somebody's recovery of the control plane is not finished");
+        return Err(OperationError::Unfinished(refusal.next(crate::suggestion::Suggest::Update.of(name).yes())));
+    }
     refuse_unborn(&opened.state)?;
     if opened.state.unfinished_repair().is_none() {
         refuse_during(Operation::RollingUpdate, &opened.store, &opened.state).await?;
@@ -165,7 +173,7 @@ async fn repair(run: LockedRun<'_>, mut opened: Opened, after: SignedDuration) -
             return Ok(RepairReport { unfinished: Some((End::Stopped, Outcome::default())), ..report });
         }
         (run.events)(Event::Note(format!("{} ({}) {}", finding.slot, finding.instance, finding.why)));
-        if let Verdict::Replace { failures } = finding.verdict {
+        if let Verdict::Replace { failures } | Verdict::Restore { failures } = finding.verdict {
             let (end, outcome) = Box::pin(replace(&run, &mut opened, &recorder, &health, (&finding, failures))).await?;
             if end != End::Done {
                 return Ok(RepairReport { unfinished: Some((end, outcome)), ..report });
@@ -201,12 +209,15 @@ async fn replace(
 ) -> Result<(End, Outcome), OperationError> {
     let record = async |replacement: Replacement| recorder.update(move |state| state.repairs.record(replacement)).await;
     let Finding { slot, instance, group, why, is_retiring, .. } = finding.clone();
-    let begun = recorder.state().unfinished_repair().map_or(before.now, |earlier| earlier.begun);
+    let state = recorder.state();
+    let begun = state.unfinished_repair().or(state.unfinished_restore()).map_or(before.now, |earlier| earlier.begun);
     let mut replacement =
         Replacement { slot, instance, group, why, is_retiring, begun, finished: None, failures, successors: BTreeSet::new() };
     record(replacement.clone()).await?;
     let (end, outcome) = if is_bastion(&opened.state, finding) {
         Box::pin(replace_bastion(run, opened, recorder, finding)).await?
+    } else if matches!(finding.verdict, Verdict::Restore { .. }) {
+        Box::pin(restore::restore_etcd(run, opened, recorder)).await?
     } else {
         let request = request_roll(&opened.cluster.name, finding);
         let Rolled { end, outcome, .. } = Box::pin(rolled(run, &request, opened, recorder)).await?;

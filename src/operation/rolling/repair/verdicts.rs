@@ -12,6 +12,7 @@ use crate::suggestion::Suggest;
 /// A successor that dies within this time counts as a failed attempt.
 const PROBATION: SignedDuration = SignedDuration::from_hours(1);
 const ATTEMPTS: u32 = 2;
+const GIVEN_UP: &str = "repair has given up after two attempts";
 
 #[derive(Clone, Debug)]
 pub struct MachineHealth {
@@ -44,6 +45,8 @@ pub struct ClusterHealth {
     pub machines: Vec<MachineHealth>,
     /// True also means that an API server has listed the Nodes.
     pub has_quorum: Fact<bool>,
+    /// Most members of etcd are terminated, and its volumes have their writes.
+    pub is_restorable: bool,
     pub now: Timestamp,
 }
 
@@ -62,6 +65,10 @@ pub enum Verdict {
     },
     Reboot,
     Replace {
+        failures: u32,
+    },
+    /// etcd is restored from its volumes, on new machines.
+    Restore {
         failures: u32,
     },
     /// It needs a person.
@@ -85,6 +92,9 @@ pub struct Finding {
 /// The findings in the order of their repair, and what the state has to record of them.
 pub fn decide(state: &State, health: &ClusterHealth, rules: Rules) -> (Vec<Finding>, Repairs) {
     let mut judge = Judge { state, health, rules, repairs: state.repairs.clone() };
+    if let Some(finding) = judge.restore_etcd() {
+        return (vec![finding], judge.repairs);
+    }
     // The roll may have cordoned or launched machines, so nothing else is judged before it has finished.
     if let Some(begun) = state.unfinished_repair().cloned() {
         let role = state.model.group(&begun.group).map_or(Role::Node, |group| group.role);
@@ -137,6 +147,30 @@ impl Judge<'_> {
             Role::ControlPlane | Role::Node => Suggest::DeleteInstance.of(&self.state.cluster).operand(instance).into(),
             Role::Bastion | Role::Etcd => Suggest::Update.of(&self.state.cluster).into(),
         }
+    }
+
+    /// Comes before all else but the bastion, through which the new machines are reached.
+    fn restore_etcd(&mut self) -> Option<Finding> {
+        let (role, health) = (self.state.model.etcd_role(), self.health);
+        if self.of_role(Role::Bastion).any(|bastion| !matches!(bastion.fault, None | Some((Fault::Retiring, _)))) {
+            return None;
+        }
+        let (slot, instance, group, verdict) = match self.state.unfinished_restore().cloned() {
+            Some(Replacement { slot, instance, group, failures, .. }) => {
+                (slot, instance.clone(), group, self.limit_attempts(&instance, role, failures))
+            }
+            None => {
+                let is_lost =
+                    |machine: &&MachineHealth| machine.role == role && matches!(machine.fault, Some((Fault::Terminated, _)));
+                let lost = health.machines.iter().find(is_lost).filter(|_| health.is_restorable)?;
+                (lost.slot.clone(), lost.instance.clone(), lost.group.clone(), self.escalate(lost, Fault::Terminated))
+            }
+        };
+        let verdict = match verdict {
+            Verdict::Replace { failures } => Verdict::Restore { failures },
+            _ => leave(GIVEN_UP, format!("find the cause, then:  {}", Suggest::Update.of(&self.state.cluster))),
+        };
+        Some(Finding { slot, instance, group, why: "is terminated, and etcd has no quorum".into(), is_retiring: false, verdict })
     }
 
     fn refuse(&self, machine: &MachineHealth, fault: Fault) -> Option<Verdict> {
@@ -222,6 +256,6 @@ impl Judge<'_> {
         }
         self.repairs.given_up.insert(instance.to_owned());
         let next = format!("find the cause, then:  {}", self.suggest_replacement(instance, role));
-        leave("repair has given up after two attempts", next)
+        leave(GIVEN_UP, next)
     }
 }
