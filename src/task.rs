@@ -132,7 +132,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 11] = [
+pub const UPKEEP: [Upkeep; 12] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -147,6 +147,7 @@ pub const UPKEEP: [Upkeep; 11] = [
         "service accounts cannot change the labels that kubewright trusts, and only the spec says where snapshots go",
         Role::serves_api,
     ),
+    ("machines report a new kernel also without unattended-upgrades", Role::joins),
 ];
 
 /// How far a machine can be maintained.
