@@ -118,6 +118,8 @@ pub enum NodeTask {
     ChangeRuntime,
     /// Gives a drained host the steps and settings that it lacks, and reboots it where it wants that.
     Refresh,
+    /// Installs the updates of a drained machine's packages, and reboots it if it needs that.
+    Patch,
     /// Makes a host what it was before it was prepared.
     Reset,
     /// Claims a host that plain kubeadm has set up.
@@ -211,6 +213,7 @@ impl NodeTask {
             Self::EndTrial => &upgrading::END_TRIAL,
             Self::ChangeRuntime => &hosts::CHANGE_RUNTIME,
             Self::Refresh => &hosts::REFRESH,
+            Self::Patch => &upgrading::PATCH,
             Self::Reset => &hosts::RESET,
             Self::Adopt => &hosts::ADOPT,
             Self::Migrate => &hosts::MIGRATE,

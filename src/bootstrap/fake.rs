@@ -293,6 +293,8 @@ impl Nodes for FakeNodes {
             Query::Reach(targets) => targets.into_iter().map(|target| target + " yes\n").collect(),
             Query::Version => trial::answer_version(&inner.tasks, &instance, &version(&instance)),
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
+            // Every image lacks one update.
+            Query::Patches => last(&instance, &[NodeTask::Patch]).map_or("package openssl\n", |_| "").into(),
             Query::EventsEtcd { .. } | Query::Stuck => String::new(),
             Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
             Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),

@@ -242,7 +242,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    for query in ["admitted", "kubeadm", "manifests", "node-labels", "read-keys", "refusals", "stuck"] {
+    for query in ["admitted", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "stuck"] {
         scripts += &steps::body(query, json!({}))?;
     }
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;

@@ -261,7 +261,7 @@ impl SshNodes {
         let (bundle, line) = tokio::try_join!(bundle, line)?;
         let control = match task {
             _ if task.asks_nobody() => None,
-            _ if group.role == Role::Etcd && task.is_on_machine() => None,
+            _ if !group.role.joins() && task.is_on_machine() => None,
             _ if task.asks_own_api_server() && group.role.serves_api() => None,
             // The only one drains itself, and is asked about itself while it is upgraded.
             _ if !others && task.comes_back() && group.role.serves_api() => {

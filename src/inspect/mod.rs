@@ -22,6 +22,7 @@ mod manifests;
 mod news;
 mod node_labels;
 mod old_ca;
+mod patches;
 mod refusals;
 pub mod secrets;
 mod stuck;
@@ -43,6 +44,7 @@ pub use manifests::Manifests;
 pub use news::News;
 pub use node_labels::node_labels;
 pub use old_ca::OldCa;
+pub use patches::Patches;
 pub use refusals::{PodRefusal, pod_refusals};
 pub use stuck::Stuck;
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
@@ -70,6 +72,8 @@ pub enum Query {
     Manifests,
     /// The files of a host that plain kubeadm has set up: [`kubeadm::KubeadmHost`].
     Kubeadm,
+    /// Asks a machine's repositories for updates: [`Patches`].
+    Patches,
     /// Pods of all namespaces.
     Pods,
     /// What a control plane sees beside those: [`Vitals`].

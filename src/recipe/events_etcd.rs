@@ -8,8 +8,15 @@ use crate::pki::CaKeys;
 use crate::task::NodeTask;
 
 /// These start an API server with the flags that it has.
-const RESTARTS: [NodeTask; 6] =
-    [NodeTask::Point, NodeTask::Rekey, NodeTask::RotateCa, NodeTask::Refresh, NodeTask::Upgrade, NodeTask::UpgradeFirst];
+const RESTARTS: [NodeTask; 7] = [
+    NodeTask::Point,
+    NodeTask::Rekey,
+    NodeTask::RotateCa,
+    NodeTask::Refresh,
+    NodeTask::Patch,
+    NodeTask::Upgrade,
+    NodeTask::UpgradeFirst,
+];
 
 pub(super) fn add_check(list: &mut List, task: NodeTask, place: Place<'_>) -> Result<(), String> {
     let Place { cluster, group, .. } = place;

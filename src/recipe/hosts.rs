@@ -1,4 +1,4 @@
-//! Steps of a machine that outlives the cluster: it is claimed, refreshed where it stands, and reset.
+//! Steps of a machine that stays: a host is claimed, refreshed and reset, and any machine is patched.
 
 use std::collections::BTreeSet;
 
@@ -76,6 +76,17 @@ pub(super) fn refresh(list: &mut List, place: Place<'_>) -> Result<(), String> {
     super::ipv6::prepare_machine(list, place)?;
     list.add("checkpoints", MINUTE, Work::Now(body("checkpoints", json!({}))?));
     configure(list, place)?;
+    reboot(list, place)
+}
+
+pub(super) fn patch(list: &mut List, place: Place<'_>) -> Result<(), String> {
+    super::virtual_ip::hand_over(list, place)?;
+    list.add("patch", 60 * MINUTE, Work::Unit(body("patch", json!({}))?));
+    reboot(list, place)
+}
+
+/// Only if the machine needs it. It is healthy afterwards.
+fn reboot(list: &mut List, place: Place<'_>) -> Result<(), String> {
     list.add("reboot", 20 * MINUTE, Work::Reboot(body("reboot", json!({}))?));
     static_pods_answer(list, place)?;
     if place.group.role.joins() {

@@ -87,6 +87,7 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::Login => authentication::reload_file(&mut list, place)?,
         NodeTask::ChangeRuntime => hosts::change_runtime(&mut list, place, bundle)?,
         NodeTask::Refresh => hosts::refresh(&mut list, place)?,
+        NodeTask::Patch => hosts::patch(&mut list, place)?,
         NodeTask::Adopt => adoption::adopt(&mut list, place, pki)?,
         NodeTask::Migrate => adoption::migrate(&mut list, place)?,
         NodeTask::Unmanage => adoption::unmanage(&mut list, place, pki)?,

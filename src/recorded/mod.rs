@@ -117,6 +117,9 @@ pub struct State {
     pub trial: Option<crate::cluster::trial::Trial>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub repairs: Repairs,
+    /// The last rolling update had `--patch`, and did not finish.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub patch_begun: bool,
     /// A revision had `etcd.volume`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub had_etcd_volumes: bool,
@@ -176,6 +179,7 @@ impl State {
             trial: None,
             repairs: Repairs::default(),
             etcd_recovery: None,
+            patch_begun: false,
         }
     }
 }

@@ -24,6 +24,13 @@ impl Deleting {
     }
 }
 
+impl Node {
+    /// A roll has begun with it. An update finishes those that are leaving.
+    pub fn is_out_of_service(&self) -> bool {
+        self.phase != super::NodePhase::Leaving && (self.cordoned || self.withdrawn.is_some())
+    }
+}
+
 impl State {
     /// An upgrade registers its version before the first machine gets it.
     pub fn is_upgrading(&self) -> bool {
@@ -48,6 +55,11 @@ impl State {
     /// What `downgrading_from` is once this version is registered.
     pub fn downgrading_from_with(&self, to: KubernetesVersion) -> Option<KubernetesVersion> {
         self.downgrading_from.max((to < self.model.kubernetes).then_some(self.model.kubernetes))
+    }
+
+    /// Whether a machine is out of service for its patches.
+    pub fn is_patching(&self) -> bool {
+        self.patch_begun && self.nodes.values().any(Node::is_out_of_service)
     }
 
     /// Whether a roll has begun to replace this machine, or was asked to.

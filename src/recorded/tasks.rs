@@ -144,7 +144,7 @@ fn list_writes(task: NodeTask) -> Bookkeeping {
         Task::Cordon | Task::Evict | Task::DeletePods | Task::Drain | Task::Reset => (&[], &[]),
         // The cluster itself tells whether these are done.
         Task::Register | Task::MoveLeader | Task::RemoveMember | Task::Fetch | Task::PatchEtcd => (&[], &[]),
-        Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
+        Task::Patch | Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
         // Their operations keep records of their own.
         Task::Rekey | Task::Encrypt | Task::RotateCa | Task::PublishCa | Task::Adopt | Task::Unmanage => (&[], &[]),
         Task::RestoreEtcd | Task::BeforeLeave | Task::FetchTrial | Task::StartTrial | Task::EndTrial => (&[], &[]),

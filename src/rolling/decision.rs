@@ -113,7 +113,7 @@ impl Work {
             Self::Terminate => "its instance to terminate",
             Self::PatchEtcd => "its etcd to run with a newer patch",
             Self::Upgrade { .. } | Self::UpgradeEtcd { .. } => "its upgrade",
-            Self::Refresh => "its steps, and its reboot if it needs one",
+            Self::Refresh => "its updates, and its reboot if it needs one",
             Self::Replace => "another member in its place",
         }
     }

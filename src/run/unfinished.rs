@@ -6,7 +6,7 @@ use crate::cluster::trial::TrialPhase;
 use crate::diagnostic::Diagnostic;
 use crate::pki::CaPhase;
 use crate::plan::limited::Limit;
-use crate::recorded::{Handover, NodePhase, State};
+use crate::recorded::{Handover, Node, State};
 use crate::run::keys::stored_pki;
 use crate::run::order::{CommandKind, Operation, Verdict};
 use crate::run::{Env, OperationError};
@@ -154,8 +154,7 @@ fn describe_roll(state: &State) -> Option<(String, String)> {
         let next = Suggest::DeleteInstance.of(name).operand(&deleting.instance).yes().to_string();
         return Some((format!("the replacement of {} is not finished", deleting.slot), next));
     }
-    // An update finishes those that are leaving.
-    let mut staying = state.nodes.values().filter(|node| node.phase != NodePhase::Leaving);
-    let has_begun = staying.any(|node| node.cordoned || node.withdrawn.is_some()) || !state.replacing.is_empty();
-    has_begun.then(|| ("a rolling update is not finished".into(), Suggest::RollingUpdate.of(name).yes().to_string()))
+    let has_begun = state.nodes.values().any(Node::is_out_of_service) || !state.replacing.is_empty();
+    let next = Suggest::RollingUpdate.of(name).flag_if(state.is_patching(), "--patch").yes();
+    has_begun.then(|| ("a rolling update is not finished".into(), next.into()))
 }

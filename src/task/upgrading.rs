@@ -97,3 +97,15 @@ pub(super) const END_TRIAL: Description = Description {
     effects: &[],
     phase_after: None,
 };
+
+pub(super) const PATCH: Description = Description {
+    name: "patch",
+    words: Tense { now: "patching", done: "patched", passive: "patched" },
+    left: "the machine stays out of service, and no further one is begun; the same command continues with it",
+    timeline: TimelinePhase::DrainNodes,
+    runs: Runs::WithOwnApiServer,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[Effect::ReturnsToService],
+    phase_after: None,
+};

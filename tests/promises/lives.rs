@@ -116,7 +116,8 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 68] = [
+pub const LIVES: [Life; 69] = [
+    Life { name: "patch", before: Some(|| PRIVATE.into()), after: || None, hand: Hand::Keeps, verb: "rolling-update --patch" },
     Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
     Life {
         name: "scale-scaled",

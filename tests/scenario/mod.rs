@@ -51,6 +51,7 @@ mod order;
 mod output;
 mod pairs;
 mod paste;
+mod patch;
 mod permissions;
 mod person;
 mod pins;

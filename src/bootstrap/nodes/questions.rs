@@ -41,6 +41,8 @@ impl SshNodes {
     pub(super) async fn question(&self, query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, Failure> {
         let line = self.near(fleet, machine, &silent()).await?;
         let command = if query == Query::Host { PROBE } else { ROOT };
+        // A machine may download its package lists for the first time.
+        let limit = if query == Query::Patches { 5 * QUESTION_LIMIT } else { QUESTION_LIMIT };
         let script = environment(&fleet.cluster).and_then(|head| Ok(head + &question(query, machine, fleet)?));
         let script = script.map_err(Failure::plain)?;
         let mut attempt = 0;
@@ -49,7 +51,7 @@ impl SshNodes {
             line.try_open().await?;
             attempt += 1;
             let stdin = Stdin::Bytes(script.clone().into_bytes());
-            match line.call(Call { command, stdin, limit: QUESTION_LIMIT, heard: None }, &|_| {}).await {
+            match line.call(Call { command, stdin, limit, heard: None }, &|_| {}).await {
                 // A connection of an earlier look may have died since.
                 Err(SshError::Lost { .. }) if attempt < 2 => {}
                 other => break other?,
@@ -102,6 +104,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             return crate::recipe::events_etcd::render_query(with_new_ca.then(|| fleet.pki.newest()));
         }
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
+        Query::Patches => return render("queries/patches.sh.j2", serde_json::json!({})),
         Query::Stuck => return render("queries/stuck.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),

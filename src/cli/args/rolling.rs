@@ -32,6 +32,12 @@ pub struct RollingArgs {
     /// Also replace machines that need a reboot or have an outdated containerd
     #[arg(long)]
     pub outdated: bool,
+    /// Replace nothing: drain each machine that has package updates, install them, and reboot it if needed
+    #[arg(long, conflicts_with_all = ["all", "outdated"])]
+    pub patch: bool,
+    /// With --patch, begin no machine after this time, such as 2h
+    #[arg(long = "for", value_name = "DURATION", requires = "patch", value_parser = super::duration)]
+    pub window: Option<std::time::Duration>,
     /// Finish or revert what an interrupted rolling update has begun, and begin nothing new
     #[arg(long)]
     pub abort: bool,

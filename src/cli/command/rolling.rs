@@ -25,9 +25,12 @@ pub async fn run(session: &Session<'_>, args: RollingArgs) -> Result<u8, Refusal
         .flag_if(args.force, "--force")
         .flag_if(args.all, "--all")
         .flag_if(args.outdated, "--outdated")
+        .flag_if(args.patch, "--patch")
+        .each("--for", args.window.map(|window| format!("{}s", window.as_secs())))
         .flag_if(args.abort, "--abort");
-    let RollingArgs { groups, roles, force, abort, outdated, all, yes, detailed_exitcode, .. } = args;
-    let request = RollRequest { name: Some(name), groups, roles, force, abort, outdated, all, ..RollRequest::default() };
+    let RollingArgs { groups, roles, force, abort, outdated, all, patch, window, yes, detailed_exitcode, .. } = args;
+    let request =
+        RollRequest { name: Some(name), groups, roles, force, abort, outdated, all, patch, window, ..RollRequest::default() };
     match yes {
         true => apply(session, &env, &request, &command).await,
         false => dry_run(session, &env, &request, &command, detailed_exitcode).await,
@@ -48,7 +51,7 @@ pub async fn delete_instance(session: &Session<'_>, machine: &str, force: bool, 
 
 /// kops's `--force` replaces every machine.
 fn suggest_all(session: &Session<'_>, request: &RollRequest, command: &Suggestion) {
-    if request.force && !request.all && !request.abort && request.instance.is_none() {
+    if request.force && !request.all && !request.patch && !request.abort && request.instance.is_none() {
         session.next(
             "--force only ignores bad health. To replace unchanged machines:",
             command.clone().without("--force").flag("--all"),
@@ -71,14 +74,12 @@ async fn dry_run(
     if nothing && blocked.is_none() {
         suggest_all(session, request, command);
     }
-    Ok(planned(
-        session,
-        &prepared.cluster,
-        blocked,
-        nothing,
-        (if prepared.view.refreshes { "To refresh them" } else { "To replace them" }, command),
-        detailed,
-    ))
+    let proposal = match prepared.view.refreshes {
+        _ if request.patch => "To patch them",
+        true => "To refresh them",
+        false => "To replace them",
+    };
+    Ok(planned(session, &prepared.cluster, blocked, nothing, (proposal, command), detailed))
 }
 
 async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command: &Suggestion) -> Result<u8, Refusal> {

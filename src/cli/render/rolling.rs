@@ -56,11 +56,15 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
         }
         more(&mut page, roll.machines.len().saturating_sub(limit), "machine");
     }
+    for (slot, reasons) in prepared.patches.iter().flat_map(|patches| &patches.bastions) {
+        page.blank();
+        page.flow(2, 4, vec![ink(Ink::Strong, slot), "  last  ".into(), ink(Ink::Faint, reasons.join("; "))]);
+    }
     steps(&mut page, &prepared.lines, if whole { prepared.lines.len() } else { STEPS });
     for unhealthy in &prepared.unhealthy {
         page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left alone.").into()]);
     }
-    for warning in &prepared.volumes {
+    for warning in prepared.volumes.iter().chain(prepared.patches.iter().flat_map(|patches| &patches.warnings)) {
         page.flow(0, 2, vec![ink(Ink::Warn, "Warning: "), format!("{warning}.").into()]);
     }
     if !prepared.bastions.is_empty() {
@@ -74,6 +78,7 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
         Decision::Blocked(stop) => {
             page.flow(0, 2, vec![ink(Ink::Bad, "Blocked: "), format!("{}.", stop.what.trim_end_matches('.')).into()])
         }
+        _ if prepared.is_empty() && prepared.patches.is_some() => page.flow(0, 2, vec!["Nothing to install.".into()]),
         _ if prepared.is_empty() => page.flow(0, 2, vec!["Nothing to replace.".into()]),
         _ => page.flow(0, 2, vec![format!("Estimated: about {}, if all goes well.", in_words(prepared.seconds as f64)).into()]),
     }
@@ -121,6 +126,10 @@ pub(super) fn more(page: &mut Page, rest: usize, what: &str) {
     }
 }
 
+fn count_tasks(report: &RollReport, wanted: NodeTask) -> usize {
+    report.outcome.done.iter().filter(|done| matches!(done.action.work, Work::Node { task, .. } if task == wanted)).count()
+}
+
 /// How a roll ended.
 pub fn done(report: &RollReport, width: usize) -> Page {
     let mut page = Page::new(width);
@@ -131,11 +140,15 @@ pub fn done(report: &RollReport, width: usize) -> Page {
         End::Blocked(_) => ink(Ink::Bad, "Blocked"),
     };
     let calls = report.calls.reads + report.calls.changes;
-    let text = format!(" after {}: {} created, {} deleted.", in_words(report.seconds), counts.created, counts.deleted);
-    let refreshed =
-        report.outcome.done.iter().filter(|done| matches!(done.action.work, Work::Node { task: NodeTask::Refresh, .. })).count();
-    let of_hosts = format!(" after {}: {} refreshed.", in_words(report.seconds), count(refreshed, "host"));
-    page.flow(0, 2, vec![begun, if calls == 0 { of_hosts } else { text }.into()]);
+    let text = match (report.to_patch, count_tasks(report, NodeTask::Patch)) {
+        (Some(due), patched) if patched < due => {
+            format!("{} patched, {} left for the next run", count(patched, "machine"), due - patched)
+        }
+        (Some(_), patched) => format!("{} patched", count(patched, "machine")),
+        (None, _) if calls == 0 => format!("{} refreshed", count(count_tasks(report, NodeTask::Refresh), "host")),
+        (None, _) => format!("{} created, {} deleted", counts.created, counts.deleted),
+    };
+    page.flow(0, 2, vec![begun, format!(" after {}: {text}.", in_words(report.seconds)).into()]);
     super::outcome::put_off(&mut page, &report.outcome);
     if let End::Blocked(stop) = &report.end {
         page.flow(0, 2, vec![format!("{}.", stop.what.trim_end_matches('.')).into()]);
@@ -173,6 +186,7 @@ pub fn json(prepared: &RollPrepared) -> Value {
         "seconds": prepared.seconds,
         "blocked": blocked(prepared.end.stop()),
         "volumes": prepared.volumes,
+        "patches": prepared.patches,
         "left_alone": prepared.bastions,
         "state": prepared.location,
     })
@@ -188,6 +202,9 @@ pub fn done_json(report: &RollReport) -> Value {
     let mut all = ended_json(&report.cluster, &report.end, &report.outcome, report.seconds);
     if let Some(fields) = all.as_object_mut() {
         fields.insert("calls".into(), super::json::calls(report.calls));
+        let patched = count_tasks(report, NodeTask::Patch);
+        fields
+            .extend(report.to_patch.map(|due| ("patches".into(), json!({"done": patched, "left": due.saturating_sub(patched)}))));
     }
     all
 }

@@ -10,6 +10,7 @@ mod fetch;
 mod hops;
 mod losses;
 mod observer;
+mod patch;
 mod progress;
 mod publication;
 mod refusals;
@@ -53,7 +54,7 @@ use crate::run::{Env, OperationError};
 use crate::store::Recorder;
 use crate::task::NodeTask;
 use observer::{Memory, Observer};
-use refusals::{check, refuse_hosts, refuse_unborn};
+use refusals::{check, refuse_hosts, refuse_other_kind, refuse_unborn};
 use rollout::Rollout;
 
 /// What is asked for.
@@ -74,6 +75,10 @@ pub struct RollRequest {
     pub outdated: bool,
     /// Also machines that need no update.
     pub all: bool,
+    /// Install the updates of packages in place, and replace nothing.
+    pub patch: bool,
+    /// No machine is begun after this time.
+    pub window: Option<std::time::Duration>,
     /// This machine alone, as it was typed.
     pub instance: Option<String>,
 }
@@ -96,13 +101,14 @@ pub struct RollPrepared {
     pub volumes: Vec<String>,
     /// Bastions that are behind: nothing of a roll is for them.
     pub bastions: Vec<String>,
+    pub patches: Option<patch::PatchSurvey>,
     pub calls: Calls,
     pub location: String,
 }
 
 impl RollPrepared {
     pub fn is_empty(&self) -> bool {
-        self.lines.is_empty() && self.scaled.is_empty()
+        self.lines.is_empty() && self.scaled.is_empty() && self.patches.iter().all(|patches| patches.bastions.is_empty())
     }
 }
 
@@ -123,6 +129,8 @@ pub struct RollReport {
     pub moved_api: bool,
     /// An IAM role that the spec no longer needs has stayed for its machines, and an update may now delete it.
     pub has_surplus_role: bool,
+    /// With `--patch`, how many machines had something to install.
+    pub to_patch: Option<usize>,
     pub outcome: Outcome,
     pub settled: Vec<Settled>,
     pub calls: Calls,
@@ -137,6 +145,7 @@ fn of(request: &RollRequest) -> UpdateRequest {
 pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepared, OperationError> {
     let opened = open(env, of(request).target()).await?;
     check(&opened.cluster, request)?;
+    refuse_other_kind(&opened, request).await?;
     let prepared = make_plan(env, &opened, &of(request), opened.state.clone(), Purpose::Roll).await?;
     let state = with_images(prepared.state, &prepared.plan);
     refuse_unborn(&state)?;
@@ -147,11 +156,12 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki: keys, in_place: rollout.is_in_place() });
     let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
+    let patches = Box::pin(rollout.survey_patches(&observer, &state)).await?;
     let mut memory = Memory::default();
     let seen = observer.look(&rollout, &state, &mut memory).await?;
     let view = view::view(&rollout, &state, &seen, &mut memory, observer::now(env));
     let (lines, seconds, end) = outline(&view, env.node_limit);
-    let scaled = rollout.outline_scaled();
+    let scaled = if patches.is_some() { vec![] } else { rollout.outline_scaled() };
     let seconds = seconds + scaled.iter().map(|roll| roll.seconds).max().unwrap_or_default();
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     let losses = losses::of_roll(env, &state, &rollout).await;
@@ -161,6 +171,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
         cluster: opened.cluster.name.clone(),
         unhealthy: unhealthy.map(|machine| format!("{} is not Ready", machine.slot)).collect(),
         bastions: rollout.bastions,
+        patches,
         view,
         lines,
         scaled,
@@ -182,6 +193,7 @@ pub async fn apply_roll(
     let open = async |env: &Env| {
         let opened = open(env, of(request).target()).await?;
         check(&opened.cluster, request)?;
+        refuse_other_kind(&opened, request).await?;
         Ok(opened)
     };
     env.locked(&events, &stop, open, async |run, opened| locked(run, opened, request).await).await
@@ -193,7 +205,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &RollRequest) -
     };
     refuse_unborn(&opened.state)?;
     let recorder = Arc::new(Recorder::new(opened.store.clone(), held));
-    let Rolled { settled, outcome, end, finished_groups } = rolled(&run, request, &mut opened, &recorder).await?;
+    let Rolled { settled, outcome, end, finished_groups, to_patch } = rolled(&run, request, &mut opened, &recorder).await?;
     record_end(&recorder, &outcome, &end, finished_groups).await?;
     let joined_plane =
         outcome.done.iter().any(|done| matches!(done.action.work, Does::Node { task: NodeTask::JoinControlPlane, .. }));
@@ -203,6 +215,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &RollRequest) -
     });
     Ok(RollReport {
         has_surplus_role,
+        to_patch,
         moved_api: joined_plane && !opened.cluster.has_zone() && opened.cluster.api.load_balancer.is_none(),
         cluster: opened.cluster.name.clone(),
         end,
@@ -218,6 +231,7 @@ pub(super) struct Rolled {
     pub outcome: Outcome,
     pub end: End,
     finished_groups: BTreeSet<String>,
+    to_patch: Option<usize>,
 }
 
 /// The end of an update: dead control planes are replaced as a roll replaces them, under the update's lock, and nothing else is.
@@ -256,25 +270,30 @@ async fn rolled(
     adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
     let pki = pki_of(env, &opened.store, run.lock).await?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: rollout.is_in_place() });
-    let (begun, images) = (env.begin(0), state.images);
+    let observer =
+        Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
+    let patches = Box::pin(rollout.survey_patches(&observer, &state)).await?;
+    let (begun, images, is_patch) = (env.begin(0), state.images, patches.is_some());
     let federation = prepared.plan.federation;
     let edit = move |state: &mut State| {
         state.record_federation(federation);
+        state.patch_begun = is_patch;
         (state.last_run, state.images, state.replacing, state.deleting) = (Some(begun), images, replacing, deleting);
     };
     recorder.update(edit).await?;
 
     (run.events)(Event::Phase("apply"));
-    let observer =
-        Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
-    let (mut outcome, mut end) =
-        run.watched(async { scaled::roll(&mut rollout, &observer, Arc::clone(&world), inputs).await }).await?;
+    let (mut outcome, mut end) = match &patches {
+        Some(patches) => run.watched(Box::pin(patch::roll(&rollout, patches, &observer, &world))).await?,
+        None => run.watched(scaled::roll(&mut rollout, &observer, Arc::clone(&world), inputs)).await?,
+    };
     if end == End::Done {
         let deleted = run.watched(Box::pin(super::etcd::recovery::delete_unused_volumes(&world))).await?;
         end = fetch::end_of(&deleted, |action| format!("{} cannot be deleted", action.resource));
         outcome.append(deleted);
     }
-    Ok(Rolled { settled, outcome, end, finished_groups: rollout.finishes(&recorder.state()) })
+    let to_patch = patches.map(|patches| patches.bastions.len() + rollout.behind.len());
+    Ok(Rolled { to_patch, settled, outcome, end, finished_groups: rollout.finishes(&recorder.state()) })
 }
 
 /// How many steps there are is known only at the end.
@@ -286,7 +305,7 @@ async fn record_end(recorder: &Recorder, outcome: &Outcome, end: &End, groups: B
     let edit = move |state: &mut State| {
         if finished {
             state.replacing.retain(|group, _| !groups.contains(group));
-            state.deleting = None;
+            (state.deleting, state.patch_begun) = (None, false);
         }
         if let Some(run) = &mut state.last_run {
             (run.finished, run.actions_done, run.actions_total) = (finished, Some(done), done);

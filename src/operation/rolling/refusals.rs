@@ -8,7 +8,9 @@ use crate::plan::{Plan, unset_variable};
 use crate::recipe::Bundle;
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::recorded::{NodePhase, State};
-use crate::run::OperationError;
+use crate::run::opened::Opened;
+use crate::run::unfinished::refuse_during;
+use crate::run::{Operation, OperationError};
 use crate::suggestion::Suggest;
 use crate::task::Needs;
 
@@ -69,18 +71,27 @@ pub(super) fn refuse_lost_control_plane(state: &State, observed: &crate::observe
     refuse(Vec::from_iter(crate::plan::limited::has_lost_control_plane(state, observed).then_some(lost)))
 }
 
+/// A replacement would terminate a machine that is drained for its patches, and patches would bring back one that is being replaced.
+pub(super) async fn refuse_other_kind(opened: &Opened, request: &RollRequest) -> Result<(), OperationError> {
+    if request.patch != opened.state.is_patching() && !request.abort && request.instance.is_none() {
+        refuse_during(Operation::RollingUpdate, &opened.store, &opened.state).await?;
+    }
+    Ok(())
+}
+
 /// Names and roles that the cluster has, and numbers of machines that can be rolled.
 pub(super) fn check(cluster: &Cluster, request: &RollRequest) -> Result<(), OperationError> {
     let groups: Vec<String> =
-        cluster.groups.iter().filter(|group| group.role.has_kubelet()).map(|group| group.name.clone()).collect();
+        cluster.groups.iter().filter(|group| group.role.has_kubelet() || request.patch).map(|group| group.name.clone()).collect();
     let unknown = |kind, name: &String, known: Vec<String>| {
         Err(OperationError::UnknownGroup { cluster: cluster.name.clone(), kind, name: name.clone(), known })
     };
     if let Some(name) = request.groups.iter().find(|name| !groups.contains(name)) {
         return unknown("instance group", name, groups);
     }
+    let others = [cluster.has_etcd_apart().then_some("etcd"), (request.patch && cluster.has_bastion()).then_some("bastion")];
     let roles: Vec<String> =
-        ["control-plane", "node"].into_iter().chain(cluster.has_etcd_apart().then_some("etcd")).map(str::to_owned).collect();
+        ["control-plane", "node"].into_iter().chain(others.into_iter().flatten()).map(str::to_owned).collect();
     if let Some(role) = request.roles.iter().find(|role| !roles.contains(role)) {
         return unknown("instance group of the role", role, roles);
     }

@@ -35,6 +35,8 @@ pub(super) struct Rollout {
     pub stopped: BTreeSet<String>,
     /// Bastions that need an update. A rolling update does not replace them.
     pub bastions: Vec<String>,
+    /// The end of [`RollRequest::window`].
+    pub deadline: Option<crate::rolling::Time>,
     /// The machine of [`RollRequest::instance`].
     pub deleting: Option<Deleting>,
     /// As it was seen last.
@@ -49,7 +51,7 @@ impl Rollout {
         let user_data = user_data_of(cluster)?;
         let mut rollout = Self {
             cluster: cluster.clone(),
-            request: request.clone(),
+            request: RollRequest { patch: request.patch || (request.abort && state.is_patching()), ..request.clone() },
             to: None,
             then: None,
             etcd: None,
@@ -58,6 +60,7 @@ impl Rollout {
             stopped: BTreeSet::new(),
             bastions: vec![],
             deleting: None,
+            deadline: None,
             observed,
             user_data,
         };
@@ -90,7 +93,10 @@ impl Rollout {
         if replaces && !request.abort && !rollout.refreshes() {
             refuse_new_instances(cluster)?;
         }
-        if rollout.refreshes() && plan.behind.iter().any(|behind| rollout.changes_runtime(state, &behind.slot)) {
+        if rollout.refreshes()
+            && !rollout.request.patch
+            && plan.behind.iter().any(|behind| rollout.changes_runtime(state, &behind.slot))
+        {
             super::refusals::refuse_runtime_change(cluster)?;
         }
         let of_bastions = |group: &String| cluster.groups_of(Role::Bastion).any(|bastion| bastion.name == *group);
@@ -118,7 +124,7 @@ impl Rollout {
     /// Whether machines that need an update are refreshed in place instead of being replaced.
     pub fn refreshes(&self) -> bool {
         match self.cluster.platform {
-            Platform::Ec2(_) => false,
+            Platform::Ec2(_) => self.request.patch,
             Platform::Hosts => true,
         }
     }

@@ -39,6 +39,7 @@ pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
             crate::plan::customization::insert_before_leave(&mut actions, &rollout.cluster, state, |_| is_drained);
             Ok(of(actions))
         }
+        Work::Refresh if rollout.request.patch => one(NodeTask::Patch),
         Work::Refresh if rollout.changes_runtime(state, &slot) => {
             let change = task_on(NodeTask::ChangeRuntime, &slot, None, vec![]);
             let refresh = task_on(NodeTask::Refresh, &slot, None, vec![change.id.clone()]);

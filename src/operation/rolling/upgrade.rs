@@ -247,6 +247,7 @@ pub(super) fn rollout(
         stopped: BTreeSet::new(),
         bastions: vec![],
         deleting: None,
+        deadline: None,
         observed,
         user_data: user_data_of(cluster)?,
     })

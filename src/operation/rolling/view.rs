@@ -206,7 +206,7 @@ fn machine(
         let mut records = seen.records.iter().filter(|record| record.name == *name && record.kind == "A");
         address.is_some_and(|address| records.any(|record| record.values.contains(address)))
     };
-    let published = if view.refreshes {
+    let published = if view.refreshes && !rollout.cluster.has_zone() {
         withdrawn.is_none()
     } else if !rollout.cluster.has_zone() {
         live.is_some() && withdrawn.is_none() && node.is_some_and(|node| left_something(node.phase) && !node.unpublished)
@@ -246,7 +246,12 @@ fn machine(
         kubelet,
         upgrade_begun: node.is_some_and(|node| node.upgrade_begun),
         api: seen.versions.get(&text).copied().filter(|_| control_plane),
-        behind: rollout.behind.get(instance).filter(|_| !memory.refreshed.contains(&text)).cloned().unwrap_or_default(),
+        behind: rollout
+            .behind
+            .get(instance)
+            .filter(|_| !memory.refreshed.contains(&text) && rollout.may_work_on(node, now))
+            .cloned()
+            .unwrap_or_default(),
         stage,
         health,
         cordon,
