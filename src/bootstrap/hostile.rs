@@ -245,6 +245,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     for query in ["admitted", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "stuck"] {
         scripts += &steps::body(query, json!({}))?;
     }
+    scripts += &steps::body("metrics-firewall", json!({"ipv4": node, "ipv6": address}))?;
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;

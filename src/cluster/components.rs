@@ -43,6 +43,9 @@ pub struct Components {
     pub hardening_off: Vec<super::Hardening>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub reserves_control_plane: bool,
+    /// `features.component_metrics`. Its settings are among those of the components.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub serves_metrics: bool,
     /// Where kubeadm's images come from, if not from registry.k8s.io.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_repository: Option<String>,

@@ -43,7 +43,8 @@ impl super::Cluster {
             super::Cni::Cilium => &["8472/udp", "4240/tcp"],
             super::Cni::None => &[],
         };
+        let metrics = ["2381/tcp", "10249/tcp", "10257/tcp", "10259/tcp"].into_iter().filter(|_| self.components.serves_metrics);
         let vrrp = self.virtual_ip().map(|_| "vrrp");
-        ["6443/tcp", "2379-2380/tcp", "10250/tcp"].iter().chain(tunnel).copied().chain(vrrp).collect()
+        ["6443/tcp", "2379-2380/tcp", "10250/tcp"].iter().chain(tunnel).copied().chain(metrics).chain(vrrp).collect()
     }
 }

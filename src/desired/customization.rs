@@ -83,6 +83,13 @@ pub fn proxy_digest(cluster: &Cluster) -> String {
     cluster.proxy.as_deref().map(|proxy| digest(&of(proxy).to_string())).unwrap_or_default()
 }
 
+/// The hosts that may scrape metrics; `None`: no machine needs a firewall for that. Instances have their security groups.
+pub fn digest_scrapers(cluster: &Cluster) -> Option<String> {
+    let hosts = cluster.hosts().filter(|_| cluster.components.serves_metrics);
+    let hosts = BTreeSet::from_iter(hosts.map(|(_, host)| (&host.name, &host.ssh.address, &host.private_address)));
+    (!hosts.is_empty()).then(|| digest(&json!(hosts).to_string()))
+}
+
 /// All that a machine gets until it has joined, in its order: what a plan calls it, and a digest.
 pub fn listed(cluster: &Cluster, group: &InstanceGroup) -> Vec<(String, String)> {
     if !group.role.has_kubelet() {
@@ -97,8 +104,15 @@ pub fn listed(cluster: &Cluster, group: &InstanceGroup) -> Vec<(String, String)>
     let packages = extras.extra_packages.iter().map(|name| format!("package {name}"));
     let sysctls = extras.sysctls.iter().map(|(name, value)| format!("sysctl {name} = {value}"));
     let timer = destination(cluster, group).map(|_| "timer for snapshots".to_owned());
+    let firewall = digest_scrapers(cluster).map(|digest| ("firewall for the ports of metrics".to_owned(), digest));
     let plain = packages.chain(sysctls).chain(timer).map(|name| (name, String::new()));
-    proxy.chain(at(When::BeforePackages)).chain(plain).chain(at(When::BeforeJoin)).chain(at(When::AfterJoin)).collect()
+    proxy
+        .chain(at(When::BeforePackages))
+        .chain(plain)
+        .chain(firewall)
+        .chain(at(When::BeforeJoin))
+        .chain(at(When::AfterJoin))
+        .collect()
 }
 
 /// What the state records of a machine that has all of it; `None`: there is nothing.

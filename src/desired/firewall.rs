@@ -73,6 +73,9 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
         ]),
         Role::Node | Role::Bastion => {}
     }
+    if role == Role::Etcd && cluster.components.serves_metrics {
+        rules.extend(MACHINES.map(|peer| tcp(2381, 2381, Peer::Group(peer), format!("metrics of etcd, {}", peer.as_str()))));
+    }
     if role == Role::Node || cluster.groups_of(role).any(|group| group.run_workloads) {
         rules.extend(cluster.node_ports.iter().flat_map(|cidr| {
             [Protocol::Tcp, Protocol::Udp]

@@ -72,6 +72,7 @@ pub fn said(cluster: &Cluster, group: &InstanceGroup) -> Said {
         // It is about the machines to come.
         ignore_preflight_errors: _,
         signed_kubelets: _,
+        serves_metrics: _,
         // It is among the API server's flags.
         events_etcd: _,
         hardening_off,

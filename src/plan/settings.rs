@@ -151,7 +151,11 @@ fn room(builder: &Builder<'_>, machine: &Machine) -> usize {
     amount.unwrap_or_default().max(1)
 }
 
-fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], after: Vec<ActionId>) -> ActionId {
+fn add(builder: &mut Builder<'_>, machine: &Machine, changes: &[Difference], mut after: Vec<ActionId>) -> ActionId {
+    // kube-proxy opens its port on all hosts at once, so each needs its firewall first.
+    if machine.role.serves_api() && builder.input.cluster.components.serves_metrics {
+        after.extend(builder.desired.machines.iter().map(|other| super::nodes::task_id(NodeTask::Customize, &other.name)));
+    }
     let mut action = task(NodeTask::Configure, &machine.name, after);
     action.reasons = vec!["the spec changed".into()];
     action.details = changes.iter().map(line).collect();

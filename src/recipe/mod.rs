@@ -28,6 +28,7 @@ pub(crate) mod ipv6;
 pub mod kubeadm;
 mod logins;
 mod members;
+mod metrics_firewall;
 pub(crate) mod node;
 pub mod packages;
 mod peers;

@@ -42,6 +42,9 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         NodeTask::InitEtcd | NodeTask::JoinEtcd => members::join(&mut list, fleet, place, task == NodeTask::InitEtcd)?,
         _ => list.0.extend(steps(task, place, &fleet.pki, bundle)?),
     }
+    if matches!(task, NodeTask::Prepare | NodeTask::Customize) {
+        super::metrics_firewall::add_step(&mut list, fleet)?;
+    }
     if task == NodeTask::Prepare && !cluster.ssh.authorized_keys.is_empty() {
         super::logins::others(&mut list, place)?;
     }

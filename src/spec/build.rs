@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 mod authentication;
 mod charts;
+mod component_metrics;
 mod components;
 mod dns;
 mod events_etcd;
@@ -46,6 +47,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     let packages = spec.packages.as_ref().and_then(|at| packages(&at.value, around, findings));
     let mut components = components::of(spec, around, findings);
     lost_nodes::spell_out(spec, components.as_mut().unwrap_or(&mut Components::default()), findings);
+    component_metrics::spell_out(spec, components.as_mut().unwrap_or(&mut Components::default()), findings);
     let addons = features::addons(spec, around, findings);
     let login = authentication::build_login(spec, around, findings);
     let (all_hooks, proxy) = (hooks::all(spec, around, findings), hooks::proxy(spec, around, findings));

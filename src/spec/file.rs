@@ -481,6 +481,8 @@ table! {
         local_volumes_path: FilePath = default("/opt/local-path-provisioner") on Hosts;
         /// metrics-server, for `kubectl top` and autoscalers.
         metrics_server: bool = default(false);
+        /// Pods can scrape the metrics of etcd, the controller manager, the scheduler and kube-proxy. Nobody outside can.
+        component_metrics: bool = default(false);
         /// Nodes pull private images from Amazon ECR with their IAM role, through a credential provider of the kubelet.
         ecr: bool = default(false) on Ec2;
         /// cluster-autoscaler: groups with `scale` grow for pending pods, and shrink when nodes are not needed.

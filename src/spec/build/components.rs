@@ -35,6 +35,7 @@ pub(super) fn of(spec: &SpecFile, around: &Surroundings, findings: &mut Findings
         patches: patches?,
         ignore_preflight_errors: checks(&spec.ignore_preflight_errors)?,
         signed_kubelets: false,
+        serves_metrics: false,
         without_node_cidrs: lacks_node_cidrs(&spec.network.as_ref()?.value, findings),
         hardening_off: list_turned_off(&spec.hardening.as_ref()?.value),
         reserves_control_plane: super::value(&spec.hardening.as_ref()?.value.reserve_control_plane)?,

@@ -44,7 +44,7 @@ pub(super) fn spell_out(spec: &SpecFile, components: &mut Components, findings: 
     }
 }
 
-fn twice(span: &Span, name: &str, findings: &mut Findings) {
+pub(super) fn twice(span: &Span, name: &str, findings: &mut Findings) {
     let fault = Fault::new(Code::Component, format!("this sets `{name}`, which the spec sets as well"));
     findings.error(span, fault.help("keep one of the two"));
 }

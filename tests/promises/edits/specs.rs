@@ -83,6 +83,8 @@ pub const STRUCTURAL: &[&str] = &[
     "-@batch.scale; @batch.count = 2",
     "@control-plane.count = 5",
     "@etcd.count = 5",
+    "etcd.volume = { size_gib = 30, kind = 'gp3', iops = 4000, throughput = 250, kms_key = 'alias/ebs' }",
+    "features.component_metrics = true",
     "-@nodes",
     "-@bastion",
     "instance_group += { name = 'more', role = 'node', count = 2, machine_type = 't3.large' }",

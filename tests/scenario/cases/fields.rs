@@ -58,6 +58,7 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         image_repository: _,
         without_node_cidrs: _,
         events_etcd: _,
+        serves_metrics: _,
         dns: _,
     } = *components;
     let Network {
