@@ -9,6 +9,9 @@ use super::{Import, Kind, Object, is_among};
 const FLAGS: &str = "auto-compaction-mode auto-compaction-retention election-timeout heartbeat-interval log-level \
     max-request-bytes metrics quota-backend-bytes snapshot-count";
 
+/// The size of a member's volume in kops.
+const DEFAULT_GIB: u64 = 20;
+
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, state_is_bucket: bool) {
     for store in cluster.spec.get("etcdClusters").into_iter().flat_map(Node::items) {
         match store.take("name", Node::text).filter(|name| name != "main") {
@@ -29,7 +32,25 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, state_is_buck
     }
 }
 
+/// All members get the same volume: the highest number and the first name of each field. Values that differ stay unread.
+fn take_volume(import: &mut Import, store: &Node) {
+    let members = || store.get("etcdMembers").into_iter().flat_map(Node::items);
+    for (field, key, least) in [("volumeSize", "size_gib", 8), ("volumeIops", "iops", 0), ("volumeThroughput", "throughput", 0)] {
+        let values = || members().filter_map(|member| member.get(field));
+        let highest = values().filter_map(Node::number).max().map(|highest| highest.max(least));
+        values().filter(|value| highest.is_some() && value.number() == highest).for_each(Node::mark);
+        import.set_below("etcd.volume", key, highest.or((key == "size_gib").then_some(DEFAULT_GIB)));
+    }
+    for (field, key) in [("volumeType", "kind"), ("kmsKeyId", "kms_key")] {
+        let values = || members().filter_map(|member| member.get(field));
+        let first = values().find_map(Node::text);
+        values().filter(|value| first.is_some() && value.text() == first).for_each(Node::mark);
+        import.set_below("etcd.volume", key, first);
+    }
+}
+
 fn take_main(import: &mut Import, store: &Node, state_is_bucket: bool) {
+    take_volume(import, store);
     let days = store.take("manager.backupRetentionDays", |node| format_days(node.number()?));
     import.draft.set("etcd.snapshots_kept_for", days);
     let read_minutes = |node: &Node| Some(read_duration(node)?.as_mins()).filter(|minutes| (5..=24 * 60).contains(minutes));

@@ -84,11 +84,11 @@ pub(super) const CLUSTER: &[Rule] = &[
         missing("backups are 5m to 24h apart, and kept 1 to 3650 days"),
     ),
     ("etcdClusters.", "manager.* heartbeatInterval leaderElectionTimeout", missing("not carried over: use the keys of [etcd]")),
-    ("etcdClusters.etcdMembers.", "volumeSize volumeType encryptedVolume", differs("etcd uses the encrypted root volume")),
+    ("etcdClusters.etcdMembers.", "encryptedVolume", differs("etcd's volume is always encrypted")),
     (
         "etcdClusters.etcdMembers.",
-        "volumeIops volumeThroughput kmsKeyId",
-        missing("etcd uses the root volume: set this in `volume` of the control-plane groups"),
+        "volumeSize volumeType volumeIops volumeThroughput kmsKeyId",
+        differs("all members get the same etcd.volume, of 8 GiB or more"),
     ),
     // The network
     ("api.loadBalancer.", "crossZoneLoadBalancing idleTimeoutSeconds", differs("the load balancer has fixed settings")),
