@@ -116,7 +116,14 @@ fn other_roles() -> String {
     with(&format!("features.cloud_controller = true\niam.permissions_boundary = \"{SSM}\"\ntags.owner = \"ops\""))
 }
 
-pub const LIVES: [Life; 69] = [
+pub const LIVES: [Life; 70] = [
+    Life {
+        name: "lost-etcd-volume",
+        before: Some(|| crate::support::world::with_etcd_volume(SMALL)),
+        after: || None,
+        hand: Hand::Ends("control-plane-us-east-1a-1"),
+        verb: "update",
+    },
     Life { name: "patch", before: Some(|| PRIVATE.into()), after: || None, hand: Hand::Keeps, verb: "rolling-update --patch" },
     Life { name: "bake", before: Some(|| scaled(1, 3)), after: || None, hand: Hand::Bakes, verb: "bake nodes --name" },
     Life {

@@ -28,7 +28,7 @@ pub fn lives() -> impl Iterator<Item = Life> {
         .chain(["create-tenant", "add-features", "change-roles", "all-addons", "delete-features", "delete-tenant"])
         .chain(["create-balanced", "change-balancer", "roll-balanced", "delete-balanced", "drop-balancer"])
         .chain(["create-hosts", "swap-hosts", "customize-hosts", "roll-hosts", "change-runtime", "delete-hosts"])
-        .chain(["stop", "start", "change-login"])
+        .chain(["stop", "start", "change-login", "patch", "lost-etcd-volume"])
         .chain(["create-dual-stack", "close-ipv6", "delete-dual-stack"])
         .chain([
             "create-scaled",

@@ -94,3 +94,7 @@ count = 2
 machine_type = "t3.large"
 image = "debian-12"
 "#;
+
+pub fn with_etcd_volume(spec: &str) -> String {
+    format!("{spec}\n[etcd.volume]\nsize_gib = 20\n")
+}

@@ -21,7 +21,7 @@ use kubewright::store::{FileObjects, Location, MemoryObjects, Objects};
 pub use super::{
     nodes::Strict,
     ran::{Ran, flat},
-    specs::{EXAMPLES, LARGE, PRIVATE, SMALL},
+    specs::{EXAMPLES, LARGE, PRIVATE, SMALL, with_etcd_volume},
 };
 
 pub const NAME: &str = "demo.k8s.example.com";
