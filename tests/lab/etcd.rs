@@ -51,18 +51,17 @@ pub fn restores(lab: &Lab) {
 
     // All control planes at once; the worker is left.
     let lost: BTreeSet<String> = planes(lab);
-    for instance in &lost {
-        let script = "curl -sS --fail-with-body --aws-sigv4 aws:amz:us-east-1:ec2 --user lab:lab -d \"$0&Version=2016-11-15\" \"$AWS_ENDPOINT_URL\"";
-        let done = lab.exec(&["bash", "-c", script, &format!("Action=TerminateInstances&InstanceId.1={instance}")]);
-        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stdout));
-    }
+    crate::lab::recovery::terminate(lab, "control-plane", 3);
     until("the machines to be gone", LIMIT, || planes(lab).is_empty());
-    cluster.run(&["etcd", "restore", "latest", name, "--yes"]).expect(5).says(&["no control-plane node is left"]);
-    cluster.ok(&["update", name]).says(&["all control-plane nodes are gone", "etcd restore latest"]);
+    let begun = std::time::Instant::now();
+    cluster.ok(&["update", name]).says(&["all control-plane nodes are gone", "etcd is restored from the snapshot"]);
     cluster.ok(&["update", name, "--yes"]).says(&["3 created"]);
     assert!(planes(lab).is_disjoint(&lost));
-    assert!(cluster.kubectl_nodes().iter().all(|(node, _)| !lost.contains(node)));
-    cluster.ok(&["etcd", "restore", "latest", name, "--yes"]).says(&["Restored", "Deleted Nodes whose machines are gone"]);
+    cluster.assert_ready(4);
+    println!("valid {} s after the loss", begun.elapsed().as_secs());
+    cluster.kubectl(&["get", "secret", "sealed"]);
+    // Scripts for earlier releases go on with this.
+    cluster.ok(&["etcd", "restore", "latest", name, "--yes"]).says(&["Restored"]);
     is_back(&cluster, 4);
     let there: BTreeSet<String> = cluster.kubectl_nodes().into_iter().map(|(node, _)| node).collect();
     assert!(there.is_disjoint(&lost), "{there:?} {lost:?}");

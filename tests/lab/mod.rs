@@ -12,6 +12,7 @@ mod ca;
 mod certificates;
 mod cilium;
 mod company;
+mod component_metrics;
 mod containerd;
 mod crash;
 mod credentials;
@@ -36,6 +37,7 @@ mod lock_out;
 mod members;
 mod minors;
 mod networks;
+mod patch;
 mod permissions;
 mod pipelines;
 mod pod_roles;
@@ -44,6 +46,7 @@ mod probe;
 mod production;
 mod race;
 pub mod rack;
+mod recovery;
 mod repair;
 mod rolling;
 mod rpm;
@@ -58,6 +61,7 @@ mod speed;
 mod steps;
 mod tenant;
 mod terminal;
+mod timers;
 mod trial;
 mod trouble;
 mod upgrade;
@@ -81,6 +85,7 @@ type Test = fn(&Lab);
 const TESTS: &[(&str, Test)] = &[
     ("minimal_lives_on_s3", lifecycle::minimal),
     ("the_workflow_of_the_guide_runs_under_its_two_roles", pipelines::workflow),
+    ("the_log_of_a_killed_etcd_gives_every_acknowledged_write", recovery::replays_the_log),
     ("slow::ha_lives_on_disk", lifecycle::ha),
     ("private_addresses_and_names_mean_something_inside_of_their_vpc_alone", networks::apart),
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),
@@ -162,6 +167,12 @@ const REAL: &[(&str, Test)] = &[
     ("a_trial_keeps_pod_roles_and_its_snapshot_is_restored_after_an_abort", trial::keeps_pod_roles_and_snapshots),
     ("the_runner_of_the_guide_repairs_and_measures_under_its_role", pipelines::runner),
     ("two_runners_repair_a_kubelet_an_instance_and_an_etcd_member", repair::heals),
+    ("timers_repair_a_lost_quorum_and_a_worker_until_its_successors_keep_dying", timers::repair),
+    ("one_lost_control_plane_node_without_a_zone_loses_no_write_and_no_pod", recovery::one_node),
+    ("three_lost_control_plane_nodes_lose_no_write_and_no_pod_also_when_killed", recovery::three_nodes),
+    ("patches_stop_at_a_broken_package_and_reboot_only_what_asks_for_it", patch::with_apt),
+    ("a_pod_scrapes_the_components_of_instances", component_metrics::on_instances),
+    ("a_pod_scrapes_the_components_of_live_hosts", component_metrics::on_live_hosts),
     ("each_rule_of_the_firewall_is_needed", rules::each_is_needed),
     ("machines_that_lose_their_power_at_every_step_are_gone_on_with", steps::off),
 ];

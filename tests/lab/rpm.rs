@@ -65,6 +65,7 @@ pub fn hosts(lab: &Lab) {
             "{said}"
         );
     }
+    crate::lab::patch::with_dnf(&cluster, worker);
     cluster.ok(&["update", "--detailed-exitcode"]);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["2 hosts released", "until the next boot"]);
     assert_eq!([plane, worker].map(had), before);
