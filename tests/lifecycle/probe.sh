@@ -1,12 +1,13 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# A client on the control-plane node, which requests the workload's Service five times a second.
+# A client on a node, which requests the workload's Service five times a second.
 
 probe='' counted=0
 
+# start_probe GROUP
 start_probe() {
   local address node
   address=$(kubectl get service steady --output 'jsonpath={.spec.clusterIP}')
-  node=$(kubectl get nodes --selector node-role.kubernetes.io/control-plane --output 'jsonpath={.items[0].metadata.name}')
+  node=$(kubectl get nodes --selector "kubewright.io/instance-group=$1" --output 'jsonpath={.items[0].metadata.name}')
   # Each request has its own source port. For two minutes conntrack sends the port of an unanswered request to the same dead pod,
   # so a step that interrupts the workload would fail a request of the next one.
   local request="curl -s -m 5 --local-port \$((20000 + count % 10000)) -o /dev/null -w '%{http_code} %{errormsg}' http://$address/"

@@ -28,7 +28,7 @@ create_cluster() {
     kubectl apply --filename -
   kubectl create secret generic kept --from-literal word=before
   kubectl rollout status deployment/steady --timeout 300s
-  start_probe
+  start_probe control-plane
 }
 
 # Not the worker's kubelet: its restart marks all pods of the workload as not ready for a moment.
@@ -68,6 +68,29 @@ expect_dns_settings() {
 change_dns() {
   kubewright update --set dns.replicas=3 --set dns.resources.limits.memory=300Mi --set 'dns.forward={"corp.example.com"=["192.0.2.53"]}' --yes
   expect_dns_settings
+}
+
+list_containers() { kubectl get pods --selector app=steady --output 'jsonpath={.items[*].status.containerStatuses[*].containerID}'; }
+
+lose_control_plane() {
+  local instance containers
+  instance=$(kubectl get nodes --selector node-role.kubernetes.io/control-plane --output 'jsonpath={.items[0].metadata.name}')
+  containers=$(list_containers)
+  stop_probe
+  start_probe nodes
+  wait_for_answers
+  kubectl create configmap last-write
+  aws ec2 terminate-instances --instance-ids "$instance"
+  aws ec2 wait instance-terminated --instance-ids "$instance"
+  kubewright repair --yes
+  kubewright validate --wait 5m
+  kubectl get configmap last-write
+  expect "the workload's containers" "$(list_containers)" "$containers"
+  expect_dns_settings
+  expect_no_changes
+  wait_for_answers
+  stop_probe
+  start_probe control-plane
 }
 
 take_snapshot() {
@@ -146,7 +169,7 @@ stop_and_start() {
   kubewright validate --wait 5m
   expect_secret
   expect_no_changes
-  start_probe
+  start_probe control-plane
 }
 
 delete_cluster() {
