@@ -50,6 +50,7 @@ pub fn repair(lab: &Lab) {
     let access = format!("[\"203.0.113.0/24\", \"{}/32\"]", runner.public);
     let spec = cluster.spec(HA).count("nodes", 1).set("[ssh]", "access", &access).set("[api]", "access", &access);
     applied(&cluster, "create", &with_volume(&spec), &[]);
+    cluster.assert_ready(4);
     install_runner(&cluster, runner);
 
     let count = |words: &str| runner.sh("journalctl --unit 'kubewright@*' --output cat").matches(words).count();
