@@ -82,7 +82,7 @@ pub fn one_node(lab: &Lab) {
 
 pub fn three_nodes(lab: &Lab) {
     let cluster = Cluster::real(lab, "lost", true);
-    let kills = ["to replay the log", "kubeadm init"];
+    let kills = ["to replay the log", "step init"];
     recover(&cluster, &cluster.spec(HA).count("nodes", 1), 3, &["etcd", "restore", "latest"], &kills);
 }
 

@@ -3,14 +3,17 @@
 use kubewright::cloud::fake::Fault;
 use kubewright::task::NodeTask;
 
-use crate::support::world::{Loss, NAME, SMALL, World};
+use crate::support::world::{Loss, NAME, SMALL, World, with_etcd_volume};
 
 const PLANE: &str = "control-plane-us-east-1a-1";
 const WORKER: &str = "nodes-us-east-1a-1";
 
 /// A cluster in the middle of an operation, and the words that name it.
 async fn interrupt(operation: &str) -> (World, &'static str) {
-    let world = World::of(SMALL).await;
+    interrupt_in(World::of(SMALL).await, operation).await
+}
+
+async fn interrupt_in(world: World, operation: &str) -> (World, &'static str) {
     let _ = world.enter("etcd snapshot").await.expect(0);
     let (fault, command, words) = match operation {
         "deletion" => (None, &*format!("delete cluster {NAME}"), "the deletion of"),
@@ -111,5 +114,19 @@ async fn commands_without_a_plan_say_that_the_cluster_is_stopped() {
     let (world, words) = interrupt("stopped").await;
     for command in ["ssh nodes -- true", "logs nodes", "dump", "validate", "proxy"] {
         let _ = world.enter(command).await.expect(5).says(&[words, "kubewright start"]).silent_about("plan");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_control_plane_that_is_lost_during_an_operation_gets_its_data_back() {
+    let operations = ["CA rotation", "key rotation", "upgrade", "rolling update", "update", "trial"];
+    for (operation, command) in operations.into_iter().flat_map(|one| [(one, "update --yes"), (one, "etcd restore latest --yes")])
+    {
+        let (world, _) = interrupt_in(World::of(&with_etcd_volume(SMALL)).await, operation).await;
+        world.nodes.inner.write_etcd(b"last");
+        world.lose(PLANE, Loss::Terminated);
+        let _ = world.enter(command).await.expect(0);
+        assert_eq!(world.nodes.inner.etcd_data(PLANE), b"last", "{operation}");
+        assert!(world.state().etcd_recovery.is_none(), "{operation}");
     }
 }

@@ -16,7 +16,7 @@ use crate::recorded::{EtcdSource, Restored, State};
 use crate::remedy::Fact;
 use crate::run::keys::{pki_of, set_keyring};
 use crate::run::locked::LockedRun;
-use crate::run::{Env, OperationError};
+use crate::run::{CommandKind, Env, OperationError};
 use crate::store::{ClusterStore, Recorder};
 use crate::task::NodeTask;
 
@@ -40,6 +40,11 @@ pub async fn request_recovery(env: &Env, name: &str, id: &str) -> Result<Option<
     Ok(Some(UpdateRequest { etcd_source: Some(etcd_source), ..request }))
 }
 
+/// The update has decided already whether an unfinished operation limits it.
+async fn open_within_update(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
+    LiveCluster::open(&Env { kind: CommandKind::Read, ..env.clone() }, name).await
+}
+
 /// The instances are listed last, so that each new volume finds its own.
 async fn observe_volumes(cloud: &dyn crate::cloud::Cloud, state: &State) -> Result<Observed, OperationError> {
     let etcd_volumes = account::etcd_volumes(cloud, Some(state)).await?;
@@ -57,7 +62,7 @@ pub(in crate::operation) async fn add_findings(
 ) -> Result<(), OperationError> {
     // After a restore, the terminated instances are no members any more.
     if !list_stranded(state, observed).is_empty() {
-        let status = LiveCluster::open(env, &state.cluster).await?.status().await;
+        let status = open_within_update(env, &state.cluster).await?.status().await;
         findings.has_lost_quorum = matches!(status, Ok((.., Fact::Known(false))));
     }
     let has_member = state.list_members().into_iter().any(|(slot, node)| {
@@ -135,7 +140,7 @@ pub(in crate::operation) async fn finish(
 }
 
 async fn catch_up(run: &LockedRun<'_>, name: &str, id: &str) -> Result<(), OperationError> {
-    let site = LiveCluster::open(&run.env, name).await?;
+    let site = open_within_update(&run.env, name).await?;
     let snapshot = match find_snapshot(&site.store, &site.state, id).await {
         // The schedule may have deleted it since.
         Err(OperationError::UnknownSnapshot { .. }) => find_snapshot(&site.store, &site.state, LATEST).await?,
