@@ -210,3 +210,12 @@ async fn a_second_runner_waits_for_nothing_and_continues_a_killed_one() {
         let _ = world.settled().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_machine_without_its_node_is_reported() {
+    let world = World::of(SMALL).await;
+    let plane =
+        json!({"metadata": {"name": world.instance(PLANES[0])}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": [plane]}).to_string()));
+    assert_left(&world, 5, "has no Node").await;
+}

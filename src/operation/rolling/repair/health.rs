@@ -174,7 +174,10 @@ fn add_cluster_view(machine: &mut MachineHealth, node: Option<&SeenNode>, member
         node.filter(is_down).map(|node| (Fault::Unhealthy { since: node.since }, format!("is not Ready ({})", node.message)));
     let of_member = member.filter(|member| !member.learner && !votes(member));
     let of_member = of_member.map(|_| (Fault::Unhealthy { since: None }, "has an unhealthy etcd member".into()));
-    machine.fault = machine.fault.take().or(of_node).or(of_member);
+    // A machine of an Auto Scaling group may still be joining.
+    let is_deleted = node.is_none() && machine.role.joins() && machine.slot != machine.instance;
+    machine.fault =
+        machine.fault.take().or(of_node).or(of_member).or(is_deleted.then(|| (Fault::NodeDeleted, "has no Node".into())));
     machine.opt_out = node.and_then(|node| match (node.skips_repair, node.unschedulable) {
         (true, _) => Some("its Node has the annotation kubewright.io/skip-repair"),
         (false, true) => Some("its Node is cordoned"),

@@ -37,6 +37,8 @@ pub enum Fault {
     Unhealthy {
         since: Option<Timestamp>,
     },
+    /// It runs, and its Node was deleted. A reboot would register it without its labels.
+    NodeDeleted,
     /// It works, and EC2 has scheduled its retirement or stop.
     Retiring,
 }
@@ -186,6 +188,7 @@ impl Judge<'_> {
         let has_peer = self.of_role(machine.role).any(|other| other.instance != machine.instance && works(other));
         Some(match (fault, machine.opt_out) {
             (Fault::StoppedByPerson, _) => leave("somebody may want it stopped", format!("start it, or:  {}", by_hand())),
+            (Fault::NodeDeleted, _) => leave("somebody has deleted it", self.suggest_validate()),
             (_, Some(because)) => leave(because, by_hand()),
             _ if machine.role.has_static_pods() && !has_peer => leave("no other machine of its role works", by_hand()),
             (Fault::Unhealthy { .. }, _) if self.fails_with_many(machine) => {
@@ -234,7 +237,7 @@ impl Judge<'_> {
             Fault::Unhealthy { since: None } | Fault::StoppedByAws => {
                 *self.repairs.first_seen.entry(instance.clone()).or_insert(now)
             }
-            Fault::Terminated | Fault::Retiring | Fault::StoppedByPerson => now,
+            Fault::Terminated | Fault::Retiring | Fault::StoppedByPerson | Fault::NodeDeleted => now,
         };
         // A fault that began long after the reboot is a new one.
         let rebooted = self.repairs.rebooted.get(instance).copied().filter(|rebooted| since <= later(*rebooted));
