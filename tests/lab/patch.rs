@@ -46,6 +46,10 @@ pub fn with_apt(lab: &Lab) {
     let list_rebooted = || Vec::from_iter(all.iter().zip(&boots).map(|(machine, boot)| machine.first_process() != *boot));
     offer(first, 3, ASK_FOR_REBOOT);
     offer(second, 3, "true");
+    // dpkg was interrupted, and another program has its lock.
+    let lock =
+        "import fcntl, time; file = open('/var/lib/dpkg/lock-frontend', 'w'); fcntl.lockf(file, fcntl.LOCK_EX); time.sleep(25)";
+    first.sh(&format!("touch /var/lib/dpkg/updates/0000 && systemd-run python3 -c \"{lock}\""));
     done(&cluster, &PATCH, &["step reboot"]);
     assert_eq!(list_rebooted(), [false, false, true, false]);
     assert_none_failed(&[&service], begun, now());
