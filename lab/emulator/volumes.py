@@ -79,7 +79,10 @@ def attach_volume(original, backend, volume_id, instance_id, device_path, *args,
                 _devices[volume_id], _places[volume_id] = open(device, "rb"), (instance_id, device_path)
             _run("losetup", "--detach", device)
             _show_devices()
-    return original(backend, volume_id, instance_id, device_path, *args, **kwargs)
+    attachment = original(backend, volume_id, instance_id, device_path, *args, **kwargs)
+    # DescribeVolumes tells this too; moto keeps it only with the instance.
+    attachment.delete_on_termination = backend.get_instance(instance_id).block_device_mapping[device_path].delete_on_termination
+    return attachment
 
 
 def detach_volume(original, backend, volume_id, instance_id, device_path):
