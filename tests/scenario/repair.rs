@@ -219,3 +219,19 @@ async fn a_machine_without_its_node_is_reported() {
     world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": [plane]}).to_string()));
     assert_left(&world, 5, "has no Node").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_turns_not_ready_during_its_replacement_is_not_waited_for() {
+    let mut world = World::of(SMALL).await;
+    world.nodes.inner = world.nodes.inner.clone().with_clock(world.clock.clone());
+    world.nodes.inner.take(NodeTask::JoinWorker, Duration::from_secs(120));
+    let instance = world.lose(WORKERS[0], Loss::Unreachable);
+    world.nodes.inner.hear(&instance);
+    let _ = world.enter("repair --after 0s --yes").await.expect(0).says(&["Rebooted:"]);
+    let notice = async {
+        pass_minutes(1).await;
+        world.nodes.inner.silence(&instance);
+    };
+    let (ran, ()) = tokio::join!(world.enter("repair --after 0s --yes"), notice);
+    let _ = ran.expect(0).says(&["Replaced:"]).silent_about(&format!("{} to be Ready", WORKERS[0]));
+}

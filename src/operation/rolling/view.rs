@@ -81,6 +81,11 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         }
         memory.unhealthy = Some(unhealthy);
     }
+    // Kubernetes may notice only after EC2 that the machine to delete is dead. Nobody waits for it to come back.
+    if let Some(deleting) = rollout.deleting.as_ref().filter(|_| rollout.request.force) {
+        let named = view.machines.iter_mut().filter(|machine| machine.instance == deleting.instance);
+        named.for_each(|machine| machine.unhealthy_before |= matches!(machine.health, Health::NotReady(_)));
+    }
     view.members = members(seen, memory, &view, now);
     if rollout.request.dead {
         come_back(rollout, seen, &mut view);
