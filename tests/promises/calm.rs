@@ -55,6 +55,7 @@ pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), Stri
         true => rig.run(&["update", NAME, "--yes"], Script::default()).await,
         false => life.run(rig, Script::default()).await,
     };
+    let said = shown(&ended);
     match ended {
         Ended::Code(ran) if ran.code == 0 => {}
         // A create that was killed in its last breath has ended; so has a delete.
@@ -69,7 +70,10 @@ pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), Stri
     }
     let account = standing(rig);
     if account != calm.account {
-        return Err(format!("the account is not as after a run without trouble: {}", difference(&calm.account, &account)));
+        return Err(format!(
+            "the account is not as after a run without trouble: {}\n{said}",
+            difference(&calm.account, &account)
+        ));
     }
     if rig.world.nodes.inner.claimed() != calm.claimed {
         return Err(format!("hosts {:?} are claimed instead of {:?}", rig.world.nodes.inner.claimed(), calm.claimed));

@@ -119,7 +119,7 @@ impl<'a> Hop<'a> {
                 _ => {}
             }
             if machine.cordon == Cordon::Foreign && !self.is_there(machine) && !self.view.force {
-                let does = if self.is_replaced(machine) { "replaces it" } else { "drains, upgrades and uncordons it" };
+                let does = if self.is_replaced(machine) { "replaces it" } else { "drains it, and uncordons it afterwards" };
                 let next = format!("kubectl uncordon {}; or --force, which {does}", machine.instance);
                 return Some(Decision::blocked(format!("{slot} is cordoned, and not by kubewright"), next));
             }
