@@ -164,7 +164,12 @@ async fn catch_up(run: &LockedRun<'_>, name: &str, id: &str) -> Result<(), Opera
 /// The last part of a run that may have replaced members. What a killed run leaves is in the next plan.
 pub(in crate::operation) async fn delete_unused_volumes(world: &Arc<World>) -> Result<Outcome, OperationError> {
     let state = world.record.state();
-    let observed = observe_volumes(world.cloud.as_ref(), &state).await?;
+    let mut observed = observe_volumes(world.cloud.as_ref(), &state).await?;
+    // A member that EC2 does not list yet would count as lost, and keep the old volumes.
+    if !etcd_volumes::list_surviving(&observed, |one| one.is_live()).is_empty() {
+        let (scope, zone) = (crate::cloud::Scope::Uid(state.uid.clone()), &state.model.api.dns_zone);
+        observed = Box::pin(account::observe_settled(world.cloud.as_ref(), world.clock.as_ref(), &scope, zone, &state)).await?;
+    }
     let plan = Plan { actions: etcd_volumes::delete_unused(&state, &observed), ..Plan::default() };
     Ok(if plan.is_empty() { Outcome::default() } else { apply::run(&plan, Arc::clone(world), None, &observed).await })
 }
