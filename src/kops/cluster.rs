@@ -37,14 +37,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
     let spec = cluster.spec;
     import.draft.set("schema", 1);
     names(import, cluster);
-    let given = spec.take("kubernetesVersion", Node::text);
-    let kubernetes = version(given.as_deref()).or_else(|| {
-        let other = version(None)?;
-        import.has_other_version = true;
-        import.note(Kind::Differs, cluster, "kubernetesVersion", format!("that release is not supported; the spec has {other}"));
-        Some(other)
-    });
-    import.draft.set("kubernetes", kubernetes.map(|version| version.to_string()));
+    super::release::carry_over(import, cluster);
     import.draft.set("ssh.public_key", options.public_key.as_str());
     import.draft.set("ssh.private_key", options.private_key.as_deref());
     import.draft.set("ssh.authorized_keys", Vec::from_iter(keys.iter().map(|key| key.trim())));

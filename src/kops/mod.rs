@@ -15,6 +15,7 @@ mod login;
 mod machines;
 mod network;
 mod pod_roles;
+mod release;
 mod rules;
 mod scaling;
 mod unread;

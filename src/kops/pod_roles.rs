@@ -8,7 +8,7 @@ use super::{Import, Kind, Object};
 
 const STORE: &str = "serviceAccountIssuerDiscovery.discoveryStore";
 /// From this minor on, an admission policy puts roles into pods.
-const FIRST_MUTATING_MINOR: u32 = 34;
+pub(super) const FIRST_MUTATING_MINOR: u32 = 34;
 
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
     let spec = cluster.spec;

@@ -6,7 +6,6 @@ use super::groups::HOP_LIMIT;
 use super::machines::Named;
 use super::yaml::Node;
 use super::{Import, Kind, Object};
-use crate::cluster::scaling::FIRST_MINOR;
 
 const SHARE: &str = "mixedInstancesPolicy.onDemandAboveBase";
 
@@ -53,7 +52,7 @@ fn scale_group(import: &mut Import, named: &Named<'_>, keys: &mut Map<String, Va
     if let Some(first) = types.first() {
         keys.insert("machine_type".into(), json!(first));
     }
-    let obstacle = find_obstacle(import, named.role);
+    let obstacle = (named.role != "node").then_some("only workers can be an Auto Scaling group");
     take_spot(import, object, keys, max, obstacle);
     if let Some(why) = obstacle {
         for (_, field) in [(max != count, "maxSize"), (types.len() > 1, types_field)].into_iter().filter(|(is_lost, _)| *is_lost)
@@ -81,14 +80,6 @@ fn take_types(spec: &Node) -> (&'static str, Vec<String>) {
     }
     let listed = spec.get("machineType").and_then(Node::text).filter(|types| types.contains(','));
     ("machineType", listed.iter().flat_map(|types| types.split(',')).map(|name| name.trim().to_owned()).collect())
-}
-
-/// Why a group cannot be an Auto Scaling group.
-fn find_obstacle(import: &Import, role: &str) -> Option<&'static str> {
-    if role != "node" {
-        return Some("only workers can be an Auto Scaling group");
-    }
-    (import.minor() < FIRST_MINOR).then_some("Auto Scaling groups need Kubernetes 1.30")
 }
 
 /// At no size does the group have fewer On-Demand Instances than with kops.

@@ -218,7 +218,7 @@ fn a_range_or_spot_instances_make_an_auto_scaling_group_where_one_can_work() {
     assert_eq!((&spec["features"]["cluster_autoscaler"], placed(&scaled)), (&json!(true), vec![]));
     assert!(of(CLUSTER).spec.contains("scale = "));
     let too_old = of(&CLUSTER.replace("1.33", "1.29"));
-    assert!(too_old.spec.contains("count = 1") && placed(&too_old).iter().any(|note| note.2 == "maxSize"));
+    assert!(too_old.spec.contains("scale = ") && placed(&too_old).iter().any(|note| note.2 == "kubernetesVersion"));
 }
 
 #[test]
