@@ -13,6 +13,7 @@ const FLAGS: &str = "auto-compaction-mode auto-compaction-retention election-tim
 const DEFAULT_GIB: u64 = 20;
 
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, state_is_bucket: bool) {
+    import.set_below("etcd.volume", "size_gib", DEFAULT_GIB);
     for store in cluster.spec.get("etcdClusters").into_iter().flat_map(Node::items) {
         match store.take("name", Node::text).filter(|name| name != "main") {
             Some(name) => {
@@ -39,7 +40,7 @@ fn take_volume(import: &mut Import, store: &Node) {
         let values = || members().filter_map(|member| member.get(field));
         let highest = values().filter_map(Node::number).max().map(|highest| highest.max(least));
         values().filter(|value| highest.is_some() && value.number() == highest).for_each(Node::mark);
-        import.set_below("etcd.volume", key, highest.or((key == "size_gib").then_some(DEFAULT_GIB)));
+        import.set_below("etcd.volume", key, highest);
     }
     for (field, key) in [("volumeType", "kind"), ("kmsKeyId", "kms_key")] {
         let values = || members().filter_map(|member| member.get(field));

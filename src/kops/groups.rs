@@ -14,6 +14,7 @@ use crate::cluster::{ImageAlias, Runtime};
 use crate::suggestion::Suggest;
 
 const LONGEST_NAME: usize = 40;
+const LABEL_TAG: &str = "k8s.io/cluster-autoscaler/node-template/label/";
 pub(super) const HOP_LIMIT: &str = "instanceMetadata.httpPutResponseHopLimit";
 
 pub(super) fn carry_over<'a>(
@@ -124,7 +125,7 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
             "throughput": spec.take("rootVolumeThroughput", Node::number),
             "kms_key": spec.take("rootVolumeEncryptionKey", Node::text),
         },
-        "labels": spec.take("nodeLabels", Node::pairs).filter(|_| is_node),
+        "labels": Some(take_labels(spec)).filter(|_| is_node),
         "taints": spec.take("taints", Node::texts).filter(|_| is_node),
         "tags": cluster::tags(spec),
         "security_groups": spec.take("additionalSecurityGroups", Node::texts),
@@ -139,6 +140,16 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
         "sysctls": is_node.then(|| machines::sysctls(spec)),
     });
     Some((keys, Named { object, name, role }))
+}
+
+/// kops also gives Nodes the labels that their tags promise to cluster-autoscaler.
+fn take_labels(spec: &Node) -> Map<String, Value> {
+    let read_label = |(key, value): (String, Value)| Some((key.strip_prefix(LABEL_TAG)?.to_owned(), value));
+    cluster::tags(spec)
+        .into_iter()
+        .filter_map(read_label)
+        .chain(spec.take("nodeLabels", Node::pairs).unwrap_or_default())
+        .collect()
 }
 
 fn is_internal_bastion(cluster: Object<'_>, group: Object<'_>) -> bool {
@@ -185,7 +196,8 @@ fn name(import: &mut Import, object: Object<'_>) -> String {
 
 fn count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u64 {
     let (least, most) = (object.spec.take("minSize", Node::number), object.spec.take("maxSize", Node::number));
-    let count = least.or(most).unwrap_or(default);
+    let default = if object.spec.get("manager").and_then(Node::text).as_deref() == Some("Karpenter") { 0 } else { default };
+    let count = least.unwrap_or(default.min(most.unwrap_or(default)));
     if count == 0 && role == "control-plane" {
         import.note(
             Kind::Differs,

@@ -7,6 +7,7 @@ use super::machines::Named;
 use super::yaml::Node;
 use super::{Import, Kind, Object};
 
+const SPOT_LABEL: &str = "node-role.kubernetes.io/spot-worker";
 const SHARE: &str = "mixedInstancesPolicy.onDemandAboveBase";
 
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, named: &[Named<'_>]) {
@@ -53,7 +54,7 @@ fn scale_group(import: &mut Import, named: &Named<'_>, keys: &mut Map<String, Va
         keys.insert("machine_type".into(), json!(first));
     }
     let obstacle = (named.role != "node").then_some("only workers can be an Auto Scaling group");
-    take_spot(import, object, keys, max, obstacle);
+    take_spot(import, named, keys, max, obstacle);
     if let Some(why) = obstacle {
         for (_, field) in [(max != count, "maxSize"), (types.len() > 1, types_field)].into_iter().filter(|(is_lost, _)| *is_lost)
         {
@@ -83,8 +84,8 @@ fn take_types(spec: &Node) -> (&'static str, Vec<String>) {
 }
 
 /// At no size does the group have fewer On-Demand Instances than with kops.
-fn take_spot(import: &mut Import, object: Object<'_>, keys: &mut Map<String, Value>, max: u64, obstacle: Option<&str>) {
-    let spec = object.spec;
+fn take_spot(import: &mut Import, named: &Named<'_>, keys: &mut Map<String, Value>, max: u64, obstacle: Option<&str>) {
+    let (object, spec) = (named.object, named.object.spec);
     let has_price = spec.take("maxPrice", Node::text).is_some();
     let is_all_spot = has_price && spec.get("mixedInstancesPolicy").is_none();
     let share = spec.take(SHARE, Node::number).unwrap_or(if is_all_spot { 0 } else { 100 }).min(100);
@@ -105,6 +106,11 @@ fn take_spot(import: &mut Import, object: Object<'_>, keys: &mut Map<String, Val
     }
     keys.insert("spot".into(), true.into());
     keys.insert("on_demand_base".into(), (on_demand > 0).then_some(on_demand).into());
+    if named.role == "node" && on_demand == 0 {
+        super::merge_tables(keys, Map::from_iter([("labels".into(), json!({SPOT_LABEL: "true"}))]));
+    } else if named.role == "node" {
+        import.differs(SPOT_LABEL, &format!("Nodes of {} lack this label; select kubewright.io/capacity-type=spot", named.name));
+    }
     if has_price {
         import.note(
             Kind::Differs,

@@ -49,7 +49,7 @@ fn settings_of_the_cluster_reach_their_keys() {
         ("", "/etcd/snapshots_kept_for", json!("90d"), None),
         (yearly, "/etcd/snapshots_kept_for", json!("365d"), None),
         ("etcdClusters: [{manager: {backupInterval: 1h0m0s}}]", "/etcd/snapshot_every", json!("60m"), None),
-        ("etcdClusters: [{name: main}]", "/etcd/volume", json!({"size_gib": 20}), None),
+        ("", "/etcd/volume", json!({"size_gib": 20}), None),
         ("etcdClusters: [{etcdMembers: [{volumeSize: 3}]}]", "/etcd/volume/size_gib", json!(8), DIFFERS),
         ("etcdClusters: [{etcdMembers: [{volumeIops: 3000}, {volumeIops: 4000}]}]", "/etcd/volume/iops", json!(4000), DIFFERS),
         (iam, "/login/bindings", json!([{"group": "kops:masters", "cluster_role": "cluster-admin"}]), DIFFERS),
@@ -76,6 +76,11 @@ fn workers_keep_their_distribution_and_their_on_demand_machines() {
         ("image: kope.io/k8s-1.17-debian-stretch", "image", json!("debian-13"), DIFFERS),
         ("maxSize: 10\n  mixedInstancesPolicy: {onDemandBase: 1, onDemandAboveBase: 50}", "on_demand_base", json!(6), DIFFERS),
         ("maxPrice: '1'\n  instanceMetadata: {httpPutResponseHopLimit: 2}", "metadata_hop_limit", Value::Null, MISSING),
+        ("maxSize: 40", "scale", json!({"min": 2, "max": 40}), None),
+        ("maxSize: 1", "count", json!(1), None),
+        ("maxSize: 40\n  manager: Karpenter", "scale/min", json!(0), MISSING),
+        ("maxPrice: '1'", "labels", json!({"node-role.kubernetes.io/spot-worker": "true"}), DIFFERS),
+        ("cloudLabels: {k8s.io/cluster-autoscaler/node-template/label/tier: gold}", "labels", json!({"tier": "gold"}), None),
         ("minSize: 1\n  maxSize: 3\n  iam: {profile: own}", "scale/max", json!(3), None),
     ] {
         assert_eq!(inspect(&with("", field), &format!("/instance_group/1/{key}")), (value, kind), "{field}");
