@@ -72,8 +72,8 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
     import.differs("Services", "those with `externalIPs` are refused");
     import.differs("StorageClass", "the default is `gp3`; kops-csi-1-21, kops-ssd-1-17, gp2 and default do not exist");
     import.differs(
-        "workers",
-        "with `count`, the next `update --yes` replaces a dead machine; with `scale`, an Auto Scaling group does",
+        "dead machines",
+        "only workers with `scale` replace themselves; run `repair` from a timer for the control plane and groups with `count`",
     );
 }
 

@@ -104,6 +104,10 @@ fn take_spot(import: &mut Import, named: &Named<'_>, keys: &mut Map<String, Valu
         }
         return;
     }
+    if named.role == "control-plane" {
+        let text = "the control plane is On-Demand: after an interruption it would be away until `repair` runs";
+        return import.note(Kind::Differs, object, if has_price { "maxPrice" } else { SHARE }, text);
+    }
     keys.insert("spot".into(), true.into());
     keys.insert("on_demand_base".into(), (on_demand > 0).then_some(on_demand).into());
     if named.role == "node" && on_demand == 0 {

@@ -133,9 +133,11 @@ fn session_manager_is_used_if_all_roles_allow_it() {
 }
 
 #[test]
-fn a_group_that_cannot_scale_keeps_its_spot_instances() {
-    let imported = imported(&format!("{CLUSTER}{}", group("m", "Master", "  maxPrice: '1'\n"))).unwrap();
-    assert_eq!(inspect(&imported, "/instance_group/0/spot"), (json!(true), DIFFERS));
+fn a_bastion_keeps_its_spot_instance_and_the_control_plane_does_not() {
+    for (role, spot) in [("Bastion", json!(true)), ("Master", Value::Null)] {
+        let imported = imported(&(CLUSTER.replace("Public", "Private") + &group("m", role, "  maxPrice: '1'\n"))).unwrap();
+        assert_eq!(inspect(&imported, "/instance_group/0/spot"), (spot, DIFFERS));
+    }
 }
 
 #[test]
