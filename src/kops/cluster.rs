@@ -160,7 +160,7 @@ pub(super) fn reach_without_bastion(import: &mut Import) {
         return import.differs("SSH", "it goes through Session Manager: images need its agent, and you need its plugin");
     }
     let text = "kubewright needs SSH to the private addresses: use a VPN, set ssh.proxy_command, or add a bastion group";
-    import.differs("SSH", text);
+    import.note_general(Kind::Missing, "SSH", text);
 }
 
 pub(super) fn registries(spec: &Node) -> Vec<Value> {

@@ -103,6 +103,7 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
     if role == "bastion" {
         import.note(Kind::Differs, object, "role", "the bastion has a public address instead of a load balancer");
     }
+    note_lost_permissions(import, cluster, object, role);
     let (image, ssh_user) = take_image(import, object);
     let (zones, subnets) = place(import, object, layout, role);
     let is_node = role != "bastion";
@@ -155,6 +156,27 @@ fn take_labels(spec: &Node) -> Map<String, Value> {
 fn is_internal_bastion(cluster: Object<'_>, group: Object<'_>) -> bool {
     let balancer = cluster.spec.get("topology.bastion.loadBalancer.type").and_then(Node::text);
     balancer.is_some_and(|kind| !kind.eq_ignore_ascii_case("public")) || refuses_public_address(group.spec)
+}
+
+fn note_lost_permissions(import: &mut Import, cluster: Object<'_>, object: Object<'_>, role: &str) {
+    let has_profile = object.spec.get("iam.profile").is_some();
+    if role == "control-plane" && has_profile {
+        let text = "its role was made for kops, and may not write etcd's backups; remove instance_profile to get one that does";
+        import.note(Kind::Missing, object, "iam.profile", text);
+    }
+    let has_policies = has_profile || ["iam.node_policies", "iam.node_statements"].iter().any(|key| !import.list(key).is_empty());
+    let has_hops = object.spec.get(HOP_LIMIT).and_then(Node::number) > Some(1);
+    if role == "node" && has_policies && !has_hops && allows_imdsv1(cluster.spec, object.spec) {
+        let text = "with IMDSv1, pods could use the machine's role; here they cannot, so give them [[pod_roles]]";
+        import.note(Kind::Missing, object, "instanceMetadata", text);
+    }
+}
+
+/// That was kops's default before Kubernetes 1.27.
+fn allows_imdsv1(cluster: &Node, group: &Node) -> bool {
+    let read_minor = || cluster.get("kubernetesVersion")?.text()?.rsplit('/').next()?.split('.').nth(1)?.parse::<u32>().ok();
+    let tokens = group.get("instanceMetadata.httpTokens").and_then(Node::text);
+    tokens.map_or_else(|| read_minor().is_some_and(|minor| minor < 27), |tokens| tokens == "optional")
 }
 
 fn take_hop_limit(import: &mut Import, object: Object<'_>, role: &str) -> Option<u64> {

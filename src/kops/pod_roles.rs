@@ -20,7 +20,10 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
     let items = spec.get("iam.serviceAccountExternalPermissions").map(Node::items).unwrap_or_default();
     import.draft.set("pod_roles", Vec::from_iter(items.iter().filter_map(take_role)));
     if import.minor() >= FIRST_MUTATING_MINOR && take_enabled(import, cluster, "podIdentityWebhook").is_some() {
-        import.note(Kind::Differs, cluster, "podIdentityWebhook", "the API server gives the pods of [[pod_roles]] their roles");
+        // Without such roles, the webhook has no other use. Flags may still add some.
+        let kind = if import.list("pod_roles").is_empty() && !import.is_from_flags { Kind::Missing } else { Kind::Differs };
+        let text = "the API server gives the pods of [[pod_roles]] their roles; eks.amazonaws.com/role-arn has no effect";
+        import.note(kind, cluster, "podIdentityWebhook", text);
     }
 }
 
@@ -34,7 +37,8 @@ fn take_issuer(import: &mut Import, cluster: Object<'_>) {
     let bucket = read_bucket(STORE).filter(|name| !name.contains('.') && !secret.iter().flatten().any(|other| other == name));
     // The provider and the documents in the store itself are those of kops's cluster.
     let name = import.draft.get("name").and_then(Value::as_str).unwrap_or_default();
-    let issuer = format!("s3://{}/kubewright/{name}", bucket.as_deref().unwrap_or("your-public-bucket"));
+    // The placeholder is no valid name, because anybody could own a valid one.
+    let issuer = format!("s3://{}/kubewright/{name}", bucket.as_deref().unwrap_or("YOUR_PUBLIC_BUCKET"));
     let text = match bucket {
         Some(_) => format!("the issuer is {issuer}, which has to be public; roles of your own need to trust it"),
         None => {

@@ -139,7 +139,11 @@ pub(super) const CLUSTER: &[Rule] = &[
         OLD,
     ),
     ("kubeControllerManager.", "podEvictionTimeout", missing("Kubernetes has removed it; set lost_nodes.evicted_after")),
-    ("", "kubeAPIServer.image kubeControllerManager.image kubeScheduler.image kubeProxy.image", PINNED),
+    (
+        "",
+        "kubeAPIServer.image kubeControllerManager.image kubeScheduler.image kubeProxy.image",
+        missing("the community's image runs; packages.image_repository names a registry of your own"),
+    ),
     (
         "",
         "kubeAPIServer.* kubeControllerManager.* kubeScheduler.*",

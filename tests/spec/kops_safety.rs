@@ -57,7 +57,7 @@ fn settings_of_the_cluster_reach_their_keys() {
         (oidc, "/login/oidc/0/username_prefix", json!("https://a#"), None),
         (oidc, "/login/oidc/0/groups_prefix", json!(""), None),
         (oidc, "/login/oidc/0/required_claims", json!({"d": "e", "f": "g"}), None),
-        (in_state, "/iam/issuer", json!("s3://your-public-bucket/kubewright/shop.k8s.local"), DIFFERS),
+        (in_state, "/iam/issuer", json!("s3://YOUR_PUBLIC_BUCKET/kubewright/shop.k8s.local"), Some(Kind::Invalid)),
         ("kubeDNS: {stubDomains: {a.corp: [10.0.0.2]}}", "/dns/forward", json!({"a.corp": ["10.0.0.2"]}), None),
         ("certManager: {enabled: true}", "/addons/0/values", json!({"crds": {"enabled": true}}), DIFFERS),
         ("certManager: {enabled: true, managed: false}", "/addons", Value::Null, DIFFERS),
@@ -173,4 +173,27 @@ fn the_release_is_the_nearest_that_has_what_the_spec_needs() {
         assert!(imported.spec.contains(&format!("kubernetes = \"{chosen}")), "{given} {field}");
         assert_eq!(imported.notes.iter().find(|note| note.field == "kubernetesVersion").map(|note| note.kind), kind, "{given}");
     }
+}
+
+fn list_missing(text: &str) -> Vec<String> {
+    imported(text).unwrap().notes.into_iter().filter(|note| note.kind == Kind::Missing).map(|note| note.field).collect()
+}
+
+#[test]
+fn what_no_longer_does_its_job_is_missing() {
+    let with_policy = format!("{CLUSTER}  externalPolicies: {{node: ['arn:aws:iam::aws:policy/a']}}\n{}", group("n", "Node", ""));
+    let webhook = "podIdentityWebhook: {enabled: true}\n  serviceAccountIssuerDiscovery: {discoveryStore: 's3://keys'}";
+    let mapping = "{arn: 'arn:aws:iam::111122223333:role/a', username: 'a:{{SessionName}}', groups: [a]}";
+    for (text, field) in [
+        (CLUSTER.replace("Public", "Private"), "SSH"),
+        (format!("{CLUSTER}  {webhook}"), "podIdentityWebhook"),
+        (format!("{CLUSTER}  kubeAPIServer: {{image: a}}"), "kubeAPIServer.image"),
+        (format!("{CLUSTER}  authentication: {{aws: {{identityMappings: [{mapping}]}}}}"), "authentication.aws.identityMappings"),
+        (format!("{CLUSTER}{}", group("m", "Master", "  iam: {profile: old}")), "iam.profile"),
+        (with_policy.replace("1.33", "1.26"), "instanceMetadata"),
+        (format!("{with_policy}  instanceMetadata: {{httpTokens: optional}}"), "instanceMetadata"),
+    ] {
+        assert_eq!(list_missing(&text), [field], "{text}");
+    }
+    assert!(list_missing(&with_policy).is_empty());
 }
