@@ -95,6 +95,9 @@ fn names(import: &mut Import, cluster: Object<'_>) {
     import.draft.set("name", name);
     let dns = spec.take("topology.dns.type", |node| node.text().filter(|kind| is_among("Public None", kind))).unwrap_or_default();
     let has_dns = dns != "None" && !name.ends_with(".k8s.local");
+    if !has_dns {
+        spec.mark_fields("topology.dns.type");
+    }
     let zone = spec.take("dnsZone", Node::text).filter(|_| has_dns);
     if zone.is_none() && has_dns {
         import.differs(

@@ -32,8 +32,11 @@ pub(super) fn carry_over<'a>(
             "machine_type": "t3.medium", "image": DEFAULT_IMAGE.as_str(),
         }));
     }
-    if layout.is_private && !named.iter().any(|group| group.role == "bastion") {
-        cluster::reach_without_bastion(import);
+    if !named.iter().any(|group| group.role == "bastion") {
+        cluster.spec.mark_fields("externalPolicies.bastion additionalPolicies.bastion");
+        if layout.is_private {
+            cluster::reach_without_bastion(import);
+        }
     }
     runtime(import, cluster, &mut groups);
     for (keys, group) in groups.iter_mut().zip(&named) {

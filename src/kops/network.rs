@@ -68,6 +68,9 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
     };
     let shared = one_in_each_zone(&|subnet| subnet.is_private == has_private_subnets && !subnet.is_utility);
     let (vpc, range) = (spec.take("networkID", Node::text), spec.take("networkCIDR", Node::text));
+    if vpc.is_some() {
+        spec.mark_fields("additionalNetworkCIDRs");
+    }
     ranges(import, cluster, range.as_ref().and_then(|range| range.parse().ok()));
     let draft = &mut import.draft;
     match vpc {

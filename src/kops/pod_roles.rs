@@ -17,6 +17,9 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
         return;
     }
     import.draft.set("features.pod_roles", spec.take("iam.useServiceAccountExternalPermissions", Node::flag));
+    spec.take("serviceAccountIssuerDiscovery.additionalAudiences", |node| {
+        node.texts().filter(|all| *all == ["sts.amazonaws.com"])
+    });
     let items = spec.get("iam.serviceAccountExternalPermissions").map(Node::items).unwrap_or_default();
     import.draft.set("pod_roles", Vec::from_iter(items.iter().filter_map(take_role)));
     if import.minor() >= FIRST_MUTATING_MINOR && take_enabled(import, cluster, "podIdentityWebhook").is_some() {

@@ -101,7 +101,8 @@ pub(super) const CLUSTER: &[Rule] = &[
     ("subnets.", "cidr", differs("new subnets are parts of network.cidr that kubewright chooses")),
     ("subnets.", "egress", missing("new private subnets get NAT gateways with new public addresses; or name existing subnets")),
     ("subnets.", "id", missing("an existing subnet needs its zone, and the Cluster's networkID")),
-    ("", "nonMasqueradeCIDR subnets.ipv6CIDR", missing("there are no IPv6-only clusters")),
+    ("", "nonMasqueradeCIDR", missing("there are no IPv6-only clusters")),
+    ("subnets.", "ipv6CIDR", missing("subnets get IPv6 only with [network.ipv6], which makes the cluster dual-stack")),
     (
         "",
         "additionalNetworkCIDRs subnets.additionalRoutes subnets.publicIP",

@@ -197,3 +197,15 @@ fn what_no_longer_does_its_job_is_missing() {
     }
     assert!(list_missing(&with_policy).is_empty());
 }
+
+#[test]
+fn what_had_no_effect_or_is_so_anyway_is_not_missing() {
+    for field in [
+        "networkID: vpc-0123456789abcdef0\n  additionalNetworkCIDRs: [10.9.0.0/16]",
+        "externalPolicies: {bastion: ['arn:aws:iam::aws:policy/a']}",
+        "serviceAccountIssuerDiscovery: {discoveryStore: 's3://keys', additionalAudiences: [sts.amazonaws.com]}",
+    ] {
+        assert!(list_missing(&format!("{CLUSTER}  {field}")).is_empty(), "{field}");
+    }
+    assert_eq!(inspect(&with("topology: {dns: {type: Private}}", ""), "/api/dns_zone"), (Value::Null, None));
+}
