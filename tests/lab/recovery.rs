@@ -70,6 +70,7 @@ fn recover(cluster: &Cluster<'_>, spec: &Spec, planes: usize, command: &[&str], 
     // The kubelet and the controllers follow the new etcd.
     cluster.kubectl(&["scale", "deployment/steady", "--replicas=5"]);
     cluster.kubectl(&["rollout", "status", "deployment/steady", "--timeout=120s"]);
+    cluster.ok(&["validate", "--network", "--wait", "2m"]).says(&["Pods reach each other"]);
     cluster.assert_no_op();
     done(cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
     account(lab).assert_same_as(&before);
