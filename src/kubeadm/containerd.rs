@@ -42,6 +42,14 @@ pub(super) fn read_settings(machine: &KubeadmMachine, notes: &mut Notes) -> Sett
         if name == "version" || is_listed(OURS, field, value) || (is_sandbox && text(value).starts_with("registry.k8s.io/pause:")) {
             return false;
         }
+        // The default of containerd 1, in a file that containerd 2 reads. Old mirrors get it back below.
+        if field == "registry.config_path" && value == "" {
+            return false;
+        }
+        if field == "cni.bin_dir" && value != "" {
+            let text = "new hosts get their CNI plugins in /opt/cni/bin; link this directory to it there";
+            notes.add(Kind::Differs, host, "containerd cni.bin_dir", text);
+        }
         if name.starts_with("plugins.") && !name.starts_with("plugins.io.containerd.") {
             let text = "it has a name of the file's version 1, so the first update removes it; add it to [containerd] by its present name";
             notes.add(Kind::Missing, host, &format!("containerd {name}"), text);
