@@ -39,6 +39,6 @@ impl Dns {
         merged.requests.entry("cpu".into()).or_insert_with(|| "100m".into());
         merged.requests.entry("memory".into()).or_insert_with(|| "70Mi".into());
         merged.limits.entry("memory".into()).or_insert_with(|| "170Mi".into());
-        merged
+        merged.without_none()
     }
 }

@@ -67,7 +67,7 @@ pub use ports::Ports;
 pub use proxy::Proxy;
 pub use proxy_command::ProxyCommand;
 pub use quorum::Quorum;
-pub use resources::Resources;
+pub use resources::{NO_QUANTITY, Resources};
 pub use role::Role;
 pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
 pub use runtime::{Runtime, RuntimeSources};

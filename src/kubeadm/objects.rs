@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 use super::notes::Notes;
 use super::settings::{Settings, is_listed};
 use super::{KubeadmCluster, defaults, kubelet};
+use crate::cluster::NO_QUANTITY;
+use crate::cluster::dns::Dns;
 use crate::import::Kind;
 use crate::inspect::kubeadm::{COMPONENTS, KubeadmHost, items, parse_yaml, text};
 use crate::spec::Draft;
@@ -65,8 +67,22 @@ fn carry_dns(cluster: &KubeadmCluster, draft: &mut Draft, notes: &mut Notes) {
     if deployment["spec"]["replicas"].as_u64().is_some_and(|replicas| replicas != 2) {
         notes.add(Kind::Differs, "", "dns.replicas", "CoreDNS keeps its own number of replicas, unless you set this key");
     }
-    let mut resources = Settings::of(&deployment["spec"]["template"]["spec"]["containers"][0]["resources"]);
-    resources.retain(|name, value| !is_listed("requests.cpu=100m requests.memory=70Mi limits.memory=170Mi", name, value));
+    let container = &deployment["spec"]["template"]["spec"]["containers"][0];
+    let mut resources = Settings::of(&container["resources"]);
+    for (path, default) in Settings::of(&json!(Dns::default().merge_resources())).0 {
+        match resources.0.get(&path) {
+            Some(own) if *own == default => drop(resources.0.remove(&path)),
+            None if container.is_object() => drop(resources.0.insert(path, NO_QUANTITY.into())),
+            _ => {}
+        }
+    }
+    resources.retain(|name, _| {
+        let has_key = name.ends_with(".cpu") || name.ends_with(".memory");
+        if !has_key {
+            notes.add(Kind::Missing, "", &format!("coredns {name}"), "dns.resources has no key for it");
+        }
+        has_key
+    });
     draft.set("dns.resources", resources.tree());
     if is_edited(&deployment, POD_TEMPLATE) {
         let text = "its pod template was edited; the spec has the resources, and an upgrade overwrites the rest";

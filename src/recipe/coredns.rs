@@ -3,12 +3,14 @@
 #[cfg(test)]
 mod tests;
 
-use serde_json::json;
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
 
 use super::kubeadm::Place;
 use super::steps::{List, MINUTE, Work, body};
 use crate::cluster::dns::{Dns, ROOT_ZONE};
-use crate::cluster::is_default;
+use crate::cluster::{Resources, is_default};
 
 /// The first kubeadm with the patch target `corednsdeployment`.
 const PATCHES_FROM_MINOR: u32 = 31;
@@ -40,7 +42,15 @@ pub(super) fn build_patch(place: Place<'_>) -> Option<String> {
     if !is_read || is_default(&dns.resources) {
         return None;
     }
-    let container = json!({"name": "coredns", "resources": dns.merge_resources()});
+    // In a strategic merge patch, null removes what kubeadm has set.
+    let with_removals = |written: &BTreeMap<String, String>, merged: BTreeMap<String, String>| {
+        Value::from_iter(merged.keys().chain(written.keys()).map(|name| (name, json!(merged.get(name)))))
+    };
+    let Resources { requests, limits } = dns.merge_resources();
+    let resources = json!({
+        "requests": with_removals(&dns.resources.requests, requests), "limits": with_removals(&dns.resources.limits, limits),
+    });
+    let container = json!({"name": "coredns", "resources": resources});
     Some(json!({"spec": {"template": {"spec": {"containers": [container]}}}}).to_string())
 }
 

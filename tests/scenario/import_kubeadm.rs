@@ -1,5 +1,6 @@
 //! `import kubeadm` on what the hosts of real kubeadm clusters have answered.
 
+mod layouts;
 mod refusals;
 mod settings;
 
@@ -72,6 +73,15 @@ impl Site {
         });
     }
 
+    /// Edits an object of the API, as the first host reads it.
+    fn edit_object(&self, name: &str, edit: impl FnOnce(&mut Value)) {
+        self.edit(0, |answer| {
+            let mut object = KubeadmHost::parse(&answer).object(name);
+            edit(&mut object);
+            answer + &write_section(&format!("fact {name}"), &object.to_string())
+        });
+    }
+
     async fn run(&self, more: &str) -> Ran {
         self.desk.run(format!("import kubeadm admin@{} {more}", self.hosts[0].1).trim()).await
     }
@@ -141,14 +151,12 @@ async fn without_the_api_nodes_are_found_in_the_file_of_etcd() {
 #[tokio::test(start_paused = true)]
 async fn labels_taints_and_differences_make_groups() {
     let site = Site::of(GUIDE);
-    site.edit(0, |answer| {
-        let mut nodes = KubeadmHost::parse(&answer).object("nodes");
+    site.edit_object("nodes", |nodes| {
         let node = &mut nodes["items"][2];
         node["metadata"]["labels"] =
             json!({"disk": "ssd", "topology.kubernetes.io/zone": "a", "topology.kubernetes.io/region": "b"});
         node["spec"]["taints"] =
             json!([{"key": "gpu", "effect": "NoSchedule"}, {"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"}]);
-        answer + &write_section("fact nodes", &nodes.to_string())
     });
     site.edit_yaml(2, KUBELET, |config| config["maxPods"] = 50.into());
     let Import { spec, notes, .. } = site.import().await;

@@ -23,7 +23,11 @@ pub(super) const LONGEST: usize = 256 * 1024;
 pub(super) fn of(keys: &FeatureKeys, findings: &mut Findings) -> Option<Features> {
     let resources = keys.resources.as_ref()?.value.0.iter();
     for (name, keys) in resources.clone() {
-        check_limits(&build_resources(&keys.value), &name.span, findings);
+        let written = build_resources(&keys.value);
+        if written != written.clone().without_none() {
+            findings.error(&name.span, Fault::new(Code::Component, "\"none\" is only for dns.resources; remove that key"));
+        }
+        check_limits(&written.without_none(), &name.span, findings);
     }
     Some(Features {
         cloud_controller: value(&keys.cloud_controller)?,

@@ -15,7 +15,7 @@ table! {
         nodes_per_replica: Int<1, 5000> = optional;
         /// With `nodes_per_replica`: the most replicas.
         max_replicas: Int<1, MOST_REPLICAS> = optional;
-        /// Resources of each replica. Default: requests of 100m CPU and 70Mi memory, and a limit of 170Mi memory.
+        /// Resources of each replica. Default: requests of 100m CPU and 70Mi memory, and a limit of 170Mi memory. "none" removes one.
         resources: ResourceKeys = optional;
         /// Name servers by zone, each as `ADDRESS[:PORT]`. The zone "." replaces the machines' own name servers.
         forward: Map<ForwardedZone, List<NameServer>> = default({});

@@ -1,6 +1,7 @@
 //! Kubernetes' quantities of CPU and memory.
 
 use super::texts;
+use crate::cluster::NO_QUANTITY;
 use crate::spec::problem::{Code, Fault};
 use crate::spec::read::Text;
 
@@ -14,11 +15,12 @@ texts! {
 }
 
 fn is_cpu(text: &str) -> bool {
-    text.ends_with(|last: char| last == 'm' || last.is_ascii_digit()) && parse_quantity(text).is_some_and(|cpus| cpus >= 0.001)
+    let has_unit = text.ends_with(|last: char| last == 'm' || last.is_ascii_digit());
+    text == NO_QUANTITY || (has_unit && parse_quantity(text).is_some_and(|cpus| cpus >= 0.001))
 }
 
 fn is_memory(text: &str) -> bool {
-    parse_quantity(text).is_some_and(|bytes| bytes >= LEAST_MEMORY)
+    text == NO_QUANTITY || parse_quantity(text).is_some_and(|bytes| bytes >= LEAST_MEMORY)
 }
 
 /// In CPUs or bytes.
