@@ -5,27 +5,15 @@ use std::collections::BTreeMap;
 use indexmap::IndexMap;
 use serde_json::{Value, json};
 
+use super::labels::{list_topology_keys, read_labels, read_taints, take_group_labels};
 use super::notes::Notes;
-use super::settings::{Settings, is_listed};
-use super::{KubeadmCluster, KubeadmMachine, defaults};
-use crate::cluster::{Host, Marks, Runtime, SshServer};
+use super::settings::Settings;
+use super::{KubeadmCluster, KubeadmMachine};
+use crate::cluster::{Host, Runtime, SshServer};
 use crate::import::Kind;
-use crate::inspect::kubeadm::{items, text};
-use crate::spec::{Draft, is_reserved_label};
+use crate::spec::Draft;
 
 const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane:NoSchedule";
-/// Parts of the keys of labels and taints that controllers set and remove.
-const OF_CONTROLLERS: [&str; 9] = [
-    "feature.node.kubernetes.io/",
-    "nvidia.com/gpu.",
-    "nvidia.com/cuda",
-    "nvidia.com/gfd.",
-    ".kubevirt.io/",
-    "kubevirt.io/schedulable",
-    "node.cilium.io/",
-    "ClusterAutoscaler",
-    "node.cloudprovider.kubernetes.io/",
-];
 
 /// A host, with what the spec has to say about it.
 pub(super) struct Member<'a> {
@@ -83,13 +71,18 @@ pub(super) fn carry_over(cluster: &KubeadmCluster, mut members: Vec<Member<'_>>,
     for member in &members {
         alike.entry(member.describe_group(cluster, notes)).or_default().push(member);
     }
+    let of_drivers = list_topology_keys(cluster);
     let (mut groups, mut counts) = (vec![], BTreeMap::new());
     for (mut group, members) in alike {
         let stem = if group["role"] == "node" { "nodes" } else { "control-plane" };
         let number = *counts.entry(stem).and_modify(|count| *count += 1).or_insert(1);
-        let mut labels = Vec::from_iter(members.iter().map(|member| read_labels(cluster, member.machine, &group, notes)));
+        let mut labels =
+            Vec::from_iter(members.iter().map(|member| read_labels(cluster, member.machine, &group, &of_drivers, notes)));
         group["name"] = if number == 1 { stem.into() } else { format!("{stem}-{number}").into() };
-        group["labels"] = Settings::take_common(&mut labels).tree();
+        group["labels"] = match (&members[..], &mut labels[..]) {
+            ([only], [own]) => take_group_labels(cluster, only, own, notes).tree(),
+            _ => Settings::take_common(&mut labels).tree(),
+        };
         group["hosts"] =
             members.iter().zip(&labels).map(|(member, labels)| describe_host(cluster, member, labels, user)).collect();
         groups.push(group);
@@ -128,62 +121,4 @@ fn describe_bastion(server: &SshServer) -> String {
     let user = server.given_user().map(|user| format!("{user}@")).unwrap_or_default();
     let port = server.given_port().map(|port| format!(":{port}")).unwrap_or_default();
     format!("{user}{}{port}", server.address)
-}
-
-/// Whether a controller owns this label or taint. Then it gets a note.
-fn is_left_to_controller(host: &str, key: &str, notes: &mut Notes) -> bool {
-    let Some(part) = OF_CONTROLLERS.iter().find(|part| key.contains(**part)) else { return false };
-    notes.add(
-        Kind::Differs,
-        host,
-        &format!("labels and taints with {part}"),
-        "they stay on the Node, and are left to their controller",
-    );
-    true
-}
-
-fn read_labels(cluster: &KubeadmCluster, machine: &KubeadmMachine, group: &Value, notes: &mut Notes) -> Settings {
-    let host = &machine.name;
-    let mut labels = Settings::of(&cluster.node(host)["metadata"]["labels"]);
-    if cluster.nodes.is_none() {
-        let flag = machine.read.kubelet_flags().remove("node-labels").unwrap_or_default();
-        flag.split(',').filter_map(|label| label.split_once('=')).for_each(|(key, value)| labels.set(&[key], value));
-    }
-    labels.retain(|key, value| {
-        if key == Marks::EXCLUDED && machine.read.is_control_plane() {
-            if group["run_workloads"] == true {
-                notes.add(
-                    Kind::Differs,
-                    host,
-                    key,
-                    "this label stays on the Node; new hosts of a group with run_workloads do not get it",
-                );
-            }
-            return false;
-        }
-        if is_listed(defaults::LABELS, key, value) || key == Host::ZONE || is_left_to_controller(host, key, notes) {
-            return false;
-        }
-        if is_reserved_label(key) {
-            notes.add(Kind::Differs, host, key, "a spec cannot set this label; it stays on the Node");
-        }
-        !is_reserved_label(key)
-    });
-    labels
-}
-
-fn read_taints(cluster: &KubeadmCluster, machine: &KubeadmMachine, notes: &mut Notes) -> Vec<String> {
-    let spec = &cluster.node(&machine.name)["spec"];
-    if spec["unschedulable"] == true {
-        notes.add(Kind::Differs, &machine.name, "cordon", "the Node is cordoned, which a spec does not record");
-    }
-    let mut taints = vec![];
-    for taint in items(&spec["taints"]) {
-        let [key, value, effect] = ["key", "value", "effect"].map(|field| text(&taint[field]));
-        if !key.starts_with("node.kubernetes.io/") && !is_left_to_controller(&machine.name, key, notes) {
-            taints.push(if value.is_empty() { format!("{key}:{effect}") } else { format!("{key}={value}:{effect}") });
-        }
-    }
-    taints.sort();
-    taints
 }

@@ -10,6 +10,7 @@ mod groups;
 mod hardening;
 mod hosts;
 mod kubelet;
+mod labels;
 mod notes;
 mod objects;
 mod pod_patch;
