@@ -3,11 +3,12 @@
 #![allow(clippy::indexing_slicing, reason = "a JSON value that lacks a key or an index reads as null")]
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use ipnet::Ipv4Net;
 use serde_json::Value;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
@@ -98,6 +99,21 @@ impl KubeadmHost {
 
     fn find_login(&self, key: &str) -> Option<&str> {
         self.fact("kubelet_login").lines().find_map(|line| Some(line.trim().strip_prefix(key)?.trim_matches([' ', '"'])))
+    }
+
+    /// The interface that has this address, and its network.
+    pub fn find_link(&self, address: &str) -> Option<(&str, Ipv4Net)> {
+        self.fact("addresses").lines().find_map(|line| {
+            let [_, interface, _, own, ..] = Vec::from_iter(line.split_whitespace())[..] else { return None };
+            // A point-to-point link has no prefix length.
+            let network = own.parse().or_else(|_| own.parse::<Ipv4Addr>().map(Ipv4Net::from)).ok()?;
+            (network.addr().to_string() == address).then_some((interface, network.trunc()))
+        })
+    }
+
+    /// `field` is `dev` or `src`.
+    pub fn default_route(&self, field: &str) -> Option<&str> {
+        self.fact("route").split_whitespace().skip_while(|word| *word != field).nth(1)
     }
 
     pub fn manifest(&self, component: &str) -> Option<&Value> {

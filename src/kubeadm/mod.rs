@@ -11,6 +11,7 @@ mod hardening;
 mod hosts;
 mod kubelet;
 mod labels;
+mod network;
 mod notes;
 mod objects;
 mod pod_patch;
@@ -113,12 +114,12 @@ impl KubeadmCluster {
     /// The address at which the other hosts reach it.
     pub fn private_address(&self, machine: &KubeadmMachine) -> Option<String> {
         let KubeadmMachine { name, read, .. } = machine;
-        let is_own = |(node, address): &(&str, &str)| node == name && read.fact("addresses").contains(&format!(" {address}/"));
+        let is_own = |(node, address): &(&str, &str)| node == name && read.find_link(address).is_some();
         read.flag(API_SERVER, "advertise-address")
             .or_else(|| self.find_node_address(name, "InternalIP"))
             .or_else(|| read.kubelet_flags().remove("node-ip"))
             .or_else(|| self.list_stored_nodes().find(is_own).map(|(_, address)| address.into()))
-            .or_else(|| read.fact("route").split_whitespace().skip_while(|word| *word != "src").nth(1).map(str::to_owned))
+            .or_else(|| read.default_route("src").map(str::to_owned))
     }
 }
 

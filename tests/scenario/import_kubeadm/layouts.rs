@@ -44,3 +44,25 @@ async fn a_label_that_identifies_a_node_is_no_label_of_its_group() {
     assert_eq!((&group["labels"], &group["hosts"][0]["labels"]), (&json!({"disk": "ssd"}), &own));
     assert!(notes.contains("left to its CSI driver") && notes.contains("new hosts of its group get disk"), "{notes}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_vpn_and_an_endpoint_on_the_loopback_interface_are_recognized() {
+    let site = Site::of(COMPANY);
+    let endpoint = site.import().await.spec["api"]["endpoint"].as_str().unwrap().to_owned();
+    for (index, (_, address)) in COMPANY.iter().enumerate() {
+        site.replace(index, &endpoint, "10.9.9.9:6443");
+        site.set(
+            index,
+            "fact addresses",
+            &format!("1: lo inet 10.9.9.9/32 scope host lo\n3: wg0 inet {address}/24 scope global wg0"),
+        );
+        site.set(index, "fact vpn_units", "wg-quick@wg0.service loaded active exited WireGuard");
+    }
+    let Import { spec, .. } = site.import().await;
+    let found = json!([spec["api"]["loopback"], spec["network"]["interface"], spec["network"]["after"]]);
+    assert_eq!(found, json!([true, "wg0", ["wg-quick@wg0.service"]]));
+
+    site.set(2, "fact addresses", "3: tun0 inet 192.168.2.13 peer 192.168.2.1/32 scope global tun0");
+    let Import { spec, notes, .. } = site.import().await;
+    assert!(spec["api"]["loopback"].is_null() && notes.contains("give each new host its private_address"), "{notes}");
+}
