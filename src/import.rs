@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use crate::spec::{self, Draft, Severity, SpecFiles};
+use crate::spec::{self, Code, Draft, Severity, SpecFiles};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -43,6 +43,9 @@ impl Note {
 pub struct Imported {
     pub spec: String,
     pub notes: Vec<Note>,
+    /// Why the spec does not load. Each has a note too.
+    #[serde(skip)]
+    pub errors: Vec<(Code, String)>,
 }
 
 impl Imported {
@@ -51,14 +54,16 @@ impl Imported {
         let spec = draft.text();
         let problems =
             spec::load(Path::new("spec"), spec.as_bytes(), Path::new("/"), &AnyFiles(draft)).err().map(|problems| problems.list);
+        let mut errors = vec![];
         for problem in problems.into_iter().flatten().filter(|problem| problem.severity == Severity::Error) {
+            errors.push((problem.code, problem.message.clone()));
             let text = problem.help.iter().fold(problem.message, |message, help| format!("{message}; {help}"));
             let line = problem.place.map(|place| place.line as u64);
             notes.push(Note { line, ..Note::new(Kind::Invalid, "spec", text) });
         }
         notes.sort_by_key(|note| (note.kind, note.file.is_none(), note.file.clone(), note.line));
         notes.dedup();
-        Self { spec, notes }
+        Self { spec, notes, errors }
     }
 }
 

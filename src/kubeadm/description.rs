@@ -47,6 +47,9 @@ pub fn describe(cluster: &KubeadmCluster, options: &Options) -> Imported {
     objects::carry_over(cluster, &mut draft, &mut notes);
     draft.set("registries", containerd::list_registries(cluster, &mut notes));
     hosts::carry_over(cluster, options.bundle.as_deref(), &mut draft, &mut notes);
+    for (subject, text) in super::list_limits(cluster, cluster.pod_range()) {
+        notes.add(Kind::Differs, "", subject, &text);
+    }
     hardening::turn_off(cluster, &name, &mut draft, &mut notes);
     Imported::check(&draft, notes.into_list())
 }

@@ -11,6 +11,7 @@ mod hardening;
 mod hosts;
 mod kubelet;
 mod labels;
+mod limits;
 mod network;
 mod notes;
 mod objects;
@@ -28,7 +29,8 @@ use crate::inspect::kubeadm::{API_SERVER, KubeadmHost, items, text};
 
 pub use comparison::compare_with_spec;
 pub use description::{Options, SILENT_API, describe};
-pub use refusals::list_refusals;
+pub use limits::list_limits;
+pub use refusals::{list_refusals, list_unloadable};
 
 #[derive(Clone)]
 pub struct KubeadmMachine {
@@ -66,6 +68,11 @@ impl KubeadmCluster {
     /// Null if it is not known.
     fn node(&self, name: &str) -> &Value {
         self.nodes.as_ref().and_then(|nodes| nodes.get(name)).unwrap_or(&Value::Null)
+    }
+
+    /// Whether the kubelet of this Node has stopped reporting.
+    pub fn is_dead(&self, name: &str) -> bool {
+        items(&self.node(name)["status"]["conditions"]).iter().any(|one| one["type"] == "Ready" && one["status"] == "Unknown")
     }
 
     /// That of the newest API server.

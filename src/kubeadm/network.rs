@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::KubeadmCluster;
 use super::groups::Member;
 use super::notes::Notes;
+use crate::cluster::ranges::{free_range, overlap};
 use crate::import::Kind;
 use crate::inspect::kubeadm::{KubeadmHost, MANIFESTS, items, text};
 use crate::spec::Draft;
@@ -13,7 +14,9 @@ pub(super) fn carry_ranges(cluster: &KubeadmCluster, draft: &mut Draft, notes: &
     draft.set("network.cni", "none");
     draft.comment("network.cni", "the pod network stays yours");
     draft.set("network.services", cluster.service_range().map(|range| range.to_string()));
-    draft.set("network.pods", cluster.pod_range().map_or_else(|| "10.244.0.0/16".into(), |range| range.to_string()));
+    let taken = Vec::from_iter(cluster.list_host_networks().into_iter().chain(cluster.service_range()));
+    let usual = "10.244.0.0/16".parse().ok().filter(|usual| !taken.iter().any(|range| overlap(*range, *usual)));
+    draft.set("network.pods", cluster.pod_range().or(usual).or_else(|| free_range(&taken, 16)).map(|range| range.to_string()));
     if cluster.pod_range().is_none() {
         draft.set("network.node_cidrs", false);
         let text = "kubeadm does not know the pods' range, so this is a placeholder; set it to your pod network's range before you adopt";

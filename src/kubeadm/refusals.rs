@@ -6,9 +6,11 @@ use super::{KubeadmCluster, KubeadmMachine, join_names};
 use crate::clean;
 use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
+use crate::import::Imported;
 use crate::inspect::kubeadm::{
     API_SERVER, COMPONENTS, CONTROLLER_MANAGER, KUBELET_CONFIG, KubeadmHost, MANIFESTS, parse_yaml, text,
 };
+use crate::spec::Code;
 
 const MOVE: &str = "create a new cluster with kubewright, and move the workloads there";
 const MANAGED: &str = "the provider runs the control plane of a managed cluster, and keeps its keys";
@@ -59,6 +61,23 @@ pub fn list_refusals(cluster: &KubeadmCluster, own_identity: Option<&str>) -> Ve
     }
     all.extend(check_agreement(cluster));
     all
+}
+
+/// The errors of an imported spec that no edit can fix, because `adopt` would demand the cluster's own value back.
+pub fn list_unloadable(imported: &Imported) -> Vec<Diagnostic> {
+    let explain = |(code, message): &(Code, String)| {
+        let next = match code {
+            Code::Cidr | Code::CidrSize | Code::CidrOverlap => format!("a running cluster keeps its ranges, so {MOVE}"),
+            Code::Quorum => "remove control-plane nodes with kubeadm first".into(),
+            // A shorter name of the group fixes that one.
+            Code::Host if !message.contains("names of group and host") => {
+                "reset that node, and join it again with kubeadm under another name or address".into()
+            }
+            _ => return None,
+        };
+        Some(refuse("the cluster cannot be adopted, because no spec can describe it", message, &next))
+    };
+    imported.errors.iter().filter_map(explain).collect()
 }
 
 /// A reason that several hosts share is given once.

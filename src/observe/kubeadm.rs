@@ -66,7 +66,14 @@ pub async fn discover_hosts(env: &Env, given: &Cluster) -> Result<KubeadmCluster
     let explain = |name: String| {
         let absent = Diagnostic::new(format!("Node {} is at none of its addresses", clean::line(&name)));
         let other_way = "if it has another address or login, add it to the command as USER@HOST; if it is gone, delete its Node";
-        failures.remove(&name).unwrap_or(absent).row("hint", other_way)
+        let failure = failures.remove(&name).unwrap_or(absent);
+        match cluster.is_dead(&name) {
+            true => failure.next(format!(
+                "its kubelet is silent too, so start the machine; if it is gone for good:  kubectl delete node {}",
+                crate::shell::word(clean::line(&name))
+            )),
+            false => failure.row("hint", other_way),
+        }
     };
     let errors: Vec<Diagnostic> = cluster.list_unread().into_keys().map(explain).collect();
     // Without the API, a Node that cannot be read may have been deleted. It gets a note.

@@ -10,7 +10,7 @@ use crate::cli::spec_files::{self, OwnFiles};
 use crate::cli::ssh_key::Key;
 use crate::cluster::Cluster;
 use crate::diagnostic::Diagnostic;
-use crate::kubeadm::{Options, describe, list_refusals};
+use crate::kubeadm::{Options, describe, list_refusals, list_unloadable};
 use crate::observe::kubeadm::discover_hosts;
 use crate::report::exit;
 use crate::run::Here;
@@ -33,7 +33,12 @@ pub async fn run(session: &Session<'_>, args: ImportKubeadmArgs) -> Result<u8, R
     if !refusals.is_empty() {
         return Ok(complain(session, refusals, exit::REFUSED));
     }
-    super::import::show(session, &describe(&cluster, &options), Suggest::Adopt.unnamed().option("-f", "FILE"))
+    let imported = describe(&cluster, &options);
+    let refusals = list_unloadable(&imported);
+    if !refusals.is_empty() {
+        return Ok(complain(session, refusals, exit::REFUSED));
+    }
+    super::import::show(session, &imported, Suggest::Adopt.unnamed().option("-f", "FILE"))
 }
 
 fn complain(session: &Session<'_>, errors: Vec<Diagnostic>, code: u8) -> u8 {

@@ -10,9 +10,11 @@ use crate::cloud::none::NoAccount;
 use crate::cluster::{Cluster, InstanceGroup, Marks, Taint};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
-use crate::import::Kind;
+use crate::import::{Kind, Note};
 use crate::inspect::Query;
-use crate::kubeadm::{KubeadmCluster, Options, SILENT_API, compare_with_spec, describe, list_refusals};
+use crate::kubeadm::{
+    KubeadmCluster, Options, SILENT_API, compare_with_spec, describe, list_limits, list_refusals, list_unloadable,
+};
 use crate::observe::hosts::{HostReport, ask, compare_settings};
 use crate::observe::kubeadm::read_hosts;
 use crate::pki::Pki;
@@ -41,6 +43,8 @@ pub(super) async fn survey_cluster(
     let owner = begun.and(stored.as_ref()).map(|pki| identity(cluster, pki)).transpose().map_err(OperationError::Failed)?;
     let found = read_hosts(env, cluster).await.map_err(OperationError::Refused)?;
     refuse_any(list_refusals(&found, owner.as_deref()))?;
+    let imported = describe(&found, &Options::default());
+    refuse_any(list_unloadable(&imported))?;
     refuse_any(compare_with_spec(&found, cluster))?;
 
     let (_, account) = env.account_of(&cluster.platform, cluster.region()).await?;
@@ -66,7 +70,9 @@ pub(super) async fn survey_cluster(
 
     let is_api_silent = seen.values().any(|host| host.is_api_silent);
     warnings.extend(is_api_silent.then(|| "the API does not answer, so check yourself that the spec has every Node".into()));
-    warnings.extend(list_missing(&found));
+    warnings.extend(list_missing(imported.notes));
+    warnings
+        .extend(list_limits(&found, Some(cluster.network.pods)).into_iter().map(|(subject, text)| format!("{subject}: {text}")));
     let adoption = Adoption {
         cluster: cluster.name.clone(),
         state: store.location(),
@@ -80,8 +86,7 @@ pub(super) async fn survey_cluster(
 }
 
 /// Whoever adopts may not have seen the notes of the import.
-fn list_missing(found: &KubeadmCluster) -> Option<String> {
-    let notes = describe(found, &Options::default()).notes;
+fn list_missing(notes: Vec<Note>) -> Option<String> {
     let missing = notes.into_iter().filter(|note| note.kind == Kind::Missing && note.field != SILENT_API);
     let fields = Vec::from_iter(missing.map(|note| note.field));
     (!fields.is_empty())

@@ -1,10 +1,11 @@
 //! Sizes and overlaps of the cluster's networks.
 
+use crate::cluster::Cni;
 use crate::cluster::ranges::{free_range, overlap};
 use ipnet::Ipv4Net;
 
 use crate::spec::file::{NetworkKeys, SpecFile};
-use crate::spec::place::{At, Span};
+use crate::spec::place::{At, Span, value};
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::table::Ground;
 use crate::spec::values::net::Cidr;
@@ -53,6 +54,8 @@ fn nets(network: &NetworkKeys, ground: Ground) -> [Net<'_>; 3] {
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     let Some(network) = &spec.network else { return };
     let network = &network.value;
+    // Adopted clusters may have their Services inside of the pods' range. The controller manager gives that part to no Node.
+    let may_nest = findings.ground == Ground::Hosts && value(&network.cni) == Some(Cni::None);
     let mut earlier: Vec<(&str, Ipv4Net, Span)> = Vec::new();
     for net in nets(network, findings.ground) {
         let Some(Cidr(cidr)) = net.key.as_ref().map(|at| at.value) else { continue };
@@ -69,7 +72,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
             findings.error(&span, with_free_range(fault, network, &net, cidr));
         }
         for (other, other_cidr, other_span) in &earlier {
-            if overlap(cidr, *other_cidr) {
+            if overlap(cidr, *other_cidr) && !(may_nest && other_cidr.contains(&cidr) && *other_cidr != cidr) {
                 let message = format!("{} {cidr} overlap {other} {other_cidr}", net.words);
                 let fault = with_free_range(Fault::new(Code::CidrOverlap, message), network, &net, cidr);
                 // A default stands at its table; point at what was written, whichever of the two that is.

@@ -66,3 +66,23 @@ async fn a_vpn_and_an_endpoint_on_the_loopback_interface_are_recognized() {
     let Import { spec, notes, .. } = site.import().await;
     assert!(spec["api"]["loopback"].is_null() && notes.contains("give each new host its private_address"), "{notes}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn ranges_are_adopted_with_their_limits_or_refused_once() {
+    for (pods, code, words) in [
+        ("10.0.0.0/8", 0, "overlaps the hosts' network"),
+        ("10.244.0.0/23", 0, "the cluster cannot grow"),
+        ("10.100.0.0/16", 5, "keeps its ranges"),
+        ("10.244.0.0/25", 5, "keeps its ranges"),
+    ] {
+        let desk = Desk::new();
+        let nodes = &desk.world.nodes.inner;
+        nodes.install_kubeadm(&[("h1", "10.1.0.1")], &[("h2", "10.1.0.2")]);
+        let usual = desk.run("import kubeadm 10.1.0.1").await.expect(0).out;
+        let link = write_section("fact addresses", "2: eth0 inet 10.1.0.1/24 scope global eth0");
+        nodes.edit_kubeadm("10.1.0.1", |answer| answer.replace("10.244.0.0/16", pods) + &link);
+        let ran = desk.run("import kubeadm 10.1.0.1").await.expect(code).says(&[words]).silent_about("for example");
+        let spec = desk.world.spec(if code == 0 { &ran.out } else { &usual });
+        let _ = desk.run(&format!("adopt -f {spec}")).await.expect(code).says(&[words]).silent_about("set it to");
+    }
+}
