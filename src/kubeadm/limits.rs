@@ -26,6 +26,10 @@ pub fn list_limits(cluster: &KubeadmCluster, pods: Option<Ipv4Net>) -> Vec<(&'st
         let text = "the control plane has one; add a new host's address to each NO_PROXY of the spec first, and give it [proxy]";
         limits.push(("proxy", text.into()));
     }
+    if cluster.control_planes().any(|machine| machine.read.fact("etcd_v2_keys") == "yes") {
+        limits
+            .push(("etcd", "its v2 store has keys, which stop the upgrade to 1.34; docs/adopt.md says how to drop them".into()));
+    }
     limits
 }
 

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{KubeadmCluster, KubeadmMachine, join_names};
 use crate::clean;
-use crate::cluster::KubernetesVersion;
+use crate::cluster::policy::{EtcdVersion, etcd_version};
+use crate::cluster::{KubernetesVersion, policy};
 use crate::diagnostic::Diagnostic;
 use crate::import::Imported;
 use crate::inspect::kubeadm::{
@@ -125,6 +126,7 @@ fn check_control_plane(machine: &KubeadmMachine) -> Vec<Diagnostic> {
     }
     let mut all = [check_keys(host), check_flags(machine)].concat();
     all.extend(check_encryption(host));
+    all.extend(check_etcd_version(host));
     for (path, content) in host.files_below(MANIFESTS) {
         if COMPONENTS.iter().any(|name| path == format!("{MANIFESTS}{name}.yaml")) {
             continue;
@@ -187,6 +189,27 @@ fn check_flags(machine: &KubeadmMachine) -> Vec<Diagnostic> {
         all.push(refuse("the cluster uses IPv6 or dual stack", "kubewright adopts only IPv4 clusters", MOVE));
     }
     all
+}
+
+/// The first update keeps etcd's image, under the flags and probes that kubeadm writes for its own.
+fn check_etcd_version(host: &KubeadmHost) -> Option<Diagnostic> {
+    /// From this minor on, kubeadm probes `/livez` and `/readyz`, which etcd has from this release on.
+    const NEW_PROBES: (u32, EtcdVersion) = (31, (3, 5, 11));
+    let kubernetes = host.version(API_SERVER).filter(|version| KubernetesVersion::SUPPORTED_MINORS.contains(&version.minor))?;
+    let (_, tag) = text(&host.container("etcd")["image"]).split('@').next()?.rsplit_once(':')?;
+    let expected = policy(kubernetes).etcd;
+    let (has, wanted) = (etcd_version(tag.trim_start_matches('v'))?, etcd_version(expected)?);
+    if has.1 == wanted.1 && (kubernetes.minor < NEW_PROBES.0 || has >= NEW_PROBES.1) {
+        return None;
+    }
+    let next = match has > wanted {
+        true => "upgrade Kubernetes with kubeadm first, to a minor that has this etcd",
+        false => {
+            "remove etcd's imageTag from the ConfigMap kubeadm-config, and repeat `kubeadm upgrade` with --etcd-upgrade=true"
+        }
+    };
+    let why = format!("kubeadm writes the flags and probes of etcd {expected}, with which this one may not stay up");
+    Some(refuse(format!("etcd {tag} does not suit Kubernetes {kubernetes}"), &why, next))
 }
 
 fn check_encryption(host: &KubeadmHost) -> Option<Diagnostic> {

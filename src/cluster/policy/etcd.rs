@@ -17,10 +17,10 @@ pub struct Bridge {
     pub needs_raft_snapshot: bool,
 }
 
-/// Sources: etcd.io/blog/2025/zombie_members_upgrade and etcd.io/docs/v3.7/upgrades/upgrade_3_7.
+/// Sources: etcd.io/blog/2025/zombie_members_upgrade, and the guides at etcd.io/docs/v3.7/upgrades.
 const BRIDGES: [Bridge; 2] = [
     Bridge {
-        least: (3, 5, 26),
+        least: (3, 5, 32),
         tag: ETCD_BEFORE_UPGRADE.for_minor(34).version,
         or: "members that were removed may come back",
         needs_raft_snapshot: false,

@@ -33,6 +33,8 @@ async fn one_host_is_enough_for_a_refusal() {
             "second manifest",
         ),
         ("/run/containerd/containerd.sock", "/run/other.sock", "runtime is not known"),
+        ("etcd:3.6.5-0", "etcd:3.5.24-0", "--etcd-upgrade=true"),
+        ("etcd:3.6.5-0", "etcd:v3.7.0", "to a minor that has this etcd"),
         ("/usr/bin/kubelet", "/opt/bin/kubelet", "/opt/bin/kubelet"),
     ] {
         let site = Site::of(COMPANY);

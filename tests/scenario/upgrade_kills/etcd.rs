@@ -13,7 +13,7 @@ use crate::support::sweep::sample;
 use crate::support::world::*;
 
 /// Hops that bring the next minor of etcd, with the oldest patch that they may be begun from, as etcd's own pages name it.
-const CROSSINGS: [(&str, &str, EtcdVersion); 2] = [("1.33.13", "1.34.13", (3, 5, 26)), ("1.36.8", "1.37.4", (3, 6, 11))];
+const CROSSINGS: [(&str, &str, EtcdVersion); 2] = [("1.33.13", "1.34.13", (3, 5, 32)), ("1.36.8", "1.37.4", (3, 6, 11))];
 
 fn ha(version: &str) -> String {
     HA.replace("1.34.2", version).replace("count = 4", "count = 1")
@@ -126,7 +126,7 @@ async fn a_bundle_without_the_image_stops_the_hop_and_force_goes_on_without_it()
     let args = ["upgrade", "--to", to, "--bundle", &new];
     let begun = world.nodes.inner.asked().len();
     let says =
-        ["etcd 3.5.24 needs 3.5.26 or newer", "has no image of that", "add an archive of registry.k8s.io/etcd:3.5.", "--force"];
+        ["etcd 3.5.24 needs 3.5.32 or newer", "has no image of that", "add an archive of registry.k8s.io/etcd:3.5.", "--force"];
     let _ = world.run(&args).await.expect(5).says(&says);
     let _ = world.run(&[&args[..], &["--yes"]].concat()).await.expect(1).says(&says);
     assert_eq!(world.nodes.inner.asked().len(), begun, "nothing was begun");
@@ -136,8 +136,8 @@ async fn a_bundle_without_the_image_stops_the_hop_and_force_goes_on_without_it()
     let _ = world.run(&forced).await.expect(0).says(&says).silent_about("patch etcd");
 
     // What it names is enough, and so is another patch that will do.
-    bundle(&root.join("new"), to, &["3.6.5-0", "3.5.27-0"]);
-    let _ = world.run(&args).await.expect(0).says(&["etcd: 3.5.24 -> 3.5.27-0 first"]);
+    bundle(&root.join("new"), to, &["3.6.5-0", "3.5.33-0"]);
+    let _ = world.run(&args).await.expect(0).says(&["etcd: 3.5.24 -> 3.5.33-0 first"]);
     let _ = world.run(&[&args[..], &["--yes"]].concat()).await.expect(0);
     assert_eq!(patched(&world.nodes.inner.asked(), least).len(), 3);
 }
