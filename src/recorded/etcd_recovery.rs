@@ -75,3 +75,12 @@ impl State {
         self.etcd_recovery = Some(EtcdRecovery { source, members, restored, has_started: false });
     }
 }
+
+impl super::State {
+    /// Makes the next plan give this machine its settings again.
+    pub fn repeat_settings(&mut self, slot: &str) {
+        if let Some(told) = self.nodes.get_mut(slot).and_then(|node| node.settings.as_mut()) {
+            told.live = crate::desired::AppliedDigest::Begun;
+        }
+    }
+}

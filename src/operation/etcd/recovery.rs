@@ -128,7 +128,7 @@ pub(in crate::operation) async fn finish(
     let state = recorder.state();
     let Some(recovery) = state.etcd_recovery.as_ref().filter(|_| !run.stop.is_cancelled()) else { return Ok(()) };
     let caught_up = match recovery.restored.as_ref().filter(|_| recovery.has_started) {
-        Some(restored) => Box::pin(catch_up(run, &state.cluster, &restored.snapshot)).await,
+        Some(restored) => Box::pin(catch_up(run, recorder, &state.cluster, &restored.snapshot)).await,
         None => Ok(()),
     };
     // Otherwise the report has a failure of the plan, which says more.
@@ -139,7 +139,7 @@ pub(in crate::operation) async fn finish(
     Ok(())
 }
 
-async fn catch_up(run: &LockedRun<'_>, name: &str, id: &str) -> Result<(), OperationError> {
+async fn catch_up(run: &LockedRun<'_>, recorder: &Recorder, name: &str, id: &str) -> Result<(), OperationError> {
     let site = open_within_update(&run.env, name).await?;
     let snapshot = match find_snapshot(&site.store, &site.state, id).await {
         // The schedule may have deleted it since.
@@ -152,7 +152,10 @@ async fn catch_up(run: &LockedRun<'_>, name: &str, id: &str) -> Result<(), Opera
             site.run(run, NodeTask::Rekey, slot).await?;
         }
     }
-    Restoring { locked: run, site: &site, snapshot: &snapshot }.catch_up().await?;
+    let caught_up = Restoring { locked: run, site: &site, snapshot: &snapshot }.catch_up().await?;
+    if let Some(slot) = caught_up.unconfigured {
+        recorder.update(|state| state.repeat_settings(&slot)).await?;
+    }
     // The API servers of an external etcd may still be stopped by that restore.
     if !site.fleet.cluster.has_etcd_apart() && site.store.restore().await?.is_some_and(|begun| begun.snapshot == id) {
         run.lock.check().await?;

@@ -221,8 +221,14 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     if let Some(slot) = servers.first() {
         site.run(&locked, NodeTask::Point, slot).await?;
     }
-    let [removed, registered, unready] = run.catch_up().await?;
+    let CaughtUp { removed, registered, unready, unconfigured } = run.catch_up().await?;
     locked.lock.check().await?;
+    if let Some(slot) = unconfigured
+        && let Some(mut held) = site.store.load().await?
+    {
+        held.state.repeat_settings(&slot);
+        site.store.save(&mut held).await?;
+    }
     site.store.set_restore(None).await?;
     outdate_copies(&site.store, locked.lock).await?;
     Ok(RestoreReport {
@@ -238,6 +244,14 @@ async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<R
     })
 }
 
+pub(super) struct CaughtUp {
+    removed: Vec<String>,
+    registered: Vec<String>,
+    unready: Vec<String>,
+    /// The slot that could not give the cluster today's settings.
+    pub unconfigured: Option<String>,
+}
+
 pub(super) struct Restoring<'a> {
     pub locked: &'a LockedRun<'a>,
     pub site: &'a LiveCluster,
@@ -245,16 +259,16 @@ pub(super) struct Restoring<'a> {
 }
 
 impl Restoring<'_> {
-    /// Brings the restored objects in line with today's machines and spec. Returns the removed, registered and unready Nodes.
-    pub async fn catch_up(&self) -> Result<[Vec<String>; 3], OperationError> {
+    /// Brings the restored objects in line with today's machines and spec.
+    pub async fn catch_up(&self) -> Result<CaughtUp, OperationError> {
         let (removed, mut registered) = self.nodes().await?;
         self.cas().await?;
         let scaled = self.register_scaled().await?;
         let unready = self.settled(&scaled).await;
         registered.extend(scaled);
-        self.settings().await;
+        let unconfigured = self.settings().await;
         self.addons().await;
-        Ok([removed, registered, unready])
+        Ok(CaughtUp { removed, registered, unready, unconfigured })
     }
 
     /// Records what is done next, unless the run is to stop.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::NodeRow;
 use crate::cluster::Cni;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{AddOn, CLOCK_LIMIT, SeenPod, Vitals};
+use crate::inspect::{AddOn, CLOCK_LIMIT, SeenNode, SeenPod, Vitals};
 
 /// Namespaces of what kubewright installs: kubeadm's pods, and those of pod networks.
 const SYSTEM: [&str; 2] = ["kube-system", "kube-flannel"];
@@ -41,6 +41,17 @@ pub fn network(cni: Cni) -> Option<(&'static str, &'static str)> {
 pub fn odd_lease(vitals: &Vitals, node: &str) -> Option<f64> {
     let age = vitals.leases.iter().find(|lease| lease.node == node)?.age;
     (!(-CLOCK_LIMIT..=LATE).contains(&age)).then_some(age)
+}
+
+pub fn warn_of_nodes(seen: &[SeenNode], rows: &[NodeRow]) -> Vec<String> {
+    let known = BTreeSet::from_iter(rows.iter().map(NodeRow::node));
+    let warn = |node: &SeenNode| match &node.name {
+        name if !node.ready && !known.contains(name.as_str()) => {
+            Some(format!("the Node {name} is not Ready, and is no machine of the spec; delete it if its machine is gone"))
+        }
+        name => node.unschedulable.then(|| format!("the Node {name} is cordoned, and takes no new pods")),
+    };
+    seen.iter().filter_map(warn).collect()
 }
 
 impl Seen<'_> {

@@ -214,8 +214,7 @@ impl Examination<'_> {
                     rows = self.rows(Some(&seen));
                     let are_reserved = seen.len() >= rows.len().max(1) && seen.iter().all(|node| node.is_reserved);
                     warnings.extend((are_reserved && !self.state.model.scales()).then(|| NO_WORKLOADS.to_owned()));
-                    let cordoned = seen.iter().filter(|node| node.unschedulable);
-                    warnings.extend(cordoned.map(|node| format!("the Node {} is cordoned, and takes no new pods", node.name)));
+                    warnings.extend(findings::warn_of_nodes(&seen, &rows));
                 }
                 Err(error) => problems.push(Diagnostic::new(error)),
             }

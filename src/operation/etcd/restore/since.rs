@@ -10,23 +10,22 @@ use crate::task::NodeTask;
 
 impl Restoring<'_> {
     /// The snapshot holds the settings of its time, which new machines and kube-proxy would get. A control plane that was told others since hands them in
-    /// again; its own components have them already.
-    pub(super) async fn settings(&self) {
+    /// again; its own components have them already. Returns its slot if that has failed.
+    pub(super) async fn settings(&self) -> Option<String> {
         let state = &self.site.state;
         let is_later = |slot: &&String| state.nodes.get(*slot).is_some_and(|node| node.told_at > Some(self.snapshot.taken));
         // Adopted hosts have had other settings than those of their first revision.
         let may_differ = state.revision > 1 || !state.hosts.is_empty();
-        let Some(slot) = self.site.planes().iter().find(is_later).filter(|_| may_differ) else { return };
+        let slot = self.site.planes().iter().find(is_later).filter(|_| may_differ)?;
         let done = match state.applied == state.revision {
             true => self.site.run(self.locked, NodeTask::Configure, slot).await.map_err(|error| error.to_string()),
             false => Err("the last update is not finished".into()),
         };
-        if let Err(why) = done {
-            let text = format!(
-                "CoreDNS, kube-proxy and new machines get the settings of the snapshot's time until a setting changes: {why}"
-            );
-            self.listener(slot)(NodeEvent::Warning(text));
-        }
+        let why = done.err()?;
+        let text =
+            format!("CoreDNS, kube-proxy and new machines get the settings of the snapshot's time until the next update: {why}");
+        self.listener(slot)(NodeEvent::Warning(text));
+        Some(slot.clone())
     }
 
     /// The snapshot holds the CAs of its time. Its pods may have started with those, before the controller manager replaced them.
