@@ -249,6 +249,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;
+    scripts += &render("queries/new-service.sh.j2", json!({"address": address}))?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;

@@ -116,6 +116,8 @@ pub enum Query {
     Endpoint(String),
     /// Starts a pod and a service of this name on each of these Nodes, in the place of earlier ones; answers `KIND NAME ADDRESS`.
     Probes(Vec<(String, String)>),
+    /// Creates a Service, reaches it from this control-plane node, and deletes it.
+    NewService,
     /// The IPv6 address that the machine has noted for its Node.
     Ipv6Address,
     /// Which of these addresses and names the machine's probe reaches.

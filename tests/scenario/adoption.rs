@@ -194,3 +194,20 @@ async fn the_first_update_may_add_hosts_and_settings_and_needs_every_host() {
     apply(&world, &format!("update -f {}", world.spec(&grown))).await;
     let _ = world.enter("update --detailed-exitcode").await.expect(0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn validate_names_the_step_at_which_a_new_service_fails() {
+    let (world, adopt) = install();
+    apply(&world, &adopt).await;
+    apply(&world, "update").await;
+    world.nodes.inner.answer(Query::Vitals, "planes.h1", Ok("dns 10.96.0.10 75 87 133 0 0 1 0 1\n"));
+    for (answer, works, words) in [
+        ("dns 10.96.0.10 75 87 133 3 0 1 0 0\nlookup failed other", false, "the DNS lookup fails: NXDOMAIN"),
+        ("connection failed no answer", false, "the connection fails: no answer"),
+        ("tls failed x509", false, "the TLS handshake fails: x509"),
+        ("create failed exceeded quota", true, "it is unknown whether a new Service answers: exceeded quota"),
+    ] {
+        world.nodes.inner.answer(Query::NewService, "planes.h1", Ok(answer));
+        assert_eq!(world.enter("validate").await.says(&[words]).code == 0, works);
+    }
+}

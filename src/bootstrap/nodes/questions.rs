@@ -83,6 +83,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
             return facts::script(&fleet.cluster, own.or(any).ok_or("the spec has no instance group")?, own.map(|_| other));
         }
         Query::Endpoint(server) => return render("queries/ask-endpoint.sh.j2", serde_json::json!({"server": server})),
+        Query::NewService => return render("queries/new-service.sh.j2", serde_json::json!({"address": machine.private_address})),
         Query::Reach(targets) => return render("queries/reach.sh.j2", serde_json::json!({"targets": targets})),
         Query::Probes(probes) => {
             let probes: Vec<_> = probes.iter().map(|(name, node)| serde_json::json!({"name": name, "node": node})).collect();

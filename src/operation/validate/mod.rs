@@ -5,6 +5,7 @@ mod findings;
 mod hosts;
 mod machines;
 mod network;
+mod new_service;
 mod reach;
 mod results;
 mod scaling;
@@ -165,6 +166,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     super::events_etcd::validate(&mut validation, &state, site.nodes.as_ref(), &site.fleet).await;
     site.scaling(&mut validation).await?;
     let before = validation.problems.len();
+    site.try_new_service(&mut validation).await;
     if network {
         site.network(&mut validation).await;
     }
