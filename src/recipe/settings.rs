@@ -50,7 +50,10 @@ fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
     let mut script = super::steps::restart(place.cluster)? + &body("settings-kubelet", json!({}))?;
     if control_plane {
         script += &render_static_pod_functions(place)?;
-        let values = json!({"cluster": kubeadm::cluster_file(place)?, "patience": rollout(place.cluster).as_secs()});
+        let values = json!({
+            "cluster": kubeadm::cluster_file(place)?, "patience": rollout(place.cluster).as_secs(),
+            "address": place.machine.private_address,
+        });
         script += &body("settings-cluster", values)?;
     }
     let values = json!({"config": kubeadm::machine_file(place)?, "control_plane": control_plane});
