@@ -156,10 +156,11 @@ fn a_kubelet_with_an_embedded_certificate_gets_the_one_that_it_renews() {
     let step = step.replace("/var/lib/kubelet/pki", ".").replace("/etc/kubernetes/", "");
     let twice = r#"
         printf 'client-certificate-data: YQ==\nclient-key-data: Yg==\n' >kubelet.conf
-        lasts() { :; }
+        openssl() { :; }
+        put() { printf '%s' "$3" >"$1"; changed=yes; }
         systemctl() { echo "$*"; }
         for run in 1 2; do changed=no; main; done
-        sed "s,$PWD/,," kubelet.conf"#;
+        sed 's,[.]/,,' kubelet.conf"#;
     let wanted = "restart kubelet, client-certificate: kubelet-client-current.pem, client-key: kubelet-client-current.pem";
     assert_eq!(sh(&format!("{step}\n{twice}")), wanted);
 }
