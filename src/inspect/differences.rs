@@ -1,5 +1,7 @@
 //! How the settings that an adopted host runs with differ from those that the spec would give it.
 
+mod units;
+
 use std::collections::BTreeMap;
 
 use base64::Engine as _;
@@ -9,6 +11,7 @@ use serde_json::Value;
 use super::secrets::has_secret;
 use crate::clean;
 use crate::desired::settings::{Difference, Said, differences};
+use crate::diagnostic::Diagnostic;
 
 /// Keys that a change of settings keeps, or that have no effect on a machine that has joined.
 const IGNORED: [&str; 7] = [
@@ -22,19 +25,30 @@ const IGNORED: [&str; 7] = [
 ];
 
 /// Parts of keys whose values may be secrets.
-const SECRET: [&str; 7] = [".env", ".auth.", ".auths.", ".header", "password", "secret", "-token."];
+const SECRET: [&str; 9] = [".env", ".extraenvs", ".users.", ".auth.", ".auths.", ".header", "password", "secret", "-token."];
 
 pub struct Differences {
     /// Each key begins with its program, as in `kube-apiserver.--profiling`.
     pub changes: Vec<Difference>,
-    /// The API did not answer, so kube-proxy was not compared.
+    /// What would stop the first update.
+    pub obstacles: Vec<Diagnostic>,
+    /// The API does not take one of the host's kubeconfigs, so its objects may not have been compared.
     pub is_api_silent: bool,
 }
 
 impl Differences {
     pub fn parse(answer: &str) -> Result<Self, String> {
         let (mut has, mut gets) = (Said::new(), Said::new());
+        let mut obstacles = vec![];
         for line in answer.lines() {
+            match Vec::from_iter(line.split('\t'))[..] {
+                ["obstacle", what, fix] => obstacles.push(Diagnostic::new(clean::whole_line(what)).next(clean::line(fix))),
+                ["change", subject, old, new] => {
+                    add_fields(&mut has, subject, &old.into());
+                    add_fields(&mut gets, subject, &new.into());
+                }
+                _ => {}
+            }
             let (settings, name, encoded) = match Vec::from_iter(line.split(' '))[..] {
                 ["has", name, encoded] => (&mut has, name, encoded),
                 ["gets", name, encoded] => (&mut gets, name, encoded),
@@ -47,8 +61,18 @@ impl Differences {
         for settings in [&mut has, &mut gets] {
             settings.retain(|key, value| !key.contains(".runc.options.") || !["0", "false"].contains(&value.as_str()));
         }
+        // What kubeadm's own ConfigMaps gain is a repeat of what the components get.
+        gets.retain(|key, _| !key.starts_with("ConfigMap/") || has.contains_key(key));
+        // Of this one, kubeadm replaces only its own file.
+        has.retain(|key, _| {
+            key.strip_prefix("ConfigMap/kubeadm-config.").is_none_or(|rest| rest.starts_with("ClusterConfiguration"))
+        });
         let changes = differences(has, gets).into_iter().filter(|change| !IGNORED.contains(&change.key.as_str()));
-        Ok(Self { changes: changes.map(redact).collect(), is_api_silent: answer.lines().any(|line| line == "silent api") })
+        Ok(Self {
+            changes: changes.map(redact).collect(),
+            obstacles,
+            is_api_silent: answer.lines().any(|line| line == "silent api"),
+        })
     }
 }
 
@@ -58,7 +82,9 @@ fn add_component(settings: &mut Said, name: &str, encoded: &str) -> Option<()> {
         "certificate" => settings.extend(text.lines().map(|san| (format!("certificate.{san}"), "a name of the API".into()))),
         "kubelet-command" => add_command(settings, "kubelet", text.lines()),
         "containerd" => add_fields(settings, name, &toml::from_str(&text).ok()?),
-        "kubelet" | "kube-proxy" => add_fields(settings, name, &parse_yaml(&text)?),
+        "kubelet" | "kube-proxy" | "coredns" => add_fields(settings, name, &parse_yaml(&text)?),
+        "object" => add_object(settings, parse_yaml(&text)?)?,
+        _ if name.ends_with(".service") => units::add_unit(settings, name, &text),
         _ => add_pod(settings, name, parse_yaml(&text)?)?,
     }
     Some(())
@@ -68,6 +94,33 @@ fn add_component(settings: &mut Said, name: &str, encoded: &str) -> Option<()> {
 fn parse_yaml(text: &str) -> Option<Value> {
     let options = serde_saphyr::options! { duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins, with_snippet: false, };
     serde_saphyr::from_str_with_options(text, options).ok()
+}
+
+/// One that kubeadm replaces whole. The files in a ConfigMap are compared field by field.
+fn add_object(settings: &mut Said, mut object: Value) -> Option<()> {
+    const BOOKKEEPING: [&str; 2] =
+        ["kubectl.kubernetes.io/last-applied-configuration", "kubeadm.kubernetes.io/component-config.hash"];
+    let key = format!("{}/{}", object.get("kind")?.as_str()?, object.pointer("/metadata/name")?.as_str()?);
+    let fields = object.as_object_mut()?;
+    let mut metadata = fields.remove("metadata")?;
+    if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
+        annotations.retain(|name, _| !BOOKKEEPING.contains(&name.as_str()));
+    }
+    metadata
+        .as_object_mut()?
+        .retain(|name, _| ["labels", "annotations", "finalizers", "ownerReferences"].contains(&name.as_str()));
+    add_fields(settings, &key, &metadata);
+    for (name, file) in fields.remove("data").as_ref().and_then(Value::as_object).into_iter().flatten() {
+        let parsed = file.as_str().and_then(parse_yaml).filter(Value::is_object);
+        let key = if name == "config.conf" { "kube-proxy".into() } else { format!("{key}.{name}") };
+        add_fields(settings, &key, parsed.as_ref().unwrap_or(file));
+    }
+    // The API server fills that field in.
+    for subject in fields.get_mut("subjects").and_then(Value::as_array_mut).into_iter().flatten() {
+        subject.as_object_mut()?.remove("apiGroup");
+    }
+    add_fields(settings, &key, &object);
+    Some(())
 }
 
 fn add_pod(settings: &mut Said, name: &str, mut pod: Value) -> Option<()> {
@@ -81,14 +134,18 @@ fn add_pod(settings: &mut Said, name: &str, mut pod: Value) -> Option<()> {
     Some(())
 }
 
-/// The values of a repeated flag are joined.
+/// The values of a repeated flag are joined, unless it is known to take only one.
 fn add_command<'a>(settings: &mut Said, name: &str, words: impl Iterator<Item = &'a str>) {
     let mut words = words.peekable();
     let mut flags: BTreeMap<&str, Vec<&str>> = [("program", Vec::from_iter(words.next()))].into();
     while let Some(word) = words.next() {
         let apart = || (word, words.next_if(|next| !next.starts_with('-')).unwrap_or("true"));
         let (flag, value) = word.split_once('=').unwrap_or_else(apart);
-        flags.entry(flag).or_default().push(value);
+        let values = flags.entry(flag).or_default();
+        if flag.ends_with("-address") || flag.ends_with("-port") || ["true", "false"].contains(&value) {
+            values.clear();
+        }
+        values.push(value);
     }
     for (flag, mut values) in flags {
         values.dedup();
@@ -111,7 +168,11 @@ fn add_fields(settings: &mut Said, key: &str, value: &Value) {
                 settings.remove(&format!("{key}.name"));
             }
         }
-        other => drop(settings.insert(key.into(), other.to_string())),
+        other => {
+            let mut sorted = other.clone();
+            sorted.sort_all_objects();
+            settings.insert(key.into(), sorted.to_string());
+        }
     }
 }
 

@@ -20,7 +20,6 @@ pub const CONTROLLER_MANAGER: &str = "kube-controller-manager";
 pub const COMPONENTS: [&str; 4] = [API_SERVER, CONTROLLER_MANAGER, "kube-scheduler", "etcd"];
 pub const MANIFESTS: &str = "/etc/kubernetes/manifests/";
 pub const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
-pub const KUBELET_DROP_INS: &str = "/etc/systemd/system/kubelet.service.d/";
 
 /// It has no `Debug`, because configuration files may hold passwords. Its texts are not cleaned for a terminal.
 #[derive(Clone, Default)]
@@ -65,6 +64,14 @@ impl KubeadmHost {
     /// Paths with their texts.
     pub fn files_below<'a>(&'a self, directory: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.files.iter().filter(move |(path, _)| path.starts_with(directory)).map(|(path, text)| (path.as_str(), text.as_str()))
+    }
+
+    /// Paths with their texts, from all of systemd's directories and in its order.
+    pub fn list_drop_ins(&self, unit: &str) -> Vec<(&str, &str)> {
+        let directory = format!("/{unit}.service.d/");
+        let mut drop_ins = Vec::from_iter(self.files_below("/").filter(|(path, _)| path.contains(&directory)));
+        drop_ins.sort_by_key(|(path, _)| path.rsplit('/').next());
+        drop_ins
     }
 
     /// Only for the paths that the query looks for.
@@ -172,8 +179,9 @@ impl KubeadmHost {
 
     /// What the files of the kubelet's unit give it at its next start.
     pub fn stored_kubelet_flags(&self) -> BTreeMap<String, String> {
-        let places = ["/var/lib/kubelet/kubeadm-flags.env", KUBELET_DROP_INS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
-        let lines = places.into_iter().flat_map(|place| self.files_below(place)).flat_map(|(_, text)| text.lines());
+        let defaults = self.files_below("/etc/default/kubelet").chain(self.files_below("/etc/sysconfig/kubelet"));
+        let files = self.files_below("/var/lib/kubelet/kubeadm-flags.env").chain(self.list_drop_ins("kubelet")).chain(defaults);
+        let lines = files.flat_map(|(_, text)| text.lines());
         let mut flags = vec![];
         for line in lines.map(str::trim).filter(|line| !line.starts_with(['#', ';']) && !line.starts_with("ExecStartP")) {
             let words = line.find("--").and_then(|start| line.get(start..)).unwrap_or_default().replace(['"', '\'', '\\'], "");

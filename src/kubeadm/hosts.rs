@@ -5,7 +5,7 @@ use super::{KubeadmCluster, KubeadmMachine};
 use crate::cluster::Runtime;
 use crate::cluster::policy::REPOSITORY_KEY;
 use crate::import::Kind;
-use crate::inspect::kubeadm::{API_SERVER, COMPONENTS, KUBELET_DROP_INS, KubeadmHost, MANIFESTS, text};
+use crate::inspect::kubeadm::{API_SERVER, COMPONENTS, KubeadmHost, MANIFESTS, text};
 use crate::inspect::secrets::is_secret;
 use crate::spec::Draft;
 
@@ -90,15 +90,23 @@ fn note_files(machine: &KubeadmMachine, notes: &mut Notes) {
     for path in read.files_below(MANIFESTS).map(|(path, _)| path).filter(is_own_pod) {
         notes.add(Kind::Differs, host, path, &format!("this static pod is yours; {ONLY_THERE}"));
     }
-    let drop_ins = read.files_below(KUBELET_DROP_INS).chain(read.files_below("/etc/systemd/system/containerd.service.d/"));
-    for (path, _) in drop_ins {
+    for (path, _) in ["kubelet", "containerd"].into_iter().flat_map(|unit| read.list_drop_ins(unit)) {
         match path.ends_with("/10-kubeadm.conf") {
+            // The package has one. `adopt` names what was added to it.
+            true if !path.starts_with("/etc/") => {}
             true => notes.add(
                 Kind::Differs,
                 host,
                 path,
                 "the first update replaces it; the spec has its flags, and nothing else of it",
             ),
+            false
+                if ["25-network.conf", "30-resolver.conf"]
+                    .iter()
+                    .any(|name| path.ends_with(&format!("kubelet.service.d/{name}"))) =>
+            {
+                notes.add(Kind::Missing, host, path, "kubewright uses that name for a drop-in of its own, so rename yours")
+            }
             false => notes.add(Kind::Differs, host, path, ONLY_THERE),
         }
     }

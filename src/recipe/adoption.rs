@@ -3,10 +3,13 @@
 use serde_json::json;
 
 use super::kubeadm::{self, Place};
-use super::runtime::containerd::containerd_configs;
-use super::steps::{List, MINUTE, Work, body, endpoint, etcd, files, identity, own_name};
+use super::runtime::containerd::{containerd_configs, containerd_limits};
+use super::steps::{
+    KUBELET_DROP_IN, List, MACHINE_SYSCTLS, MINUTE, SYSCTLS, Work, body, endpoint, etcd, files, identity, kubelet_order, own_name,
+};
 use super::system::system;
 use super::{peers, registries};
+use crate::cluster::is_default;
 use crate::pki::Pki;
 
 /// Writes only files that nothing reads yet.
@@ -62,11 +65,26 @@ pub(super) fn unmanage(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(
 
 /// The script of [`crate::inspect::Query::Differences`].
 pub(crate) fn compare(place: Place<'_>) -> Result<String, String> {
-    let Place { cluster, group, .. } = place;
-    let patches = kubeadm::patch_files(place)?;
-    let patches: Vec<_> = patches.iter().map(|file| json!({"path": file.path, "text": file.text.expose()})).collect();
+    let Place { cluster, group, machine } = place;
+    let units = cluster.network.underlay.after.join(" ");
+    // An empty drop-in only hides one of that name.
+    let drop_ins = [
+        ("kubelet.service.d/10-kubeadm.conf", KUBELET_DROP_IN.into()),
+        ("kubelet.service.d/20-kubewright.conf", kubelet_order(group.settings.runtime)),
+        ("kubelet.service.d/25-network.conf", if units.is_empty() { units } else { format!("Wants={units}\nAfter={units}\n") }),
+        ("kubelet.service.d/30-resolver.conf", String::new()),
+        ("containerd.service.d/20-kubewright.conf", containerd_limits()),
+    ];
+    let mut files = Vec::from(drop_ins.map(|(name, text)| (format!("/etc/systemd/system/{name}"), text)));
+    files.extend(kubeadm::patch_files(place)?.into_iter().map(|file| (file.path, file.text.expose().to_owned())));
+    let registry_files = Vec::from_iter(registries::files(cluster, group.settings.runtime)?.into_iter().map(|file| file.path));
+    let dns = &cluster.components.dns;
+    let api_addresses =
+        if group.role.serves_api() { std::slice::from_ref(&machine.private_address) } else { &machine.peers.planes };
     let values = json!({
-        "config": kubeadm::machine_file(place)?, "patches": patches, "control_plane": group.role.serves_api(),
+        "config": kubeadm::machine_file(place)?, "files": files, "registry_files": registry_files,
+        "control_plane": group.role.serves_api(), "api_addresses": api_addresses, "sysctls": SYSCTLS, "machine_sysctls": MACHINE_SYSCTLS,
+        "dns_resources": (!is_default(&dns.resources)).then(|| json!(dns.merge_resources()).to_string()),
         "runtime": group.settings.runtime.as_str(),
         "configs": containerd_configs(cluster, &cluster.containerd(group), group.settings.gpu)?,
     });

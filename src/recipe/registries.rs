@@ -23,7 +23,7 @@ pub(super) fn write(list: &mut List, step: &'static str, cluster: &Cluster, comi
     Ok(())
 }
 
-fn files(cluster: &Cluster, runtime: Runtime) -> Result<Vec<File>, String> {
+pub(super) fn files(cluster: &Cluster, runtime: Runtime) -> Result<Vec<File>, String> {
     let (mut mirrored, mut logins) = (vec![], BTreeMap::new());
     for registry in &cluster.registries {
         let login = credentials(registry)?.map(|secret| Secret::new(STANDARD.encode(secret.expose())));

@@ -211,3 +211,32 @@ async fn validate_names_the_step_at_which_a_new_service_fails() {
         assert_eq!(world.enter("validate").await.says(&[words]).code == 0, works);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_a_unit_or_an_object_loses_is_named() {
+    let object = |more: &str| format!("kind: ConfigMap\nmetadata: {{name: kubeadm-config, {more}");
+    for (component, has, gets, named, quiet) in [
+        (
+            "kubelet.service",
+            "ExecStartPre=/bin/a \\\n b\nExecStart=x",
+            "ExecStart=y",
+            "- kubelet.service.ExecStartPre: /bin/a",
+            "ExecStart:",
+        ),
+        (
+            "kubelet.service",
+            "Environment=\"A=x B=y\" C=hunter2",
+            "Variable=A=x B=y",
+            "- kubelet.service.Environment.C",
+            "hunter2",
+        ),
+        ("kubelet.service", "Variable=P=x", "UnsetEnvironment=P\nVariable=P=x", "- kubelet.service.Environment.P", "Unset"),
+        ("containerd.service", "LimitNOFILE=9\n#A=1", "LimitNOFILE=9\nLimitNOFILE=5", "LimitNOFILE: 9 -> 5", "#A"),
+        ("object", &object("uid: a, labels: {team: a}}"), &object("uid: b}"), "- ConfigMap/kubeadm-config.labels.team", ".uid"),
+        ("object", &object("uid: a}\ndata: {f: 'a: 1'}"), &object("uid: a}\ndata: {f: 'b: 1'}"), "kubeadm-config.f.a: 1", "f.b"),
+    ] {
+        let (world, adopt) = install();
+        differ(&world, component, has, gets);
+        let _ = world.enter(&adopt).await.expect(0).says(&[named]).silent_about(quiet);
+    }
+}

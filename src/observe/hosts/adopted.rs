@@ -11,7 +11,7 @@ use crate::cloud::none::NoAccount;
 use crate::cluster::Hardening;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Differences, Query};
-use crate::recorded::State;
+use crate::recorded::{Migration, State};
 use crate::run::Env;
 use crate::shell::word;
 
@@ -30,7 +30,13 @@ pub(crate) async fn compare_settings(env: &Env, state: &State, inputs: &NodeInpu
     });
     for (slot, answer) in asked.buffered(AT_ONCE).collect::<Vec<_>>().await {
         match answer {
-            Ok(Differences { changes, is_api_silent }) => {
+            Ok(Differences { changes, obstacles, is_api_silent }) => {
+                // An update that has begun may have caused one, and continues.
+                if state.nodes.get(&slot).is_some_and(|node| node.migration == Some(Migration::All)) {
+                    report.errors.extend(
+                        obstacles.into_iter().map(|one| Diagnostic { what: format!("host {slot}: {}", one.what), ..one }),
+                    );
+                }
                 let seen = report.observed.hosts.entry(slot).or_default();
                 (seen.differences, seen.is_api_silent) = (changes, is_api_silent);
             }
