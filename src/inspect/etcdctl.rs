@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::clean::line as clean;
+use crate::diagnostic::Diagnostic;
+use crate::shell::word;
 
 /// A member of etcd, as its cluster lists it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -12,6 +14,9 @@ pub struct Member {
     /// The machine's instance id; empty while a member has been added but never started.
     pub name: String,
     pub address: String,
+    /// Where other members reach it. etcd keeps it in its data, so no flag changes it.
+    #[serde(skip)]
+    pub peer_url: String,
     pub learner: bool,
     pub healthy: bool,
     /// Why it is not.
@@ -29,6 +34,26 @@ impl Member {
         let alarms = self.alarms();
         !alarms.is_empty() && alarms.iter().all(|alarm| *alarm == NOSPACE)
     }
+}
+
+/// Whether a new member could reach the only one. Among several, the present URLs are known to work.
+pub fn check_peer_urls(members: &[Member]) -> Option<Diagnostic> {
+    let [Member { id, name, address, peer_url, .. }] = members else { return None };
+    let wanted = format!("https://{address}:2380");
+    (!peer_url.is_empty() && *peer_url != wanted).then(|| {
+        Diagnostic::new(format!("the etcd member {name} has the peer URL {peer_url}, so no other control-plane node can join"))
+            .next(format_command(name, &format!("member update {id} --peer-urls {}", word(&wanted))))
+    })
+}
+
+/// How a user runs etcdctl in the member of this Node.
+pub fn format_command(node: &str, arguments: &str) -> String {
+    let pki = "/etc/kubernetes/pki/etcd";
+    format!(
+        "kubectl -n kube-system exec etcd-{} -- etcdctl --endpoints https://127.0.0.1:2379 --cacert {pki}/ca.crt \
+         --cert {pki}/healthcheck-client.crt --key {pki}/healthcheck-client.key {arguments}",
+        word(node)
+    )
 }
 
 /// The alarm of an etcd that has reached its quota.
@@ -138,6 +163,7 @@ pub fn members(output: &str) -> Option<Vec<Member>> {
             id: member_id(member.id),
             name: clean(&member.name),
             address: clean(host(&url)),
+            peer_url: clean(&member.peers.join(",")),
             learner: member.is_learner,
             healthy: seen.map_or(endpoint.is_some(), |health| health.health),
             error,

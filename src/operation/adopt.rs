@@ -2,6 +2,7 @@
 //!
 //! The keys are stored first, then the state, and only then are the hosts claimed. So the same command continues at any point.
 
+mod health;
 mod survey;
 
 use std::collections::BTreeMap;

@@ -240,3 +240,27 @@ async fn what_a_unit_or_an_object_loses_is_named() {
         let _ = world.enter(&adopt).await.expect(0).says(&[named]).silent_about(quiet);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_would_stop_the_first_update_stops_the_adoption() {
+    let member = |name: &str, peer: &str| {
+        format!(r#"{{"ID":7,"name":"{name}","peerURLs":["{peer}"],"clientURLs":["https://10.1.0.1:2379"]}}"#)
+    };
+    let members = |listed: &[String]| format!("members {{\"members\":[{}]}}\n", listed.join(","));
+    let own = || member("h1", "https://10.1.0.1:2380");
+    let full = r#"health [{"endpoint":"https://10.1.0.1:2379","health":false,"error":"Active Alarm(s): NOSPACE"}]"#;
+    for (query, answer, words) in [
+        (Query::Differences, "obstacle\tswap is on\tturn it off\n".into(), "host planes.h1: swap is on"),
+        (Query::Etcd, members(&[member("h1", "http://localhost:2380")]), "member update 7 --peer-urls https://10.1.0.1:2380"),
+        (Query::Etcd, members(&[own(), member("gone", "https://10.1.0.9:2380")]), "belongs to no control-plane node"),
+        (Query::Etcd, members(&[own()]) + full, "is full"),
+        (Query::Refusals, "refused kube-system kube-proxy failed calling webhook \"policy\"\n".into(), "failed calling webhook"),
+    ] {
+        let (world, adopt) = install();
+        world.nodes.inner.answer(query, "planes.h1", Ok(&answer));
+        for flag in ["", " --yes"] {
+            let _ = world.enter(&format!("{adopt}{flag}")).await.expect(5).says(&[words]);
+        }
+        assert_eq!(world.nodes.calls(), 0);
+    }
+}

@@ -49,7 +49,7 @@ pub(crate) async fn compare_settings(env: &Env, state: &State, inputs: &NodeInpu
 }
 
 /// Running pods outlive a new admission rule, and are lost at the next drain. So the rule waits until it admits them.
-pub(super) async fn check_admission(env: &Env, state: &State, inputs: &NodeInputs, report: &mut HostReport) {
+pub(crate) async fn check_admission(env: &Env, state: &State, inputs: &NodeInputs, report: &mut HostReport) {
     let was_off = |rule| state.is_migrating() || state.applied_model.as_ref().is_some_and(|model| !model.components.has(rule));
     let is_new = |rule| inputs.cluster.components.has(rule) && was_off(rule);
     let (checks_pods, checks_services) = (is_new(Hardening::PodSecurity), is_new(Hardening::DenyExternalIps));

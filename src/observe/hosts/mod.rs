@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 
-pub(crate) use self::adopted::compare_settings;
+pub(crate) use self::adopted::{check_admission, compare_settings};
 pub(super) use self::identity::with_keys;
 use self::judge::Asked;
 use crate::apply::{Addresses, NodeInputs, fleet_of};
@@ -143,7 +143,7 @@ pub(crate) async fn gather_facts(
     if spec.is_some() {
         clones::find(&mut survey, cluster, state, &twice);
         compare_settings(env, state, &inputs, &mut survey).await;
-        adopted::check_admission(env, state, &inputs, &mut survey).await;
+        check_admission(env, state, &inputs, &mut survey).await;
         survey.warnings.extend(endpoint(env, cluster, state).await);
     }
     survey.observed.instances = account::hosts(state);

@@ -13,9 +13,9 @@ use crate::diagnostic::Diagnostic;
 use crate::import::{Kind, Note};
 use crate::inspect::Query;
 use crate::kubeadm::{
-    KubeadmCluster, Options, SILENT_API, compare_with_spec, describe, list_limits, list_refusals, list_unloadable,
+    KubeadmCluster, Options, SILENT_API, compare_with_spec, describe, join_names, list_limits, list_refusals, list_unloadable,
 };
-use crate::observe::hosts::{HostReport, ask, compare_settings};
+use crate::observe::hosts::{HostReport, ask, check_admission, compare_settings};
 use crate::observe::kubeadm::read_hosts;
 use crate::pki::Pki;
 use crate::plan::migration::list_contradictions;
@@ -55,21 +55,30 @@ pub(super) async fn survey_cluster(
     // A question sends no key, so any will do for it.
     let any = Pki::generate(env.clock.now()).map_err(OperationError::Failed)?;
     let inputs = NodeInputs { cluster: cluster.clone(), pki: any, in_place: true };
-    let mut warnings = check_hosts(env, &mut state, &inputs).await?;
+    let mut report = check_hosts(env, &mut state, &inputs).await?;
     let pki = read_keys(env, &state, &inputs, &found).await?;
     if stored.is_some_and(|stored| stored.signers.ca_cert != pki.signers.ca_cert) {
         let what = format!("{} holds the keys of another cluster", store.location());
         return Err(refuse(what, "give this cluster another name, or another store with --state"));
     }
 
-    let mut report = HostReport::default();
     compare_settings(env, &state, &inputs, &mut report).await;
-    let seen = report.observed.hosts;
+    if found.nodes.is_some() {
+        super::health::check_health(env, &state, &inputs, &found, &mut report).await;
+        check_admission(env, &state, &inputs, &mut report).await;
+    }
+    let (seen, mut warnings) = (report.observed.hosts, report.warnings);
     report.errors.extend(seen.iter().flat_map(|(slot, host)| list_contradictions(slot, &host.differences)));
     refuse_any(report.errors)?;
 
     let is_api_silent = seen.values().any(|host| host.is_api_silent);
-    warnings.extend(is_api_silent.then(|| "the API does not answer, so check yourself that the spec has every Node".into()));
+    let silent = Vec::from_iter(seen.iter().filter(|(_, host)| host.is_api_silent).map(|(slot, _)| slot));
+    if is_api_silent && found.nodes.is_some() {
+        warnings
+            .push(format!("a kubeconfig on {} does not work; run `certs renew` before the first update", join_names(&silent)));
+    }
+    warnings
+        .extend(found.nodes.is_none().then(|| "the API does not answer, so check yourself that the spec has every Node".into()));
     warnings.extend(list_missing(imported.notes));
     warnings
         .extend(list_limits(&found, Some(cluster.network.pods)).into_iter().map(|(subject, text)| format!("{subject}: {text}")));
@@ -132,9 +141,9 @@ fn read_marks(group: &InstanceGroup, name: &str, nodes: &[Value]) -> Marks {
     marks
 }
 
-/// Refuses what every later update would refuse, and records the private addresses. Returns warnings.
-async fn check_hosts(env: &Env, state: &mut State, inputs: &NodeInputs) -> Result<Vec<String>, OperationError> {
-    let (mut problems, mut warnings) = (vec![], vec![]);
+/// Refuses what every later update would refuse, and records the private addresses.
+async fn check_hosts(env: &Env, state: &mut State, inputs: &NodeInputs) -> Result<HostReport, OperationError> {
+    let (mut problems, mut report) = (vec![], HostReport::default());
     for (slot, answer) in ask(env, state, inputs).await {
         let said = answer.map_err(|error| OperationError::Node(Box::new(error)))?;
         let Some(mut known) = state.hosts.get(&slot).cloned() else { continue };
@@ -147,12 +156,13 @@ async fn check_hosts(env: &Env, state: &mut State, inputs: &NodeInputs) -> Resul
             own.push(Diagnostic::new("it has no crictl, which watches restarts").next("install the package cri-tools there"));
         }
         if said.facts.swap > 0 && ["", "none"].contains(&said.facts.container.as_str()) {
-            warnings.push(format!("host {slot} has swap, which its next rolling update turns off"));
+            report.warnings.push(format!("host {slot} has swap, which its next rolling update turns off"));
         }
         problems.extend(own.into_iter().map(|problem| Diagnostic { what: format!("host {slot}: {}", problem.what), ..problem }));
         state.enlist(&slot, known);
+        report.facts.insert(slot, said);
     }
-    refuse_any(problems).map(|()| warnings)
+    refuse_any(problems).map(|()| report)
 }
 
 /// Every control-plane node has to have the same keys.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::NodeRow;
 use crate::cluster::Cni;
 use crate::diagnostic::Diagnostic;
+use crate::inspect::etcdctl::format_command;
 use crate::inspect::{AddOn, CLOCK_LIMIT, SeenNode, SeenPod, Vitals};
 
 /// Namespaces of what kubewright installs: kubeadm's pods, and those of pod networks.
@@ -250,9 +251,5 @@ fn belongs(pod: &SeenPod, addon: &AddOn) -> bool {
 }
 
 fn remove(asked: &str, member: &str) -> String {
-    let pki = "/etc/kubernetes/pki/etcd";
-    format!(
-        "kubectl -n kube-system exec etcd-{asked} -- etcdctl --endpoints https://127.0.0.1:2379 --cacert {pki}/ca.crt \
-         --cert {pki}/healthcheck-client.crt --key {pki}/healthcheck-client.key member remove {member}"
-    )
+    format_command(asked, &format!("member remove {member}"))
 }

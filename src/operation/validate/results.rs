@@ -30,6 +30,8 @@ impl Examination<'_> {
             validation.problems.insert(validation.problems.len().min(first_node + down), refusal.diagnose());
         }
         self.check_space(validation);
+        let peer = validation.vitals.etcd.as_deref().and_then(inspect::etcdctl::check_peer_urls);
+        validation.warnings.extend(peer.map(|problem| format!("{}; run `{}`", problem.what, problem.advice())));
         if let Some(labels) = inspect::node_labels(&labels.unwrap_or_default()) {
             validation.problems.extend(self.find_lost_labels(&labels));
             validation.warnings.extend(warn_of_volumes(&volumes.unwrap_or_default(), &validation.nodes, &labels));

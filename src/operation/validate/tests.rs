@@ -31,7 +31,7 @@ fn addon(kind: &str, namespace: &str, name: &str, count: u64) -> AddOn {
 
 fn member(name: &str, address: &str) -> Member {
     let (id, error) = (format!("id-{name}"), String::new());
-    Member { id, name: name.into(), address: address.into(), learner: false, healthy: true, error }
+    Member { id, name: name.into(), address: address.into(), peer_url: String::new(), learner: false, healthy: true, error }
 }
 
 /// Three control planes and a worker that work.

@@ -1,0 +1,60 @@
+//! Faults of a cluster that it lives with today, and that would stop its first update.
+
+use std::sync::Arc;
+
+use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::cloud::none::NoAccount;
+use crate::diagnostic::Diagnostic;
+use crate::inspect::etcdctl::{check_peer_urls, format_command};
+use crate::inspect::{self, Etcd, Member, Query, SeenPod};
+use crate::kubeadm::KubeadmCluster;
+use crate::observe::hosts::HostReport;
+use crate::recorded::State;
+use crate::run::Env;
+use crate::shell::word;
+
+pub(super) async fn check_health(env: &Env, state: &State, inputs: &NodeInputs, found: &KubeadmCluster, report: &mut HostReport) {
+    let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
+    let Some((slot, machine)) = fleet.ready_control_planes.first().and_then(|slot| fleet.machines.get_key_value(slot)) else {
+        return;
+    };
+    let ask = async |query| nodes.ask(query, slot, Arc::clone(&fleet)).await.unwrap_or_default();
+    let (etcd, refusals, pods) = futures::join!(ask(Query::Etcd), ask(Query::Refusals), ask(Query::Pods));
+    match Etcd::parse(&etcd).members {
+        Some(members) => {
+            report.errors.extend(members.iter().filter_map(|member| check_member(member, &machine.node, found)));
+            report.errors.extend(check_peer_urls(&members));
+        }
+        None => report.warnings.push("etcd's members could not be listed, so their health is unknown".into()),
+    }
+    // The first update replaces the pods of kube-proxy.
+    let refusal =
+        inspect::pod_refusals(&refusals).into_iter().find(|refusal| refusal.daemon_set.as_deref() == Some("kube-proxy"));
+    report.errors.extend(refusal.map(|refusal| refusal.diagnose()));
+    let is_failing = |pod: &SeenPod| {
+        pod.namespace == "kube-system"
+            && pod.name.starts_with("kube-proxy-")
+            && pod.reason.contains("BackOff")
+            && !found.is_dead(&pod.node)
+    };
+    report.errors.extend(inspect::pods(&pods).unwrap_or_default().into_iter().find(is_failing).map(|pod| {
+        Diagnostic::new(format!("kube-proxy does not run on {}, and its rollout would stop there: {}", pod.node, pod.reason))
+            .next(format!("kubectl -n kube-system describe pod {}", word(&pod.name)))
+    }));
+}
+
+/// A member restarts only while all are healthy. `asked` is the Node that has listed them.
+fn check_member(member: &Member, asked: &str, found: &KubeadmCluster) -> Option<Diagnostic> {
+    let Member { id, name, address, error, .. } = member;
+    let is_host = found.control_planes().any(|machine| machine.name == *name);
+    let (what, next) = match (is_host, member.healthy) {
+        (true, true) => return None,
+        (true, false) if member.is_only_full() => ("is full".into(), "compact and defragment etcd, and disarm its alarm".into()),
+        (true, false) => (format!("is not healthy: {error}"), format!("kubectl -n kube-system logs etcd-{}", word(name))),
+        (false, _) => {
+            let remove = format_command(asked, &format!("member remove {id}"));
+            ("belongs to no control-plane node".into(), format!("if its machine is gone for good:  {remove}"))
+        }
+    };
+    Some(Diagnostic::new(format!("the etcd member {id} at {address} {what}")).next(next))
+}
