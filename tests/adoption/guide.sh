@@ -51,13 +51,6 @@ lose_first_api_server() {
 
 provide_upgrade() { publish_new_version master master-2 master-3; }
 
-upgrade_by_a_minor() {
-  kubewright upgrade --to "$new_version" --yes
-  expect_healthy
-  expect_new_version
-  expect_no_changes
-}
-
 restore_etcd() {
   take_snapshot
   restore_snapshot

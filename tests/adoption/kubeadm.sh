@@ -66,15 +66,23 @@ prepare_node() {
     systemctl restart containerd"
 }
 
-# One control-plane node, by flags alone. The two other settings are needed because the lab's machines share a disk and a kernel.
+# prepare_with_flags HOST [FLAG]: the other two are needed because the lab's machines share a disk.
+prepare_with_flags() {
+  prepare_node "$1"
+  on "$1" "echo 'KUBELET_EXTRA_ARGS=--image-gc-high-threshold=100 --eviction-hard=memory.available<100Mi${2:+ $2}' >/etc/default/kubelet"
+}
+
+# One control-plane node, by flags alone.
 init_with_flags() {
   local node
-  for node in "${nodes[@]}"; do
-    prepare_node "$node"
-    on "$node" "echo 'KUBELET_EXTRA_ARGS=--image-gc-high-threshold=100 --eviction-hard=memory.available<100Mi' >/etc/default/kubelet"
-  done
+  for node in "${nodes[@]}"; do prepare_with_flags "$node"; done
   on "${nodes[0]}" "kubeadm init --pod-network-cidr 10.244.0.0/16"
   copy_kubeconfig
+  keep_conntrack_limit
+}
+
+# The lab's machines share a kernel.
+keep_conntrack_limit() {
   kubectl --namespace kube-system get configmap kube-proxy --output yaml | sed 's/maxPerCore: null/maxPerCore: 0/' | kubectl replace --filename -
   kubectl --namespace kube-system delete pods --selector k8s-app=kube-proxy
 }
@@ -87,7 +95,8 @@ join_node() { on "$1" "$(on "${nodes[0]}" "kubeadm token create --print-join-com
 allow_workloads() { kubectl taint nodes --all node-role.kubernetes.io/control-plane-; }
 
 start_workloads() {
-  kubectl apply --filename "$releases/$version/manifests/flannel.yml"
+  sed "${flannel_interface:+s/^\( *- \)--kube-subnet-mgr/&\n\1--iface=$flannel_interface/}" "$releases/$version/manifests/flannel.yml" |
+    kubectl apply --filename -
   kubectl wait nodes --all --for condition=Ready --timeout 300s
   # On a slow machine, kube-proxy needs more than a few seconds to learn that a pod is leaving.
   sed "s/replicas: .*/replicas: 2/; s/seconds: [0-9]*/seconds: 15/; s/GracePeriodSeconds: .*/GracePeriodSeconds: 20/" "$root/lab/workloads/steady.yaml" |

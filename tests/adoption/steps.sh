@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# The steps that all three clusters take, and their probes.
+# The steps that several clusters take, and their probes.
 
 # Two clients that pause 0.2 s and never retry. One on the first node requests the workload's Service.
 # The other reads a Secret at the old endpoint, with a service-account token from before the adoption.
@@ -42,8 +42,10 @@ describe_nodes() {
 }
 
 import_spec() {
+  local host logins=()
+  for host in "${given_hosts[@]-${nodes[0]}}"; do logins+=("admin@$(find_address "$host")"); done
   describe_nodes >nodes.txt
-  kubewright import kubeadm "admin@$(find_address "${nodes[0]}")" --name "$cluster" >cluster.toml
+  kubewright import kubeadm "${logins[@]}" --name "$cluster" >cluster.toml
   describe_nodes | diff nodes.txt -
 }
 
@@ -76,4 +78,11 @@ expect_healthy() {
 expect_new_version() {
   kubectl wait nodes --all --for "jsonpath={.status.nodeInfo.kubeletVersion}=v$new_version" --timeout 120s
   [[ $(kubectl get --raw /version) == *"\"v$new_version\""* ]] || fail "the API server is not $new_version"
+}
+
+upgrade_by_a_minor() {
+  kubewright upgrade --to "$new_version" --yes
+  expect_healthy
+  expect_new_version
+  expect_no_changes
 }
