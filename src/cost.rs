@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::cluster::{Cluster, InstanceGroup, Role, Scheme, Topology};
+use crate::cluster::{Cluster, InstanceGroup, Scheme};
 use crate::desired::network::network;
 
 /// As AWS's calculator counts a month.
@@ -50,7 +50,7 @@ fn usage_at(cluster: &Cluster, size: fn(&InstanceGroup) -> u32) -> BTreeMap<Item
         for volume in [&launch.volume].into_iter().chain(cluster.etcd_volume_of(group.role)) {
             add(Item::Volume(volume.kind.clone()), count * f64::from(volume.size_gib));
         }
-        if cluster.network.topology == Topology::Public || group.role == Role::Bastion {
+        if cluster.is_public(group) {
             add(Item::PublicAddress, count * HOURS);
         }
     }

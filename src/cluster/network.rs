@@ -3,7 +3,7 @@
 use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
-use super::{Existing, Ports, Underlay, is_default};
+use super::{Cluster, Existing, InstanceGroup, Ports, Role, Underlay, is_default};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Network {
@@ -123,5 +123,18 @@ impl Cni {
             Self::Flannel => "flannel",
             Self::None => "none",
         }
+    }
+}
+
+impl Cluster {
+    /// Whether the instances of a group have public addresses.
+    pub fn is_public(&self, group: &InstanceGroup) -> bool {
+        self.network.topology == Topology::Public
+            || group.role == Role::Bastion
+            || group.launch().is_some_and(|launch| launch.public)
+    }
+
+    pub fn has_public_control_plane(&self) -> bool {
+        self.groups_of(Role::ControlPlane).all(|group| self.is_public(group))
     }
 }

@@ -62,6 +62,8 @@ pub struct Launch {
     pub subnets: Vec<Selector>,
     /// kubewright launches Spot Instances. An Auto Scaling group has [`Scaling::spot`] instead.
     pub spot: bool,
+    /// An exception from a private topology. [`Cluster::is_public`] knows the other reasons for a public address.
+    pub public: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

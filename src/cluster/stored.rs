@@ -72,6 +72,8 @@ pub(super) struct Group {
     scaling: Option<super::Scaling>,
     #[serde(default, skip_serializing_if = "is_default")]
     spot: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    public: bool,
     #[serde(flatten)]
     extras: Extras,
 }
@@ -89,6 +91,7 @@ impl From<Group> for InstanceGroup {
             security_groups,
             subnets,
             spot,
+            public,
             ..
         } = stored;
         let launch = Launch {
@@ -102,6 +105,7 @@ impl From<Group> for InstanceGroup {
             security_groups,
             subnets,
             spot,
+            public,
         };
         let machines = match stored.scaling {
             _ if launch.machine_type.is_empty() => Machines::Hosts(stored.hosts),
@@ -134,6 +138,7 @@ impl From<InstanceGroup> for Group {
             security_groups,
             subnets,
             spot,
+            public,
         } = launch;
         Self {
             name,
@@ -155,6 +160,7 @@ impl From<InstanceGroup> for Group {
             security_groups,
             subnets,
             spot,
+            public,
             hosts,
             scaling,
             extras,
@@ -175,6 +181,7 @@ fn placeholder(role: Role) -> Launch {
         security_groups: vec![],
         subnets: vec![],
         spot: false,
+        public: false,
     }
 }
 

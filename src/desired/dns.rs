@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{Cluster, Topology};
+use crate::cluster::Cluster;
 
 /// Seconds. Short, because an address is withdrawn before its instance goes.
 pub const TTL: u32 = 30;
@@ -39,7 +39,7 @@ pub struct Names {
 pub fn names(cluster: &Cluster) -> Names {
     Names {
         api: cluster.api_name(),
-        api_public: cluster.network.topology == Topology::Public,
+        api_public: cluster.has_public_control_plane(),
         api_internal: cluster.api_internal_name(),
         bastion: cluster.has_bastion().then(|| bastion_name(&cluster.name)),
         owner: owner_name(&cluster.name),

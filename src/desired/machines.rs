@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::cluster::{Cluster, Cni, InstanceGroup, Launch, Machines, NodeSettings, Role, SshAddress, Topology, Volume};
-use crate::desired::{Audience, ResourceId, Slot};
+use crate::cluster::{Cluster, Cni, InstanceGroup, Launch, Machines, NodeSettings, Role, Volume};
+use crate::desired::network::choose_audience;
+use crate::desired::{ResourceId, Slot};
 use crate::digest::sha256;
 
 /// A machine that the cluster calls for.
@@ -185,7 +186,6 @@ pub fn machines(
     closed: &BTreeSet<Slot>,
     user_data: &BTreeMap<String, String>,
 ) -> Vec<Machine> {
-    let public_topology = cluster.network.topology == Topology::Public;
     // Without the comment, which is nothing to a machine.
     let key = digest(&cluster.ssh.key().public);
     // Most groups have the same text.
@@ -202,15 +202,14 @@ pub fn machines(
         })
         .map(|(group, slot, made_from)| {
             let bastion = group.role == Role::Bastion;
-            let audience = if bastion && !public_topology { Audience::Utility } else { Audience::Machines };
             let name = slot.to_string();
             Machine {
                 id: ResourceId::Instance(name.clone()),
                 name,
                 group: group.name.clone(),
                 role: group.role,
-                subnet: ResourceId::Subnet(audience, slot.zone.clone()),
-                public_address: public_topology || bastion,
+                subnet: ResourceId::Subnet(choose_audience(cluster, group), slot.zone.clone()),
+                public_address: cluster.is_public(group),
                 // VXLAN keeps pod addresses inside the tunnel, so the check may stay on; a CNI of the user's own may route.
                 source_dest_check: bastion || cluster.network.cni != Cni::None,
                 made_from,
@@ -218,11 +217,6 @@ pub fn machines(
             }
         })
         .collect()
-}
-
-/// Whether SSH goes to the public address of a machine.
-pub fn ssh_is_public(cluster: &Cluster) -> bool {
-    cluster.ssh.address == SshAddress::Public
 }
 
 #[cfg(test)]

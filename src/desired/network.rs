@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
-use crate::cluster::{Cluster, Nat, Topology};
+use crate::cluster::{Cluster, InstanceGroup, Nat, Topology};
 use crate::desired::{Audience, ResourceId};
 
 pub const ALL_IPV4: IpNet = IpNet::V4(Ipv4Net::new_assert(Ipv4Addr::UNSPECIFIED, 0));
@@ -63,6 +63,11 @@ pub fn block_number(zone: &str, audience: Audience) -> Option<u8> {
         Audience::Utility => 8,
     };
     Some(letter - b'a' + offset)
+}
+
+/// Which of a zone's subnets has the instances of a group.
+pub fn choose_audience(cluster: &Cluster, group: &InstanceGroup) -> Audience {
+    if cluster.is_public(group) && cluster.network.topology != Topology::Public { Audience::Utility } else { Audience::Machines }
 }
 
 /// The /64 of this number in a VPC's range.

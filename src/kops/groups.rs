@@ -108,7 +108,8 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
     }
     note_lost_permissions(import, cluster, object, role);
     let (image, ssh_user) = take_image(import, object);
-    let (zones, subnets) = place(import, object, layout, role);
+    let is_public = layout.is_private && role != "bastion" && layout.keeps_public_address(spec, role);
+    let (zones, subnets) = place(import, object, layout, role, is_public);
     let is_node = role != "bastion";
     let read_amount = |node: &Node| Some(node.json()).filter(|value| value.is_u64() || value.is_string());
     let amount = |field| spec.take(field, read_amount).or(cluster.spec.take(field, read_amount));
@@ -119,6 +120,7 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
         "count": count(import, object, default_count, role),
         "zones": zones,
         "subnets": subnets,
+        "public": is_public.then_some(true),
         "machine_type": machine_type(object),
         "image": image,
         "ssh_user": ssh_user,
@@ -243,19 +245,25 @@ fn machine_type(object: Object<'_>) -> String {
 }
 
 /// Its zones and its subnets, where they are not the cluster's.
-fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str) -> (Vec<String>, Vec<String>) {
+fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str, is_public: bool) -> (Vec<String>, Vec<String>) {
     let known = |names: Vec<String>| names.iter().map(|name| layout.subnets.get(name)).collect::<Option<Vec<_>>>();
     let subnets = object.spec.take("subnets", |node| known(node.texts()?)).unwrap_or_default();
     let mut zones: BTreeSet<String> = subnets.iter().map(|subnet| subnet.zone.clone()).collect();
     zones.extend(object.spec.take("zones", Node::texts).unwrap_or_default());
-    let is_elsewhere = role != "bastion" && subnets.iter().any(|subnet| subnet.is_private != layout.has_private_subnets);
-    let loses_public_subnet = role != "bastion" && layout.is_private && subnets.iter().any(|subnet| !subnet.is_private);
+    let is_elsewhere = !is_public && subnets.iter().any(|subnet| subnet.is_private != layout.has_private_subnets);
+    let loses_public_subnet =
+        role != "bastion" && !is_public && layout.is_private && subnets.iter().any(|subnet| !subnet.is_private);
     object.spec.take("associatePublicIp", Node::flag);
     if loses_public_subnet && refuses_public_address(object.spec) {
-        let text = "the topology is private, so that no machine gets a public address; new subnets get NAT gateways";
+        let text = "the topology is private, so that the group gets no public address; new subnets get NAT gateways";
         import.note(Kind::Differs, object, "associatePublicIp", text);
     } else if loses_public_subnet {
-        import.note(Kind::Missing, object, "subnets", "groups are all public or all private; this one becomes private");
+        import.note(
+            Kind::Missing,
+            object,
+            "subnets",
+            "it becomes private: a group, and the whole control plane, is either public or private",
+        );
     }
     let ids: Vec<String> = subnets.iter().filter_map(|subnet| subnet.id.clone()).collect();
     let has_own =

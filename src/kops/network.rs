@@ -26,12 +26,19 @@ pub(super) struct Layout {
     /// By name.
     pub subnets: BTreeMap<String, Subnet>,
     pub zones: Vec<String>,
-    /// No machine gets a public address.
+    /// Some machines get no public address.
     pub is_private: bool,
     /// Some of kops's machines are in private subnets.
     pub has_private_subnets: bool,
     /// The ids in `network.subnets`.
     pub shared: Vec<String>,
+    has_public_control_plane: bool,
+}
+
+impl Layout {
+    pub fn keeps_public_address(&self, group: &Node, role: &str) -> bool {
+        has_public_address(&self.subnets, group) && (role != "control-plane" || self.has_public_control_plane)
+    }
 }
 
 pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Object<'_>]) -> Layout {
@@ -91,14 +98,13 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
         Some(vpc) => {
             draft.set("network.vpc", vpc);
             draft.set("network.subnets", shared.clone());
-            draft.set(
-                "network.utility_subnets",
-                one_in_each_zone(&|subnet| is_private && (subnet.is_utility || has_private_subnets && !subnet.is_private)),
-            );
+            draft.set("network.utility_subnets", one_in_each_zone(&|subnet| is_private && !subnet.is_private));
         }
     }
     cni(import, cluster);
-    Layout { subnets, zones, is_private, has_private_subnets, shared }
+    let is_worker = |group: &Node| group.get("role").and_then(Node::text).is_none_or(|role| role.eq_ignore_ascii_case("node"));
+    let has_public_control_plane = nodes.iter().all(|group| is_worker(group) || has_public_address(&subnets, group));
+    Layout { subnets, zones, is_private, has_private_subnets, shared, has_public_control_plane }
 }
 
 /// A type that cannot be read must not give machines public addresses.
@@ -108,14 +114,18 @@ fn is_private_subnet(subnet: &Node) -> bool {
 
 /// A group whose subnets are not known may be in any of them.
 fn uses_private_subnets(spec: &Node, subnets: &BTreeMap<String, Subnet>, groups: &[&Node]) -> bool {
-    let is_public = |name: &String| subnets.get(name).is_some_and(|subnet| !subnet.is_private);
-    let stays_public = |group: &&Node| {
-        let names = group.get("subnets").and_then(Node::texts).unwrap_or_default();
-        !names.is_empty() && names.iter().all(is_public)
-    };
     // The list also has subnets without a zone.
     let mut listed = spec.get("subnets").into_iter().flat_map(Node::items);
-    listed.any(is_private_subnet) && (groups.is_empty() || !groups.iter().all(stays_public))
+    listed.any(is_private_subnet) && (groups.is_empty() || !groups.iter().all(|group| has_public_subnets(subnets, group)))
+}
+
+fn has_public_subnets(subnets: &BTreeMap<String, Subnet>, group: &Node) -> bool {
+    let names = group.get("subnets").and_then(Node::texts).unwrap_or_default();
+    !names.is_empty() && names.iter().all(|name| subnets.get(name).is_some_and(|subnet| !subnet.is_private))
+}
+
+fn has_public_address(subnets: &BTreeMap<String, Subnet>, group: &Node) -> bool {
+    has_public_subnets(subnets, group) && !refuses_public_address(group)
 }
 
 pub(super) fn refuses_public_address(group: &Node) -> bool {

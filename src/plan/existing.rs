@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use ipnet::Ipv4Net;
 
-use crate::cluster::{Existing, Packages, Role, Selector, Topology};
+use crate::cluster::{Existing, Packages, Selector, Topology};
+use crate::desired::network::choose_audience;
 use crate::desired::{Audience, ResourceId, balancer, tags};
 use crate::observed::{Borrowed, Route, Subnet, Vpc};
 use crate::plan::builder::Builder;
@@ -47,12 +48,13 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
         return super::new_subnets::plan(builder, vpc);
     }
     let is_public = cluster.network.topology == Topology::Public;
-    let of_bastions = cluster.groups_of(Role::Bastion).filter(|_| !is_public).flat_map(|group| group.zones());
+    let public_groups = cluster.groups.iter().filter(|group| choose_audience(cluster, group) == Audience::Utility);
+    let of_groups = public_groups.flat_map(|group| group.zones());
     let of_balancer = cluster.zones().iter().filter(|_| balancer::audience(cluster) == Audience::Utility);
     let mut used = vec![];
     for (audience, key, names, zones) in [
         (Audience::Machines, "network.subnets", &theirs.subnets, cluster.zones().iter().collect()),
-        (Audience::Utility, "network.utility_subnets", &theirs.utility_subnets, of_bastions.chain(of_balancer).collect()),
+        (Audience::Utility, "network.utility_subnets", &theirs.utility_subnets, of_groups.chain(of_balancer).collect()),
     ] {
         for subnet in subnets(builder, vpc, key, is_public || audience == Audience::Utility, names, zones) {
             builder.borrowed.insert(ResourceId::Subnet(audience, subnet.zone.clone()), subnet.id.clone());
@@ -60,7 +62,7 @@ pub fn network(builder: &mut Builder<'_>, theirs: &Existing) {
         }
     }
     for (group, launch) in cluster.launches().filter(|(_, launch)| !launch.subnets.is_empty()) {
-        let (key, is_public) = (format!("instance group {}: subnets", group.name), is_public || group.role == Role::Bastion);
+        let (key, is_public) = (format!("instance group {}: subnets", group.name), cluster.is_public(group));
         for subnet in subnets(builder, vpc, &key, is_public, &launch.subnets, launch.zones.iter().collect()) {
             builder.group_subnets.insert((group.name.clone(), subnet.zone.clone()), subnet.id.clone());
             used.push(subnet);

@@ -1,7 +1,7 @@
 //! Changes of a spec that a live cluster cannot follow.
 
-use crate::cluster::Components;
 use crate::cluster::serving::{ASKS, CA_FILE, VERIFIES};
+use crate::cluster::{Cluster, Components};
 use crate::desired::ResourceId;
 use crate::desired::settings::LASTING;
 use crate::plan::builder::Builder;
@@ -18,7 +18,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     let Some(previous) = builder.input.previous.or(begun) else { return };
     let has_nodes = builder.input.previous.is_some() || recorded.nodes.values().any(|node| node.phase >= NodePhase::Serving);
     let cluster = builder.input.cluster;
-    let crate::cluster::Cluster {
+    let Cluster {
         name,
         kubernetes,
         platform: _,
@@ -134,6 +134,9 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         ),
         _ => {}
     }
+    if kind(topology) == kind(&cluster.network.topology) {
+        refuse_other_addresses(builder, previous);
+    }
     for group in groups {
         if let Some(now) = cluster.group(&group.name)
             && now.role != group.role
@@ -147,6 +150,20 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
                 ),
                 "give the new group another name",
             );
+        }
+    }
+}
+
+/// `api.<name>` holds the public or the private addresses of all control-plane nodes.
+fn refuse_other_addresses(builder: &mut Builder<'_>, previous: &Cluster) {
+    let cluster = builder.input.cluster;
+    if previous.has_public_control_plane() != cluster.has_public_control_plane() {
+        return builder
+            .error("`public` of the control plane cannot be changed", "revert it; api.load_balancer can make the API public");
+    }
+    for was in &previous.groups {
+        if cluster.group(&was.name).is_some_and(|now| now.role == was.role && cluster.is_public(now) != previous.is_public(was)) {
+            builder.error(format!("instance group {}: `public` cannot be changed", was.name), "give the new group another name");
         }
     }
 }

@@ -232,6 +232,7 @@ fn launch(keys: &GroupKeys, role: Role, machine_type: String, cluster_zones: &[S
         security_groups: sorted(&keys.security_groups, |name| &name.0),
         subnets: sorted(&keys.subnets, |name| &name.0),
         spot: value(&keys.spot)? && keys.scale.is_none(),
+        public: value(&keys.public) == Some(true),
         instance_profile: value(&keys.instance_profile).map(|name| name.0),
         metadata_hop_limit: u8::try_from(value(&keys.metadata_hop_limit)?.0).ok()?,
     })

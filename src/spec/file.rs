@@ -173,7 +173,7 @@ table! {
         vpc: VpcName = optional on Ec2;
         /// With `vpc`: the subnets of the machines, by ids or tags; one in each zone.
         subnets: List<SubnetName> = optional on Ec2;
-        /// With `vpc`: public subnets for the bastions of a private topology.
+        /// With `vpc`: public subnets for the bastions and public groups of a private topology.
         utility_subnets: List<SubnetName> = optional on Ec2;
         /// The interface to the other hosts, such as "wg0". Its address is the private address. Default: found from the routes.
         interface: InterfaceName = optional on Hosts;
@@ -297,6 +297,8 @@ table! {
         zones: List<Zone> = optional on Ec2;
         /// With `network.subnets`: other subnets for this group, by ids or tags; one in each of its zones.
         subnets: List<SubnetName> = optional on Ec2;
+        /// In a private topology: the machines are in the utility subnets, and have public addresses. It cannot change.
+        public: bool = optional on Ec2;
         /// EC2 instance type; `machine_types` replaces it.
         machine_type: MachineType = required on Ec2;
         /// With `scale`, instead of `machine_type`: up to 40 types of one architecture, from which the group chooses.

@@ -63,6 +63,7 @@ mod power;
 mod poweroff;
 mod production;
 mod progress;
+mod public_groups;
 mod recovery;
 mod rejoin;
 mod released;

@@ -209,3 +209,14 @@ fn what_had_no_effect_or_is_so_anyway_is_not_missing() {
     }
     assert_eq!(inspect(&with("topology: {dns: {type: Private}}", ""), "/api/dns_zone"), (Value::Null, None));
 }
+
+#[test]
+fn groups_in_public_subnets_stay_public_beside_private_ones() {
+    let cluster = CLUSTER.replace("1b, type: Public", "1b, type: Private");
+    for (role, subnets, public, kind) in
+        [("Node", "[a]", json!(true), None), ("Master", "[a]", json!(true), None), ("Node", "[a, b]", Value::Null, MISSING)]
+    {
+        let groups = group("first", role, "").replace("[a]", subnets) + &group("inner", "Node", "").replace("[a]", "[b]");
+        assert_eq!(inspect(&imported(&(cluster.clone() + &groups)).unwrap(), "/instance_group/0/public"), (public, kind));
+    }
+}

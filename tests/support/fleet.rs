@@ -29,6 +29,7 @@ pub fn group(name: &str, role: Role, count: u32) -> InstanceGroup {
                 instance_profile: None,
                 metadata_hop_limit: 1,
                 spot: false,
+                public: false,
                 security_groups: vec![],
             }),
         },

@@ -12,8 +12,9 @@ mod template;
 
 use crate::change::{Asg, Change, GroupRequest, Ref, Tags};
 use crate::cluster::{Federation, InstanceGroup, Launch, Role, Scaling};
+use crate::desired::network::choose_audience;
 use crate::desired::scaling::{LAUNCH, REBALANCE, autoscaler_tags, bootstrap_digest, name, role_arn};
-use crate::desired::{Audience, ResourceId, tags};
+use crate::desired::{ResourceId, tags};
 use crate::observed::ScalingGroup;
 use crate::plan::action::{Action, Call, Capacity};
 use crate::plan::builder::{Builder, create, create_id, update};
@@ -80,7 +81,7 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
     let (resource, name) = (ResourceId::ScalingGroup(group.name.clone()), name(&builder.input.cluster.name, &group.name));
     let (mut after, mut subnets) = (before.to_vec(), vec![]);
     for zone in &launch.zones {
-        let subnet = ResourceId::Subnet(Audience::Machines, zone.clone());
+        let subnet = ResourceId::Subnet(choose_audience(builder.input.cluster, group), zone.clone());
         let theirs = builder.group_subnets.get(&(group.name.clone(), zone.clone()));
         subnets.push(theirs.map_or_else(|| builder.id_of(&subnet), |id| Ref::Known(id.clone())));
         after.extend(machines::before(builder, &subnet, Role::Node));

@@ -2,7 +2,7 @@
 
 use super::call;
 use crate::change::{Asg, Ref, TemplateRequest};
-use crate::cluster::{InstanceGroup, Launch, Role, Topology};
+use crate::cluster::{InstanceGroup, Launch, Role};
 use crate::desired::machines::digest;
 use crate::desired::scaling::Template;
 use crate::desired::{ResourceId, roles, tags};
@@ -48,7 +48,7 @@ pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &
         image: image.id.clone(),
         machine_type: launch.machine_type.clone(),
         security_groups: machines::security_groups(builder, &group.name, Role::Node),
-        public_address: cluster.network.topology == Topology::Public,
+        public_address: cluster.is_public(group),
         ipv6_address: cluster.network.is_dual_stack(),
         key_name: machines::key_name(&cluster.name, builder.input.uid),
         user_data: builder.input.user_data.get(&group.name).cloned().unwrap_or_default(),

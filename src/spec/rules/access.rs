@@ -2,7 +2,7 @@
 
 use crate::cluster::{Image, ProxyCommand, Role, SshAddress};
 use crate::spec::file::SpecFile;
-use crate::spec::place::At;
+use crate::spec::place::{At, value};
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::read::List;
 use crate::spec::values::net::AnyCidr;
@@ -52,6 +52,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
         repeated(ports, ToString::to_string, findings);
     }
     route(spec, findings);
+    check_public_groups(spec, findings);
     check_ssm_agent(spec, findings);
 }
 
@@ -85,6 +86,27 @@ fn check_ssm_agent(spec: &SpecFile, findings: &mut Findings) {
     if has_debian && ProxyCommand(command.value.0.clone()).uses_session_manager() {
         let message = "Session Manager needs the SSM agent: Ubuntu has it, Debian does not";
         findings.warning(&command.span, Fault::new(Code::NoRoute, message));
+    }
+}
+
+fn check_public_groups(spec: &SpecFile, findings: &mut Findings) {
+    let topology = spec.network.as_ref().and_then(|network| value(&network.value.topology));
+    let groups = || spec.instance_group.iter().flat_map(|groups| groups.value.values());
+    let has_private_plane =
+        groups().any(|keys| value(&keys.role) == Some(Role::ControlPlane) && value(&keys.public) != Some(true));
+    for keys in groups() {
+        let Some(public) = &keys.public else { continue };
+        let message = match value(&keys.role) {
+            _ if topology == Some(Reach::Public) => {
+                "`public` needs network.topology = \"private\"; without that, all groups are public"
+            }
+            Some(Role::ControlPlane) if public.value && has_private_plane => {
+                "control-plane groups must be all public or all private"
+            }
+            Some(Role::Bastion) if !public.value => "a bastion is always public",
+            _ => continue,
+        };
+        findings.error(&public.span, Fault::new(Code::Nat, message));
     }
 }
 

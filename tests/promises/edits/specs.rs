@@ -139,6 +139,7 @@ pub const OTHERS: &[&str] = &[
     "network.cni = 'cilium'; network.ipv6 = { pods = 'fd00:1::/56', services = 'fd00:2::/112' }",
     "network.ports = ['ipip']",
     "network.topology = 'private'",
+    "network.topology = 'private'; @nodes.public = true",
     "network.vpc = 'tag:Name=shared'; network.subnets = ['tag:tier=public']",
     "network.vpc = 'tag:Name=shared'; network.topology = 'private'; network.subnets = ['tag:tier=private']; \
      network.utility_subnets = ['tag:tier=public']",

@@ -115,6 +115,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             subnets: _,
             // `spot.rs` changes this.
             spot: _,
+            // `public_groups.rs` changes this.
+            public: _,
         } = *launch;
         let NodeSettings {
             runtime: _,

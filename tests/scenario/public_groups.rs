@@ -1,0 +1,33 @@
+//! Public groups in a private topology, and the ways into a private cluster.
+
+use crate::scenario::desk::Desk;
+
+const CREATE: &str = "create cluster dev --zones us-east-1a --topology private --unset api.load_balancer";
+
+/// For each instance of a group: whether it has a public address, and whether it is in the bastion's subnet.
+fn locate(desk: &Desk, group: &str) -> Vec<(bool, bool)> {
+    let instances = desk.world.cloud.edit(|account| Vec::from_iter(account.instances.values().map(|one| one.seen.clone())));
+    let of = |name: &str| {
+        Vec::from_iter(instances.iter().filter(|one| one.is_live() && one.tags["kubewright.io/instance-group"] == name))
+    };
+    of(group).iter().map(|one| (one.public_address.is_some(), one.subnet == of("bastion")[0].subnet)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_kind_of_group_can_be_public_and_stays_so() {
+    let scaled = "--node-size t3.large,m5.large";
+    for (public, private, flags) in
+        [("nodes", "control-plane", ""), ("nodes", "control-plane", scaled), ("control-plane", "nodes", scaled)]
+    {
+        let desk = Desk::new();
+        let before = desk.world.cloud.snapshot();
+        let _ = desk.run(format!("{CREATE} --yes --set instance_group.{public}.public=true {flags}").trim()).await.expect(0);
+        for command in ["update --detailed-exitcode", "rolling-update --all --yes", "validate"] {
+            let _ = desk.run(command).await.expect(0);
+            assert_eq!([locate(&desk, public), locate(&desk, private)], [[(true, true)], [(false, false)]], "{public}");
+        }
+        let _ = desk.run(&format!("update --unset instance_group.{public}.public")).await.expect(5).says(&["cannot be changed"]);
+        let _ = desk.run("delete cluster dev --yes").await.expect(0);
+        assert_eq!(desk.world.cloud.snapshot(), before);
+    }
+}
