@@ -24,6 +24,9 @@ pub fn name_capacity_type(spot: bool) -> &'static str {
 pub struct Scaling {
     pub min: u32,
     pub max: u32,
+    /// The desired capacity of a new group. AWS does not keep it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial: Option<u32>,
     /// Never empty. On-Demand Instances take them in this order.
     pub machine_types: Vec<String>,
     /// Machines beyond `on_demand_base` are Spot Instances.

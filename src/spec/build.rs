@@ -202,6 +202,7 @@ fn scaling(keys: &GroupKeys, machine_types: &[String]) -> Option<Scaling> {
     Some(Scaling {
         min: value(&scale.min)?.0,
         max: value(&scale.max)?.0,
+        initial: value(&scale.initial).map(|count| count.0),
         machine_types: machine_types.to_vec(),
         spot: value(&keys.spot)?,
         on_demand_base: value(&keys.on_demand_base)?.0,

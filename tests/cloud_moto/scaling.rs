@@ -127,8 +127,14 @@ async fn life_of_group(script: &mut Script<'_>, name: &str, image: &Image) {
     script.show("templates", templates, |one| format!("{} {:?}", one.name, one.tags));
     let request = |scaling| GroupRequest { template: template.clone(), subnets: subnets.clone(), scaling };
     let on_demand = Scaling { max: 3, machine_types: vec!["t3.large".into()], ..Scaling::default() };
-    let spot =
-        Scaling { min: 4, max: 6, machine_types: vec!["m5.large".into(), "t3.large".into()], spot: true, on_demand_base: 1 };
+    let spot = Scaling {
+        min: 4,
+        max: 6,
+        initial: None,
+        machine_types: vec!["m5.large".into(), "t3.large".into()],
+        spot: true,
+        on_demand_base: 1,
+    };
     let edits = vec![
         create,
         Asg::SetDesired(1),

@@ -240,3 +240,15 @@ async fn what_karpenter_has_launched_goes_with_the_cluster_and_a_copy_of_it_does
     let _ = world.run(&["delete", "cluster", NAME, "--yes"]).await.expect(0).says(&["0 remain"]);
     assert_eq!(world.cloud.snapshot(), before);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_initial_size_counts_only_for_a_new_group() {
+    let with = |initial: u32| edit(&scaled(1, 5), "max = 5", &format!("max = 5, initial = {initial}"));
+    let world = World::new();
+    let _ = world.run(&["create", "cluster", "-f", &world.spec(&with(6))]).await.expect(5).says(&["scale.initial"]);
+    world.create(&with(3)).await;
+    assert_eq!(serving(&world).len(), 3);
+    resize(&world, GROUP, 2).await;
+    apply(&world, &with(6)).await;
+    assert_eq!(serving(&world).len(), 2);
+}

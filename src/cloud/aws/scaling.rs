@@ -170,6 +170,7 @@ fn seen(group: &AutoScalingGroup) -> Option<ScalingGroup> {
             max: number(group.max_size()),
             machine_types: template.iter().flat_map(|one| one.overrides()).filter_map(|one| one.instance_type.clone()).collect(),
             spot: distribution.and_then(|of| of.on_demand_percentage_above_base_capacity()).is_some_and(|share| share < 100),
+            initial: None,
             on_demand_base: number(distribution.and_then(|of| of.on_demand_base_capacity())),
         },
         suspended: group.suspended_processes().iter().filter_map(|one| one.process_name.clone()).collect(),

@@ -87,7 +87,8 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
         after.extend(machines::before(builder, &subnet, Role::Node));
     }
     builder.plan.launches.entry(group.name.clone()).and_modify(|(_, into)| into.clone_from(&subnets));
-    let mut data = GroupRequest { template: builder.id_of(&template.id()), subnets, scaling: scaling.clone() };
+    let mut data =
+        GroupRequest { template: builder.id_of(&template.id()), subnets, scaling: Scaling { initial: None, ..scaling.clone() } };
     let interim_deletion = renewal::renew(builder, &template, &data, &after);
     if builder.has(&create_id(&template.id())) {
         after.push(create_id(&template.id()));
@@ -95,9 +96,16 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
     }
     let have = builder.found.scaling_group(&group.name);
     let asked = builder.input.options.capacity.filter(|(of, _)| *of == group.name).map(|(_, count)| count);
-    // A group that had a count begins with as many machines.
+    // A group that had a count begins with at least as many machines.
     let had = builder.slots.taken.iter().filter(|slot| slot.group == group.name).count();
-    let desired = asked.or(have.map(|have| have.desired)).unwrap_or(u32::try_from(had).unwrap_or(u32::MAX));
+    let initial = u32::try_from(had).unwrap_or(u32::MAX).max(scaling.initial.unwrap_or_default());
+    if have.is_none() && scaling.initial.is_some_and(|initial| !(scaling.min..=scaling.max).contains(&initial)) {
+        builder.error(
+            format!("instance group {}: scale.initial is not between `min` and `max`", group.name),
+            "correct it, or remove it",
+        );
+    }
+    let desired = asked.or(have.map(|have| have.desired)).unwrap_or(initial);
     let desired = desired.min(scaling.max).max(scaling.min);
     match have {
         Some(have) => change(builder, group, have, data, asked, after),
@@ -107,7 +115,11 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
             let mut tags = group_tags(builder, group);
             tags.extend(builder.own_tags(&resource).map(|(key, value)| (key.to_owned(), value)));
             calls.extend([call(&name, Asg::Create { data, desired, tags }), call(&name, Asg::Suspend(REBALANCE.into()))]);
-            builder.add(Action { details: vec![described(scaling)], ..create(resource.clone(), calls, after) });
+            let start = scaling.initial.map(|_| format!("desired capacity {desired}"));
+            builder.add(Action {
+                details: [described(scaling)].into_iter().chain(start).collect(),
+                ..create(resource.clone(), calls, after)
+            });
         }
     }
     if let Some(deletion) = interim_deletion {
@@ -133,7 +145,7 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
 }
 
 /// `0 to 50 Spot Instances of m6i.large, m6a.large`
-fn described(Scaling { min, max, machine_types, spot, on_demand_base }: &Scaling) -> String {
+fn described(Scaling { min, max, machine_types, spot, on_demand_base, initial: _ }: &Scaling) -> String {
     let base = if *on_demand_base > 0 { format!(", the first {on_demand_base} On-Demand") } else { String::new() };
     format!("{min} to {max} {} of {}{base}", if *spot { "Spot Instances" } else { "machines" }, machine_types.join(", "))
 }

@@ -10,5 +10,7 @@ table! {
         min: Int<0, 5000> = required;
         /// The most machines.
         max: Int<0, 5000> = required;
+        /// The desired capacity with which the group is created. It has no effect later. Default: `min`.
+        initial: Int<0, 5000> = optional;
     }
 }

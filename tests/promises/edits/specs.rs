@@ -210,7 +210,7 @@ pub const OTHERS: &[&str] = &[
     "features.load_balancer_controller = true; features.external_dns = ['k8s.example.com']",
     "features.volumes = true; features.pod_roles = true; iam.issuer = 's3://issuers/demo'",
     "features = { metrics_server = true, args.metrics-server.v = '4', resources.metrics-server.limits.memory = '1Gi' }",
-    "@batch.scale = { min = 3, max = 9 }; features.cluster_autoscaler = true",
+    "@batch.scale = { min = 3, max = 9, initial = 4 }; features.cluster_autoscaler = true",
     "-@batch.machine_type; @batch.machine_types = ['m5.large', 't3.large']; @batch.spot = true; @batch.on_demand_base = 1",
     "iam.issuer = 's3://issuers'; pod_roles = [{ namespace = 'a', service_account = 'b', policies = ['POLICY'], statements = [STATEMENT] }]",
     "iam.control_plane_statements = [STATEMENT]; iam.node_statements = [STATEMENT]",
