@@ -99,6 +99,8 @@ pub struct Iam {
     pub issuer: Option<super::pod_roles::Issuer>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pod_roles: Vec<super::pod_roles::PodRole>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub role_annotations: bool,
 }
 
 /// Snapshots of etcd that control planes take by themselves.

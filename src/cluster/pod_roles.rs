@@ -12,6 +12,9 @@ const OWN_ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 pub struct PodRole {
     /// `NAMESPACE/NAME`
     pub account: String,
+    /// A role of the user's own. Then the cluster creates none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role_arn: Option<String>,
     pub policies: Vec<String>,
     pub statements: Vec<serde_json::Value>,
 }

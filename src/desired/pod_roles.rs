@@ -29,15 +29,23 @@ pub fn path(cluster: &Cluster, account: &str) -> String {
     format!("role{PATH}{}", name(&cluster.name, cluster.region(), account))
 }
 
-/// The [`path`] of each of the spec's `[[pod_roles]]`, by service account.
+/// The [`path`] of each of the spec's `[[pod_roles]]`, by service account. An existing role has its whole ARN.
 pub fn paths(cluster: &Cluster) -> Value {
-    cluster.iam.pod_roles.iter().map(|role| (role.account.clone(), path(cluster, &role.account))).collect()
+    let locate = |role: &PodRole| role.role_arn.clone().unwrap_or_else(|| path(cluster, &role.account));
+    cluster.iam.pod_roles.iter().map(|role| (role.account.clone(), locate(role))).collect()
 }
 
-/// The service accounts that have a role: those of the spec, and those of controllers.
+/// The service accounts whose roles the cluster creates: those of the spec, and those of controllers.
 pub fn list_accounts(cluster: &Cluster) -> BTreeSet<String> {
     let of_controllers = list_enabled(cluster).filter_map(|addon| addon.find_pod_role(cluster));
-    cluster.iam.pod_roles.iter().map(|role| role.account.clone()).chain(of_controllers).collect()
+    cluster
+        .iam
+        .pod_roles
+        .iter()
+        .filter(|role| role.role_arn.is_none())
+        .map(|role| role.account.clone())
+        .chain(of_controllers)
+        .collect()
 }
 
 /// The feature whose controller has the role of this service account.
@@ -60,13 +68,17 @@ fn build_role(cluster: &Cluster, account: &str, uid: &str, partition: &str) -> O
 /// `None`: this service account has no role.
 pub fn permissions(cluster: &Cluster, account: &str, uid: &str, partition: &str, arns: &str) -> Option<Permissions> {
     let (issuer, role) = (cluster.iam.issuer.as_ref()?, build_role(cluster, account, uid, partition)?);
+    let policy = (!role.statements.is_empty()).then(|| document(role.statements.clone()));
+    Some(Permissions { trust: document(vec![build_trust(issuer, arns, account)]), policy, managed: role.policies })
+}
+
+/// The statement of a trust policy that lets the pods of a service account assume a role.
+fn build_trust(issuer: &Issuer, arns: &str, account: &str) -> Value {
     let subject = format!("system:serviceaccount:{}", account.replace('/', ":"));
-    let trust = json!({
+    json!({
         "Effect": "Allow", "Principal": {"Federated": provider_arn(arns, issuer)}, "Action": "sts:AssumeRoleWithWebIdentity",
         "Condition": {"StringEquals": {format!("{}:aud", issuer.0): Issuer::AUDIENCE, format!("{}:sub", issuer.0): subject}},
-    });
-    let policy = (!role.statements.is_empty()).then(|| document(role.statements.clone()));
-    Some(Permissions { trust: document(vec![trust]), policy, managed: role.policies })
+    })
 }
 
 /// It names the cluster, so that a plan can tell it from what an earlier cluster left in the same place.

@@ -23,10 +23,9 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
     let items = spec.get("iam.serviceAccountExternalPermissions").map(Node::items).unwrap_or_default();
     import.draft.set("pod_roles", Vec::from_iter(items.iter().filter_map(take_role)));
     if import.minor() >= FIRST_MUTATING_MINOR && take_enabled(import, cluster, "podIdentityWebhook").is_some() {
-        // Without such roles, the webhook has no other use. Flags may still add some.
-        let kind = if import.list("pod_roles").is_empty() && !import.is_from_flags { Kind::Missing } else { Kind::Differs };
-        let text = "the API server gives the pods of [[pod_roles]] their roles; eks.amazonaws.com/role-arn has no effect";
-        import.note(kind, cluster, "podIdentityWebhook", text);
+        import.draft.set("iam.role_annotations", true);
+        let text = "the API server itself reads eks.amazonaws.com/role-arn, and none of the webhook's other annotations";
+        import.note(Kind::Differs, cluster, "podIdentityWebhook", text);
     }
 }
 

@@ -31,6 +31,7 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     }
     let arns = arns(&state.partition, &state.account);
     provider(builder, issuer, &provider_arn(&arns, issuer));
+    check_existing_roles(builder, issuer, &arns);
     for account in list_accounts(cluster) {
         let resource = ResourceId::PodRole(account.clone());
         if builder.exists(&resource) {
@@ -39,14 +40,46 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         }
         // IAM may refuse a trust policy whose provider does not exist.
         roles::new_role(builder, resource, issuer_ready(builder));
-        if cluster.mutation_version().is_none() && find_controller(cluster, &account).is_none() {
-            let path = path(cluster, &account);
-            builder.plan.warnings.push(format!(
-                "before Kubernetes 1.34 the pods of {account} need a token and AWS_ROLE_ARN={arns}{path} in their own manifests; \
-                 docs/pod-roles.md has the lines"
-            ));
+        if find_controller(cluster, &account).is_none() {
+            warn_of_old_kubernetes(builder, &account, &format!("{arns}{}", path(cluster, &account)));
         }
     }
+}
+
+fn warn_of_old_kubernetes(builder: &mut Builder<'_>, account: &str, arn: &str) {
+    if builder.input.cluster.mutation_version().is_none() {
+        builder.plan.warnings.push(format!(
+            "before Kubernetes 1.34 the pods of {account} need a token and AWS_ROLE_ARN={arn} in their own manifests; \
+             docs/pod-roles.md has the lines"
+        ));
+    }
+}
+
+/// kubewright may not read these roles, so the plan that first names one says what it has to trust.
+fn check_existing_roles(builder: &mut Builder<'_>, issuer: &Issuer, arns: &str) {
+    let (cluster, previous) = (builder.input.cluster, builder.input.previous.map(|previous| &previous.iam));
+    let mut is_new = cluster.iam.role_annotations && previous.is_none_or(|iam| !iam.role_annotations);
+    if cluster.iam.role_annotations && cluster.mutation_version().is_none() {
+        builder.error_at("iam.role_annotations", "iam.role_annotations needs Kubernetes 1.34", "remove it, or upgrade first");
+    }
+    let own =
+        builder.input.recorded.resources.keys().filter_map(|id| if let ResourceId::PodRole(of) = id { Some(of) } else { None });
+    let own = Vec::from_iter(own.map(|account| format!("{arns}{}", path(cluster, account))));
+    for role in &cluster.iam.pod_roles {
+        let (account, Some(arn)) = (&role.account, &role.role_arn) else { continue };
+        if find_controller(cluster, account).is_some() || own.contains(arn) {
+            let what = format!("role_arn of {account} cannot name or replace a role that this cluster manages");
+            builder.error_at("pod_roles", what, "give that entry `policies` or `statements` instead");
+        } else if previous.is_none_or(|iam| !iam.pod_roles.contains(role)) {
+            warn_of_old_kubernetes(builder, account, arn);
+            is_new = true;
+        }
+    }
+    let provider = provider_arn(arns, issuer);
+    builder
+        .plan
+        .warnings
+        .extend(is_new.then(|| format!("your own roles for pods have to trust {provider}; docs/pod-roles.md has the statement")));
 }
 
 fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str) {

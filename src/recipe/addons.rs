@@ -65,7 +65,8 @@ fn manifests(cluster: &Cluster, iam_arns: &str, addon: &Wanted, secrets: Secrets
         let url = proxy.map(|proxy| secrets.proxy_url(proxy)).transpose()?;
         // A JSON object of strings is a map of CEL, too.
         let paths = values.get("roles").and_then(Value::as_object).into_iter().flatten();
-        let roles: Value = paths.map(|(of, path)| (of, format!("{iam_arns}{}", path.as_str().unwrap_or_default()))).collect();
+        let complete = |path: &str| if path.starts_with("arn:") { path.to_owned() } else { format!("{iam_arns}{path}") };
+        let roles: Value = paths.map(|(of, path)| (of, complete(path.as_str().unwrap_or_default()))).collect();
         let url = url.as_ref().map(|url| url.expose());
         let values =
             json!({"of": values, "images": addon.images, "proxy_url": url, "roles": roles.to_string(), "arns": iam_arns});

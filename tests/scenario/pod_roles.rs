@@ -115,3 +115,19 @@ async fn a_copied_spec_is_refused_for_its_issuer() {
     let copy = world.spec(&text.replace(NAME, "staging.k8s.example.com"));
     let _ = world.run(&["create", "-f", &copy]).await.expect(5).says(&["a prefix of its own"]).silent_about("another cluster");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_existing_role_takes_the_place_of_the_clusters_own() {
+    let world = World::of(&with_pod_roles(SMALL, &["one"])).await;
+    let list_roles = || world.cloud.edit(|account| Vec::from_iter(account.roles.keys().cloned()));
+    let name = async |role: &str| {
+        let entry = format!(
+            "\n[[pod_roles]]\nnamespace = 'shop'\nservice_account = 'one'\nrole_arn = 'arn:aws:iam::123456789012:role/{role}'"
+        );
+        world.run(&["update", "-f", &world.spec(&(with_pod_roles(SMALL, &[]) + &entry)), "--yes"]).await
+    };
+    let _ = name(&format!("kubewright/{}", list_roles()[0])).await.expect(5).says(&["a role that this cluster manages"]);
+    let _ = name("team/own").await.expect(0).says(&["have to trust", PROVIDER]);
+    assert!(list_roles().is_empty());
+    let _ = world.settled().await;
+}

@@ -44,9 +44,11 @@ fn settings_of_the_cluster_reach_their_keys() {
         "authentication: {aws: {identityMappings: [{arn: 'arn:aws:iam::111122223333:role/a', groups: ['system:masters']}]}}";
     let oidc = "kubeAPIServer: {oidcIssuerURL: 'https://a', oidcClientID: b, oidcGroupsClaim: c, oidcRequiredClaim: [d=e, f=g]}";
     let in_state = "configBase: s3://a/b\n  serviceAccountIssuerDiscovery: {discoveryStore: 's3://a/c'}";
+    let webhook = "podIdentityWebhook: {enabled: true}\n  serviceAccountIssuerDiscovery: {discoveryStore: 's3://keys'}";
     let yearly = "etcdClusters: [{manager: {env: [{name: ETCD_MANAGER_DAILY_BACKUPS_RETENTION, value: 1y}]}}]";
     for (field, pointer, value, kind) in [
         ("", "/etcd/snapshots_kept_for", json!("90d"), None),
+        (webhook, "/iam/role_annotations", json!(true), DIFFERS),
         (yearly, "/etcd/snapshots_kept_for", json!("365d"), None),
         ("etcdClusters: [{manager: {backupInterval: 1h0m0s}}]", "/etcd/snapshot_every", json!("60m"), None),
         ("", "/etcd/volume", json!({"size_gib": 20}), None),
@@ -182,11 +184,9 @@ fn list_missing(text: &str) -> Vec<String> {
 #[test]
 fn what_no_longer_does_its_job_is_missing() {
     let with_policy = format!("{CLUSTER}  externalPolicies: {{node: ['arn:aws:iam::aws:policy/a']}}\n{}", group("n", "Node", ""));
-    let webhook = "podIdentityWebhook: {enabled: true}\n  serviceAccountIssuerDiscovery: {discoveryStore: 's3://keys'}";
     let mapping = "{arn: 'arn:aws:iam::111122223333:role/a', username: 'a:{{SessionName}}', groups: [a]}";
     for (text, field) in [
         (CLUSTER.replace("Public", "Private"), "SSH"),
-        (format!("{CLUSTER}  {webhook}"), "podIdentityWebhook"),
         (format!("{CLUSTER}  kubeAPIServer: {{image: a}}"), "kubeAPIServer.image"),
         (format!("{CLUSTER}  authentication: {{aws: {{identityMappings: [{mapping}]}}}}"), "authentication.aws.identityMappings"),
         (format!("{CLUSTER}{}", group("m", "Master", "  iam: {profile: old}")), "iam.profile"),

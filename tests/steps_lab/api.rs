@@ -21,6 +21,7 @@ pub fn trials() -> Vec<Trial> {
     let trial = |name: &'static str, needs_helm| Trial::test(format!("api::{name}"), move || run_case(name, needs_helm));
     let mut trials = vec![
         trial("a_pod_with_a_role_may_repeat_keys", false),
+        trial("a_pod_gets_an_existing_role", false),
         trial("a_refused_pod_is_the_cause", false),
         trial("a_timeout_says_what_blocks_its_object", false),
         trial("a_restore_lets_api_servers_reach_kubelets", false),
@@ -69,7 +70,15 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
     }
     let mut cluster = cluster("", Path::new(""), Path::new(""));
     cluster.kubernetes = lab.kubernetes().trim().parse().unwrap();
-    cluster.iam.pod_roles = vec![PodRole { account: "default/app".into(), policies: vec![], statements: vec![] }];
+    cluster.iam.pod_roles = vec![
+        PodRole { account: "default/app".into(), ..PodRole::default() },
+        PodRole {
+            account: "default/own".into(),
+            role_arn: Some("arn:aws:iam::111122223333:role/own".into()),
+            ..PodRole::default()
+        },
+    ];
+    cluster.iam.role_annotations = name == "a_pod_gets_an_existing_role";
     let fleet =
         fleet(&cluster, &Pki::generate(jiff::Timestamp::now())?, &[machine("a", "control-plane", "i-1", "10.20.0.4")], &[]);
     fs::write(at("add-ons"), script_of(NodeTask::Addons, &fleet, "a", "add-ons")?)?;

@@ -74,6 +74,25 @@ a_pod_with_a_role_may_repeat_keys() {
   expect "$got" "^mounted: $all | own$"
 }
 
+# print_role ACCOUNT [FLAG]
+print_role() {
+  kube run a --image=a --overrides="{\"spec\": {\"serviceAccountName\": \"$1\"}}" --dry-run=server ${2:+"$2"} \
+    --output='jsonpath=role={.spec.containers[0].env[?(@.name=="AWS_ROLE_ARN")].value}'
+}
+
+is_annotation_read() { print_role annotated | grep -x role=of-annotated; }
+
+a_pod_gets_an_existing_role() {
+  for account in own plain annotated; do kube create serviceaccount $account; done
+  kube create serviceaccount annotated --namespace=kube-public
+  for account in own annotated; do kube annotate serviceaccount $account eks.amazonaws.com/role-arn=of-$account; done
+  main
+  eventually is_annotation_read
+  expect "$(print_role own)" '^role=arn:aws:iam::111122223333:role/own$'
+  expect "$(print_role plain)" '^role=$'
+  expect "$(print_role annotated --namespace=kube-public)" '^role=$'
+}
+
 # give_up_on KIND STATUS: prints how the wait for the workload `agent` ends. The status is what its controller would write.
 give_up_on() {
   kube patch "$1/agent" --subresource=status --type=merge --patch="{\"status\": {$2}}" >/dev/null

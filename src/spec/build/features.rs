@@ -70,6 +70,7 @@ pub(super) fn iam(spec: &SpecFile) -> Option<Iam> {
     let role = |keys: &PodRoleKeys| {
         Some(PodRole {
             account: format!("{}/{}", value(&keys.namespace)?.0, value(&keys.service_account)?.0),
+            role_arn: value(&keys.role_arn).map(|arn| arn.0),
             policies: sorted(&keys.policies, |arn| &arn.0),
             statements: statements(&keys.statements),
         })
@@ -79,6 +80,7 @@ pub(super) fn iam(spec: &SpecFile) -> Option<Iam> {
     Some(Iam {
         issuer: value(&keys.issuer).zip(region).map(|(place, region)| Issuer::new(&place.0.name, &place.0.prefix, &region.0)),
         pod_roles,
+        role_annotations: value(&keys.role_annotations)?,
         permissions_boundary: value(&keys.permissions_boundary).map(|arn| arn.0),
         control_plane_policies: sorted(&keys.control_plane_policies, |arn| &arn.0),
         node_policies: sorted(&keys.node_policies, |arn| &arn.0),

@@ -2,7 +2,7 @@
 
 use crate::spec::read::List;
 use crate::spec::table::table;
-use crate::spec::values::account::{AccountName, IssuerPlace, PolicyArn};
+use crate::spec::values::account::{AccountName, IssuerPlace, PolicyArn, RoleArn};
 use crate::spec::values::charts::Namespace;
 use crate::spec::values::components::FreeFields;
 
@@ -23,6 +23,8 @@ table! {
         /// Where the public keys of service-account tokens are published for STS: `s3://BUCKET/PREFIX`, in a public bucket of the
         /// cluster's region. It can be added to a live cluster, but not changed or removed.
         issuer: IssuerPlace = optional;
+        /// With `issuer`, from Kubernetes 1.34 on: pods get the role in their service account's annotation `eks.amazonaws.com/role-arn`.
+        role_annotations: bool = default(false);
     }
 }
 
@@ -33,6 +35,8 @@ table! {
         namespace: Namespace = required;
         /// Name of the service account. kubewright does not create it.
         service_account: AccountName = required;
+        /// An existing role, instead of `policies` and `statements`. It has to trust the issuer; kubewright never changes it.
+        role_arn: RoleArn = optional;
         /// ARNs of managed policies.
         policies: List<PolicyArn> = default([]);
         /// Statements for the role's inline policy.

@@ -74,7 +74,15 @@ fn check_controllers(spec: &SpecFile, keys: &FeatureKeys, findings: &mut Finding
 fn pod_roles(spec: &SpecFile, findings: &mut Findings) {
     let mut accounts = BTreeSet::new();
     let lacks_issuer = spec.iam.as_ref().is_some_and(|iam| iam.value.issuer.is_none());
+    if let Some(key) = spec.iam.iter().flat_map(|iam| &iam.value.role_annotations).find(|key| key.value && lacks_issuer) {
+        findings.error(&key.span, Fault::new(Code::PodRole, "`role_annotations` needs `issuer = \"s3://BUCKET\"` in [iam]"));
+    }
     for role in spec.pod_roles.iter().flat_map(|list| &list.value.items) {
+        let has_permissions = role.value.policies.iter().any(|list| list.value.written > 0)
+            || role.value.statements.iter().any(|list| list.value.written > 0);
+        if let Some(arn) = role.value.role_arn.as_ref().filter(|_| has_permissions) {
+            findings.error(&arn.span, Fault::new(Code::PodRole, "an existing role gets no `policies` and no `statements`"));
+        }
         role.value.statements.iter().for_each(|list| statements(list, findings));
         let Some((namespace, name)) = role.value.namespace.as_ref().zip(role.value.service_account.as_ref()) else { continue };
         if !accounts.insert((&namespace.value.0, &name.value.0)) {

@@ -121,6 +121,8 @@ impl Text for Sha256 {
 texts! {
     Code::PodRole;
     AccountName, "the name of a service account, of at most 128 characters", |text: &str| text.len() <= 128 && text.split('.').all(is_label);
+    RoleArn, "the ARN of an IAM role, such as arn:aws:iam::111122223333:role/uploader",
+        |text: &str| super::authentication::PrincipalArn::parse(text).is_ok_and(|arn| arn.0.contains(":role/"));
 }
 
 #[derive(Clone, Debug)]

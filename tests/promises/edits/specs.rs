@@ -86,7 +86,7 @@ pub const STRUCTURAL: &[&str] = &[
     "etcd.volume = { size_gib = 30, kind = 'gp3', iops = 4000, throughput = 250, kms_key = 'alias/ebs' }",
     "features.component_metrics = true",
     "-@nodes",
-    "-@bastion",
+    "-@bastion; ssh.access += '10.9.0.0/16'",
     "instance_group += { name = 'more', role = 'node', count = 2, machine_type = 't3.large' }",
     "@nodes.role = 'control-plane'",
     "@nodes.image = 'ubuntu-24.04'",
@@ -138,8 +138,8 @@ pub const OTHERS: &[&str] = &[
     "network.cni = 'cilium'; network.kube_proxy = false",
     "network.cni = 'cilium'; network.ipv6 = { pods = 'fd00:1::/56', services = 'fd00:2::/112' }",
     "network.ports = ['ipip']",
-    "network.topology = 'private'",
-    "network.topology = 'private'; @nodes.public = true",
+    "network.topology = 'private'; ssh.access += '10.9.0.0/16'",
+    "network.topology = 'private'; ssh.access += '10.9.0.0/16'; @nodes.public = true",
     "network.vpc = 'tag:Name=shared'; network.subnets = ['tag:tier=public']",
     "network.vpc = 'tag:Name=shared'; network.topology = 'private'; network.subnets = ['tag:tier=private']; \
      network.utility_subnets = ['tag:tier=public']",
@@ -212,6 +212,8 @@ pub const OTHERS: &[&str] = &[
     "features = { metrics_server = true, args.metrics-server.v = '4', resources.metrics-server.limits.memory = '1Gi' }",
     "@batch.scale = { min = 3, max = 9, initial = 4 }; features.cluster_autoscaler = true",
     "-@batch.machine_type; @batch.machine_types = ['m5.large', 't3.large']; @batch.spot = true; @batch.on_demand_base = 1",
+    "iam.issuer = 's3://issuers'; iam.role_annotations = true; \
+     pod_roles = [{ namespace = 'a', service_account = 'b', role_arn = 'arn:aws:iam::123456789012:role/own' }]",
     "iam.issuer = 's3://issuers'; pod_roles = [{ namespace = 'a', service_account = 'b', policies = ['POLICY'], statements = [STATEMENT] }]",
     "iam.control_plane_statements = [STATEMENT]; iam.node_statements = [STATEMENT]",
     "@nodes.subnets = ['tag:two=yes']",
