@@ -59,3 +59,10 @@ impl fmt::Display for CloudError {
         Ok(())
     }
 }
+
+impl CloudError {
+    /// The bucket does not exist in this region.
+    pub fn is_missing_bucket(&self) -> bool {
+        ["NoSuchBucket", "PermanentRedirect"].contains(&self.code.as_str())
+    }
+}

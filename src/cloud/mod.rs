@@ -114,7 +114,7 @@ pub trait Cloud: Send + Sync {
     async fn provider_arns(&self) -> Result<Vec<String>, CloudError>;
     /// An OIDC provider by its ARN, without its issuer's documents.
     async fn provider(&self, arn: &str) -> Result<Option<OidcProvider>, CloudError>;
-    /// A small object of a bucket, read without credentials; `None`: it is not there, or not public.
+    /// A small object of a bucket, read without credentials; `None`: it is not there, or not public. A missing bucket is an error.
     async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>, CloudError>;
     /// A load balancer with its listener and tags: three actions.
     async fn load_balancer(&self, name: &str) -> Result<Option<LoadBalancer>, CloudError>;

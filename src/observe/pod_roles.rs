@@ -34,7 +34,10 @@ pub(super) async fn roles_and_providers(
                 let Some(found) = cloud.provider(&provider_arn(&arns(&state.partition, &state.account), &issuer)).await? else {
                     continue;
                 };
-                let read = async |document| cloud.public_object(issuer.bucket(), &issuer.key(document)).await;
+                let read = async |document| match cloud.public_object(issuer.bucket(), &issuer.key(document)).await {
+                    Err(error) if error.is_missing_bucket() => Ok(None),
+                    answer => answer,
+                };
                 let (discovery, keys) = (read(Issuer::DISCOVERY).await?, read(Issuer::KEYS).await?);
                 providers.push(OidcProvider { discovery, has_keys: keys.is_some(), ..found });
             }

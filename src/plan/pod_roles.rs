@@ -29,6 +29,15 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         let what = "iam.issuer names the state's bucket: an issuer is public, and the state holds the keys of the CAs";
         return builder.error_at("iam.issuer", what, "give the issuer a bucket of its own; docs/pod-roles.md has the commands");
     }
+    if builder.input.findings.lacks_issuer_bucket {
+        let what = format!("iam.issuer names the bucket {}, which does not exist in {}", issuer.bucket(), cluster.region());
+        let next = "create it; docs/pod-roles.md has the commands";
+        // A bucket that was deleted later must not hold up other changes.
+        match is_new {
+            true => builder.error_at("iam.issuer", what, next),
+            false => builder.plan.warnings.push(format!("{what}; {next}")),
+        }
+    }
     let arns = arns(&state.partition, &state.account);
     provider(builder, issuer, &provider_arn(&arns, issuer));
     check_existing_roles(builder, issuer, &arns);

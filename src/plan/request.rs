@@ -70,6 +70,8 @@ pub struct Findings {
     pub has_lost_quorum: bool,
     /// The bucket that holds the state.
     pub state_bucket: Option<String>,
+    /// The region has no bucket of the issuer's name. It is only looked up until the documents are published.
+    pub lacks_issuer_bucket: bool,
     /// Groups whose user data EC2 would refuse.
     pub oversized_user_data: Vec<Diagnostic>,
     pub warnings: Vec<String>,

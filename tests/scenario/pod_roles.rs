@@ -124,10 +124,21 @@ async fn an_existing_role_takes_the_place_of_the_clusters_own() {
         let entry = format!(
             "\n[[pod_roles]]\nnamespace = 'shop'\nservice_account = 'one'\nrole_arn = 'arn:aws:iam::123456789012:role/{role}'"
         );
-        world.run(&["update", "-f", &world.spec(&(with_pod_roles(SMALL, &[]) + &entry)), "--yes"]).await
+        world
+            .run(&["update", "-f", &world.spec(&(edit(&with_pod_roles(SMALL, &[]), "pod_roles = []", "") + &entry)), "--yes"])
+            .await
     };
     let _ = name(&format!("kubewright/{}", list_roles()[0])).await.expect(5).says(&["a role that this cluster manages"]);
     let _ = name("team/own").await.expect(0).says(&["have to trust", PROVIDER]);
     assert!(list_roles().is_empty());
     let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_bucket_is_refused_before_anything_is_created() {
+    let world = World::new();
+    world.cloud.edit(|account| account.options.missing_bucket = Some("issuers".into()));
+    let (before, spec) = (world.cloud.snapshot(), world.spec(&with_pod_roles(SMALL, &["one"])));
+    let _ = world.run(&["create", "cluster", "-f", &spec, "--yes"]).await.expect(5).says(&["issuers, which does not exist"]);
+    assert_eq!(world.cloud.snapshot(), before);
 }

@@ -20,7 +20,7 @@ impl AwsCloud {
         anonymous.set_credentials_provider(None);
         let request = client(&anonymous.build()).get_object().bucket(bucket).key(key);
         match send(&self.pace, &calls::S3_GET_OBJECT, Repeat::Harmless, || request.clone().send()).await {
-            Err(error) if error.class == ErrorClass::Denied || is_elsewhere(&error) || error.code == "NoSuchKey" => Ok(None),
+            Err(error) if error.class == ErrorClass::Denied || error.code == "NoSuchKey" => Ok(None),
             Err(error) => Err(error),
             Ok(answer) if answer.content_length().is_some_and(|length| length > 64 * 1024) => Ok(None),
             Ok(answer) => {
@@ -34,7 +34,7 @@ impl AwsCloud {
         let s3 = client(&self.sdk);
         let Some(text) = text.map(known).transpose().map_err(hole(&calls::S3_PUT_OBJECT))? else {
             let deleted: Result<Changed> = set!(self, &calls::S3_DELETE_OBJECT, s3.delete_object().bucket(bucket).key(key));
-            return deleted.or_else(|error| if is_elsewhere(&error) { Ok(Changed::default()) } else { Err(error) });
+            return deleted.or_else(|error| if error.is_missing_bucket() { Ok(Changed::default()) } else { Err(error) });
         };
         let put = || {
             s3.put_object().bucket(bucket).key(key).content_type("application/json").body(text.as_bytes().to_vec().into()).send()
@@ -44,15 +44,12 @@ impl AwsCloud {
         let (code, why) = match send(&self.pace, &calls::S3_PUT_OBJECT, Repeat::Harmless, put).await {
             Ok(_) if self.get_public(bucket, key).await.map_err(unconfirmed)?.is_some() => return Ok(Changed::default()),
             Ok(_) => (NOT_PUBLIC.into(), format!("s3://{bucket}/{key} is written but not public, so STS cannot read it")),
-            Err(error) if is_elsewhere(&error) => (error.code, format!("there is no bucket {bucket} in the cluster's region")),
+            Err(error) if error.is_missing_bucket() => {
+                (error.code, format!("there is no bucket {bucket} in the cluster's region"))
+            }
             Err(error) => return Err(error),
         };
         let message = format!("{why}; docs/pod-roles.md has the commands that prepare the bucket");
         Err(CloudError { class: ErrorClass::Fatal, action: calls::S3_PUT_OBJECT.name(), code, message, request_id: None })
     }
-}
-
-/// The bucket does not exist in this region.
-fn is_elsewhere(error: &CloudError) -> bool {
-    ["NoSuchBucket", "PermanentRedirect"].contains(&error.code.as_str())
 }

@@ -244,6 +244,9 @@ impl Cloud for FakeCloud {
 
     async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
         let read = |world: &mut World| {
+            if world.options.missing_bucket.as_deref() == Some(bucket) {
+                return Err(super::world::Refusal::new("NoSuchBucket", "The specified bucket does not exist"));
+            }
             Ok(world.public_objects.get(&format!("{bucket}/{key}")).filter(|_| !world.options.blocks_public_access).cloned())
         };
         self.perform(&calls::S3_GET_OBJECT.name(), None, read).await

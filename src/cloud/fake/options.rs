@@ -44,6 +44,8 @@ pub struct Options {
     pub hides_plan: bool,
     /// No object of a bucket can be read without credentials.
     pub blocks_public_access: bool,
+    /// Every other bucket exists.
+    pub missing_bucket: Option<String>,
     /// How long a new image is pending.
     pub imaging: Duration,
     /// New images fail, for this reason.
@@ -75,6 +77,7 @@ impl Default for Options {
             free_plan: false,
             hides_plan: false,
             blocks_public_access: false,
+            missing_bucket: None,
             imaging: Duration::from_secs(120),
             image_failure: None,
         }

@@ -2,6 +2,7 @@
 
 use crate::change::{Asg, Change};
 use crate::cluster::Packages;
+use crate::cluster::pod_roles::Issuer;
 use crate::cluster::policy::support::warn_of_end_of_life;
 use crate::diagnostic::Diagnostic;
 use crate::observe::{delegation, domains, scaling};
@@ -79,8 +80,16 @@ pub(super) async fn gather(
         unbundled_network: find_unbundled_release(cluster),
         login_error: None,
         state_bucket: env.objects.bucket().map(|bucket| bucket.name),
+        lacks_issuer_bucket: lacks_issuer_bucket(opened, observed).await,
         warnings,
     })
+}
+
+/// Any other error is left to the call that publishes.
+async fn lacks_issuer_bucket(opened: &Opened, observed: &Observed) -> bool {
+    let is_published = observed.providers.iter().any(|provider| provider.has_keys);
+    let Some(issuer) = opened.cluster.iam.issuer.as_ref().filter(|_| !is_published) else { return false };
+    opened.cloud.public_object(issuer.bucket(), &issuer.key(Issuer::KEYS)).await.is_err_and(|error| error.is_missing_bucket())
 }
 
 /// Reads the CAs only for a plan that creates a launch template. Whoever cannot read them cannot apply it either.
