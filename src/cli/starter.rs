@@ -36,6 +36,9 @@ pub fn check(flags: &SpecFlags) -> Result<(), String> {
     if flags.bastion == Some(true) && !is_private {
         return Err("--bastion needs --topology private".into());
     }
+    if flags.bastion == Some(true) && flags.tunnel {
+        return Err("--bastion and --tunnel exclude each other".into());
+    }
     let is_region = |zone: &&String| zone.ends_with(|c: char| c.is_ascii_digit());
     if let Some(region) = flags.zones.iter().chain(&flags.control_plane_zones).find(is_region) {
         return Err(format!("{region} is a region; name a zone of it, such as {region}a"));
@@ -103,7 +106,8 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
         ("nodes", "node", nodes, own(&found.zones), of_nodes),
     ] {
         let unknown = |name| format!("there is no alias for the image {name}; name an AMI id of Debian or Ubuntu, or debian-13");
-        let image = image.as_ref().or(flags.image.as_ref()).map(|name| kops::image(name).ok_or_else(|| unknown(name)));
+        let image = image.as_deref().or(flags.image.as_deref()).or(flags.tunnel.then_some("ubuntu-24.04"));
+        let image = image.map(|name| kops::image(name).ok_or_else(|| unknown(name)));
         let (image, user) = image.transpose()?.unzip();
         let size = size.as_deref().unwrap_or(found.account_plan.machine_type());
         let scales = role == "node" && size.contains(',');
@@ -116,10 +120,10 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
             "runtime": found.runtime,
         }));
     }
-    if is_private && flags.bastion != Some(false) {
-        groups.push(
-            json!({"name": "bastion", "role": "bastion", "count": 1, "zones": [zones.first()], "machine_type": "t3.micro"}),
-        );
+    if flags.tunnel {
+        kops::add_tunnel(&mut draft);
+    } else if is_private && flags.bastion != Some(false) {
+        groups.push(kops::build_bastion(zones.first().map(String::as_str)));
     }
     draft.set("instance_group", groups);
     Ok(draft)

@@ -4,9 +4,9 @@ use serde_json::{Map, Value, json};
 
 use super::yaml::Node;
 use super::{Import, Kind, Object, Options, is_among};
+use crate::cluster::KubernetesVersion;
 use crate::cluster::pins::DEFAULT_MINOR;
 use crate::cluster::policy::newest;
-use crate::cluster::{KubernetesVersion, ProxyCommand};
 use crate::spec::Draft;
 
 const LONGEST_NAME: usize = 53;
@@ -153,17 +153,6 @@ pub(super) fn take_policies(import: &mut Import, cluster: Object<'_>) {
         let inline = roles.iter().filter_map(|role| spec.take(&format!("additionalPolicies.{role}"), statements));
         import.draft.set(&format!("iam.{ours}_statements"), inline.flatten().collect::<Vec<_>>());
     }
-}
-
-/// Session Manager is used only if the roles of all machines allow it already.
-pub(super) fn reach_without_bastion(import: &mut Import) {
-    let is_ssm = |arn: &Value| arn.as_str().is_some_and(|arn| arn.ends_with(":aws:policy/AmazonSSMManagedInstanceCore"));
-    if ["iam.control_plane_policies", "iam.node_policies"].iter().all(|key| import.list(key).iter().any(is_ssm)) {
-        import.draft.set("ssh.proxy_command", ProxyCommand::SESSION_MANAGER);
-        return import.differs("SSH", "it goes through Session Manager: images need its agent, and you need its plugin");
-    }
-    let text = "kubewright needs SSH to the private addresses: use a VPN, set ssh.proxy_command, or add a bastion group";
-    import.note_general(Kind::Missing, "SSH", text);
 }
 
 pub(super) fn registries(spec: &Node) -> Vec<Value> {

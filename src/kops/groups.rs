@@ -34,9 +34,6 @@ pub(super) fn carry_over<'a>(
     }
     if !named.iter().any(|group| group.role == "bastion") {
         cluster.spec.mark_fields("externalPolicies.bastion additionalPolicies.bastion");
-        if layout.is_private {
-            cluster::reach_without_bastion(import);
-        }
     }
     runtime(import, cluster, &mut groups);
     for (keys, group) in groups.iter_mut().zip(&named) {

@@ -18,6 +18,7 @@ mod pod_roles;
 mod release;
 mod rules;
 mod scaling;
+mod ssh;
 mod unread;
 mod yaml;
 
@@ -33,13 +34,16 @@ pub use crate::import::{Imported, Kind, Note};
 pub use cluster::{always_on, version};
 pub use edits::apply_edits;
 pub use images::image;
+pub use ssh::{SshRoute, add_tunnel, build_bastion};
 
 /// What an import takes from whoever runs it.
+#[derive(Default)]
 pub struct Options {
     /// Values of `ssh.public_key` and `ssh.private_key`.
     pub public_key: String,
     pub private_key: Option<String>,
     pub state_is_bucket: bool,
+    pub ssh_route: Option<SshRoute>,
 }
 
 /// One YAML document.
@@ -174,6 +178,7 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     let named = groups::carry_over(&mut import, *cluster, &groups, &layout);
     machines::carry_over(&mut import, *cluster, &named);
     scaling::carry_over(&mut import, *cluster, &named);
+    ssh::choose_route(&mut import, options.ssh_route, layout.is_private);
     carry_over_settings(&mut import, *cluster);
     unread::report(&mut import, *cluster, &groups);
     import.draft.header = vec!["Imported from kops. This is a second cluster: kops's machines cannot be taken over.".into()];

@@ -51,6 +51,7 @@ mod retag;
 mod roles;
 pub mod scaling;
 mod settings;
+mod ssh_route;
 mod values;
 mod versions;
 mod virtual_ip;

@@ -89,6 +89,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
 fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     images::resolve(builder);
     zone::check(builder);
+    super::ssh_route::check(builder);
     match &builder.input.cluster.network.existing {
         Some(theirs) => existing::network(builder, theirs),
         None => network::own(builder),

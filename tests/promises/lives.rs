@@ -105,7 +105,8 @@ fn admitting(user: &str) -> String {
 }
 
 fn private_dual_stack() -> String {
-    dual_stack(&balanced(&with("network.topology = 'private'")))
+    let private = with("network.topology = 'private'").replace("\naccess = [\"203.0.113.0/24\"]", "\naccess = ['10.9.0.0/16']");
+    dual_stack(&balanced(&private))
 }
 
 fn hosts() -> String {

@@ -153,7 +153,7 @@ async fn nat_gateways_and_the_bastion_come_and_go() {
     let one = edit(PRIVATE, "per-zone", "one");
     let end = PRIVATE.find("[[instance_group]]\nname = \"control-plane\"").unwrap();
     let begin = PRIVATE.find("[[instance_group]]\nname = \"bastion\"").unwrap();
-    let without = format!("{}{}", &PRIVATE[..begin], &PRIVATE[end..]);
+    let without = format!("{}{}", &PRIVATE[..begin], &PRIVATE[end..]).replace("203.0.113.0/24", "10.9.0.0/16");
     for other in [one, without] {
         let there = World::of(PRIVATE).await.account();
         let back = World::of(&other).await.account();

@@ -31,3 +31,30 @@ async fn each_kind_of_group_can_be_public_and_stays_so() {
         assert_eq!(desk.world.cloud.snapshot(), before);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_private_cluster_needs_a_way_in() {
+    let desk = Desk::new();
+    let before = desk.world.cloud.snapshot();
+    for more in ["198.51.100.0/24", "0.0.0.0/0 --set instance_group.control-plane.public=true"] {
+        let _ = desk.run(&format!("{CREATE} --bastion=false --yes --ssh-access {more}")).await.expect(5).says(&["no way into"]);
+    }
+    assert_eq!(desk.world.cloud.snapshot(), before);
+    for way in ["--tunnel", "--bastion=false --ssh-access 10.9.0.0/16"] {
+        let _ = desk.run(&format!("{CREATE} {way}")).await.expect(0).silent_about("t3.micro");
+    }
+
+    let [yaml, toml] = ["kops.yaml", "shop.toml"].map(|name| desk.world.home.path().join(name).display().to_string());
+    let spec = "{subnets: [{zone: us-east-1a, type: Private}], api: {loadBalancer: {type: Public}}}";
+    std::fs::write(
+        &yaml,
+        format!("{{apiVersion: kops/v1alpha2, kind: Cluster, metadata: {{name: shop.k8s.local}}, spec: {spec}}}"),
+    )
+    .unwrap();
+    for (flag, written, code) in
+        [("", "--bastion or --tunnel", 5), (" --bastion", "role = \"bastion\"", 0), (" --tunnel", "ssmmessages", 0)]
+    {
+        std::fs::write(&toml, desk.run(&format!("import kops {yaml}{flag}")).await.expect(0).says(&[written]).out).unwrap();
+        let _ = desk.run(&format!("create cluster -f {toml}")).await.expect(code);
+    }
+}

@@ -26,7 +26,7 @@ pub(super) fn group(name: &str, role: &str, more: &str) -> String {
 }
 
 pub(super) fn imported(text: &str) -> Result<Imported, String> {
-    let options = Options { public_key: "~/.ssh/id.pub".into(), private_key: None, state_is_bucket: true };
+    let options = Options { public_key: "~/.ssh/id.pub".into(), state_is_bucket: true, ..Options::default() };
     import(&[("k.yaml".into(), text.into())], &options).map_err(|refusal| format!("{refusal:?}"))
 }
 
@@ -66,7 +66,7 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
         ),
         ("cloudLabels: {Team: 7, kubernetes.io/cluster/shop: owned}", "", "/tags", json!({"Team": "7"})),
         ("containerd: {registryMirrors: {docker.io: ['https://m.example.com']}}", "", "/registries/0/name", json!("docker.io")),
-        ("clusterAutoscaler: {enabled: false, expander: random}", "minSize: 4", "/instance_group/1/count", json!(4)),
+        ("clusterAutoscaler: {enabled: false, expander: random}", "minSize: 4", "/instance_group/1/scale/max", json!(4)),
         ("containerd: {skipInstall: true}", "", "/instance_group/0/runtime", json!("containerd")),
         ("containerRuntime: crio", "", "/instance_group/0/runtime", json!("cri-o")),
         ("", "image: 137112412989/al2023-ami-2023.6.1-kernel-6.1-x86_64", "/instance_group/1/image", json!("amazon-linux-2023")),
@@ -123,8 +123,8 @@ fn every_other_field_is_named_with_its_line() {
         ("authorization: {alwaysAllow: {}}", "", Kind::Differs, "authorization.alwaysAllow"),
         ("kubeAPIServer: {auditPolicyFile: /srv/policy.yaml}", "", Kind::Missing, "kubeAPIServer.auditPolicyFile"),
         ("kubeAPIServer: {cpuRequest: 200m}", "", Kind::Missing, "kubeAPIServer.cpuRequest"),
-        ("iam: {allowContainerRegistry: true, surprise: 1}", "", Kind::Missing, "iam.surprise"),
-        ("addtionalPolicies: {node: x}", "", Kind::Missing, "addtionalPolicies"),
+        ("iam: {allowContainerRegistry: true, surprise: 1}", "", Kind::Unknown, "iam.surprise"),
+        ("addtionalPolicies: {node: x}", "", Kind::Unknown, "addtionalPolicies"),
         ("additionalPolicies: {node: not JSON}", "", Kind::Missing, "additionalPolicies.node"),
         ("nodePortAccess: ['::/0']", "", Kind::Missing, "nodePortAccess"),
         ("hooks: [{execContainer: {image: a}}]", "", Kind::Missing, "hooks"),

@@ -32,7 +32,7 @@ fn import_objects(objects: &Value, state_is_bucket: bool) -> Imported {
     let documents = documents.map(|(kind, name, spec)| {
         json!({"apiVersion": "kops.k8s.io/v1alpha2", "kind": kind, "metadata": {"name": name}, "spec": spec}).to_string()
     });
-    let options = Options { public_key: "~/.ssh/id_ed25519.pub".into(), private_key: None, state_is_bucket };
+    let options = Options { public_key: "~/.ssh/id_ed25519.pub".into(), state_is_bucket, ..Options::default() };
     import(&[("k.yaml".into(), documents.join("\n---\n"))], &options).unwrap()
 }
 

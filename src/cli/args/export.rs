@@ -17,6 +17,12 @@ pub enum ImportCommand {
         /// Files with one Cluster and its InstanceGroups, as `kops get -o yaml` prints them
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
+        /// Add a bastion to a private cluster that has none
+        #[arg(long)]
+        bastion: bool,
+        /// Let SSH go through Session Manager, instead of a bastion
+        #[arg(long, conflicts_with = "bastion")]
+        tunnel: bool,
     },
     Kubeadm(ImportKubeadmArgs),
 }

@@ -56,6 +56,9 @@ pub struct SpecFlags {
     /// Whether a private cluster has a bastion. Default: true
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub bastion: Option<bool>,
+    /// Let SSH go through Session Manager, instead of a bastion. The default image is then Ubuntu, which has its agent
+    #[arg(long)]
+    pub tunnel: bool,
     /// CIDR of a new VPC
     #[arg(long, value_name = "CIDR")]
     pub network_cidr: Option<String>,

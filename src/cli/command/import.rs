@@ -8,7 +8,7 @@ use crate::cli::spec_files;
 use crate::cli::ssh_key::Key;
 use crate::cli::text::{Ink, Page, ink};
 use crate::import::{Imported, Kind, Note};
-use crate::kops::{self, Options};
+use crate::kops::{self, Options, SshRoute};
 use crate::report::exit;
 use crate::store::Location;
 use crate::suggestion::{Suggest, Suggestion};
@@ -18,12 +18,14 @@ const LINES: usize = 3;
 
 pub async fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal> {
     match command {
-        ImportCommand::Kops { files } => import_kops(session, &files),
+        ImportCommand::Kops { files, bastion, tunnel } => {
+            import_kops(session, &files, bastion.then_some(SshRoute::Bastion).or(tunnel.then_some(SshRoute::Tunnel)))
+        }
         ImportCommand::Kubeadm(args) => super::import_kubeadm::run(session, args).await,
     }
 }
 
-fn import_kops(session: &Session<'_>, files: &[PathBuf]) -> Result<u8, Refusal> {
+fn import_kops(session: &Session<'_>, files: &[PathBuf], ssh_route: Option<SshRoute>) -> Result<u8, Refusal> {
     let read =
         files.iter().map(|path| Ok((path.display().to_string(), String::from_utf8_lossy(&spec_files::read(path)?).into_owned())));
     let files = read.collect::<Result<Vec<_>, _>>().map_err(Refusal::Spec)?;
@@ -31,6 +33,7 @@ fn import_kops(session: &Session<'_>, files: &[PathBuf]) -> Result<u8, Refusal> 
     let options = Options {
         public_key: public,
         private_key: private,
+        ssh_route,
         state_is_bucket: matches!(session.global.state, Location::S3 { .. }),
     };
     let imported = match kops::import(&files, &options) {
