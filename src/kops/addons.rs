@@ -75,9 +75,10 @@ fn tune_container(import: &mut Import, section: &Node, container: &str, flags: &
 
 fn take_autoscaler(import: &mut Import, cluster: Object<'_>) {
     let Some(section) = take_enabled(import, cluster, "clusterAutoscaler") else { return };
-    if !import.is_from_flags && !import.list("instance_group").iter().any(|group| group["scale"].is_object()) {
+    let has_range = |group: &Value| group.pointer("/scale/min") != group.pointer("/scale/max");
+    if !import.is_from_flags && !import.list("instance_group").iter().any(has_range) {
         section.mark();
-        let text = "it is left out with its settings, since no group has `scale`";
+        let text = "it is left out with its settings, since no group has a range";
         return import.note(Kind::Differs, cluster, "clusterAutoscaler.enabled", text);
     }
     import.draft.set("features.cluster_autoscaler", true);

@@ -73,7 +73,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
     import.differs("StorageClass", "the default is `gp3`; kops-csi-1-21, kops-ssd-1-17, gp2 and default do not exist");
     import.differs(
         "dead machines",
-        "only workers with `scale` replace themselves; run `repair` from a timer for the control plane and groups with `count`",
+        "only workers replace themselves; run `repair` from a timer for the control plane and a bastion",
     );
 }
 

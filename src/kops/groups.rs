@@ -169,8 +169,7 @@ fn note_lost_permissions(import: &mut Import, cluster: Object<'_>, object: Objec
     let has_policies = has_profile || ["iam.node_policies", "iam.node_statements"].iter().any(|key| !import.list(key).is_empty());
     let has_hops = object.spec.get(HOP_LIMIT).and_then(Node::number) > Some(1);
     if role == "node" && has_policies && !has_hops && allows_imdsv1(cluster.spec, object.spec) {
-        let text = "with IMDSv1, pods could use the machine's role; here they cannot, so give them [[pod_roles]]";
-        import.note(Kind::Missing, object, "instanceMetadata", text);
+        super::pod_roles::note_lost_role(import, object, "instanceMetadata", "IMDSv1 is off");
     }
 }
 

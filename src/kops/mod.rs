@@ -62,6 +62,8 @@ struct Import {
     has_other_version: bool,
     /// The draft is that of `create cluster`, whose other edits are still to come.
     is_from_flags: bool,
+    /// Pods could use their machine's role in the kops cluster, and cannot here.
+    has_pods_without_role: bool,
     notes: Vec<Note>,
 }
 
@@ -182,7 +184,10 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     carry_over_settings(&mut import, *cluster);
     unread::report(&mut import, *cluster, &groups);
     import.draft.header = vec!["Imported from kops. This is a second cluster: kops's machines cannot be taken over.".into()];
-    Ok(Imported::check(&import.draft, import.notes))
+    let example = import.has_pods_without_role.then(|| pod_roles::write_example(&import));
+    let mut imported = Imported::check(&import.draft, import.notes);
+    imported.spec.extend(example);
+    Ok(imported)
 }
 
 /// What runs on the machines. The draft has its network, groups and files by now.

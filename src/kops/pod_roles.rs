@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::addons::take_enabled;
 use super::yaml::Node;
 use super::{Import, Kind, Object};
+use crate::spec::Draft;
 
 const STORE: &str = "serviceAccountIssuerDiscovery.discoveryStore";
 /// From this minor on, an admission policy puts roles into pods.
@@ -64,4 +65,34 @@ fn take_role(item: &Node) -> Option<Value> {
     item.mark_fields("namespace name aws.inlinePolicy");
     let policies = item.take("aws.policyARNs", Node::texts);
     Some(json!({"namespace": namespace, "service_account": name, "policies": policies, "statements": statements}))
+}
+
+pub(super) fn note_lost_role(import: &mut Import, group: Object<'_>, field: &str, why: &str) {
+    import.has_pods_without_role = true;
+    let text = format!("{why}, so pods cannot use the machine's role; the end of the spec shows how they get their own");
+    import.note(Kind::Missing, group, field, text);
+}
+
+/// A comment with a role that has the workers' permissions. Only the user knows which service accounts need it.
+pub(super) fn write_example(import: &Import) -> String {
+    let mut example = Draft::default();
+    let (policies, statements) = (import.list("iam.node_policies"), import.list("iam.node_statements"));
+    example.set(
+        "pod_roles",
+        json!([{"namespace": "default", "service_account": "app", "policies": policies, "statements": statements}]),
+    );
+    let steps = [
+        (
+            true,
+            "Pods that used their machine's role need this once for each service account. Keep only the permissions that it needs.",
+        ),
+        (
+            import.draft.get("iam.issuer").is_none(),
+            "Also set issuer = \"s3://BUCKET\" in [iam]; docs/pod-roles.md prepares the bucket.",
+        ),
+        (import.minor() < FIRST_MUTATING_MINOR, "Before Kubernetes 1.34, their manifests need the lines in docs/pod-roles.md."),
+    ];
+    let text = example.text();
+    let lines = steps.into_iter().filter_map(|(is_due, step)| is_due.then_some(step)).chain(text.trim().lines());
+    lines.fold("\n".to_owned(), |all, line| format!("{all}# {line}\n"))
 }

@@ -1,5 +1,7 @@
 //! Auto Scaling groups and Spot Instances.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 
 use super::groups::HOP_LIMIT;
@@ -17,20 +19,39 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, named: &[Name
         scale_group(import, named, keys, has_autoscaler);
     }
     drop_hop_limits(import, named, &mut groups);
+    heal_fixed_groups(import, named, &mut groups);
     import.draft.set("instance_group", groups);
+}
+
+fn read_profile(group: &Value) -> Option<String> {
+    group["instance_profile"].as_str().map(str::to_owned)
+}
+
+/// In kops every group is an Auto Scaling group. Those whose role pods still use keep their `count`.
+fn heal_fixed_groups(import: &mut Import, named: &[Named<'_>], groups: &mut [Value]) {
+    let lends_role = |group: &&Value| group["role"] == "node" && group["metadata_hop_limit"].is_u64();
+    let lent = BTreeSet::from_iter(groups.iter().filter(lends_role).map(read_profile));
+    for (group, named) in groups.iter_mut().zip(named).filter(|(_, named)| named.role == "node") {
+        if lent.contains(&read_profile(group)) {
+            let text = "pods use the workers' role, which `scale` forbids; so the group has a `count`, and `repair` heals it";
+            import.note(Kind::Differs, named.object, "minSize", text);
+        } else if let Some(keys) = group.as_object_mut()
+            && let Some(count) = keys.remove("count")
+        {
+            keys.insert("scale".into(), json!({"min": count, "max": count}));
+        }
+    }
 }
 
 /// The role of a group with `scale` makes its holder a Node, and other workers may share that role.
 fn drop_hop_limits(import: &mut Import, named: &[Named<'_>], groups: &mut [Value]) {
-    let profile = |group: &Value| group.get("instance_profile").and_then(Value::as_str).map(str::to_owned);
-    let scaled = Vec::from_iter(groups.iter().filter(|group| group.get("scale").is_some()).map(profile));
+    let scaled = Vec::from_iter(groups.iter().filter(|group| group.get("scale").is_some()).map(read_profile));
     for (group, named) in
-        groups.iter_mut().zip(named).filter(|(group, named)| named.role == "node" && scaled.contains(&profile(group)))
+        groups.iter_mut().zip(named).filter(|(group, named)| named.role == "node" && scaled.contains(&read_profile(group)))
     {
         let limit = group.as_object_mut().and_then(|keys| keys.remove("metadata_hop_limit"));
         if limit.is_some_and(|limit| !limit.is_null()) {
-            let text = "beside `scale` it is 1, so pods cannot use the machine's role; give them [[pod_roles]]";
-            import.note(Kind::Missing, named.object, HOP_LIMIT, text);
+            super::pod_roles::note_lost_role(import, named.object, HOP_LIMIT, "beside `scale` it is 1");
         }
     }
 }

@@ -79,7 +79,8 @@ fn workers_keep_their_distribution_and_their_on_demand_machines() {
         ("maxSize: 10\n  mixedInstancesPolicy: {onDemandBase: 1, onDemandAboveBase: 50}", "on_demand_base", json!(6), DIFFERS),
         ("maxPrice: '1'\n  instanceMetadata: {httpPutResponseHopLimit: 2}", "metadata_hop_limit", Value::Null, MISSING),
         ("maxSize: 40", "scale", json!({"min": 2, "max": 40}), None),
-        ("maxSize: 1", "count", json!(1), None),
+        ("maxSize: 1", "scale", json!({"min": 1, "max": 1}), None),
+        ("instanceMetadata: {httpPutResponseHopLimit: 2}", "count", json!(2), DIFFERS),
         ("maxSize: 40\n  manager: Karpenter", "scale/min", json!(0), MISSING),
         ("maxPrice: '1'", "labels", json!({"node-role.kubernetes.io/spot-worker": "true"}), DIFFERS),
         ("cloudLabels: {k8s.io/cluster-autoscaler/node-template/label/tier: gold}", "labels", json!({"tier": "gold"}), None),
@@ -219,4 +220,11 @@ fn groups_in_public_subnets_stay_public_beside_private_ones() {
         let groups = group("first", role, "").replace("[a]", subnets) + &group("inner", "Node", "").replace("[a]", "[b]");
         assert_eq!(inspect(&imported(&(cluster.clone() + &groups)).unwrap(), "/instance_group/0/public"), (public, kind));
     }
+}
+
+#[test]
+fn pods_that_lose_the_workers_role_get_an_example_with_its_policies() {
+    let spec = with("externalPolicies: {node: ['arn:aws:iam::aws:policy/a']}", "instanceMetadata: {httpTokens: optional}").spec;
+    let example: Value = toml::from_str(&spec[spec.find("[[pod_roles]]").unwrap()..].replace("# ", "")).unwrap();
+    assert_eq!(example["pod_roles"][0]["policies"], json!(["arn:aws:iam::aws:policy/a"]));
 }
