@@ -82,6 +82,10 @@ fn take_autoscaler(import: &mut Import, cluster: Object<'_>) {
         return import.note(Kind::Differs, cluster, "clusterAutoscaler.enabled", text);
     }
     import.draft.set("features.cluster_autoscaler", true);
+    // kops's defaults. With kubewright's, it would remove Nodes that these keep.
+    for flag in ["skip-nodes-with-local-storage", "skip-nodes-with-system-pods"] {
+        import.set_below("features.args", &format!("cluster-autoscaler.{flag}"), (!import.is_from_flags).then_some("true"));
+    }
     tune_container(import, section, "cluster-autoscaler", AUTOSCALER_FLAGS);
     // Priorities are in a ConfigMap, by the names of kops's Auto Scaling groups.
     let expander = section.take("expander", |node| node.text().filter(|name| !name.contains("priority")));

@@ -39,6 +39,14 @@ pub fn image(name: &str) -> Option<(String, Option<&'static str>)> {
 /// The values of `image` and `ssh_user` for a group. It keeps its distribution.
 pub(super) fn take_image(import: &mut Import, group: Object<'_>) -> (String, Option<&'static str>) {
     let Some(name) = group.spec.take("image", Node::text) else { return (DEFAULT_IMAGE.as_str().into(), None) };
+    if import.had_unsupported_version && name.starts_with("ami-") {
+        let text = format!(
+            "{name} was chosen for an old Kubernetes, so the group has {}; put it back if it has cgroup v2",
+            DEFAULT_IMAGE.as_str()
+        );
+        import.note(Kind::Missing, group, "image", text);
+        return (DEFAULT_IMAGE.as_str().into(), None);
+    }
     let exact = image(&name);
     let family = FAMILIES.iter().find(|(word, _)| name.to_lowercase().contains(word)).map(|(_, alias)| *alias);
     let (chosen, user) = exact.clone().unwrap_or_else(|| (family.unwrap_or(DEFAULT_IMAGE).as_str().into(), None));

@@ -60,6 +60,7 @@ struct Import {
     draft: Draft,
     /// The spec has another Kubernetes than the kops cluster.
     has_other_version: bool,
+    had_unsupported_version: bool,
     /// The draft is that of `create cluster`, whose other edits are still to come.
     is_from_flags: bool,
     /// Pods could use their machine's role in the kops cluster, and cannot here.

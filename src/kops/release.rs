@@ -16,6 +16,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>) {
         import.note(Kind::Missing, cluster, FIELD, "machines get the community's build; name your own in [packages]");
     }
     let given = version(of_url.or(text.as_deref()));
+    import.had_unsupported_version = given.is_none();
     let (mut minor, mut why) = given.map_or((DEFAULT_MINOR, Some("that release is not supported")), |given| (given.minor, None));
     for (first, last, need) in list_needs(cluster.spec, minor) {
         // Workloads may need what an older minor lacks.

@@ -111,6 +111,7 @@ meaningless: >
 
 # What kops has or writes by default, and the new cluster has anyway.
 defaults: >
+  clusterAutoscaler.skipNodesWithLocalStorage=true clusterAutoscaler.skipNodesWithSystemPods=true containerd.skipInstall=false
   api.loadBalancer.class=Network api.loadBalancer.useForInternalApi=false associatePublicIp=true authentication.aws.backendMode=CRD
   autoscale=true awsLoadBalancerController.enableShield=false awsLoadBalancerController.enableWAF=false
   awsLoadBalancerController.enableWAFv2=false certManager.managed=true cloudConfig.awsEBSCSIDriver.enabled=true

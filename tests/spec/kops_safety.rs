@@ -191,6 +191,7 @@ fn what_no_longer_does_its_job_is_missing() {
         (format!("{CLUSTER}  kubeAPIServer: {{image: a}}"), "kubeAPIServer.image"),
         (format!("{CLUSTER}  authentication: {{aws: {{identityMappings: [{mapping}]}}}}"), "authentication.aws.identityMappings"),
         (format!("{CLUSTER}{}", group("m", "Master", "  iam: {profile: old}")), "iam.profile"),
+        (CLUSTER.replace("1.33", "1.28") + &group("n", "Node", "  image: ami-0123456789abcdef0"), "image"),
         (with_policy.replace("1.33", "1.26"), "instanceMetadata"),
         (format!("{with_policy}  instanceMetadata: {{httpTokens: optional}}"), "instanceMetadata"),
     ] {
@@ -227,4 +228,12 @@ fn pods_that_lose_the_workers_role_get_an_example_with_its_policies() {
     let spec = with("externalPolicies: {node: ['arn:aws:iam::aws:policy/a']}", "instanceMetadata: {httpTokens: optional}").spec;
     let example: Value = toml::from_str(&spec[spec.find("[[pod_roles]]").unwrap()..].replace("# ", "")).unwrap();
     assert_eq!(example["pod_roles"][0]["policies"], json!(["arn:aws:iam::aws:policy/a"]));
+}
+
+#[test]
+fn the_autoscaler_keeps_the_nodes_that_it_keeps_in_kops() {
+    for (field, value) in [("", "true"), ("skipNodesWithLocalStorage: false", "false")] {
+        let imported = with(&format!("clusterAutoscaler: {{enabled: true, {field}}}"), "maxSize: 5");
+        assert_eq!(inspect(&imported, "/features/args/cluster-autoscaler/skip-nodes-with-local-storage").0, value);
+    }
 }
