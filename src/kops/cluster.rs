@@ -102,7 +102,7 @@ fn names(import: &mut Import, cluster: Object<'_>) {
     if zone.is_none() && has_dns {
         import.differs(
             "dnsZone",
-            "kops finds the hosted zone by itself; write it as api.dns_zone, or the cluster has no DNS records",
+            "the plan names the hosted zone that fits; write it as api.dns_zone, or the cluster has no DNS records",
         );
     }
     import.draft.set("api.dns_zone", zone.as_deref().map(|zone| zone.trim_end_matches('.')));

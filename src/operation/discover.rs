@@ -3,7 +3,7 @@
 use ipnet::Ipv4Net;
 
 use crate::cloud::optional::if_allowed;
-use crate::cloud::{ErrorClass, Scope};
+use crate::cloud::{Cloud, CloudError, ErrorClass, Scope};
 use crate::desired::boundary;
 use crate::diagnostic::Diagnostic;
 use crate::observed::AccountPlan;
@@ -32,6 +32,10 @@ pub async fn zones(env: &Env, count: usize, machine_type: &str) -> Result<Vec<St
 /// The hosted zone with the longest name that the cluster's name is in: its name, or its id if several have that name.
 pub async fn hosted_zone(env: &Env, region: &str, cluster: &str, private: bool) -> Result<Option<String>, OperationError> {
     let (cloud, _) = env.account_in(Some(region.to_owned())).await?;
+    Ok(find_hosted_zone(cloud.as_ref(), cluster, private).await?)
+}
+
+pub(super) async fn find_hosted_zone(cloud: &dyn Cloud, cluster: &str, private: bool) -> Result<Option<String>, CloudError> {
     let suffixes = std::iter::successors(Some(cluster), |name| name.split_once('.').map(|(_, rest)| rest));
     for suffix in suffixes.filter(|suffix| suffix.contains('.')) {
         let zones = match cloud.hosted_zones(suffix).await {

@@ -104,3 +104,11 @@ async fn names_need_no_domain() {
         assert_eq!(world.shape().get("vpc"), empty.get("vpc"));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_first_plan_names_a_hosted_zone_that_fits() {
+    let desk = crate::scenario::desk::Desk::new();
+    let plan = async |name: &str| desk.run(&format!("create cluster {name} --zones us-east-1a --dns none")).await.expect(0);
+    let _ = plan("shop.k8s.example.com").await.says(&["dns_zone = \"k8s.example.com\""]);
+    let _ = plan("shop.example.org").await.silent_about("a hosted zone fits");
+}

@@ -1,12 +1,13 @@
 //! The checks before a plan that need I/O: of the bundle, the environment, DNS delegation and the state store.
 
 use crate::change::{Asg, Change};
-use crate::cluster::Packages;
 use crate::cluster::pod_roles::Issuer;
 use crate::cluster::policy::support::warn_of_end_of_life;
+use crate::cluster::{Packages, Platform};
 use crate::diagnostic::Diagnostic;
 use crate::observe::{delegation, domains, scaling};
 use crate::observed::Observed;
+use crate::operation::discover::find_hosted_zone;
 use crate::operation::launch::oversized_user_data;
 use crate::operation::login::Obstacle;
 use crate::pki::{OwnCas, Pki};
@@ -83,6 +84,17 @@ pub(super) async fn gather(
         lacks_issuer_bucket: lacks_issuer_bucket(opened, observed).await,
         warnings,
     })
+}
+
+/// kops finds the zone by itself, so an imported spec often lacks it.
+pub(super) async fn suggest_hosted_zone(opened: &Opened) -> Option<String> {
+    let cluster = &opened.cluster;
+    match cluster.platform {
+        Platform::Ec2(_) if !cluster.has_zone() && !cluster.name.ends_with(".k8s.local") => {}
+        Platform::Ec2(_) | Platform::Hosts => return None,
+    }
+    let zone = find_hosted_zone(opened.cloud.as_ref(), &cluster.name, false).await.ok()??;
+    Some(format!("the API gets no DNS record, although a hosted zone fits; for one, write dns_zone = \"{zone}\" into [api]"))
 }
 
 /// Any other error is left to the call that publishes.
