@@ -13,6 +13,8 @@ pub enum Kind {
     Invalid,
     /// The spec does not do what the field asks for.
     Missing,
+    /// kops or the spec's Kubernetes does not know it either.
+    Unknown,
     /// Its job is still done, in another way.
     Differs,
     /// A part of kubewright's hardening is off.

@@ -154,7 +154,7 @@ fn take_plugins(import: &mut Import, cluster: Object<'_>, name: &str, enables: b
         let is_ours = ADMISSION_PLUGINS.contains(&plugin) || plugin == "PodSecurity";
         if !exists {
             let text = format!("left out: Kubernetes 1.{} has no {plugin}", import.minor());
-            import.note(if is_lost { Kind::Missing } else { Kind::Differs }, cluster, &field, text);
+            import.note(if is_lost { Kind::Unknown } else { Kind::Differs }, cluster, &field, text);
         } else if enables && plugin == "ImagePolicyWebhook" {
             import.note(Kind::Missing, cluster, &field, "left out: ImagePolicyWebhook needs its configuration file");
         } else if !enables && is_ours {
@@ -175,7 +175,7 @@ pub(super) fn take_gates(import: &mut Import, object: Object<'_>, section: &str)
         node.mark();
         let minor = import.minor();
         let (kind, why) = if !has_feature_gate(minor, gate) {
-            (if is_on { Kind::Differs } else { Kind::Missing }, "has no gate")
+            (if is_on { Kind::Differs } else { Kind::Unknown }, "has no gate")
         } else if import.has_other_version && !is_on {
             (Kind::Missing, "may not allow switching off")
         } else {

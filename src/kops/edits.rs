@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 
 use super::cluster::take_policies;
+use super::rules::{OWN_IMAGE, SHARED_NAME};
 use super::{Import, Kind, Note, Object, carry_over_settings, insert_at, is_among, unread, yaml};
 use crate::spec::{Assignment, Draft};
 
@@ -52,7 +53,9 @@ pub fn apply_edits(draft: Draft, edits: &mut Vec<Assignment>) -> Result<(Draft, 
         carry_over_settings(&mut import, cluster);
         unread::report(&mut import, cluster, &[]);
     }
-    match import.notes.iter().find(|note| note.kind == Kind::Missing) {
+    // Released versions took these two with a note.
+    let is_tolerated = |note: &Note| [OWN_IMAGE, SHARED_NAME].contains(&note.text.as_str());
+    match import.notes.iter().find(|note| note.kind < Kind::Differs && !is_tolerated(note)) {
         Some(note) => Err(format!("--set spec.{}: {}", note.field, note.text)),
         None => Ok((import.draft, import.notes)),
     }

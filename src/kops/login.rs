@@ -33,7 +33,7 @@ fn take_iam(import: &mut Import, cluster: Object<'_>) {
         let groups = mapping.take("groups", Node::texts).unwrap_or_default();
         let mut note_missing = |text: &str| import.note_at(Kind::Missing, cluster.file, mapping.line, MAPPINGS, text);
         if mapping.take("username", |node| node.text().filter(|name| name.contains("{{SessionName"))).is_some() {
-            note_missing("all people of this role share one user name, also in the audit log; [[login.oidc]] names each");
+            note_missing(super::rules::SHARED_NAME);
         }
         if groups.is_empty() {
             note_missing("left out: a login needs at least one group");

@@ -20,8 +20,12 @@ const fn differs(text: &'static str) -> Verdict {
 }
 
 pub(super) const NEW_CAS: &str = "the new cluster gets new CAs; `create cluster --ca-dir` takes your own";
-pub(super) const UNKNOWN: Verdict = missing("left out: kubewright does not know this field, or cannot read its value");
+pub(super) const OWN_IMAGE: &str = "the community's image runs; packages.image_repository names a registry of your own";
+pub(super) const SHARED_NAME: &str =
+    "all people of this role share one user name, also in the audit log; [[login.oidc]] names each";
+pub(super) const UNREADABLE: Verdict = missing("left out: kubewright cannot use this value");
 const OLD: Verdict = differs("left out: it belongs to an older Kubernetes or kops");
+const OTHER_CLOUD: Verdict = differs("left out: it has no effect on AWS");
 const COMPUTED: Verdict = differs("left out: kubewright sets this itself");
 const PINNED: Verdict = differs("kubewright chooses the release and its image; [[registries]] names mirrors");
 const NO_POD: Verdict = differs("left out: no such pod runs");
@@ -55,6 +59,7 @@ pub(super) const CLUSTER: &[Rule] = &[
     ("", "ntp", differs("machines use the time service of their image")),
     ("", "gossipConfig dnsControllerGossipConfig", differs("machines find the API without gossip")),
     ("", "nodeAuthorization", OLD),
+    ("", "project subnets.region", OTHER_CLOUD),
     ("", "iam.legacy", missing("roles have only the permissions that the features need; add others in [iam]")),
     ("", "externalPolicies.bastion additionalPolicies.bastion", missing("give the bastion an instance_profile of your own")),
     (
@@ -140,11 +145,7 @@ pub(super) const CLUSTER: &[Rule] = &[
         OLD,
     ),
     ("kubeControllerManager.", "podEvictionTimeout", missing("Kubernetes has removed it; set lost_nodes.evicted_after")),
-    (
-        "",
-        "kubeAPIServer.image kubeControllerManager.image kubeScheduler.image kubeProxy.image",
-        missing("the community's image runs; packages.image_repository names a registry of your own"),
-    ),
+    ("", "kubeAPIServer.image kubeControllerManager.image kubeScheduler.image kubeProxy.image", missing(OWN_IMAGE)),
     (
         "",
         "kubeAPIServer.* kubeControllerManager.* kubeScheduler.*",
@@ -216,6 +217,7 @@ pub(super) const ADDONS: &[Rule] = &[
 pub(super) const MACHINES: &[Rule] = &[
     ("", "updatePolicy=automatic rollingUpdate.drainAndTerminate=true", DROPPED),
     ("", "updatePolicy", missing("the image's automatic updates stay on; switch them off in [[scripts]]")),
+    ("hooks.", "execContainer", missing("a hook runs no container; write it as one of [[scripts]]")),
     ("", "warmPool", missing("there are no warm pools; `bake` shortens the start of a machine")),
     ("rollingUpdate.", "maxSurge maxUnavailable", differs("only workers take this; other machines are replaced one at a time")),
     ("rollingUpdate.", "drainAndTerminate", missing("a rolling update always drains and terminates")),
@@ -268,6 +270,7 @@ pub(super) const GROUP: &[Rule] = &[
         DROPPED,
     ),
     ("", "instanceMetadata.httpTokens", differs("IMDSv2 is always required")),
+    ("", "gcpProvisioningModel guestAccelerators", OTHER_CLOUD),
     ("", "rootVolumeEncryption", differs("root volumes are always encrypted")),
     ("", "rootVolumeOptimization", differs("instances are EBS-optimized if their type is by default")),
     ("", "subnets", differs("the Cluster does not have all of these subnets, so the group uses all zones")),

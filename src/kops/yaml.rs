@@ -1,6 +1,7 @@
 //! YAML documents as trees that know their lines, and which of their fields have been read.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Deserialize;
@@ -34,6 +35,8 @@ pub struct Node {
     pub line: u64,
     pub content: Content,
     is_read: Cell<bool>,
+    /// The names of all fields that were looked for here.
+    asked: RefCell<BTreeSet<String>>,
 }
 
 #[derive(Debug)]
@@ -74,11 +77,19 @@ pub fn documents(text: &str) -> Result<Vec<Node>, (Option<u64>, String)> {
 
 impl From<Spanned<Content>> for Node {
     fn from(read: Spanned<Content>) -> Self {
-        Self { line: read.referenced.line(), content: read.value, is_read: Cell::new(false) }
+        Self::new(read.referenced.line(), read.value)
     }
 }
 
 impl Node {
+    fn new(line: u64, content: Content) -> Self {
+        Self { line, content, is_read: Cell::new(false), asked: RefCell::default() }
+    }
+
+    pub fn list_asked(&self) -> BTreeSet<String> {
+        self.asked.borrow().clone()
+    }
+
     pub fn is_kops(&self) -> bool {
         self.get("apiVersion").and_then(Self::text).is_some_and(|version| version.starts_with("kops"))
     }
@@ -98,8 +109,10 @@ impl Node {
 
     /// The field at a path such as `api.loadBalancer.type`, unless it is null. It does not count as read.
     pub fn get(&self, path: &str) -> Option<&Self> {
-        let found =
-            path.split('.').try_fold(self, |node, name| node.fields().iter().find(|(key, _)| key == name).map(|(_, node)| node));
+        let found = path.split('.').try_fold(self, |node, name| {
+            node.asked.borrow_mut().insert(name.into());
+            node.fields().iter().find(|(key, _)| key == name).map(|(_, node)| node)
+        });
         found.filter(|node| !matches!(node.content, Content::Scalar(Value::Null)))
     }
 
@@ -208,7 +221,7 @@ impl<'de> Visitor<'de> for Any {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Content, A::Error> {
         let mut fields = vec![];
         while let Some((key, content)) = map.next_entry::<Spanned<String>, Content>()? {
-            fields.push((key.value, Node { line: key.referenced.line(), content, is_read: Cell::new(false) }));
+            fields.push((key.value, Node::new(key.referenced.line(), content)));
         }
         Ok(Content::Map(fields))
     }

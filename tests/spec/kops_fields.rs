@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use kubewright::kops::{Imported, Kind, Options, import};
+use kubewright::kops::{Imported, Kind, Note, Options, import};
 use serde_json::{Value, json};
 
 use crate::scenario::desk::Desk;
@@ -98,14 +98,18 @@ fn no_value_is_dropped_silently() {
     let base = &input["base"];
     let unchanged = import_objects(base, true);
     let cases = list_cases(&input);
-    let mut silent = BTreeSet::new();
+    let (mut silent, mut unknown) = (BTreeSet::new(), BTreeSet::new());
     for (pointer, value) in cases.iter().filter(|(pointer, value)| base.pointer(pointer) != Some(value)) {
         let changed = import_objects(&set_field(base, pointer, value), true);
+        let is_unknown =
+            |note: &&Note| note.kind == Kind::Unknown && !note.text.contains("Kubernetes 1.") && !pointer.ends_with("surprise");
+        unknown.extend(changed.notes.iter().filter(is_unknown).map(|note| note.field.clone()));
         if changed.spec == unchanged.spec && changed.notes == unchanged.notes {
             let field = Vec::from_iter(pointer.split('/').skip(2).filter(|name| *name != "0")).join(".");
             silent.insert((field, value.to_string().replace('"', "")));
         }
     }
+    assert!(unknown.is_empty(), "kops has these fields, so they need rules: {unknown:?}");
     println!("{} values, of which {} change nothing", cases.len(), silent.len());
     let [meaningless, defaults] =
         ["meaningless", "defaults"].map(|key| Vec::from_iter(input[key].as_str().unwrap().split_whitespace()));

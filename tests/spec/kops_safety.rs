@@ -21,7 +21,7 @@ fn the_api_server_keeps_its_protections_and_can_start() {
     for (field, flags, kind) in [
         ("appendAdmissionPlugins: [AlwaysPullImages]", merged.clone(), None),
         ("admissionControl: [AlwaysPullImages, Initializers]", merged.clone(), DIFFERS),
-        ("enableAdmissionPlugins: [PodSecurityPolicy, AlwaysPullImages]", merged, MISSING),
+        ("enableAdmissionPlugins: [PodSecurityPolicy, AlwaysPullImages]", merged, Some(Kind::Unknown)),
         ("enableAdmissionPlugins: AlwaysPullImages", Value::Null, MISSING),
         ("disableAdmissionPlugins: [NodeRestriction, PodSecurity]", Value::Null, DIFFERS),
         ("authorizationMode: AlwaysAllow", Value::Null, DIFFERS),
@@ -235,5 +235,20 @@ fn the_autoscaler_keeps_the_nodes_that_it_keeps_in_kops() {
     for (field, value) in [("", "true"), ("skipNodesWithLocalStorage: false", "false")] {
         let imported = with(&format!("clusterAutoscaler: {{enabled: true, {field}}}"), "maxSize: 5");
         assert_eq!(inspect(&imported, "/features/args/cluster-autoscaler/skip-nodes-with-local-storage").0, value);
+    }
+}
+
+#[test]
+fn a_field_that_kops_lacks_gets_its_likely_spelling_or_place() {
+    for (of_cluster, of_group, kind, words) in [
+        ("kubernetesAPIAccess: [10.0.0.0/8]", "", Kind::Unknown, "did you mean kubernetesApiAccess?"),
+        ("", "rootVolumeSzie: 30", Kind::Unknown, "did you mean rootVolumeSize?"),
+        ("machineType: m5.large", "", Kind::Unknown, "of an InstanceGroup"),
+        ("iam: {additionalPolicies: {node: a}}", "", Kind::Unknown, "of the Cluster"),
+        ("colour: blue", "", Kind::Unknown, "no such field"),
+        ("", "rootVolumeSize: large", Kind::Missing, "cannot use this value"),
+    ] {
+        let notes = with(of_cluster, of_group).notes;
+        assert!(notes[0].kind == kind && notes[0].text.contains(words), "{:?}", notes[0]);
     }
 }

@@ -70,6 +70,7 @@ fn page(session: &Session<'_>, notes: &[Note]) -> Page {
             page.line(vec![match kind {
                 Kind::Invalid => ink(Ink::Bad, "To change before the spec loads:"),
                 Kind::Missing => ink(Ink::Warn, "Missing in kubewright:"),
+                Kind::Unknown => ink(Ink::Warn, "Left out, because it is misspelled, misplaced or obsolete:"),
                 Kind::Differs => ink(Ink::Strong, "Different in kubewright:"),
                 Kind::Hardening => ink(Ink::Strong, "Hardening that is off; turn it on after the first update:"),
             }]);
