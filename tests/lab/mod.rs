@@ -133,6 +133,7 @@ const REAL: &[(&str, Test)] = &[
     ("opentofu_finds_no_change_in_its_network_after_create_roll_and_delete", daily::terraform),
     ("a_shop_keeps_its_data_and_its_balancer_through_a_roll_and_a_restore", workloads::rolled),
     ("a_shop_keeps_them_through_an_upgrade", workloads::upgraded),
+    ("a_volume_moves_to_another_cluster_as_the_guide_says", workloads::moved),
     ("the_api_gets_a_load_balancer_and_a_roll_behind_it_loses_no_request", balancer::loses_no_request),
     ("settings_reach_a_live_cluster_and_wrong_ones_are_set_back", settings::follows),
     ("kubelets_that_sign_for_themselves_get_certificates_of_the_cluster", settings::signs),

@@ -120,6 +120,37 @@ pub fn upgraded(lab: &Lab) {
     });
 }
 
+/// By the script in docs/kops.md. A cluster of kubewright stands in for that of kops, so kops's own delete does not run.
+pub fn moved(lab: &Lab) {
+    let clusters = ["old", "new"].map(|name| Cluster::real(lab, name, true));
+    for (cluster, cidr) in clusters.iter().zip(["'10.20.0.0/16'", "'10.21.0.0/16'"]) {
+        let spec = cluster.spec(include_str!("../../clusters/workloads.toml")).count("control-plane", 1).count("nodes", 1);
+        let spec =
+            spec.bundle(&bundle(lab, &lab.kubernetes())).set("[aws]", "zones", "['us-east-1a']").set("[network]", "cidr", cidr);
+        timed(cluster, &["create", "-f", &cluster.write("shop.toml", &spec)]);
+        cluster.assert_ready(2);
+    }
+    let [old, new] = &clusters;
+    let manifest = old.write("shop.yaml", &Spec(include_str!("shop.yaml").into()));
+    old.kubectl(&["apply", "-f", &manifest]);
+    shop(old, "put", r#"{"key": "b3JkZXI=", "value": "cGFpZA=="}"#, "revision");
+
+    let script = include_str!("../../docs/kops.md").split("```sh\n").nth(1).unwrap().split("```").next().unwrap();
+    let variables = format!(
+        "export OLD={} NEW={} KUBECONFIG={}:{} PATH={}/bin:$PATH",
+        old.name,
+        new.name,
+        old.path("kubeconfig"),
+        new.path("kubeconfig"),
+        old.bundle().display()
+    );
+    assert!(lab.command(&["exec", "--", "sh", "-ec", &format!("{variables}\n{script}")]).status().unwrap().success());
+    timed(old, &["delete", "cluster", &old.name, "--volumes", "--purge"]);
+    new.kubectl(&["apply", "-f", &manifest]);
+    shop(new, "range", r#"{"key": "b3JkZXI="}"#, "cGFpZA==");
+    timed(new, &["delete", "cluster", &new.name, "--volumes", "--purge"]);
+}
+
 /// The volume grows. Its file system does so only where the host has CAP_SYS_RESOURCE, and could not be mounted again elsewhere.
 fn claims_grow_and_have_snapshots(cluster: &Cluster<'_>) {
     std::fs::write(cluster.path("snapshot.yaml"), format!("---\n{SNAPSHOT}")).unwrap();
