@@ -214,7 +214,7 @@ async fn validate_names_the_step_at_which_a_new_service_fails() {
 
 #[tokio::test(start_paused = true)]
 async fn what_a_unit_or_an_object_loses_is_named() {
-    let object = |more: &str| format!("kind: ConfigMap\nmetadata: {{name: kubeadm-config, {more}");
+    let object = |more: &str| format!("kind: ConfigMap\nmetadata: {{name: kubelet-config, {more}");
     for (component, has, gets, named, quiet) in [
         (
             "kubelet.service",
@@ -232,8 +232,8 @@ async fn what_a_unit_or_an_object_loses_is_named() {
         ),
         ("kubelet.service", "Variable=P=x", "UnsetEnvironment=P\nVariable=P=x", "- kubelet.service.Environment.P", "Unset"),
         ("containerd.service", "LimitNOFILE=9\n#A=1", "LimitNOFILE=9\nLimitNOFILE=5", "LimitNOFILE: 9 -> 5", "#A"),
-        ("object", &object("uid: a, labels: {team: a}}"), &object("uid: b}"), "- ConfigMap/kubeadm-config.labels.team", ".uid"),
-        ("object", &object("uid: a}\ndata: {f: 'a: 1'}"), &object("uid: a}\ndata: {f: 'b: 1'}"), "kubeadm-config.f.a: 1", "f.b"),
+        ("object", &object("uid: a, labels: {team: a}}"), &object("uid: b}"), "- ConfigMap/kubelet-config.labels.team", ".uid"),
+        ("object", &object("uid: a}\ndata: {f: 'a: 1'}"), &object("uid: a}\ndata: {f: 'b: 1'}"), "kubelet-config.f.a: 1", "f.b"),
     ] {
         let (world, adopt) = install();
         differ(&world, component, has, gets);
@@ -263,4 +263,20 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
         }
         assert_eq!(world.nodes.calls(), 0);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn settings_that_a_restore_has_rolled_back_are_in_the_next_plan() {
+    let (world, adopt) = install();
+    apply(&world, &adopt).await;
+    let snapshot = world.enter("etcd list -o json").await.expect(0).out;
+    let id = snapshot.split('"').skip_while(|word| *word != "id").nth(2).unwrap();
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    apply(&world, "update").await;
+    world.nodes.inner.fail_at(NodeTask::Configure, "planes.h1", "settings", "kube-proxy is rolled back");
+    let _ = world.enter(&format!("etcd restore {id} --yes")).await.expect(0).says(&["until the next update"]);
+    let _ = world.enter("update --detailed-exitcode").await.expect(2);
+    let start = world.nodes.inner.tasks().len();
+    apply(&world, "update").await;
+    assert_eq!(tasks_since(&world, start), [NodeTask::Configure]);
 }
