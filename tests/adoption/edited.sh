@@ -110,7 +110,7 @@ check_files() {
 check_objects() {
   local lost edit container='.spec.template.spec.containers[0]'
   lost=$(list_marked_objects | comm -23 objects.txt -)
-  grep kubeadm-config <<<"$lost"
+  grep ConfigMap/kube-proxy <<<"$lost"
   for edit in $lost DaemonSet/kube-proxy.env.HTTPS_PROXY; do
     grep -F "$edit" adopt_cluster.log || fail "$edit is lost silently"
   done
