@@ -249,7 +249,9 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
     let members = |listed: &[String]| format!("members {{\"members\":[{}]}}\n", listed.join(","));
     let own = || member("h1", "https://10.1.0.1:2380");
     let full = r#"health [{"endpoint":"https://10.1.0.1:2379","health":false,"error":"Active Alarm(s): NOSPACE"}]"#;
+    let pod = r#"{"metadata": {"namespace": "a", "name": "b"}, "spec": {"nodeName": "h4", "nodeSelector": {"c": "d"}}, "status": {"phase": "Running"}}"#;
     for (query, answer, words) in [
+        (Query::Pods, format!("{{\"items\": [{pod}]}}"), "lacks their labels: a/b"),
         (Query::Differences, "obstacle\tswap is on\tturn it off\n".into(), "host planes.h1: swap is on"),
         (Query::Etcd, members(&[member("h1", "http://localhost:2380")]), "member update 7 --peer-urls https://10.1.0.1:2380"),
         (Query::Etcd, members(&[own(), member("gone", "https://10.1.0.9:2380")]), "belongs to no control-plane node"),

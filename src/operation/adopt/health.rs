@@ -7,7 +7,7 @@ use crate::cloud::none::NoAccount;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::etcdctl::{check_peer_urls, format_command};
 use crate::inspect::{self, Etcd, Member, Query, SeenPod};
-use crate::kubeadm::KubeadmCluster;
+use crate::kubeadm::{KubeadmCluster, join_names, list_misplaced_pods};
 use crate::observe::hosts::HostReport;
 use crate::recorded::State;
 use crate::run::Env;
@@ -27,6 +27,14 @@ pub(super) async fn check_health(env: &Env, state: &State, inputs: &NodeInputs, 
         }
         None => report.warnings.push("etcd's members could not be listed, so their health is unknown".into()),
     }
+    let misplaced = found.nodes.as_ref().map(|nodes| list_misplaced_pods(&pods, nodes)).unwrap_or_default();
+    report.errors.extend((!misplaced.is_empty()).then(|| {
+        Diagnostic::new(format!(
+            "a restarted kubelet would terminate pods whose Node lacks their labels: {}",
+            join_names(&misplaced)
+        ))
+        .next("give those Nodes the labels of the pods' nodeSelector or affinity again, or move the pods")
+    }));
     // The first update replaces the pods of kube-proxy.
     let refusal =
         inspect::pod_refusals(&refusals).into_iter().find(|refusal| refusal.daemon_set.as_deref() == Some("kube-proxy"));
