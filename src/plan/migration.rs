@@ -41,7 +41,7 @@ const FIXED: [(&str, &[&str], &str); 8] = [
 /// The differences of a host that no update may remove.
 pub fn list_contradictions(slot: &str, differences: &[Difference]) -> Vec<Diagnostic> {
     let refuse = |change: &Difference| {
-        let (why, next) = judge(change)?;
+        let (why, next) = judge(change).or_else(|| judge_probe(change, differences))?;
         Some(Diagnostic::new(format!("host {slot}: the spec contradicts what runs there, and {why}: {change}")).next(next))
     };
     differences.iter().filter_map(refuse).collect()
@@ -66,6 +66,16 @@ fn judge(change: &Difference) -> Option<(&'static str, &'static str)> {
     }
     let has_key = |endings: &[&str]| endings.iter().any(|ending| change.key.ends_with(ending));
     FIXED.iter().find(|(program, endings, _)| *program == change.component() && has_key(endings)).map(|(.., why)| (*why, KEEP))
+}
+
+/// The import leaves out a header that holds a token.
+fn judge_probe(change: &Difference, all: &[Difference]) -> Option<(&'static str, &'static str)> {
+    let (probe, _) = change.key.split_once(".httpHeaders.Authorization").filter(|_| change.is.is_none())?;
+    let is_replaced = all.iter().any(|other| other.key == format!("{probe}.path") || other.key.ends_with("--anonymous-auth"));
+    (!is_replaced).then_some((
+        "the kubelet's probe would lose its token",
+        "remove anonymous-auth from the spec; or change the manifest to a probe without a token, such as tcpSocket, and import again",
+    ))
 }
 
 impl Builder<'_> {

@@ -7,6 +7,7 @@ hosts=("${nodes[@]}")
 steps=(
   start_hosts:unprobed build_cluster:unprobed import_spec:keeps refuse_obstacles:unprobed adopt_cluster:keeps update_cluster:keeps
   check_files:unprobed check_objects:unprobed notice_stale_kube_proxy:unprobed roll_out_past_dead_node:unprobed
+  roll_back_wrong_probe:unprobed
 )
 
 # A sed script for each file. MARK becomes a word that only this file has.
@@ -133,4 +134,10 @@ roll_out_past_dead_node() {
   before=$(on edited "pgrep -x kube-proxy")
   kubewright update --set kube_proxy.iptables.minSyncPeriod=2s --yes
   [ "$(on edited "pgrep -x kube-proxy")" != "$before" ] || fail "kube-proxy was not restarted"
+}
+
+roll_back_wrong_probe() {
+  local pod='{spec: {containers: [{name: kube-scheduler, livenessProbe: {httpGet: {path: /missing}}}]}}'
+  ! kubewright update --set "patches=[{target = 'kube-scheduler', content = '$pod'}]" --yes >rollback.txt 2>&1 || fail "the probe was accepted"
+  tr -s ' \n' ' ' <rollback.txt | grep "was rolled back: its liveness probe /missing fails"
 }

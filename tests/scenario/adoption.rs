@@ -85,7 +85,10 @@ async fn an_adopted_cluster_is_an_ordinary_one_after_its_first_update() {
 #[tokio::test(start_paused = true)]
 async fn a_spec_that_contradicts_the_cluster_changes_nothing() {
     let issuers = ["a", "b"].map(|name| api_server(&format!("--service-account-issuer={name}"), ""));
+    let probes = ["httpHeaders: [{name: Authorization, value: a}]", ""]
+        .map(|more| api_server("--v=1", &format!("livenessProbe: {{httpGet: {{{more}}}}}")));
     for (component, has, gets, why) in [
+        ("kube-apiserver", probes[0].as_str(), probes[1].as_str(), "would lose its token"),
         ("kube-apiserver", issuers[0].as_str(), issuers[1].as_str(), "tokens would be rejected"),
         ("certificate", "kubernetes\nold.example.com", "kubernetes", "api.sans"),
         ("containerd", "root = '/data'", "root = '/var/lib/containerd'", "would lose its containers"),
