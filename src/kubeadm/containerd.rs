@@ -28,10 +28,14 @@ pub(super) fn read_settings(machine: &KubeadmMachine, notes: &mut Notes) -> Sett
     let Some(content) = read.file(CONFIG).filter(|_| read.runtime() == Some(Runtime::Containerd)) else {
         return Settings::default();
     };
-    let Ok(config) = toml::from_str::<Value>(content) else {
+    let Ok(mut config) = toml::from_str::<Value>(content) else {
         notes.add(Kind::Missing, host, CONFIG, "it is not TOML, and the first update replaces it");
         return Settings::default();
     };
+    // `containerd config dump` lists the file itself.
+    if let Some(imports) = config.get_mut("imports").and_then(Value::as_array_mut) {
+        imports.retain(|path| path != CONFIG);
+    }
     let defaults = Settings::of(&toml::from_str(read.fact("containerd_defaults")).unwrap_or_default());
     let mut settings = Settings::of(&config);
     settings.0.retain(|path, value| defaults.0.get(path) != Some(value) || is_unusual_default(path, value));

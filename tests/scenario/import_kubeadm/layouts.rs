@@ -86,3 +86,13 @@ async fn ranges_are_adopted_with_their_limits_or_refused_once() {
         let _ = desk.run(&format!("adopt -f {spec}")).await.expect(code).says(&[words]).silent_about("set it to");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_a_dump_of_containerd_adds_stays_out_of_the_spec() {
+    let site = Site::of(EXPIRED);
+    site.set(0, "fact containerd_defaults", "imports = []");
+    let plugin =
+        "[plugins.'io.containerd.grpc.v1.cri']\nregistry.config_path = ''\ncontainerd.runtimes.runc.options.SystemdCgroup = true";
+    site.set(0, &format!("file {CONTAINERD}"), &format!("version = 2\nimports = ['{CONTAINERD}']\n{plugin}"));
+    assert_eq!(site.import().await.spec["containerd"], Value::Null);
+}
