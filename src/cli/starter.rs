@@ -122,6 +122,7 @@ pub fn draft(name: &str, flags: &SpecFlags, found: Found) -> Result<Draft, Strin
     }
     if flags.tunnel {
         kops::add_tunnel(&mut draft);
+        draft.set("ssh.access", flags.ssh_access.clone());
     } else if is_private && flags.bastion != Some(false) {
         groups.push(kops::build_bastion(zones.first().map(String::as_str)));
     }

@@ -65,7 +65,7 @@ pub(super) const CLUSTER: &[Rule] = &[
     (
         "iam.",
         "serviceAccountExternalPermissions",
-        missing("a role in [[pod_roles]] needs iam.issuer, and names one service account"),
+        missing("a role in [[pod_roles]] names one service account without a wildcard, and needs iam.issuer"),
     ),
     (
         "iam.",
@@ -279,8 +279,9 @@ pub(super) const GROUP: &[Rule] = &[
     (
         "",
         "autoscalePriority instanceProtection maxInstanceLifetime suspendProcesses mixedInstancesPolicy.*",
-        missing("Auto Scaling groups have no such option"),
+        missing("`scale` has no such option"),
     ),
+    ("mixedInstancesPolicy.", "instanceRequirements", missing("list the types that fit in `machine_types`")),
     (
         "",
         "mixedInstancesPolicy.spotAllocationStrategy mixedInstancesPolicy.spotInstancePools capacityRebalance",

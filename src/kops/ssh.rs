@@ -17,8 +17,9 @@ pub fn build_bastion(zone: Option<&str>) -> Value {
     json!({"name": "bastion", "role": "bastion", "count": 1, "zones": [zone], "machine_type": "t3.micro"})
 }
 
-/// SSH goes through Session Manager, and the machines' roles allow its agent.
+/// SSH goes through Session Manager, and the machines' roles allow its agent. No port has to be open for it.
 pub fn add_tunnel(draft: &mut Draft) {
+    draft.remove("ssh", "access");
     draft.set("ssh.proxy_command", ProxyCommand::SESSION_MANAGER);
     for key in ["iam.control_plane_statements", "iam.node_statements"] {
         let mut statements = draft.get(key).and_then(Value::as_array).cloned().unwrap_or_default();
@@ -38,6 +39,8 @@ pub(super) fn choose_route(import: &mut Import, asked: Option<SshRoute>, is_priv
         Some(SshRoute::Tunnel) => {
             groups.retain(|group| group["role"] != "bastion");
             add_tunnel(&mut import.draft);
+            import.notes.retain(|note| note.field != "sshAccess");
+            import.differs("sshAccess", "it is left out, because the tunnel needs no open port");
             note_tunnel(import, &groups);
         }
         Some(SshRoute::Bastion) if !is_private => import.differs("SSH", "all machines are public, so no bastion was added"),

@@ -38,6 +38,10 @@ impl Draft {
         }
     }
 
+    pub fn remove(&mut self, table: &str, name: &str) {
+        self.tree.get_mut(table).and_then(Value::as_object_mut).into_iter().for_each(|table| drop(table.remove(name)));
+    }
+
     pub fn get(&self, key: &str) -> Option<&Value> {
         match key.split_once('.') {
             None => self.tree.get(key),
