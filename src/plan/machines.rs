@@ -247,9 +247,12 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Acti
     let mut action = create(machine.id.clone(), calls, after);
     let spot = if launch.spot { " Spot" } else { "" };
     action.details = vec![format!("{}{spot}  {} ({})  {}", launch.machine_type, image.name, image.id, machine.slot.zone)];
+    action.details.extend(launch.public.then(|| PUBLIC.into()));
     action.reasons.extend((!reason.is_empty()).then_some(reason));
     builder.push(action);
 }
+
+pub(super) const PUBLIC: &str = "with public addresses";
 
 pub(super) fn security_groups(builder: &Builder<'_>, group: &str, role: Role) -> Vec<Ref> {
     let theirs = builder.their_groups.get(group).into_iter().flatten().cloned().map(Ref::Known);

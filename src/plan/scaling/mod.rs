@@ -115,9 +115,10 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
             let mut tags = group_tags(builder, group);
             tags.extend(builder.own_tags(&resource).map(|(key, value)| (key.to_owned(), value)));
             calls.extend([call(&name, Asg::Create { data, desired, tags }), call(&name, Asg::Suspend(REBALANCE.into()))]);
+            let public = launch.public.then(|| machines::PUBLIC.into());
             let start = scaling.initial.map(|_| format!("desired capacity {desired}"));
             builder.add(Action {
-                details: [described(scaling)].into_iter().chain(start).collect(),
+                details: [described(scaling)].into_iter().chain(start).chain(public).collect(),
                 ..create(resource.clone(), calls, after)
             });
         }
