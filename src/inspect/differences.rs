@@ -14,7 +14,9 @@ use crate::desired::settings::{Difference, Said, differences};
 use crate::diagnostic::Diagnostic;
 
 /// Keys that a change of settings keeps, or that have no effect on a machine that has joined.
-const IGNORED: [&str; 7] = [
+const IGNORED: [&str; 8] = [
+    // The certificate itself is compared.
+    "ConfigMap/kubeadm-config.ClusterConfiguration.apiServer.certSANs",
     "etcd.--initial-cluster",
     "etcd.--initial-cluster-state",
     "etcd.image",

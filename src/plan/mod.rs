@@ -52,7 +52,7 @@ mod roles;
 pub mod scaling;
 mod settings;
 mod ssh_route;
-mod values;
+pub mod values;
 mod versions;
 mod virtual_ip;
 mod vpc_dns;

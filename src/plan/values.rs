@@ -44,6 +44,12 @@ pub(super) fn refuse_wrong(builder: &mut Builder<'_>) {
     builder.plan.warnings.extend(containerd::warn_of_ignored_fields(cluster));
 }
 
+/// For an adoption, whose spec counts as applied from then on.
+pub fn warn_of_wrong_values(cluster: &Cluster) -> Vec<String> {
+    let wrong = find_wrong(cluster, &cluster.kubernetes.minor_line().to_string());
+    wrong.into_iter().map(|wrong| format!("{}; {}", wrong.what, wrong.advice)).collect()
+}
+
 /// `minor` is only for the messages, which have to be equal before and after an upgrade.
 fn find_wrong(cluster: &Cluster, minor: &str) -> Vec<WrongValue> {
     let unknown_names = unknown(cluster, cluster.kubernetes).into_iter().map(|name| WrongValue {

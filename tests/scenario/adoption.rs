@@ -285,3 +285,10 @@ async fn settings_that_a_restore_has_rolled_back_are_in_the_next_plan() {
     apply(&world, "update").await;
     assert_eq!(tasks_since(&world, start), [NodeTask::Configure]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_the_plan_would_question_is_named_before_the_adoption() {
+    let (world, _) = install();
+    let file = world.spec(&format!("api_server.extra_args.anonymous-auth = 'false'\n{}", spec(&[1], &[4, 5])));
+    let _ = world.enter(&format!("adopt -f {file}")).await.expect(0).says(&["the kubelet's probes fail"]);
+}

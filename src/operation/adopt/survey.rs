@@ -19,6 +19,8 @@ use crate::observe::hosts::{HostReport, ask, check_admission, compare_settings};
 use crate::observe::kubeadm::read_hosts;
 use crate::pki::Pki;
 use crate::plan::migration::list_contradictions;
+use crate::plan::values::warn_of_wrong_values;
+use crate::recipe::secrets;
 use crate::recipe::steps::identity;
 use crate::recorded::{Handover, KnownHost, State};
 use crate::run::keys::stored_pki;
@@ -79,6 +81,8 @@ pub(super) async fn survey_cluster(
     }
     warnings
         .extend(found.nodes.is_none().then(|| "the API does not answer, so check yourself that the spec has every Node".into()));
+    warnings.extend(warn_of_wrong_values(cluster));
+    warnings.extend(secrets::unset(cluster).into_iter().map(|(_, why)| format!("the first update needs a secret: {why}")));
     warnings.extend(list_missing(imported.notes));
     warnings
         .extend(list_limits(&found, Some(cluster.network.pods)).into_iter().map(|(subject, text)| format!("{subject}: {text}")));
