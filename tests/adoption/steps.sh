@@ -17,7 +17,7 @@ start_probes() {
   set +m
   wait_for_answers
   reset_counts
-  api_counted=$(wc -l <api-requests.log)
+  api_counted=$(wc -l <api-requests.log) requests=0 api_requests=0
 }
 
 # run_probed FUNCTION: requests between two steps count for the later one.
