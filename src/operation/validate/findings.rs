@@ -145,6 +145,10 @@ impl Seen<'_> {
                         Diagnostic::new(format!("{part} of {} is missing", row.slot))
                             .next(row.on(&format!("ls -l /etc/kubernetes/manifests/{part}.yaml"))),
                     ),
+                    Some(pod) if !pod.ready && pod.reason == "Running" => problems.push(
+                        Diagnostic::new(format!("{part} of {} runs, but is not ready", row.slot))
+                            .next(format!("kubectl -n kube-system describe pod {wanted}")),
+                    ),
                     Some(pod) if !pod.ready => problems.push(
                         Diagnostic::new(format!("{part} of {} does not run: {}", row.slot, pod.reason))
                             .next(format!("kubectl -n kube-system logs {wanted} --previous")),

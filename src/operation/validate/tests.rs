@@ -120,7 +120,7 @@ fn kube_proxy_is_missed_only_if_the_spec_has_it() {
 #[test]
 fn each_fault_is_told_once_with_its_next_command() {
     type Break = fn(&mut Case);
-    let cases: [(Break, &str, &str); 16] = [
+    let cases: [(Break, &str, &str); 17] = [
         (
             |case| case.members().push(member("i-9", "10.0.0.9")),
             "etcd member i-9 (id-i-9) belongs to no machine",
@@ -153,6 +153,7 @@ fn each_fault_is_told_once_with_its_next_command() {
             "kube-controller-manager of cp-3 does not run: CrashLoopBackOff (7 restarts",
             "logs kube-controller-manager-i-3 --previous",
         ),
+        (|case| case.pod("kube-apiserver-i-3", "Running"), "kube-apiserver of cp-3 runs, but is not ready", "describe pod"),
         (
             |case| case.vitals.addons.as_mut().unwrap().retain(|one| one.name != "kube-proxy"),
             "kube-proxy is missing",
