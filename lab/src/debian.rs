@@ -37,7 +37,8 @@ pub fn make(lab: &Lab, servers: &Servers) -> Result<()> {
 pub fn thirteen(lab: &Lab) -> Result<()> {
     requirements::check()?;
     fs::create_dir_all(lab.cache())?;
-    cache::base_image(lab, "Debian 13", "trixie", &["sudo-rs", "rust-coreutils"], &lab.debian_13())
+    // Cloud images have e2fsprogs, which a minimal Debian 13 lacks.
+    cache::base_image(lab, "Debian 13", "trixie", &["e2fsprogs", "sudo-rs", "rust-coreutils"], &lab.debian_13())
 }
 
 /// A layer in which sudo and the coreutils are Debian's packages of the Rust ones.
