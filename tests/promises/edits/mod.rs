@@ -286,11 +286,12 @@ async fn ends_as_new(watched: &Watched, point: &Point, (from, to): (&Cluster, &C
         rotate(&fresh, to, &BEGIN).await;
         rotate(&fresh, to, &FINISH).await;
     }
-    // A lower `min` leaves the desired capacity as it is.
+    // A lower `min`, or another `initial`, leaves the desired capacity as it is.
     for (group, _, scaling) in to.scaled() {
-        let had = from.group(&group.name).and_then(|group| group.scaling()).map_or(0, |before| before.min);
-        if had > scaling.min {
-            let _ = run(&fresh, &["scale", &group.name, "--count", &had.min(scaling.max).to_string(), "--yes"]).await.expect(0);
+        let Some(before) = from.group(&group.name).and_then(|group| group.scaling()) else { continue };
+        let kept = before.initial.unwrap_or(before.min).clamp(scaling.min, scaling.max);
+        if kept != scaling.initial.unwrap_or(scaling.min) {
+            let _ = run(&fresh, &["scale", &group.name, "--count", &kept.to_string(), "--yes"]).await.expect(0);
         }
     }
     let [is, wanted] = [&watched.world, &fresh.world].map(|world| account(world, said));
