@@ -41,7 +41,9 @@ async fn a_private_cluster_needs_a_way_in() {
     }
     assert_eq!(desk.world.cloud.snapshot(), before);
     for way in ["--tunnel", "--bastion=false --ssh-access 10.9.0.0/16"] {
-        let _ = desk.run(&format!("{CREATE} {way}")).await.expect(0).silent_about("t3.micro");
+        let ran = desk.run(&format!("{CREATE} {way}")).await.expect(0).silent_about("t3.micro").to_string();
+        let (_, suggestion) = ran.split_once("To apply:").unwrap();
+        assert_eq!(suggestion.contains("--tunnel"), way == "--tunnel", "{suggestion}");
     }
 
     let [yaml, toml] = ["kops.yaml", "shop.toml"].map(|name| desk.world.home.path().join(name).display().to_string());

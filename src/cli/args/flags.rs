@@ -110,13 +110,15 @@ pub struct SpecFlags {
 pub fn list_spec_flags(matches: &ArgMatches) -> Vec<String> {
     let definition = super::SetArgs::augment_args(SpecFlags::augment_args(clap::Command::new("flags")));
     let mut words = vec![];
-    for arg in definition.get_arguments().filter(|arg| arg.get_action().takes_values()) {
+    // --dry-run says what to do with the spec, not what it holds.
+    for arg in definition.get_arguments().filter(|arg| arg.get_id() != "dry_run") {
         let id = arg.get_id().as_str();
         let Some(long) = arg.get_long() else { continue };
         // A command may not have this flag.
         for values in matches.try_get_raw_occurrences(id).into_iter().flatten().flatten() {
             let value = Vec::from_iter(values.map(|value| value.to_string_lossy())).join(",");
             match arg.is_require_equals_set() {
+                _ if !arg.get_action().takes_values() => words.extend((value == "true").then(|| format!("--{long}"))),
                 true => words.push(format!("--{long}={value}")),
                 false => words.extend([format!("--{long}"), value]),
             }
