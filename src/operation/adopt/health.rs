@@ -27,6 +27,9 @@ pub(super) async fn check_health(env: &Env, state: &State, inputs: &NodeInputs, 
         }
         None => report.warnings.push("etcd's members could not be listed, so their health is unknown".into()),
     }
+    if pods.is_empty() {
+        report.warnings.push("pods could not be listed, so it is unknown whether they survive a restart of the kubelet".into());
+    }
     let misplaced = found.nodes.as_ref().map(|nodes| list_misplaced_pods(&pods, nodes)).unwrap_or_default();
     report.errors.extend((!misplaced.is_empty()).then(|| {
         Diagnostic::new(format!(
