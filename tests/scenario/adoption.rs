@@ -271,6 +271,15 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_check_without_an_answer_is_reported_as_unknown() {
+    for (query, subject) in [(Query::Etcd, "members"), (Query::Pods, "pods"), (Query::Refusals, "admission")] {
+        let (world, adopt) = install();
+        world.nodes.inner.answer(query, "planes.h1", Err("timed out"));
+        let _ = world.enter(&adopt).await.expect(0).says(&[&format!("{subject} could not be"), "unknown"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn settings_that_a_restore_has_rolled_back_are_in_the_next_plan() {
     let (world, adopt) = install();
     apply(&world, &adopt).await;

@@ -18,8 +18,12 @@ pub(super) async fn check_health(env: &Env, state: &State, inputs: &NodeInputs, 
     let Some((slot, machine)) = fleet.ready_control_planes.first().and_then(|slot| fleet.machines.get_key_value(slot)) else {
         return;
     };
-    let ask = async |query| nodes.ask(query, slot, Arc::clone(&fleet)).await.unwrap_or_default();
+    let ask = async |query| nodes.ask(query, slot, Arc::clone(&fleet)).await;
     let (etcd, refusals, pods) = futures::join!(ask(Query::Etcd), ask(Query::Refusals), ask(Query::Pods));
+    if refusals.is_err() {
+        report.warnings.push("admission could not be tried, so it is unknown whether new pods of kube-proxy are accepted".into());
+    }
+    let [etcd, refusals, pods] = [etcd, refusals, pods].map(Result::unwrap_or_default);
     match Etcd::parse(&etcd).members {
         Some(members) => {
             report.errors.extend(members.iter().filter_map(|member| check_member(member, &machine.node, found)));
