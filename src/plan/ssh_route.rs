@@ -15,8 +15,8 @@ pub(super) fn check(builder: &mut Builder<'_>) {
     let expects_vpn = cluster.ssh.access.iter().any(|range| is_private(range) || (has_private_api && range.prefix_len() == 0));
     let has_way = cluster.has_bastion() || cluster.ssh.proxy_command.is_some() || expects_vpn;
     if is_new && is_closed && !has_way {
-        let next = "add a bastion group or ssh.proxy_command, as --bastion and --tunnel of `import kops` do; if you connect a VPN \
-                    to the new VPC yourself, list its private network in ssh.access";
+        let next = "add a bastion group or ssh.proxy_command, as --bastion and --tunnel of `import kops` and `create cluster NAME` do; \
+                    if you connect a VPN to the new VPC yourself, list its private network in ssh.access";
         builder.error_at(
             "network.topology",
             "SSH has no way into this private cluster, so its machines could not be set up",

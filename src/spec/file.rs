@@ -289,7 +289,7 @@ table! {
         count: Int<0, 5000> = required on Ec2;
         /// Instead of `count`, for workers: an Auto Scaling group launches and replaces the machines, which join by themselves.
         scale: ScaleKeys = optional on Ec2;
-        /// The machines are Spot Instances. With `count`, only `update` replaces an interrupted one.
+        /// The machines are Spot Instances. With `count`, `repair` or `update` replaces an interrupted one.
         spot: bool = default(false) on Ec2;
         /// With `spot` and `scale`: so many machines are On-Demand Instances all the same.
         on_demand_base: Int<0, 5000> = default(0) on Ec2;

@@ -81,7 +81,7 @@ pub struct EtcdListArgs {
 /// Restore etcd from a snapshot
 ///
 /// All control-plane nodes are stopped, restored and started together. Without --yes, shows what would happen and what would be
-/// lost. If all control-plane nodes were lost, run update first to launch new ones.
+/// lost. If all control-plane nodes were lost, it launches new ones.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright etcd restore latest\n  \
                   kubewright etcd restore 20261121T215646Z-1f2e3d4c demo.k8s.example.com --yes")]
