@@ -28,6 +28,12 @@ pub fn is_named_by(cluster: &Cluster) -> bool {
     cluster.iam.permissions_boundary.as_ref().is_some_and(|arn| arn.ends_with(&ending))
 }
 
+/// The cluster for which the spec's boundary was exported, if that is another one.
+pub fn find_other_owner(cluster: &Cluster) -> Option<&str> {
+    let (_, policy) = cluster.iam.permissions_boundary.as_ref()?.split_once(":policy/kubewright-")?;
+    policy.strip_suffix("-boundary").filter(|owner| *owner != cluster.name)
+}
+
 /// The managed policies that the spec attaches. Their content is unknown, so this boundary cannot cover them.
 pub fn uncovered_policies(cluster: &Cluster) -> Vec<&str> {
     let iam = &cluster.iam;

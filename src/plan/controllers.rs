@@ -34,6 +34,13 @@ fn warn_of_unused_settings(builder: &mut Builder<'_>) {
 /// The boundary's content is not read, so this says what it needs.
 fn warn_of_boundary(builder: &mut Builder<'_>) {
     let (cluster, before) = (builder.input.cluster, builder.input.previous.map(|previous| &previous.features));
+    if let Some(owner) = boundary::find_other_owner(cluster) {
+        builder.plan.warnings.push(format!(
+            "iam.permissions_boundary is named after the cluster {owner}; an exported boundary allows only its own cluster's \
+             resources, and this cluster's is {}",
+            boundary::name(&cluster.name)
+        ));
+    }
     if !boundary::is_named_by(cluster) {
         return;
     }
@@ -49,7 +56,7 @@ fn warn_of_boundary(builder: &mut Builder<'_>) {
     if !needs.is_empty() {
         let needs = needs.join(" and ");
         builder.plan.warnings.push(format!(
-            "the new features work only if the permissions boundary has {needs}; `export iam-policy` prints one that does"
+            "the permissions boundary is not checked for {needs}; it has them if `export iam-policy` printed it for this spec"
         ));
     }
 }

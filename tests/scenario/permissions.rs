@@ -222,3 +222,12 @@ async fn a_denial_by_a_service_control_policy_names_the_limits_of_a_project() {
         let _ = desk.run(&format!("{CREATE}{flags}")).await.says(&["one region: us-east-2", "advanced features"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_boundary_of_a_copied_spec_is_noticed() {
+    for (policy, warns) in [("kubewright-prod-boundary", true), ("kubewright-dev-boundary", false), ("our-boundary", false)] {
+        let command = format!("{CREATE} --set iam.permissions_boundary=arn:aws:iam::111122223333:policy/{policy}");
+        let ran = Desk::new().run(&command).await.expect(0);
+        assert_eq!(crate::support::world::flat(&ran.to_string()).contains("is named after the cluster"), warns, "{ran}");
+    }
+}
