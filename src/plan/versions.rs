@@ -1,7 +1,7 @@
 //! Whether what new machines are made of suits the cluster's version of Kubernetes.
 
 use crate::cluster::image::UNTESTED;
-use crate::cluster::policy::support::warn_of_untested_minor;
+use crate::cluster::policy::support::warn_of_untested_version;
 use crate::cluster::policy::{containerd_of, containerd_recommended, has_old_signatures, newest};
 use crate::cluster::{Cluster, Cni, ImageAlias, InstanceGroup, Runtime};
 use crate::plan::builder::{Builder, create_id};
@@ -74,7 +74,7 @@ pub fn check(builder: &mut Builder<'_>) {
         builder.plan.warnings.push(text.into());
     }
     if builder.input.previous.is_none() {
-        builder.plan.warnings.extend(warn_of_untested_minor(cluster.kubernetes));
+        builder.plan.warnings.extend(warn_of_untested_version(cluster.kubernetes));
         builder.plan.warnings.extend(warn_of_untested_network(cluster));
     }
 }

@@ -101,3 +101,14 @@ async fn a_named_release_is_installed_once_again_after_a_failure_and_stays_witho
         assert_eq!(world.nodes.inner.tasks(), tasks, "{cni}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_patch_that_may_not_exist_gets_a_warning() {
+    let world = World::new();
+    let create = format!("create cluster -f {}", world.spec(SMALL));
+    let _ = world.enter(&format!("{create} --set kubernetes=1.34.99")).await.expect(0).says(&["1.34.99 is released"]);
+    let _ = world.enter(&format!("{create} --yes")).await.expect(0).silent_about("is released");
+    for upgrade in ["1.34.99", "1.35.99 --trial"] {
+        let _ = world.enter(&format!("upgrade --to {upgrade}")).await.expect(0).says(&["99 is released"]);
+    }
+}

@@ -7,7 +7,7 @@ use crate::cli::command::rolling::planned;
 use crate::cli::progress::Progress;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, ink};
-use crate::cluster::policy::support::warn_of_untested_minor;
+use crate::cluster::policy::support::warn_of_untested_version;
 use crate::cluster::trial::{Trial, TrialPhase};
 use crate::operation::{TrialPlan, TrialRequest, apply_trial, prepare_trial};
 use crate::report::exit;
@@ -72,7 +72,7 @@ fn show_plan(session: &Session<'_>, plan: &TrialPlan, trial: &Trial) -> Page {
     if plan.control_planes.len() == 1 {
         page.flow(0, 2, vec![ink(Ink::Warn, "The API does not answer during the restart, as there is one control-plane node.")]);
     }
-    if let Some(warning) = warn_of_untested_minor(new).filter(|_| trial.phase == TrialPhase::Starting) {
+    if let Some(warning) = warn_of_untested_version(new).filter(|_| trial.phase == TrialPhase::Starting) {
         page.flow(0, 2, vec![ink(Ink::Warn, "Not tested: "), format!("{warning}.").into()]);
     }
     page

@@ -6,7 +6,7 @@ use crate::cli::render::rolling::{MACHINES, blocked, drain_rule, ended_json, lin
 use crate::cli::text::{Ink, Page, Span, count, ink};
 use crate::clock::in_words;
 use crate::cluster::UpgradeBy;
-use crate::cluster::policy::support::warn_of_untested_minor;
+use crate::cluster::policy::support::warn_of_untested_version;
 use crate::operation::{ApiUse, ApiUses, End, Hop, UpgradePrepared, UpgradeReport};
 use crate::report;
 use crate::rolling::upgrade::room;
@@ -36,7 +36,7 @@ pub fn page(prepared: &UpgradePrepared, width: usize, whole: bool) -> Page {
         }
         more(&mut page, of.len().saturating_sub(limit), "machine");
     }
-    if let Some(warning) = warn_of_untested_minor(prepared.to) {
+    if let Some(warning) = warn_of_untested_version(prepared.to) {
         page.flow(0, 2, vec![ink(Ink::Warn, "Not tested: "), format!("{warning}.").into()]);
     }
     apis(&mut page, prepared);

@@ -28,9 +28,12 @@ pub fn warn_of_end_of_life(cluster: &Cluster, is_new: bool, now: Timestamp) -> O
     Some(format!("Kubernetes {minor} reached its end of life on {end}, and gets no security fixes; {advice}"))
 }
 
-/// A warning for a minor that is offered on the strength of its source alone.
-pub fn warn_of_untested_minor(version: KubernetesVersion) -> Option<String> {
+/// A warning for a minor that is offered on the strength of its source alone, and for a patch that may be mistyped.
+pub fn warn_of_untested_version(version: KubernetesVersion) -> Option<String> {
     let minor = version.minor_line();
-    (version.minor > DEFAULT_MINOR)
-        .then(|| format!("Kubernetes {minor} has not run in kubewright's tests; 1.{DEFAULT_MINOR} has"))
+    if version.minor > DEFAULT_MINOR {
+        return Some(format!("Kubernetes {minor} has not run in kubewright's tests; 1.{DEFAULT_MINOR} has"));
+    }
+    let known = super::newest(version.minor).filter(|known| version > *known)?;
+    Some(format!("kubewright knows no patch after {known}; check that {version} is released"))
 }
