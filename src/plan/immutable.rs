@@ -30,7 +30,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         tags: _,
         packages: _,
         components,
-        prevent_destroy: _,
+        prevent_destroy,
         snapshots_kept: _,
         snapshots_kept_for: _,
         etcd_volume: _,
@@ -48,6 +48,10 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         proxy: _,
         cilium: _,
     } = previous;
+    // It needs no action, so nothing else in the plan would show it.
+    if *prevent_destroy && !cluster.prevent_destroy {
+        builder.plan.warnings.push("prevent_destroy is turned off, so the cluster can then be deleted".into());
+    }
     let crate::cluster::Network { cidr, pods, services, ipv6, cni, kube_proxy, ports: _, topology, existing, underlay } = network;
     let kind = |topology: &crate::cluster::Topology| match topology {
         crate::cluster::Topology::Public => "public",

@@ -244,3 +244,12 @@ async fn advice_has_the_file_that_was_typed_and_knows_that_a_saved_plan_is_used_
     let _ = world.enter("scale nodes --count 2 --yes").await;
     let _ = world.enter("validate").await.says(&["is not fully applied"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_says_that_it_ends_the_protection() {
+    let world = World::of(SMALL).await;
+    let _ = world.enter("update --set prevent_destroy=true --yes").await.expect(0).silent_about("turned off");
+    for command in ["rollback", "update --unset prevent_destroy", &format!("apply -f {}", world.spec(SMALL))] {
+        let _ = world.enter(command).await.expect(0).says(&["prevent_destroy is turned off"]);
+    }
+}
