@@ -15,7 +15,7 @@ from pathlib import Path
 EMULATOR = Path(__file__).parent / "emulator"
 # The other patches add network addresses or loop devices for machines.
 PATCHES = ["images", "addresses", "instances", "limits", "dependencies", "security_groups", "route53_patch", "route53_vpcs"]
-PATCHES += ["launch_templates", "fleets", "scaling", "outbound_tokens", "pod_roles", "own_images", "ipv6"]
+PATCHES += ["launch_templates", "fleets", "scaling", "outbound_tokens", "roles", "pod_roles", "own_images", "ipv6"]
 
 
 def serve(url_file: Path) -> None:
