@@ -14,6 +14,7 @@ use crate::support::cluster::{Cluster, Done};
 use crate::support::lab::{Lab, until};
 
 const SPEC: &str = include_str!("../../clusters/production.toml");
+const GUIDE: &str = include_str!("../../docs/production.md");
 const STATE: &str = "--state s3://kubewright-lab";
 /// Besides the lab's mirrors and settings, and the names of two logins.
 const DIFFERENCES: [&str; 2] = ["features.cluster_autoscaler=false", "instance_group.nodes.scale.min=1"];
@@ -51,6 +52,7 @@ pub fn live(lab: &Lab) {
     run(&cluster, "validate --wait 15m");
 
     assert_is_private_and_balanced(&cluster);
+    try_restore(&cluster);
     assert_controllers_have_own_roles(&cluster);
     assert_controllers_cannot_reach_the_control_plane(&cluster);
     assert_page_is_served(&cluster, version);
@@ -91,6 +93,22 @@ fn run(cluster: &Cluster<'_>, command: &str) -> Done {
 /// As alice, by her login.
 fn kubectl(cluster: &Cluster<'_>, command: &str) -> String {
     type_line(cluster, &format!("kubectl {command}"), &[]).expect(0).out
+}
+
+/// Types the guide's trial restore. A line that has to fail has the error in its comment.
+fn try_restore(cluster: &Cluster<'_>) {
+    let block = GUIDE.split_once("Try a restore").unwrap().1.split("```").nth(1).unwrap();
+    let mut id = String::new();
+    for line in block.trim().lines() {
+        let command = line.split('#').next().unwrap().replace("--state s3://BUCKET", STATE).replace("ID", &id);
+        let done = type_line(cluster, &command, &[]);
+        if line.ends_with("# NotFound") {
+            done.expect(1).says(&["NotFound"]);
+        } else if let Some(word) = done.expect(0).out.split_whitespace().find(|word| word.contains("Z-")) {
+            id = word.trim_end_matches([':', ',', '.']).into();
+        }
+    }
+    run(cluster, "validate --wait 15m");
 }
 
 fn assert_is_private_and_balanced(cluster: &Cluster<'_>) {
