@@ -46,7 +46,6 @@ add_auto_scaling() {
   expect_no_changes
 }
 
-# The Auto Scaling group has given the API server its authentication file, so nothing restarts.
 grant_and_revoke_login() {
   local arn answer
   arn=$(aws sts get-caller-identity --query Arn --output text | sed -E 's|:sts:|:iam:|; s|assumed-role/([^/]*)/.*|role/\1|')
