@@ -115,20 +115,22 @@ restore_snapshot() {
 
 expect_api_server() { [[ $(kubectl get --raw /version) == *"\"v$1\""* ]] || fail "the API server is not $1"; }
 
-try_and_abort_upgrade() {
+abort_and_retry_trial() {
   publish_new_version
   kubewright upgrade --to "$new_version" --trial
-  kubewright upgrade --to "$new_version" --trial --yes
+  start_trial
   expect_api_server "$new_version"
   expect_no_changes
   kubectl create configmap from-the-trial
   kubewright upgrade --abort --yes
   expect_api_server "$old_version"
   kubectl get configmap from-the-trial
+  start_trial
 }
 
-upgrade_cluster() {
-  kubewright upgrade --to "$new_version" --trial --yes
+start_trial() { kubewright upgrade --to "$new_version" --trial --yes; }
+
+finish_upgrade() {
   kubewright upgrade --finish
   kubewright upgrade --finish --yes
   local kubelets
