@@ -50,7 +50,7 @@ const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
 ];
 
 /// One folder each.
-pub const CLUSTERS: [&str; 9] = [
+pub const CLUSTERS: [&str; 10] = [
     "0.1.0/public",
     "0.1.0/private",
     "e871d52/features",
@@ -60,6 +60,7 @@ pub const CLUSTERS: [&str; 9] = [
     "af822eb7/dual-stack",
     "af822eb7/moved",
     "af822eb7/adopted",
+    "0.2.0/repaired",
 ];
 const SCALED: &str = "5f9f559/scaled";
 const STOPPED: &str = "5f9f559/stopped";
@@ -267,7 +268,7 @@ async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    for version in ["0.1.0", "e871d52", "5f9f559", "af822eb7"] {
+    for version in ["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0"] {
         let allowed = allowed_by(version);
         let _ = all_commands(version, move |action| !allowed.contains(action)).await;
     }
@@ -354,4 +355,15 @@ async fn a_cluster_that_a_released_version_stopped_starts_with_its_machines() {
     let _ = world.run(&["status"]).await.expect(0).says(&["the cluster is stopped"]);
     let _ = world.run(&["start", "--yes"]).await.expect(0).says(&["2 nodes Ready"]);
     assert_eq!(machines(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trial_that_a_released_version_began_is_aborted_or_finished() {
+    for (flag, version) in [("--abort", "1.33.4"), ("--finish", "1.34.3")] {
+        let world = released("0.2.0/trial").await;
+        assert!(world.state().trial.is_some());
+        let _ = world.run(&["upgrade", flag, "--yes"]).await.expect(0);
+        let state = world.state();
+        assert_eq!((state.trial, state.model.kubernetes.to_string()), (None, version.into()));
+    }
 }

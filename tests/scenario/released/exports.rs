@@ -1,4 +1,4 @@
-//! What else af822eb7 left with its users: the stacks of `export iam-policy`, and the pointer of a moved state.
+//! What else releases left with their users: the stacks of `export iam-policy`, and the pointer of a moved state.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::support::world::{NAME, World};
 
 /// The actions of the operator's policies. Only the lab's simulator judges resources and conditions.
 fn list_actions(stack: &str) -> BTreeSet<String> {
-    let stack: Value = serde_json::from_slice(&std::fs::read(folder("af822eb7").join(stack)).unwrap()).unwrap();
+    let stack: Value = serde_json::from_slice(&std::fs::read(folder(stack)).unwrap()).unwrap();
     let policies = stack["Resources"].as_object().unwrap().iter().filter(|(kind, _)| *kind != "boundary");
     let statements = policies.flat_map(|(_, policy)| policy["Properties"]["PolicyDocument"]["Statement"].as_array().unwrap());
     statements.flat_map(|one| one["Action"].as_array().unwrap()).map(|action| action.as_str().unwrap().to_owned()).collect()
@@ -19,8 +19,9 @@ fn list_actions(stack: &str) -> BTreeSet<String> {
 
 #[tokio::test(start_paused = true)]
 async fn a_stack_that_was_deployed_stays_enough_from_create_to_delete() {
-    for (stack, name) in [("stack-dev.json", "dev"), ("stack-production.json", "prod.k8s.example.com")] {
-        let (desk, allowed) = (Desk::new(), list_actions(stack));
+    let stacks = [("stack-dev.json", "dev"), ("stack-production.json", "prod.k8s.example.com")];
+    for (version, (stack, name)) in ["af822eb7", "0.2.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one))) {
+        let (desk, allowed) = (Desk::new(), list_actions(&format!("{version}/{stack}")));
         desk.world.cloud.fail_with(move |call| (!allowed.contains(&call.action)).then(|| Fault::refused("AccessDenied", "no")));
         let create = match name {
             "dev" => "create cluster dev --zones us-east-1a".into(),

@@ -77,6 +77,7 @@ pub async fn restore_released(of: &str) -> World {
         }
         account.account = state.account.clone();
         scaled::fill_account(account, &listing, &state);
+        account.etcd_volumes.extend(listing.etcd_volumes.iter().map(|volume| (volume.id.clone(), volume.clone())));
         account.fill(listing);
         // A listing does not store which profile an instance has.
         for instance in account.instances.values_mut().map(|instance| &mut instance.seen) {
