@@ -10,7 +10,7 @@ use account::{Given, before_and_after};
 use support::{arguments, load, median, memory, profile, spec_text};
 
 /// Nodes and groups; 5,000 is the most that a spec may ask for, and one more is planned.
-const SIZES: [(usize, usize); 4] = [(6, 1), (100, 3), (4_999, 3), (4_999, 500)];
+const SIZES: [(usize, usize); 5] = [(6, 1), (100, 3), (500, 3), (4_999, 3), (4_999, 500)];
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {

@@ -150,10 +150,8 @@ fn remember(made: BTreeMap<ResourceId, Changed>, state: &mut State) {
         let id = answer.id.unwrap_or_default();
         if let ResourceId::Instance(slot) = &resource {
             let host_keys = vec![kubewright::cloud::fake::host_key(&id)];
-            state.nodes.insert(
-                slot.clone(),
-                Node { instance: id.clone(), host_keys, phase: NodePhase::Joined, marks: Default::default(), ..Node::new(&id) },
-            );
+            let upkeep = kubewright::task::UPKEEP.len().try_into().expect("a short list");
+            state.nodes.insert(slot.clone(), Node { host_keys, phase: NodePhase::Joined, upkeep, ..Node::new(&id) });
         }
         let record = Recorded {
             id,
