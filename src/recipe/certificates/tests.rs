@@ -164,3 +164,15 @@ fn a_kubelet_with_an_embedded_certificate_gets_the_one_that_it_renews() {
     let wanted = "restart kubelet, client-certificate: kubelet-client-current.pem, client-key: kubelet-client-current.pem";
     assert_eq!(sh(&format!("{step}\n{twice}")), wanted);
 }
+
+#[test]
+fn workloads_get_a_new_ca_after_those_that_they_need() {
+    let step = body("ca-publish", json!({"bundle": "", "patch": "", "generation": 2, "restarts": true, "patience": 1})).unwrap();
+    for network in ["kube-flannel daemonset/kube-flannel-ds", "kube-system daemonset/cilium", "kube-system daemonset/calico-node"]
+    {
+        let own = ["kube-system daemonset/kube-proxy", network, "kube-system deployment/coredns", "kube-system daemonset/agent"];
+        let mut old = [&own[..], &["apps daemonset/kube-proxy", "kube-system pod/debug"]].concat();
+        old.sort_unstable();
+        assert_eq!(sh(&format!("{step}\nold='{}'\nlist_own_workloads", old.join("\n"))), own.join(", "));
+    }
+}
