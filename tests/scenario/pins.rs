@@ -108,7 +108,7 @@ async fn a_patch_that_may_not_exist_gets_a_warning() {
     let create = format!("create cluster -f {}", world.spec(SMALL));
     let _ = world.enter(&format!("{create} --set kubernetes=1.34.99")).await.expect(0).says(&["1.34.99 is released"]);
     let _ = world.enter(&format!("{create} --yes")).await.expect(0).silent_about("is released");
-    for upgrade in ["1.34.99", "1.35.99 --trial"] {
+    for upgrade in ["1.34.99", "1.35.99 --trial", "1.36.3 --via 1.35.99"] {
         let _ = world.enter(&format!("upgrade --to {upgrade}")).await.expect(0).says(&["99 is released"]);
     }
 }

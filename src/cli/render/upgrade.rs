@@ -36,7 +36,7 @@ pub fn page(prepared: &UpgradePrepared, width: usize, whole: bool) -> Page {
         }
         more(&mut page, of.len().saturating_sub(limit), "machine");
     }
-    if let Some(warning) = warn_of_untested_version(prepared.to) {
+    for warning in prepared.hops.iter().filter_map(|hop| warn_of_untested_version(hop.to)) {
         page.flow(0, 2, vec![ink(Ink::Warn, "Not tested: "), format!("{warning}.").into()]);
     }
     apis(&mut page, prepared);
