@@ -1,8 +1,8 @@
-//! A private cluster that SSH could never reach is refused before it costs money.
+//! A private cluster that SSH could never reach is refused before it costs money. A live one that loses its way in gets a warning.
 
 use ipnet::IpNet;
 
-use crate::cluster::{Scheme, Topology};
+use crate::cluster::{Cluster, Scheme, Topology};
 use crate::plan::builder::Builder;
 
 /// No VPN leads into a VPC that does not exist yet. Whoever connects one meanwhile has its network in `ssh.access`.
@@ -13,7 +13,12 @@ pub(super) fn check(builder: &mut Builder<'_>) {
     // The owner of a private API needs such a route anyway.
     let has_private_api = cluster.api.load_balancer != Some(Scheme::Public) && !cluster.has_public_control_plane();
     let expects_vpn = cluster.ssh.access.iter().any(|range| is_private(range) || (has_private_api && range.prefix_len() == 0));
-    let has_way = cluster.has_bastion() || cluster.ssh.proxy_command.is_some() || expects_vpn;
+    let has_way = has_ssh_proxy(cluster) || expects_vpn;
+    if cluster.network.topology != Topology::Public && !has_way && builder.input.previous.is_some_and(has_ssh_proxy) {
+        let text = "this private cluster is left with neither a bastion nor ssh.proxy_command, so kubewright needs a route into \
+                    the VPC to reach its machines; keep one of them, or list your VPN's private network in ssh.access";
+        builder.plan.warnings.push(text.into());
+    }
     if is_new && is_closed && !has_way {
         let next = "add a bastion group or ssh.proxy_command, as --bastion and --tunnel of `import kops` and `create cluster NAME` do; \
                     if you connect a VPN to the new VPC yourself, list its private network in ssh.access";
@@ -23,6 +28,10 @@ pub(super) fn check(builder: &mut Builder<'_>) {
             next,
         );
     }
+}
+
+fn has_ssh_proxy(cluster: &Cluster) -> bool {
+    cluster.has_bastion() || cluster.ssh.proxy_command.is_some()
 }
 
 /// Within RFC 1918's ranges, or RFC 6598's 100.64.0.0/10.
