@@ -3,8 +3,12 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use kubewright::cluster::pins::CONTAINERD;
+
 use crate::conformance::report::Part;
 use crate::conformance::suite::{self, LIMIT, LOGS};
+use crate::lab::containerd::assert_runtimes;
+use crate::lab::debian::make_debian_13;
 use crate::lab::rack::{HOME_LAB, install, rack, rack_for_runtimes};
 use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
 use crate::support::lab::{Lab, finish};
@@ -21,14 +25,17 @@ pub struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    /// One control plane and two workers.
+    /// One control plane and two workers, with the image and the runtime of a new spec.
     pub fn on_ec2(lab: &'a Lab) -> Self {
+        make_debian_13(lab);
         let cluster = Cluster::real(lab, "conformance", false);
-        let spec = cluster.spec(MINIMAL).count("nodes", 2);
-        Self::new(cluster, &spec, "control-plane-us-east-1a-1")
+        let spec = cluster.example(MINIMAL).count("nodes", 2);
+        let site = Self::new(cluster, &spec, "control-plane-us-east-1a-1");
+        assert_runtimes(&site.cluster, CONTAINERD.newest().version);
+        site
     }
 
-    /// The same, and etcd on the fourth host of the home lab. All have this runtime.
+    /// As many Nodes, and etcd on the fourth host of the home lab. All have this runtime.
     pub fn on_hosts(lab: &'a Lab, runtime: &str) -> Self {
         let mut cluster = Cluster::real(lab, "conformance", false);
         let names = ["pi-1", "pi-2", "pi-3", "nuc"];
