@@ -236,3 +236,12 @@ fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens(
         assert_eq!(run(&programs, 1, &script), (true, format!("{round}\n{round}\n")));
     }
 }
+
+#[test]
+fn admission_is_unknown_if_daemon_sets_cannot_be_listed() {
+    let script = super::template::render("queries/refusals.sh.j2", json!({})).unwrap() + "main";
+    for code in [0, 1] {
+        let kubectl = format!("case $* in *daemonsets*) exit {code} ;; esac");
+        assert_eq!(run(&[("kubectl", &kubectl)], 1, &script).0, code == 0);
+    }
+}
