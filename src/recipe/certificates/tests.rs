@@ -170,7 +170,13 @@ fn workloads_get_a_new_ca_after_those_that_they_need() {
     let step = body("ca-publish", json!({"bundle": "", "patch": "", "generation": 2, "restarts": true, "patience": 1})).unwrap();
     for network in ["kube-flannel daemonset/kube-flannel-ds", "kube-system daemonset/cilium", "kube-system daemonset/calico-node"]
     {
-        let own = ["kube-system daemonset/kube-proxy", network, "kube-system deployment/coredns", "kube-system daemonset/agent"];
+        let own = [
+            "kube-system daemonset/kube-proxy",
+            network,
+            "kube-system daemonset/antrea-agent",
+            "kube-system deployment/coredns",
+            "kube-system deployment/cluster-autoscaler",
+        ];
         let mut old = [&own[..], &["apps daemonset/kube-proxy", "kube-system pod/debug"]].concat();
         old.sort_unstable();
         assert_eq!(sh(&format!("{step}\nold='{}'\nlist_own_workloads", old.join("\n"))), own.join(", "));
