@@ -246,6 +246,8 @@ async fn sorted() {
         (error(404, "NoSuchKey", "gone"), "conflict", ""),
         (error(404, "NoSuchBucket", "none"), "failed", "bucket acme does not exist"),
         (denied.clone(), "denied", "it needs s3:PutObject on arn:aws:s3:::acme/team/demo/state.json"),
+        (denied.clone(), "denied", "`export iam-policy`"),
+        (error(403, "AccessDenied", "with an explicit deny in a resource-based policy"), "denied", "ask the owner of the bucket"),
         (error(403, "InvalidAccessKeyId", "unknown key"), "denied", "InvalidAccessKeyId: unknown key"),
         (error(403, "RequestTimeTooSkewed", "clock"), "denied", "RequestTimeTooSkewed"),
         (error(400, "InvalidArgument", "bad"), "failed", "InvalidArgument: bad"),

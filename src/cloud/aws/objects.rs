@@ -33,6 +33,7 @@ use crate::clean::marked;
 use crate::store::{Condition, Object, ObjectError, Objects, Version, check_key, folder_of};
 
 const POLICY: &str = "`export iam-policy` with this --state prints a policy that allows it";
+const OVERRULED: &str = "no further IAM policy overrides that; ask the owner of the bucket or account to permit it";
 
 /// How long one call may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -225,7 +226,8 @@ impl S3Objects {
             (403, _) => {
                 let path = if key.is_empty() { String::new() } else { format!("/{}", self.name(&key)) };
                 let partition = partition(client.config().region().map_or("", |region| region.as_ref()));
-                let message = format!("it needs {action} on arn:{partition}:s3:::{bucket}{path} ({code}: {text}); {POLICY}");
+                let advice = if crate::cloud::permissions::denial::overrides_allow(&text) { OVERRULED } else { POLICY };
+                let message = format!("it needs {action} on arn:{partition}:s3:::{bucket}{path} ({code}: {text}); {advice}");
                 ObjectError::Denied { key, message }
             }
             _ => ObjectError::Failed { key, message: format!("{action}: {status} {code}: {text}") },

@@ -9,9 +9,14 @@ use crate::suggestion::Suggest;
 const PROJECTS: &str = "an account that AWS calls a project has one region: us-east-2, eu-north-1 or ap-southeast-2; \
                         it needs its advanced features activated for other regions, Spot Instances and OIDC providers";
 
+/// Whether AWS's message names a denial that no Allow in the caller's policies can lift.
+pub fn overrides_allow(message: &str) -> bool {
+    message.contains("service control policy") || message.contains("explicit deny")
+}
+
 /// Adds the policy that allows the call, and what to do.
 pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
-    if error.message.contains("service control policy") || error.message.contains("explicit deny") {
+    if overrides_allow(&error.message) {
         let next = format!("no further policy overrides that; ask the account's administrator to permit {}", error.action);
         let is_of_organization = error.message.contains("service control policy");
         return if is_of_organization { diagnostic.row("note", PROJECTS) } else { diagnostic }.next(next);
