@@ -63,11 +63,13 @@ async fn a_private_cluster_needs_a_way_in() {
 
 #[tokio::test(start_paused = true)]
 async fn the_plan_warns_before_the_last_way_in_is_removed() {
-    for (access, warns) in [("198.51.100.0/24", true), ("10.9.0.0/16", false)] {
-        let desk = Desk::new();
-        let _ = desk.run(&format!("{CREATE} --ssh-access {access} --yes")).await.expect(0);
-        let _ = desk.run("update").await.expect(0).silent_about("neither");
-        let plan = desk.run("delete ig bastion").await.expect(0).to_string();
-        assert_eq!(plan.contains("neither"), warns, "{plan}");
+    for (way, removal) in [("--bastion", "delete ig bastion"), ("--tunnel", "update --unset ssh.proxy_command")] {
+        for (access, warns) in [("198.51.100.0/24", true), ("10.9.0.0/16", false)] {
+            let desk = Desk::new();
+            let _ = desk.run(&format!("{CREATE} {way} --ssh-access {access} --yes")).await.expect(0);
+            let _ = desk.run("update").await.expect(0).silent_about("neither");
+            let plan = desk.run(removal).await.expect(0).to_string();
+            assert_eq!(plan.contains("neither"), warns, "{plan}");
+        }
     }
 }
