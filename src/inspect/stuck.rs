@@ -18,13 +18,15 @@ pub struct Stuck {
     /// The DaemonSets count such a Node as one that lacks their pods.
     pub nodes: Vec<Diagnostic>,
     pub others: Vec<Diagnostic>,
+    /// What the API server did not list.
+    pub unlisted: Vec<String>,
 }
 
 impl Stuck {
     pub fn parse(text: &str) -> Self {
         let lines_of = |name: &'static str| text.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' '));
         let api_services = lines_of("unavailable").filter_map(diagnose_api_service).collect();
-        let mut stuck = Self { api_services, ..Self::default() };
+        let mut stuck = Self { api_services, unlisted: lines_of("unlisted").map(clean).collect(), ..Self::default() };
         let Some(now) = lines_of("now").next().and_then(|now| now.parse::<Timestamp>().ok()) else { return stuck };
         for line in lines_of("terminating") {
             let words = Vec::from_iter(line.split_whitespace());

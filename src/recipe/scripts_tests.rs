@@ -245,3 +245,15 @@ fn admission_is_unknown_if_daemon_sets_cannot_be_listed() {
         assert_eq!(run(&[("kubectl", &kubectl)], 1, &script).0, code == 0);
     }
 }
+
+#[test]
+fn a_list_that_fails_is_named_and_hides_no_other() {
+    let script = super::template::render("queries/stuck.sh.j2", json!({})).unwrap();
+    for (failing, unlisted) in [("nothing", vec![]), ("apiservices", vec!["APIServices"]), ("pods", vec!["Terminating objects"])]
+    {
+        let kubectl = format!("case $* in *{failing}*) exit 1 ;; esac");
+        let ran = run(&[("kubectl", &kubectl)], 1, &script);
+        assert!(ran.0);
+        assert_eq!(crate::inspect::Stuck::parse(&ran.1).unlisted, unlisted);
+    }
+}

@@ -34,6 +34,16 @@ async fn validate_fails_if_pods_cannot_be_created_but_not_for_a_policy_that_work
 }
 
 #[tokio::test(start_paused = true)]
+async fn validate_warns_of_each_check_that_got_no_answer() {
+    for query in [Query::Stuck, Query::Refusals, Query::NodeLabels, Query::Volumes, Query::Manifests] {
+        let world = World::of(SMALL).await;
+        let _ = world.enter("validate").await.expect(0).silent_about("could not be checked");
+        world.nodes.inner.answer(query, PLANE, Err("timed out"));
+        let _ = world.enter("validate").await.expect(0).says(&["could not be checked: timed out"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn validate_names_what_is_stuck_but_not_what_is_still_being_deleted() {
     let world = World::of(SMALL).await;
     let recorded = include_str!("../recorded/stuck.txt");

@@ -10,6 +10,16 @@ use crate::recorded::NodePhase;
 use crate::shell::word;
 use crate::suggestion::Suggest;
 
+impl Validation {
+    /// A query that failed proves no fault, so it is a warning.
+    fn read_answer(&mut self, answer: Result<String, String>, subject: &str) -> String {
+        answer.unwrap_or_else(|cause| {
+            self.warnings.push(format!("{subject} could not be checked: {}", crate::clean::line(&cause)));
+            String::new()
+        })
+    }
+}
+
 impl Examination<'_> {
     /// `answering` are the control-plane nodes whose API servers are ready. `first_node` is the index of the first problem of Nodes and pods.
     pub(super) async fn check_results(&self, validation: &mut Validation, answering: &[String], first_node: usize) {
@@ -22,8 +32,12 @@ impl Examination<'_> {
             self.ask(Query::Volumes, slot),
             join_all(with_pods.iter().map(|slot| self.ask(Query::Manifests, slot))),
         );
-        report_stuck(validation, Stuck::parse(&stuck.unwrap_or_default()), first_node);
-        if let Some(refusal) = inspect::pod_refusals(&refusals.unwrap_or_default()).first() {
+        let stuck = validation.read_answer(stuck, "APIServices and Terminating objects");
+        let refusals = validation.read_answer(refusals, "the admission of pods");
+        let labels = validation.read_answer(labels, "the labels of Nodes");
+        let volumes = validation.read_answer(volumes, "local PVs");
+        report_stuck(validation, Stuck::parse(&stuck), first_node);
+        if let Some(refusal) = inspect::pod_refusals(&refusals).first() {
             // A node that is down may be why a webhook does not answer. One without a pod network is the consequence.
             let is_down = |row: &NodeRow| row.cause.is_some() && row.look.as_ref().is_none_or(|look| look.cni != Some(0));
             let down = validation.nodes.iter().filter(|row| is_down(row)).count();
@@ -32,12 +46,13 @@ impl Examination<'_> {
         self.check_space(validation);
         let peer = validation.vitals.etcd.as_deref().and_then(inspect::etcdctl::check_peer_urls);
         validation.warnings.extend(peer.map(|problem| format!("{}; run `{}`", problem.what, problem.advice())));
-        if let Some(labels) = inspect::node_labels(&labels.unwrap_or_default()) {
+        if let Some(labels) = inspect::node_labels(&labels) {
             validation.problems.extend(self.find_lost_labels(&labels));
-            validation.warnings.extend(warn_of_volumes(&volumes.unwrap_or_default(), &validation.nodes, &labels));
+            validation.warnings.extend(warn_of_volumes(&volumes, &validation.nodes, &labels));
         }
         for (slot, answer) in with_pods.into_iter().zip(manifests) {
-            self.check_manifests(validation, slot, &Manifests::parse(&answer.unwrap_or_default()));
+            let answer = validation.read_answer(answer, &format!("the static pods of {slot}"));
+            self.check_manifests(validation, slot, &Manifests::parse(&answer));
         }
     }
 
@@ -121,7 +136,10 @@ impl Examination<'_> {
 fn report_stuck(validation: &mut Validation, stuck: Stuck, first_node: usize) {
     /// A dead Node leaves all of its pods.
     const NAMED: usize = 5;
-    let Stuck { api_services, mut nodes, others } = stuck;
+    let Stuck { api_services, mut nodes, others, unlisted } = stuck;
+    validation
+        .warnings
+        .extend(unlisted.iter().map(|what| format!("{what} could not be checked: the API server did not list them")));
     if validation.problems.len() > first_node {
         validation.problems.splice(first_node..first_node, nodes.drain(..));
     }
