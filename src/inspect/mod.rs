@@ -45,7 +45,7 @@ pub use news::News;
 pub use node_labels::node_labels;
 pub use old_ca::OldCa;
 pub use patches::Patches;
-pub use refusals::{PodRefusal, pod_refusals};
+pub use refusals::{PodRefusal, find_undecided_dry_run, pod_refusals};
 pub use stuck::Stuck;
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
 pub use volumes::{DISPOSABLE, LocalVolume, local_volumes};

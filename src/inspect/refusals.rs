@@ -21,12 +21,9 @@ pub struct PodRefusal {
 /// Reads an answer to [`super::Query::Refusals`]. A policy may deny the ordinary pod, whose image and resources nobody has chosen,
 /// so only a webhook that does not answer counts for it. An error of the connection is no refusal.
 pub fn pod_refusals(text: &str) -> Vec<PodRefusal> {
-    let read_refusal = |line: &str| {
-        let (namespace, rest) = line.strip_prefix("refused ")?.split_once(' ')?;
-        let (owner, error) = rest.split_once(' ')?;
+    let read_refusal = |(namespace, owner, error): (&str, &str, &str)| {
         let daemon_set = (owner != "-").then(|| clean(owner));
-        let is_denial = ["is forbidden", "denied the request", "denied request"].iter().any(|sign| error.contains(sign));
-        let counts = error.contains(DEAD_WEBHOOK) || (is_denial && daemon_set.is_some() && !error.contains("User \""));
+        let counts = error.contains(DEAD_WEBHOOK) || (is_denial(error) && daemon_set.is_some() && !error.contains("User \""));
         let why = error.split_once("\"STDIN\": ").map_or(error, |(_, why)| why).trim_start_matches("Internal error occurred: ");
         counts.then(|| PodRefusal {
             namespace: clean(namespace),
@@ -35,7 +32,25 @@ pub fn pod_refusals(text: &str) -> Vec<PodRefusal> {
             webhook: find_webhook(text, why),
         })
     };
-    text.lines().filter_map(read_refusal).collect()
+    list_failures(text).filter_map(read_refusal).collect()
+}
+
+/// The error of a dry run that admission has neither accepted nor refused, such as a lost connection.
+pub fn find_undecided_dry_run(text: &str) -> Option<&str> {
+    list_failures(text).map(|(_, _, error)| error.trim()).find(|error| !is_denial(error) && !error.contains(DEAD_WEBHOOK))
+}
+
+/// The namespace, owner and error of each dry run that failed.
+fn list_failures(text: &str) -> impl Iterator<Item = (&str, &str, &str)> {
+    text.lines().filter_map(|line| {
+        let (namespace, rest) = line.strip_prefix("refused ")?.split_once(' ')?;
+        let (owner, error) = rest.split_once(' ')?;
+        Some((namespace, owner, error))
+    })
+}
+
+fn is_denial(error: &str) -> bool {
+    ["is forbidden", "denied the request", "denied request"].iter().any(|sign| error.contains(sign))
 }
 
 fn find_webhook(text: &str, why: &str) -> Option<String> {

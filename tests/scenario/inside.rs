@@ -29,7 +29,8 @@ async fn validate_fails_if_pods_cannot_be_created_but_not_for_a_policy_that_work
         (include_str!("../recorded/refusals-policy-for-users.txt"), 0, "works"),
     ] {
         answer(&world, Query::Refusals, recorded);
-        let _ = world.enter("validate").await.expect(code).says(&[text]).silent_about("--wait");
+        let _ =
+            world.enter("validate").await.expect(code).says(&[text]).silent_about("--wait").silent_about("could not be checked");
     }
 }
 
@@ -40,6 +41,19 @@ async fn validate_warns_of_each_check_that_got_no_answer() {
         let _ = world.enter("validate").await.expect(0).silent_about("could not be checked");
         world.nodes.inner.answer(query, PLANE, Err("timed out"));
         let _ = world.enter("validate").await.expect(0).says(&["could not be checked: timed out"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn validate_warns_of_each_check_that_got_part_of_an_answer() {
+    for (query, part, warning) in [
+        (Query::NodeLabels, &LABELS[..LABELS.len() / 2], "the labels of Nodes could not be checked"),
+        (Query::Volumes, &VOLUMES[..VOLUMES.len() / 2], "local PVs could not be checked"),
+        (Query::Refusals, "refused default - timed out \n", "the admission of pods could not be checked: timed out"),
+    ] {
+        let world = World::of(SMALL).await;
+        answer(&world, query, part);
+        let _ = world.enter("validate").await.expect(0).says(&[warning]);
     }
 }
 

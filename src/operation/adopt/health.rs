@@ -20,7 +20,7 @@ pub(super) async fn check_health(env: &Env, state: &State, inputs: &NodeInputs, 
     };
     let ask = async |query| nodes.ask(query, slot, Arc::clone(&fleet)).await;
     let (etcd, refusals, pods) = futures::join!(ask(Query::Etcd), ask(Query::Refusals), ask(Query::Pods));
-    if refusals.is_err() {
+    if !refusals.as_deref().is_ok_and(|text| inspect::find_undecided_dry_run(text).is_none()) {
         report.warnings.push("admission could not be tried, so it is unknown whether new pods of kube-proxy are accepted".into());
     }
     let [etcd, refusals, pods] = [etcd, refusals, pods].map(Result::unwrap_or_default);

@@ -5,18 +5,19 @@ use futures::future::join_all;
 use super::{Examination, NodeRow, Validation};
 use crate::cluster::NodeLabels;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{self, Manifests, Query, SeenPod, Stuck, full_etcd, quota_of};
+use crate::inspect::{self, LocalVolume, Manifests, Query, SeenPod, Stuck, full_etcd, quota_of};
 use crate::recorded::NodePhase;
 use crate::shell::word;
 use crate::suggestion::Suggest;
 
 impl Validation {
     /// A query that failed proves no fault, so it is a warning.
-    fn read_answer(&mut self, answer: Result<String, String>, subject: &str) -> String {
-        answer.unwrap_or_else(|cause| {
-            self.warnings.push(format!("{subject} could not be checked: {}", crate::clean::line(&cause)));
-            String::new()
-        })
+    fn read_answer<T: Default>(&mut self, answer: Result<T, String>, subject: &str) -> T {
+        answer.inspect_err(|cause| self.warn_unchecked(subject, cause)).unwrap_or_default()
+    }
+
+    fn warn_unchecked(&mut self, subject: &str, cause: &str) {
+        self.warnings.push(format!("{subject} could not be checked: {}", crate::clean::line(cause)));
     }
 }
 
@@ -34,8 +35,11 @@ impl Examination<'_> {
         );
         let stuck = validation.read_answer(stuck, "APIServices and Terminating objects");
         let refusals = validation.read_answer(refusals, "the admission of pods");
+        if let Some(cause) = inspect::find_undecided_dry_run(&refusals) {
+            validation.warn_unchecked("the admission of pods", cause);
+        }
         let labels = validation.read_answer(labels, "the labels of Nodes");
-        let volumes = validation.read_answer(volumes, "local PVs");
+        let volumes = validation.read_answer(volumes.and_then(|json| inspect::local_volumes(&json)), "local PVs");
         report_stuck(validation, Stuck::parse(&stuck), first_node);
         if let Some(refusal) = inspect::pod_refusals(&refusals).first() {
             // A node that is down may be why a webhook does not answer. One without a pod network is the consequence.
@@ -49,6 +53,8 @@ impl Examination<'_> {
         if let Some(labels) = inspect::node_labels(&labels) {
             validation.problems.extend(self.find_lost_labels(&labels));
             validation.warnings.extend(warn_of_volumes(&volumes, &validation.nodes, &labels));
+        } else if !labels.is_empty() {
+            validation.warn_unchecked("the labels of Nodes", "their list is incomplete");
         }
         for (slot, answer) in with_pods.into_iter().zip(manifests) {
             let answer = validation.read_answer(answer, &format!("the static pods of {slot}"));
@@ -149,8 +155,8 @@ fn report_stuck(validation: &mut Validation, stuck: Stuck, first_node: usize) {
     validation.warnings.extend((unnamed > 0).then(|| format!("more objects are stuck in Terminating: {unnamed}")));
 }
 
-fn warn_of_volumes(json: &str, rows: &[NodeRow], seen: &NodeLabels) -> Vec<String> {
-    let warnings = inspect::local_volumes(json).unwrap_or_default().into_iter().filter_map(|volume| {
+fn warn_of_volumes(volumes: &[LocalVolume], rows: &[NodeRow], seen: &NodeLabels) -> Vec<String> {
+    let warnings = volumes.iter().filter_map(|volume| {
         let which = format!("the local PV {} (PVC {})", volume.name, volume.claim);
         match rows.iter().find(|row| volume.nodes.contains(row.node())) {
             None if !volume.nodes.iter().any(|node| seen.has(node)) => {
