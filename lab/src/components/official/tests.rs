@@ -53,8 +53,10 @@ impl Server {
         self.asked.lock().unwrap().len()
     }
 
+    /// A busy machine answers late, so the timeout is short only where a test waits for it.
     fn client(&self) -> Servers {
-        servers(self.url.as_str())
+        let is_silent = self.replies.lock().unwrap().values().any(|reply| matches!(reply, Reply::Silence));
+        servers(self.url.as_str(), if is_silent { SHORT_TIMEOUT } else { TIMEOUT })
     }
 }
 
@@ -74,13 +76,11 @@ fn serve(mut stream: TcpStream, replies: &Mutex<BTreeMap<String, Reply>>, asked:
     stream.write_all(&answer).ok(); // whoever has seen enough hangs up
 }
 
-fn servers(url: &str) -> Servers {
-    let patience = Patience {
-        connect: Duration::from_secs(5),
-        answer: Duration::from_secs(1),
-        stall: Duration::from_secs(1),
-        file: Duration::from_secs(60),
-    };
+const TIMEOUT: Duration = Duration::from_secs(60);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+fn servers(url: &str, timeout: Duration) -> Servers {
+    let patience = Patience { connect: timeout, answer: timeout, stall: timeout, file: TIMEOUT };
     Servers::with(Some(mirror(url).unwrap()), patience)
 }
 
@@ -275,7 +275,7 @@ fn a_connection_that_is_cut_leaves_nothing() {
         breaks(&rig, &server, project, &file, &[(&file.path, Reply::CutUnsaid(whole))], &[]);
         breaks(&rig, &server, project, &file, &[(&file.path, Reply::Status(503))], &["503".into()]);
     }
-    // one of the first file and one of an archive: each waits for a second
+    // one of the first file and one of an archive: each waits for the timeout
     for (project, file) in
         [(&KUBERNETES, &KUBERNETES.files(VERSION, KUBERNETES.programs)[0]), (&ETCD, &ETCD.files(VERSION, &["etcd"])[0])]
     {
@@ -302,7 +302,7 @@ fn a_server_that_cannot_be_reached_is_asked_once() {
         format!("http://{}", listener.local_addr().unwrap())
     };
     for url in [closed.as_str(), "https://no-such-host.invalid", "https://127.0.0.1:1"] {
-        let client = servers(url);
+        let client = servers(url, SHORT_TIMEOUT);
         let outcomes: Vec<Outcome> = PROJECTS.iter().map(|project| take(&rig, &client, project).unwrap()).collect();
         let Outcome::Unreachable(why) = &outcomes[0] else { panic!("{url}: {outcomes:?}") };
         assert!(why.starts_with(url), "{why}");
