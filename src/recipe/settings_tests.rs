@@ -26,14 +26,26 @@ uname() { echo i-1; }
 
 is_restored_at_boot() { [ -s "$(awk -v path="$1" '$1 == "C" && $2 == path { print $7 }' "$ROOT"/tmpfiles.d/*)" ]; }
 
+# Sets `content` to the file's lines, joined. Each call of crictl reads eight files, so this starts no process.
+read_joined() {
+  local line
+  content=none
+  [ -e "$1" ] || return 0
+  content=
+  while IFS= read -r line || [ -n "$line" ]; do content=${content:+$content|}$line; done <"$1"
+}
+
 pods() {
+  local content manifest
   for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do
-    sum=$(cksum 2>/dev/null <"$ROOT/etc/manifests/$name.yaml") || sum=none
-    [ "$sum" != none ] || is_restored_at_boot "$ROOT/etc/manifests/$name.yaml" || echo "$name" >>"$ROOT/unprotected"
-    [ "$(cat "$ROOT/pods/$name" 2>/dev/null)" != "$sum" ] || continue
-    printf '%s\n' "$sum" >"$ROOT/pods/$name"
+    read_joined "$ROOT/etc/manifests/$name.yaml"
+    manifest=$content
+    [ "$manifest" != none ] || is_restored_at_boot "$ROOT/etc/manifests/$name.yaml" || echo "$name" >>"$ROOT/unprotected"
+    read_joined "$ROOT/pods/$name"
+    [ "$content" != "$manifest" ] || continue
+    printf '%s\n' "$manifest" >"$ROOT/pods/$name"
     rm -f "$ROOT/pods/$name-"*
-    [ "$sum" != none ] || continue
+    [ "$manifest" != none ] || continue
     echo "start $name" >>"$ROOT/did"
     if grep -q bad "$ROOT/etc/manifests/$name.yaml"; then
       for n in 1 2 3; do date +%s%N >"$ROOT/pods/$name-exited-$n"; done
@@ -55,7 +67,7 @@ crictl() {
   while [ $# -gt 0 ]; do
     case $1 in
     --state) state=$2 ;;
-    --name) pod=$(printf '%s' "$2" | tr -d '^$') ;;
+    --name) pod=${2#^}; pod=${pod%\$} ;;
     --output) json=yes ;;
     esac
     shift
