@@ -90,6 +90,10 @@ pub async fn violations(off: Off, life: Life) -> Tally {
         }
         let broken = converges(life, &rig, &calm).await.err();
         tally.point(&format!("{off:?} {} {site}", life.name), broken);
+        // One violation proves that the protection is tested. The larger samples count them all.
+        if crate::promises::sample::is_few() && !tally.violations.is_empty() {
+            break;
+        }
     }
     tally
 }
