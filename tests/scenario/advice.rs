@@ -204,7 +204,7 @@ async fn what_a_dry_run_suggests_works_for_any_name_beside_another_cluster() {
             ["update --set tags.a=b", "scale nodes --count 2", "create ig more", "delete ig nodes", "edit --set tags.a=b"];
         let others = ["status", "stop", "rolling-update --all", "etcd snapshot", "etcd defrag", "certs status", "delete cluster"];
         for line in lines.into_iter().chain(others) {
-            let ran = world.run(&Vec::from_iter(line.split(' ').chain(["--name", name]))).await.expect(0);
+            let ran = world.run_alone(&Vec::from_iter(line.split(' ').chain(["--name", name]))).await.expect(0);
             assert!(!ran.suggestions.is_empty(), "{ran}");
             for suggestion in &ran.suggestions {
                 let _ = run_in_fork(&world, &shlex::split(suggestion).unwrap()).expect(0).silent_about(NAME);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::sync::{Arc, Mutex};
 
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
 use kubewright::cli::args::Cli;
 use kubewright::clock::{Clock, CountingIds, VirtualClock};
 use kubewright::suggestion::is_mark;
@@ -40,6 +40,12 @@ const MAY_BE_REFUSED: [(&str, &str); 4] = [
 thread_local! {
     /// A test that loops meets the same advice many times.
     static FOLLOWED: RefCell<BTreeSet<String>> = RefCell::default();
+    /// Building it takes longer than parsing.
+    static PARSER: RefCell<clap::Command> = RefCell::new(Cli::command());
+}
+
+fn parse<'a>(words: impl Iterator<Item = &'a str>) -> Result<Cli, clap::Error> {
+    Cli::from_arg_matches(&PARSER.with_borrow_mut(|parser| parser.try_get_matches_from_mut(words))?)
 }
 
 fn split(command: &str) -> Vec<String> {
@@ -52,14 +58,14 @@ pub fn check_words(ran: &Ran) {
     if ran.suggestions.is_empty() {
         return;
     }
-    let typed = Cli::try_parse_from(["kubewright"].into_iter().chain(ran.command.split(' '))).ok();
+    let typed = parse(["kubewright"].into_iter().chain(ran.command.split(' '))).ok();
     let cluster = typed.as_ref().and_then(|cli| cli.command.cluster().or(cli.global.name.as_deref()));
     // A path with spaces has fallen apart into words.
     let cluster = cluster.filter(|name| !name.is_empty() && !ran.command.contains('\''));
     for suggestion in &ran.suggestions {
         let words = split(suggestion);
         let has = |word: &str| words.iter().any(|one| one == word);
-        let cli = Cli::try_parse_from(&words).unwrap_or_else(|error| panic!("{suggestion}: {error}\n{ran}"));
+        let cli = parse(words.iter().map(String::as_str)).unwrap_or_else(|error| panic!("{suggestion}: {error}\n{ran}"));
         assert!(has("--state") || !ran.command.contains(" --state "), "{suggestion} lacks the state\n{ran}");
         let means = |name: &str| match cli.command.cluster().or(cli.global.name.as_deref()) {
             Some(named) => named == name,

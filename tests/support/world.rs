@@ -160,7 +160,11 @@ impl World {
     }
 
     pub async fn create(&self, text: &str) {
-        let _ = self.run(&["create", "cluster", "-f", &self.spec(text), "--yes"]).await.expect(0);
+        let ran = self.run_alone(&["create", "cluster", "-f", &self.spec(text), "--yes"]).await.expect(0);
+        // Most tests start here and get the same advice, so only `./test slow` follows it for each.
+        if !super::size::is_sampled() {
+            super::advice::follow(self, &ran);
+        }
     }
 
     pub async fn run(&self, args: &[&str]) -> Ran {
