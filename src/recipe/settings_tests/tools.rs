@@ -1,7 +1,7 @@
 //! Stand-ins for the programs of a control-plane node. They work on the directory `$ROOT`.
 
-/// What the machine's programs do. The kubelet runs a pod of each manifest anew when it is another one; what is `bad` in it ends at once, and what is
-/// `late` ends as soon as the controller manager leads.
+/// The kubelet recreates a pod when its manifest changes. A pod with `bad` in its manifest exits at once, and one with
+/// `late` exits as soon as the controller manager leads.
 pub const TOOLS: &str = r#"
 DIR=$ROOT/var ADMIN=$ROOT/admin
 put() { mkdir -p "${1%/*}"; printf '%s' "$3" >"$1"; }
@@ -110,9 +110,9 @@ kubeadm() {
   *etcd*) cp "$ROOT/render/etcd.yaml" "$KUBEADM_INIT_DRYRUN_DIR" ;;
   *kubelet-start*) cp "$ROOT/render/config.yaml" "$ROOT/render/kubeadm-flags.env" "$KUBEADM_INIT_DRYRUN_DIR" ;;
   *certs*)
-    folder=$(sed -n 's/^certificatesDir: //p' "$6")
-    cp "$ROOT/render/names" "$folder/apiserver.crt"
-    echo key >"$folder/apiserver.key" ;;
+    directory=$(sed -n 's/^certificatesDir: //p' "$6")
+    cp "$ROOT/render/names" "$directory/apiserver.crt"
+    echo key >"$directory/apiserver.key" ;;
   *upload-config*) echo upload >>"$ROOT/did" ;;
   *addon*) cp "$ROOT/render/proxy" "$ROOT/proxy" ;;
   esac
