@@ -23,7 +23,7 @@ pub struct PodRefusal {
 pub fn pod_refusals(text: &str) -> Vec<PodRefusal> {
     let read_refusal = |(namespace, owner, error): (&str, &str, &str)| {
         let daemon_set = (owner != "-").then(|| clean(owner));
-        let counts = error.contains(DEAD_WEBHOOK) || (is_denial(error) && daemon_set.is_some() && !error.contains("User \""));
+        let counts = error.contains(DEAD_WEBHOOK) || (is_denial(error) && daemon_set.is_some());
         let why = error.split_once("\"STDIN\": ").map_or(error, |(_, why)| why).trim_start_matches("Internal error occurred: ");
         counts.then(|| PodRefusal {
             namespace: clean(namespace),
@@ -49,8 +49,10 @@ fn list_failures(text: &str) -> impl Iterator<Item = (&str, &str, &str)> {
     })
 }
 
+/// Whether admission has denied the pod. A request that RBAC forbids does not reach admission.
 fn is_denial(error: &str) -> bool {
-    ["is forbidden", "denied the request", "denied request"].iter().any(|sign| error.contains(sign))
+    let is_forbidden_by_rbac = error.contains("is forbidden: User \"");
+    !is_forbidden_by_rbac && ["is forbidden", "denied the request", "denied request"].iter().any(|sign| error.contains(sign))
 }
 
 fn find_webhook(text: &str, why: &str) -> Option<String> {

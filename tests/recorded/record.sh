@@ -80,6 +80,9 @@ record_api() {
   kube get nodes,persistentvolumes,persistentvolumeclaims,storageclasses -A -o json | tr -d ' \n' >volumes.txt
   ask node-labels >node-labels.txt
   for case in dead-webhook dead-webhook-for-users policy policy-for-users; do record_refusals $case; done
+  kube delete clusterrolebinding system:controller:daemon-set-controller
+  sleep 4
+  ask refusals main >refusals-rbac.txt
 }
 
 start_etcd

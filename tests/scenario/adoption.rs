@@ -272,9 +272,14 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
 
 #[tokio::test(start_paused = true)]
 async fn a_check_without_an_answer_is_reported_as_unknown() {
-    for (query, subject) in [(Query::Etcd, "members"), (Query::Pods, "pods"), (Query::Refusals, "admission")] {
+    for (query, answer, subject) in [
+        (Query::Etcd, Err("timed out"), "members"),
+        (Query::Pods, Err("timed out"), "pods"),
+        (Query::Refusals, Err("timed out"), "admission"),
+        (Query::Refusals, Ok(include_str!("../recorded/refusals-rbac.txt")), "admission"),
+    ] {
         let (world, adopt) = install();
-        world.nodes.inner.answer(query, "planes.h1", Err("timed out"));
+        world.nodes.inner.answer(query, "planes.h1", answer);
         let _ = world.enter(&adopt).await.expect(0).says(&[&format!("{subject} could not be"), "unknown"]);
     }
 }

@@ -50,6 +50,7 @@ async fn validate_warns_of_each_check_that_got_part_of_an_answer() {
         (Query::NodeLabels, &LABELS[..LABELS.len() / 2], "the labels of Nodes could not be checked"),
         (Query::Volumes, &VOLUMES[..VOLUMES.len() / 2], "local PVs could not be checked"),
         (Query::Refusals, "refused default - timed out \n", "the admission of pods could not be checked: timed out"),
+        (Query::Refusals, include_str!("../recorded/refusals-rbac.txt"), "the admission of pods could not be checked"),
     ] {
         let world = World::of(SMALL).await;
         answer(&world, query, part);
