@@ -257,3 +257,20 @@ fn a_list_that_fails_is_named_and_hides_no_other() {
         assert_eq!(crate::inspect::Stuck::parse(&ran.1).unlisted, unlisted);
     }
 }
+
+#[test]
+fn a_new_service_is_awaited_while_clients_back_off_from_a_restarted_api_server() {
+    let library = body("probe-service", json!({})).unwrap();
+    // The API server's age and the time until the Service answers, in seconds.
+    for (age, delay, answers) in [(10, 70, true), (10, 200, false), (600, 70, false), (600, 10, true)] {
+        let script = format!(
+            "{}{library}
+            start=$(($(date +%s) - {age}))
+            kube() {{ echo process_start_time_seconds $start; }}
+            answers() {{ [ $skipped -ge {delay} ]; }}
+            await_service 35 answers",
+            prelude()
+        );
+        assert_eq!(run(&[], 1, &script), (answers, String::new()), "age {age}, delay {delay}");
+    }
+}

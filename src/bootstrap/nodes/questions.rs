@@ -41,8 +41,13 @@ impl SshNodes {
     pub(super) async fn question(&self, query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, Failure> {
         let line = self.near(fleet, machine, &silent()).await?;
         let command = if query == Query::Host { PROBE } else { ROOT };
-        // A machine may download its package lists for the first time.
-        let limit = if query == Query::Patches { 5 * QUESTION_LIMIT } else { QUESTION_LIMIT };
+        let limit = match query {
+            // A machine may download its package lists for the first time.
+            Query::Patches => 5 * QUESTION_LIMIT,
+            // The clients of a restarted API server may back off for two minutes.
+            Query::NewService => 2 * QUESTION_LIMIT,
+            _ => QUESTION_LIMIT,
+        };
         let script = environment(&fleet.cluster).and_then(|head| Ok(head + &question(query, machine, fleet)?));
         let script = script.map_err(Failure::plain)?;
         let mut attempt = 0;
