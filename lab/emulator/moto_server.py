@@ -7,6 +7,7 @@ only the lab asks; AWS has no such paths.
 """
 
 import functools
+import gc
 import http.client
 import io
 import json
@@ -105,6 +106,8 @@ def tell_supervisor() -> None:
 
 
 if __name__ == "__main__":
+    # The API models are many long-lived objects, which the garbage collector would scan too often.
+    gc.set_threshold(50_000)
     for patch in (images, addresses, instances, limits, dependencies, security_groups, route53_patch, route53_vpcs, signatures):
         patch.install()
     for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, fleets, outbound_tokens, pod_roles):
