@@ -5,18 +5,19 @@ use crate::lab::live::LONG;
 use crate::lab::minors::{Restored, assert_runs, create_from, publish};
 use crate::lab::probe::{Probe, assert_none_failed, now};
 use crate::lab::speed::measure;
-use crate::lab::upgrade::TO;
 use crate::support::cluster::{Cluster, HA, MINIMAL, Spec};
 use crate::support::lab::{Lab, until};
 use crate::support::machine::machines;
 
-/// This hop patches etcd first, which the documented procedure leaves out.
+/// This hop patches etcd first, which the documented procedure leaves out. Neither version has to be built from source.
+const HOP: (&str, &str) = ("1.33.4", "1.34.3");
+
 pub fn one_and_one(lab: &Lab) {
-    compare(lab, MINIMAL, "1.33.4", "1.34.3");
+    compare(lab, MINIMAL);
 }
 
 pub fn three_and_three(lab: &Lab) {
-    compare(lab, HA, "1.34.3", TO);
+    compare(lab, HA);
 }
 
 /// Two pods that may run on a control-plane node too, so that the only worker can be drained. Returns the API's probe and the Service's.
@@ -32,10 +33,11 @@ pub fn start_workload(cluster: &Cluster<'_>) -> [Probe; 2] {
     probes
 }
 
-fn compare(lab: &Lab, example: &str, from: &str, to: &str) {
+fn compare(lab: &Lab, example: &str) {
+    let (from, to) = HOP;
     let _restored = Restored(lab);
     let [(time, away), (time_by_hand, away_by_hand)] = [false, true].map(|is_by_hand| {
-        let (cluster, _) = create_from(lab, from, example, to >= TO);
+        let (cluster, _) = create_from(lab, from, example);
         publish(&cluster, to);
         let [api, service] = start_workload(&cluster);
         let begun = now();
