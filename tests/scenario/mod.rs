@@ -28,6 +28,7 @@ mod events_etcd;
 mod existing;
 mod faults;
 mod flags;
+mod fresh_clone;
 mod full_etcd;
 mod gpu;
 mod groups;
