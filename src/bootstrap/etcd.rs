@@ -18,6 +18,7 @@ use crate::cluster::{Marks, Role};
 use crate::inspect::{cause, etcdctl};
 use crate::recipe::Fleet;
 use crate::recipe::kubeadm::{Place, encryption_file};
+use crate::recipe::steps::{add_restart_values, body, merge_values};
 use crate::recipe::template::render;
 use crate::task::NodeTask;
 
@@ -128,19 +129,14 @@ impl EtcdWork {
 
     /// The script that defines `main`, below the prelude.
     pub(super) fn body(&self, fleet: &Fleet, slot: &str) -> Result<String, String> {
-        let script = |values| crate::recipe::steps::body(self.as_str(), values);
-        let asking = |script: String| render("lib/etcdctl.sh.j2", json!({})).map(|tool| tool + &script);
-        let reading = |script: String| crate::recipe::steps::etcd_tool().map(|tool| tool + &script);
-        let restarting = |script: String| crate::recipe::steps::restart(&fleet.cluster).map(|functions| functions + &script);
+        let script = |values| body(self.as_str(), add_restart_values(&fleet.cluster, values)?);
         match self {
-            Self::Save { name } => asking(reading(script(json!({"name": name}))?)?),
+            Self::Save { name } | Self::Drop { name } => script(json!({"name": name})),
             Self::Salvage { volume, device, name } => crate::recipe::etcd_recovery::read_volume(volume, device, name.as_deref()),
             Self::Read { name, part, size } => script(json!({"name": name, "size": size, "skip": part.saturating_sub(1)})),
-            Self::Drop { name } => script(json!({"name": name})),
-            Self::Compact { revision } => asking(script(json!({"revision": revision}))?),
-            Self::Defrag if fleet.cluster.has_etcd_apart() => asking(script(json!({"serves_api": false}))?),
-            Self::Defrag => asking(restarting(script(json!({"serves_api": true}))?)?),
-            Self::Disarm => asking(script(json!({}))?),
+            Self::Compact { revision } => script(json!({"revision": revision})),
+            Self::Defrag => script(json!({"serves_api": !fleet.cluster.has_etcd_apart()})),
+            Self::Disarm | Self::Stop | Self::Register => script(json!({})),
             // Sent as a stream, by a command of its own.
             Self::Write { .. } => Ok("main() { :; }\n".into()),
             Self::Stage(stage) => {
@@ -148,14 +144,13 @@ impl EtcdWork {
                 let peer = |address: &str| format!("https://{address}:2380");
                 let cluster: Vec<String> =
                     stage.members.iter().map(|(name, address)| format!("{name}={}", peer(address))).collect();
-                reading(script(json!({
+                script(json!({
                     "restore": stage.restore, "name": stage.name, "sha256": stage.sha256, "member": machine.node,
                     "cluster": cluster.join(","), "peer": peer(&machine.private_address), "raise": stage.raise,
                     // The joined snapshot and the data that is made of it.
                     "room": stage.size.saturating_mul(2).saturating_add(256 << 20),
-                }))?)
+                }))
             }
-            Self::Stop => restarting(script(json!({}))?),
             Self::Swap { restore } => script(json!({"restore": restore})),
             Self::Start => {
                 let ring = fleet.pki.encryption.for_restore();
@@ -163,13 +158,15 @@ impl EtcdWork {
                 let role = fleet.machines.get(slot).and_then(|machine| fleet.group_of(machine)).map(|group| group.role);
                 let (member, serves) = (role == Some(fleet.cluster.etcd_role()), role.is_some_and(Role::serves_api));
                 let rotated = serves && ring.phase().is_some();
-                asking(restarting(script(
+                script(
                     json!({"rotated": rotated, "path": file.path, "keys": file.text.expose(), "member": member, "serves": serves}),
-                )?)?)
+                )
             }
-            Self::Tidy { live } => Ok(crate::recipe::confinement::render_function(&fleet.cluster)?
-                + &script(json!({"live": format!(" {} ", live.join(" "))}))?),
-            Self::Register => script(json!({})),
+            Self::Tidy { live } => {
+                // A snapshot of etcd may be older than the policies that confine workers.
+                let confinement = crate::recipe::confinement::build_values(&fleet.cluster)?;
+                script(merge_values(json!({"live": format!(" {} ", live.join(" "))}), confinement)?)
+            }
             Self::Node { node, control_plane } => script(json!({"node": node, "control_plane": control_plane})),
             Self::LabelIpv6 { node, address } => crate::recipe::ipv6::render_label(node, address),
             Self::Labels { of } => {
@@ -327,7 +324,7 @@ mod tests {
              ctr() {{ case \"$3 $4\" in 'images mount') cp -r \"$DIR/there/${{5##*:}}/usr\" \"$6/\" ;; \
              'images ls') ls \"$DIR/there\" | sed 's|^|r/etcd:|' ;; esac; }}\n"
         );
-        let script = crate::recipe::steps::etcd_tool().unwrap();
+        let script = crate::recipe::steps::body("etcd-tool", serde_json::json!({})).unwrap();
         let script = script.replace("/etc/kubernetes/manifests/etcd.yaml", &format!("{place}/etcd.yaml"));
         let output = std::process::Command::new("sh")
             .args(["-c", &format!("{tools}{script}etcd_tool\ncat \"$DIR/etcd/tool\"\n")])

@@ -254,7 +254,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;
     scripts += &render("steps/resolved.sh.j2", json!({"name": place.cluster.api_internal_name()}))?;
-    scripts += &steps::etcd("strays", json!({"addresses": address, "address": address}))?;
+    scripts += &steps::body("strays", json!({"addresses": address, "address": address}))?;
     scripts += steps::init_files(place, &discovery.token)?.expose();
     scripts += steps::join_files(place, &discovery, place.machine)?.expose();
     kubeadm::init_file(place, &discovery.token)?;

@@ -58,7 +58,7 @@ impl Run<'_> {
             Obstacle::Node => self.part("taken", json!({"node": machine.node, "address": machine.private_address}))?,
             Obstacle::Member => {
                 let values = json!({"instance": machine.node, "address": machine.private_address});
-                steps::etcd("member", values).map_err(Failure::plain)?
+                steps::body("member", values).map_err(Failure::plain)?
             }
         };
         self.on_control_plane(step, &body).await.map(drop)
@@ -68,7 +68,7 @@ impl Run<'_> {
     /// The next node starts to join only when this one's member votes, so until then none of these is about to start.
     async fn remove_strays(&self, step: &Step) -> Result<(), Failure> {
         let values = json!({"addresses": self.members.join(" "), "address": self.place.machine.private_address});
-        let body = steps::etcd("strays", values).map_err(Failure::plain)?;
+        let body = steps::body("strays", values).map_err(Failure::plain)?;
         let removed = self.on_control_plane(step, &body).await?;
         for url in String::from_utf8_lossy(&removed).lines().filter(|line| line.starts_with("http")) {
             (self.events)(NodeEvent::Warning(format!(
@@ -140,7 +140,10 @@ mod tests {
 
     #[test]
     fn the_learner_of_another_node_is_removed_only_until_this_nodes_member_votes() {
-        let strays = body("strays", json!({"addresses": "10.0.0.1 10.0.0.2", "address": "10.0.0.2"})).unwrap();
+        let strays = crate::recipe::scripts_tests::render_for_stubs(
+            "steps/strays.sh.j2",
+            json!({"addresses": "10.0.0.1 10.0.0.2", "address": "10.0.0.2"}),
+        );
         let member = |last: u8, learns: bool| {
             format!("{last}, started, n, https://10.0.0.{last}:2380, https://10.0.0.{last}:2379, {learns}\n")
         };

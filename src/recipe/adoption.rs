@@ -5,7 +5,7 @@ use serde_json::json;
 use super::kubeadm::{self, Place};
 use super::runtime::containerd::{containerd_configs, containerd_limits};
 use super::steps::{
-    KUBELET_DROP_IN, List, MACHINE_SYSCTLS, MINUTE, SYSCTLS, Work, body, endpoint, etcd, files, identity, kubelet_order, own_name,
+    KUBELET_DROP_IN, List, MACHINE_SYSCTLS, MINUTE, SYSCTLS, Work, body, endpoint, files, identity, kubelet_order, own_name,
 };
 use super::system::system;
 use super::{peers, registries};
@@ -18,7 +18,7 @@ pub(super) fn adopt(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(), 
     // A host that lacks one of these would be drained for it.
     let done: Vec<_> = system(cluster, group)?.into_iter().map(|step| json!({"name": step.name, "hash": step.hash})).collect();
     let values = json!({"done": done, "runtime": group.settings.runtime.as_str(), "identity": identity(cluster, pki)?});
-    list.add("adopt", 10 * MINUTE, Work::Now(etcd("adopt", values)?));
+    list.add("adopt", 10 * MINUTE, Work::Now(body("adopt", values)?));
     if group.role.serves_api() {
         list.add("api-server", MINUTE, Work::Now(files(None, kubeadm::api_server_files(&pki.encryption)?)?));
     }
@@ -51,10 +51,9 @@ pub(super) fn migrate(list: &mut List, place: Place<'_>) -> Result<(), String> {
 
 /// Restarts of the control plane need it.
 pub(super) fn install_crictl(list: &mut List, place: Place<'_>) -> Result<(), String> {
-    let apt = place.cluster.has_apt();
-    let repository = if apt { super::packages::apt_packages(place.cluster, &[])? } else { String::new() };
-    let own = body("crictl", json!({"apt": apt, "socket": super::runtime::socket(place.group)}))?;
-    list.add("crictl", 15 * MINUTE, Work::Unit(repository.replacen("main()", "install_from_spec()", 1) + &own));
+    let values = json!({"apt": place.cluster.has_apt(), "socket": super::runtime::socket(place.group)});
+    let values = super::packages::add_repository_values(place.cluster, &[], values)?;
+    list.add("crictl", 15 * MINUTE, Work::Unit(body("crictl", values)?));
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::certificates::{identify, serving};
 use super::kubeadm::{File, Place};
-use super::steps::{List, MINUTE, Work, body, etcd, files, restart};
+use super::steps::{List, MINUTE, Work, add_restart_values, body, files};
 use crate::cluster::{Cluster, Role};
 use crate::pki::{CaKeys, CaPhase, Pki};
 use crate::secret::Secret;
@@ -49,7 +49,7 @@ pub(super) fn rotate(list: &mut List, place: Place<'_>, pki: &Pki) -> Result<(),
     list.add("ca-kubeconfigs", MINUTE, Work::Now(body("ca-kubeconfigs", json!({"bundle": bundle}))?));
     if role.has_static_pods() {
         let values = json!({"bundle": bundle, "serves": role.serves_api(), "two": pki.trusts_two()});
-        list.add("ca-components", 45 * MINUTE, Work::Unit(restart(place.cluster)? + &etcd("ca-components", values)?));
+        list.add("ca-components", 45 * MINUTE, Work::Unit(body("ca-components", add_restart_values(place.cluster, values)?)?));
         list.mix(&format!("{phase:?}"));
     }
     if role.joins() {
@@ -71,6 +71,6 @@ pub(super) fn publish(list: &mut List, cluster: &Cluster, pki: &Pki) -> Result<(
         "bundle": STANDARD.encode(pki.ca_bundle()), "patch": patch.to_string(), "generation": pki.generation(),
         "restarts": pki.ca_phase() != Some(CaPhase::Add), "patience": patience.as_secs(),
     });
-    list.add("ca-publish", 10 * MINUTE + patience * 4, Work::Unit(restart(cluster)? + &body("ca-publish", values)?));
+    list.add("ca-publish", 10 * MINUTE + patience * 4, Work::Unit(body("ca-publish", add_restart_values(cluster, values)?)?));
     Ok(())
 }

@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::kubeadm::{Place, encryption_file};
-use super::steps::{List, MINUTE, Work, body, etcd, files};
-use super::timers::{ADDRESS, PROGRAMS, approver, timers};
+use super::steps::{List, MINUTE, Work, add_restart_values, body, files};
+use super::timers::{ADDRESS, PROGRAMS, timers};
 use crate::cluster::Role;
 use crate::cluster::serving::can_sign_kubelets;
 use crate::pki::{Holder, Keyring, Pki, client_pair};
@@ -50,14 +50,14 @@ pub(super) fn serving(list: &mut List, place: Place<'_>) -> Result<(), String> {
     super::ipv6::label_node(list, place);
     if cluster.components.asks_for_serving_certificates() && can_sign_kubelets(&cluster.components, &cluster.groups) {
         let values = json!({"node": machine.node, "label": format!("{ADDRESS}={}", machine.private_address)});
-        list.add("serving", 2 * MINUTE, Work::Elsewhere(approver()? + &body("serving", values)?));
+        list.add("serving", 2 * MINUTE, Work::Elsewhere(body("serving", values)?));
     }
     Ok(())
 }
 
 pub(super) fn rekey(list: &mut List, cluster: &crate::cluster::Cluster, keys: &Keyring) -> Result<(), String> {
     let file = encryption_file(keys)?;
-    let restart = super::steps::restart(cluster)? + &body("rekey", json!({"file": file.path}))?;
+    let restart = body("rekey", add_restart_values(cluster, json!({"file": file.path}))?)?;
     let write = files(None, vec![file])?;
     list.add("keys", MINUTE, Work::Now(write.clone()));
     list.add("restart", 20 * MINUTE, Work::Unit(restart));
@@ -67,6 +67,6 @@ pub(super) fn rekey(list: &mut List, cluster: &crate::cluster::Cluster, keys: &K
 }
 
 pub(super) fn encrypt(list: &mut List, keys: &Keyring) -> Result<(), String> {
-    list.add("encrypt", 120 * MINUTE, Work::Unit(etcd("encrypt", json!({"key": keys.newest()}))?));
+    list.add("encrypt", 120 * MINUTE, Work::Unit(body("encrypt", json!({"key": keys.newest()}))?));
     Ok(())
 }

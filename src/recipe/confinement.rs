@@ -12,12 +12,8 @@ pub(super) fn add_step(list: &mut List, cluster: &Cluster) -> Result<(), String>
     Ok(())
 }
 
-/// Defines `confine_workers`. A snapshot of etcd may be older than what that applies.
-pub(crate) fn render_function(cluster: &Cluster) -> Result<String, String> {
-    body("confine", build_values(cluster)?)
-}
-
-fn build_values(cluster: &Cluster) -> Result<Value, String> {
+/// The values of `lib/confine`.
+pub(crate) fn build_values(cluster: &Cluster) -> Result<Value, String> {
     let policy =
         (cluster.kubernetes.minor >= Hardening::POLICIES_SINCE).then(|| render("node-labels.yaml.j2", json!({}))).transpose()?;
     let values = &cluster.cilium;

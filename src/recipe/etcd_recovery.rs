@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::kubeadm::{Place, own_server};
-use super::steps::{List, MINUTE, Work, body, etcd, etcd_tool, init_files, redacted};
+use super::steps::{List, MINUTE, Work, body, init_files, redacted};
 use crate::cluster::Volume;
 
 pub(super) fn mount_volume(list: &mut List, place: Place<'_>) -> Result<(), String> {
@@ -18,7 +18,7 @@ pub(super) fn mount_volume(list: &mut List, place: Place<'_>) -> Result<(), Stri
 pub(super) fn init(list: &mut List, place: Place<'_>) -> Result<(), String> {
     super::authentication::write_file(list, place)?;
     let command = "kubeadm init --config /etc/kubernetes/kubewright/init.yaml";
-    list.named("init", 15 * MINUTE, command, Work::Init(etcd("init-restored", json!({}))?));
+    list.named("init", 15 * MINUTE, command, Work::Init(body("init-restored", json!({}))?));
     list.mix(init_files(place, &redacted())?.expose());
     list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": own_server(place.machine)}))?));
     Ok(())
@@ -28,5 +28,5 @@ pub(super) fn init(list: &mut List, place: Place<'_>) -> Result<(), String> {
 pub(crate) fn read_volume(volume: &str, device: &str, name: Option<&str>) -> Result<String, String> {
     let values =
         json!({"volume": volume, "device": device, "name": name, "program": include_str!("../../templates/etcd_wal.py")});
-    Ok(etcd_tool()? + &body("etcd-salvage", values)?)
+    body("etcd-salvage", values)
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::scripts_tests::run;
-use super::steps::{body, etcd};
+use super::steps::body;
 use super::template::render;
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/recorded");
@@ -22,8 +22,8 @@ fn members_with_the_alarm_nospace_vote() {
 
 #[test]
 fn a_restore_disarms_the_alarm_and_makes_room_for_a_snapshot_that_needs_it() {
-    let step = etcd("etcd-start", json!({"rotated": false, "member": true, "serves": false})).unwrap();
-    let step = in_this_directory(&(body("restart", json!({"has_balancer": false})).unwrap() + &step));
+    let step = body("etcd-start", json!({"has_balancer": false, "rotated": false, "member": true, "serves": false})).unwrap();
+    let step = in_this_directory(&step);
     for (size, flag, expected) in
         [("32M", "quota-backend-bytes=33554432", 56_u64), ("9M", "quota-backend-bytes=33554432", 32), ("2G", "name=a", 2576)]
     {
@@ -110,7 +110,7 @@ fn the_schedule_writes_to_no_bucket_that_anyone_can_read() {
 
 #[test]
 fn a_defragmentation_turns_clients_away_and_recognises_a_restart_by_the_kubelet() {
-    let step = body("etcd-defrag", json!({"serves_api": true})).unwrap();
+    let step = super::scripts_tests::render_for_stubs("steps/etcd-defrag.sh.j2", json!({"serves_api": true}));
     let around = "others_work() { planes='a\nb'; }; close_api_port() { is_closed=yes; echo closed; }; open_api_port() { echo opened; }\n\
                   within() { :; }; echo 1 >pid\nmain";
     let programs = [("df", "echo 999999999"), ("pgrep", "cat pid"), ("sleep", "")];

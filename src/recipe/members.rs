@@ -4,16 +4,13 @@ use serde_json::{Value, json};
 
 use super::Fleet;
 use super::kubeadm::{Place, document, etcd_urls, machine_file};
-use super::steps::{List, MINUTE, WATCH, Work, body, etcd};
+use super::steps::{List, MINUTE, WATCH, Work, add_restart_values, body};
 use super::timers::maintain;
 use crate::cluster::components::lay_over;
 
 /// A script that may render, try and set back static pods.
 pub(super) fn with_manifests(place: Place<'_>, name: &str, values: Value) -> Result<String, String> {
-    let tools = super::steps::restart(place.cluster)?
-        + &body("render", json!({}))?
-        + &super::settings::render_static_pod_functions(place)?;
-    Ok(tools + &body(name, values)?)
+    body(name, super::settings::add_static_pod_values(place, values)?)
 }
 
 pub(super) fn join(list: &mut List, fleet: &Fleet, place: Place<'_>, is_first: bool) -> Result<(), String> {
@@ -46,7 +43,7 @@ pub(super) fn configure(list: &mut List, place: Place<'_>, upgrades: bool) -> Re
 }
 
 pub(super) fn ready(list: &mut List, place: Place<'_>) -> Result<(), String> {
-    list.add("ready", 10 * MINUTE, Work::Now(super::steps::restart(place.cluster)? + &etcd("etcd-ready", json!({}))?));
+    list.add("ready", 10 * MINUTE, Work::Now(body("etcd-ready", add_restart_values(place.cluster, json!({}))?)?));
     list.mix(&place.cluster.kubernetes.to_string());
     Ok(())
 }
@@ -63,6 +60,6 @@ fn kubelet(list: &mut List, place: Place<'_>) -> Result<(), String> {
     });
     fields.extend(own.as_object().cloned().unwrap_or_default());
     let values = json!({"config": document("kubeadm/fields.yaml.j2", &fields)?});
-    list.add("etcd-kubelet", 3 * MINUTE, Work::Now(super::steps::restart(place.cluster)? + &body("etcd-kubelet", values)?));
+    list.add("etcd-kubelet", 3 * MINUTE, Work::Now(body("etcd-kubelet", add_restart_values(place.cluster, values)?)?));
     Ok(())
 }

@@ -38,7 +38,7 @@ mod render;
 pub(crate) mod runtime;
 mod scaling;
 #[cfg(test)]
-mod scripts_tests;
+pub(crate) mod scripts_tests;
 pub mod secrets;
 mod settings;
 #[cfg(test)]

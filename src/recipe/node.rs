@@ -7,7 +7,7 @@ use super::certificates::{encrypt, identify, rekey, renew, serving};
 use super::kubeadm::{self, Discovery, Place};
 use super::secrets::Secrets;
 use super::settings::{configure, network};
-use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, etcd, init_files, redacted};
+use super::steps::{List, MINUTE, Step, Work, body, drain, endpoint, init_files, redacted};
 use super::timers::{ADDRESS, maintain};
 use super::upgrade::{fetch, patch, preinstall, upgrade};
 use super::{adoption, authentication, cas, cni, customization, hosts, peers, prepare, registries, trial, virtual_ip};
@@ -115,12 +115,12 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         // Its bytes go to whoever asks, piece by piece: `EtcdWork`.
         NodeTask::Snapshot | NodeTask::RestoreEtcd => return Err("a snapshot is not a step of one machine".into()),
         NodeTask::MoveLeader => {
-            let body = etcd("leader", json!({"address": place.machine.private_address}))?;
+            let body = body("leader", json!({"address": place.machine.private_address}))?;
             list.named("leader", 2 * MINUTE, "etcdctl move-leader", Work::Elsewhere(body));
         }
         NodeTask::RemoveMember => {
             let values = json!({"instance": place.machine.node, "address": place.machine.private_address});
-            list.named("member", 2 * MINUTE, "etcdctl member remove", Work::Elsewhere(etcd("member", values)?));
+            list.named("member", 2 * MINUTE, "etcdctl member remove", Work::Elsewhere(body("member", values)?));
         }
         NodeTask::Fetch => fetch(&mut list, place, bundle)?,
         NodeTask::Preinstall => preinstall(&mut list, place)?,

@@ -1,10 +1,10 @@
 //! Where kubeadm, kubelet, kubectl and the images come from: a repository for apt or dnf, or a bundle.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::bundle::{Bundle, needed_images};
 use super::kubeadm::Place;
-use super::steps::{Work, body, digest};
+use super::steps::{Work, body, digest, merge_values};
 use crate::cluster::policy::REPOSITORY_KEY;
 use crate::cluster::{Cluster, KubernetesVersion, Packages, Role};
 
@@ -35,9 +35,15 @@ pub(crate) const LAST_WITH_CONNTRACK: u32 = 31;
 pub(crate) const PROGRAMS: [&str; 3] = ["kubelet", "kubeadm", "kubectl"];
 
 pub(crate) fn apt_packages(cluster: &Cluster, programs: &[&str]) -> Result<String, String> {
-    let Packages::Apt { mirror, signing_key, key_text } = &cluster.packages else {
+    if !cluster.has_apt() {
         return Err("packages come from a bundle".into());
-    };
+    }
+    body("repository", add_repository_values(cluster, programs, json!({}))?)
+}
+
+/// Adds the values of `lib/kubernetes-packages`, which scripts include unless the packages come from a bundle.
+pub(super) fn add_repository_values(cluster: &Cluster, programs: &[&str], own: Value) -> Result<Value, String> {
+    let Packages::Apt { mirror, signing_key, key_text } = &cluster.packages else { return Ok(own) };
     let mirror = mirror.as_deref();
     // A key that the spec brings needs no fingerprint.
     let pinned = if key_text.is_some() { "" } else { REPOSITORY_KEY };
@@ -51,9 +57,9 @@ pub(crate) fn apt_packages(cluster: &Cluster, programs: &[&str]) -> Result<Strin
         "source": apt_source(cluster, mirror),
         "key_file": APT_KEY,
         "fingerprint": signing_key.as_deref().unwrap_or(pinned),
-        "version": cluster.kubernetes.to_string(),
+        "package_version": cluster.kubernetes.to_string(),
     });
-    body("repository", values)
+    merge_values(own, values)
 }
 
 /// What of a bundle a machine of this role lacks, and its images. Programs that are held are put in place by a later step.

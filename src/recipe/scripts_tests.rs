@@ -17,6 +17,14 @@ date() { if [ "$*" = +%s ]; then echo $(($(command date +%s) + skipped)); else c
     format!("set -eu\n{}{clock}", body("environment", json!({"factor": 1})).unwrap())
 }
 
+/// A script without the libraries that reach etcd and the static pods, for a test that defines their functions before it.
+pub(crate) fn render_for_stubs(path: &str, mut values: serde_json::Value) -> String {
+    values["has_balancer"] = false.into();
+    let script = super::template::render(path, &values).unwrap();
+    let libraries = ["restart", "etcdctl", "etcd-tool", "approve"].map(|name| body(name, values.clone()).unwrap());
+    libraries.iter().fold(script, |script, library| script.replace(library, ""))
+}
+
 /// Runs a script with these programs first on its PATH; gives whether it ended well, and all that it printed.
 pub(super) fn run(programs: &[(&str, &str)], factor: u32, script: &str) -> (bool, String) {
     let directory = tempfile::tempdir().unwrap();

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::certificates::serving;
 use super::kubeadm::{self, FOLDER, Place};
 use super::secrets::Secrets;
-use super::steps::{List, MINUTE, SHORT_WATCH, WATCH, Work, body, etcd, files, kubelet};
+use super::steps::{List, MINUTE, SHORT_WATCH, WATCH, Work, add_restart_values, body, files, kubelet, merge_values};
 use super::upgrade::has_others;
 use super::{Bundle, cni, members};
 use crate::cluster::{Cluster, Cni, Role};
@@ -47,34 +47,32 @@ pub(crate) fn configure(list: &mut List, place: Place<'_>) -> Result<(), String>
 }
 
 fn script(place: Place<'_>, control_plane: bool) -> Result<String, String> {
-    let mut script = super::steps::restart(place.cluster)? + &body("settings-kubelet", json!({}))?;
-    if control_plane {
-        script += &render_static_pod_functions(place)?;
-        let values = json!({
-            "cluster": kubeadm::cluster_file(place)?, "patience": rollout(place.cluster).as_secs(),
-            "address": place.machine.private_address,
-        });
-        script += &body("settings-cluster", values)?;
-    }
     let values = json!({"config": kubeadm::machine_file(place)?, "control_plane": control_plane});
-    Ok(script + &body("settings", values)?)
+    if !control_plane {
+        return body("settings", add_restart_values(place.cluster, values)?);
+    }
+    let of_cluster = json!({
+        "cluster": kubeadm::cluster_file(place)?, "patience": rollout(place.cluster).as_secs(),
+        "address": place.machine.private_address,
+    });
+    body("settings", add_static_pod_values(place, merge_values(values, of_cluster)?)?)
 }
 
-/// Defines how static pods get other manifests, are watched and are rolled back.
-pub(super) fn render_static_pod_functions(Place { cluster, group, machine }: Place<'_>) -> Result<String, String> {
+/// Adds the values of `lib/settings-plane` and `lib/restart`, by which static pods get other manifests and are rolled back.
+pub(super) fn add_static_pod_values(Place { cluster, group, machine }: Place<'_>, own: Value) -> Result<Value, String> {
     let trial = machine.trial.as_ref().map(|trial| format!("-{}", trial.kubernetes)).unwrap_or_default();
     let values = json!({
         "has_others": has_others(cluster), "watch": WATCH.as_secs(), "short_watch": SHORT_WATCH.as_secs(),
         "settings": String::from(crate::desired::settings::told(cluster, group).live) + &trial,
         "sets_watch_grace": cluster.components.api_server.extra_args.contains_key(kubeadm::WATCH_GRACE_FLAG),
     });
-    etcd("settings-plane", values)
+    add_restart_values(cluster, merge_values(own, values)?)
 }
 
 /// Installs the release of the pod network that the spec names, or a pinned one, in a live cluster.
 pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle>) -> Result<(), String> {
     const UNSUPPORTED: &str = "kubewright upgrades only Flannel and Cilium";
-    let (command, install) = cni::step(cluster, bundle, Secrets::Read)?.ok_or(UNSUPPORTED)?;
+    let (command, install) = cni::describe_step(cluster, bundle, Secrets::Read)?.ok_or(UNSUPPORTED)?;
     let is_named = cluster.releases.pod_network.is_some();
     // Another minor of Cilium or Calico may need steps of its upgrade guide, so the user has to name it.
     let (name, namespace, daemon_set, minors_apart) = match cluster.network.cni {
@@ -89,7 +87,7 @@ pub(crate) fn network(list: &mut List, cluster: &Cluster, bundle: Option<&Bundle
         "is_named": is_named, "minors_apart": minors_apart, "chart": cluster.network.cni == Cni::Cilium,
         "bundled": cni::release::bundled_file(cluster.network.cni).filter(|_| !cluster.has_apt()),
     });
-    let script = install.replacen("main()", "apply_release()", 1) + &body("network", values)?;
+    let script = body("network", merge_values(values, install)?)?;
     list.named("network", 10 * MINUTE + rollout(cluster), command, Work::Unit(script));
     list.known_by(&cni::step(cluster, bundle, Secrets::Redacted)?.unwrap_or_default().1);
     Ok(())

@@ -144,25 +144,29 @@ pub(crate) fn program(cluster: &Cluster, kubeconfig: &str) -> Result<String, Str
     render("program.sh.j2", json!({"kubeconfig": kubeconfig, "factor": cluster.timeout_factor}))
 }
 
-/// Defines how components of a control-plane node are restarted.
-pub(crate) fn restart(cluster: &Cluster) -> Result<String, String> {
-    // An endpoint that no control-plane node holds may be the user's own load balancer.
-    let has_own = cluster.api.endpoint.as_ref().is_some_and(|endpoint| !endpoint.is_virtual && !endpoint.on_loopback);
-    body("restart", json!({"has_balancer": cluster.api.load_balancer.is_some() || has_own}))
+/// Adds the values of an included template. A script and its includes share one set of names, so each name must have one value.
+pub(crate) fn merge_values(mut values: Value, included: Value) -> Result<Value, String> {
+    let (Some(all), Value::Object(included)) = (values.as_object_mut(), included) else {
+        return Err("the values of a template must have names".into());
+    };
+    for (name, value) in included {
+        if all.get(&name).is_some_and(|own| *own != value) {
+            return Err(format!("a script and its include have different values for {name}"));
+        }
+        all.insert(name, value);
+    }
+    Ok(values)
 }
 
-/// A script that may ask etcd.
-pub(crate) fn etcd(name: &str, values: Value) -> Result<String, String> {
-    Ok(body("etcdctl", json!({}))? + &body(name, values)?)
+/// Adds the values of `lib/restart`.
+pub(crate) fn add_restart_values(cluster: &Cluster, values: Value) -> Result<Value, String> {
+    // An endpoint that no control-plane node holds may be the user's own load balancer.
+    let has_own = cluster.api.endpoint.as_ref().is_some_and(|endpoint| !endpoint.is_virtual && !endpoint.on_loopback);
+    merge_values(values, json!({"has_balancer": cluster.api.load_balancer.is_some() || has_own}))
 }
 
 /// Tag of the oldest image of etcd 3.6 that has etcdutl: that of Kubernetes 1.34.2.
-const WITH_ETCDUTL: &str = "3.6.5-0";
-
-/// Defines `etcd_tool`.
-pub(crate) fn etcd_tool() -> Result<String, String> {
-    body("etcd-tool", json!({"newer": WITH_ETCDUTL}))
-}
+pub(super) const WITH_ETCDUTL: &str = "3.6.5-0";
 
 /// Name and first CA of a cluster: what a prepared machine remembers.
 pub(crate) fn identity(cluster: &Cluster, pki: &Pki) -> Result<String, String> {

@@ -41,6 +41,8 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment.set_auto_escape_callback(|name| AutoEscape::Custom(kind_of(name).into()));
     environment.set_formatter(write_escaped);
     environment.add_global("docker_key", crate::cluster::pins::DOCKER_KEY.newest().version);
+    environment.add_global("tag_with_etcdutl", super::steps::WITH_ETCDUTL);
+    environment.add_global("address_path", super::timers::select_address_labels());
     environment.add_filter("key", yaml_key);
     environment.add_filter("spaces", |depth: usize| Value::from_safe_string("  ".repeat(depth)));
     // A template is compiled at its first use: a plan needs few of them.

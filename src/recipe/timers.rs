@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::kubeadm::Place;
 use super::packages::NEWEST_MINOR;
-use super::steps::{List, MINUTE, Work, body, etcd_tool, updates};
+use super::steps::{List, MINUTE, Work, add_restart_values, body, updates};
 use super::template::render;
 use crate::cluster::{Machines, Role, SNAPSHOT_PART};
 use crate::desired::customization::{SNAPSHOT_DESTINATION, SNAPSHOT_KEYS};
@@ -30,10 +30,10 @@ pub(super) fn maintain(list: &mut List, place: Place<'_>) -> Result<(), String> 
     Ok(())
 }
 
-/// Defines `approve`.
-pub(super) fn approver() -> Result<String, String> {
+/// kubectl's output format for the labels with a Node's addresses.
+pub(super) fn select_address_labels() -> String {
     let labels = [ADDRESS, super::ipv6::LABEL].map(|label| format!("{{.metadata.labels.{}}}", label.replace('.', "\\.")));
-    body("approve", json!({"address_path": format!("jsonpath={}", labels.join(","))}))
+    format!("jsonpath={}", labels.join(","))
 }
 
 pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: Role) -> Result<(), String> {
@@ -41,19 +41,15 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
     let report = program("kubelet")? + &render("report.sh.j2", json!({}))?;
     let mut timers = vec![timer("report", "Notes on the Node what this machine lacks", 3600, &report)];
     if role == Role::Etcd {
-        let script = program("kubelet")?
-            + &super::steps::restart(cluster)?
-            + &render("renew-certificates.sh.j2", json!({"member": true}))?;
+        let script =
+            program("kubelet")? + &render("renew-certificates.sh.j2", add_restart_values(cluster, json!({"member": true}))?)?;
         timers = vec![timer("certificates", "Renews certificates", 3600, &script)];
     }
     if role.serves_api() {
-        let script =
-            program("admin")? + &super::steps::restart(cluster)? + &approver()? + &render("renew-certificates.sh.j2", json!({}))?;
+        let script = program("admin")? + &render("renew-certificates.sh.j2", add_restart_values(cluster, json!({}))?)?;
         // A kubelet without a serving certificate waits for it.
         timers.push(timer("certificates", "Renews certificates, and approves those of kubelets", 60, &script));
         let script = program("admin")?
-            + &body("etcdctl", json!({}))?
-            + &etcd_tool()?
             + &render(
                 "snapshot.sh.j2",
                 json!({"part": SNAPSHOT_PART, "keys": SNAPSHOT_KEYS, "destination": SNAPSHOT_DESTINATION}),

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::bundle::Bundle;
 use super::kubeadm::{self, FOLDER, Place};
 use super::members;
-use super::packages::{apt_packages, bundled, pull};
+use super::packages::{add_repository_values, apt_packages, bundled, pull};
 use super::runtime::InstalledRelease;
 use super::steps::{List, MINUTE, Work, body, kubelet};
 use crate::cluster::policy::names::lost;
@@ -71,12 +71,13 @@ fn list_values(place: Place<'_>, bundle: Option<&Bundle>, first: bool, restarts_
     let previous = KubernetesVersion { minor: cluster.kubernetes.minor.saturating_sub(1), ..cluster.kubernetes };
     let removed_flags =
         lost(previous, cluster.kubernetes).into_iter().find(|(component, _)| *component == "kubelet").unwrap_or_default().1;
-    Ok(json!({
+    let values = json!({
         "removed_flags": removed_flags.join("|"),
         "version": format!("v{}", cluster.kubernetes), "apt": cluster.has_apt(), "first": first, "restarts_once": restarts_once,
         "config": kubeadm::upgrade_file(cluster, &patches)?, "patches": patches, "ignored": ignored.join(","),
         "init": kubeadm::init_document(place, vec![])?, "etcd_patch": etcd::describe_available_patch(cluster, bundle),
-    }))
+    });
+    add_repository_values(cluster, &LATER, values)
 }
 
 pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>, first: bool) -> Result<(), String> {
@@ -86,13 +87,8 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     let version = format!("v{}", cluster.kubernetes);
     let values = list_values(place, bundle, first, restarts_once)?;
     super::system::runtime(list, cluster, place.group, InstalledRelease::Kept)?;
-    // Defines `from_repository`. The script that follows it has the `main` that counts.
-    let mut repository = String::new();
     match (&cluster.packages, bundle) {
-        (Packages::Apt { .. }, _) => {
-            preinstall(list, place)?;
-            repository = apt_packages(cluster, &LATER)?;
-        }
+        (Packages::Apt { .. }, _) => preinstall(list, place)?,
         (Packages::Bundle(_), Some(_)) => fetch(list, place, bundle)?,
         (Packages::Bundle(path), None) => return Err(format!("the bundle {} is not loaded", path.display())),
     }
@@ -103,7 +99,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
         list.mix(&version);
     }
     etcd::write_raft_snapshot(list, place)?;
-    let programs = Work::Unit(repository.clone() + &body("upgrade-kubelet", values.clone())?);
+    let programs = Work::Unit(body("upgrade-kubelet", values.clone())?);
     if place.group.role == Role::Etcd {
         members::configure(list, place, true)?;
         list.add("programs", 15 * MINUTE, programs);
@@ -113,7 +109,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
         list.add("patches", MINUTE, Work::Now(super::steps::files(None, kubeadm::patch_files(place)?)?));
     }
     if control_plane {
-        let script = repository + &members::with_manifests(place, "upgrade-static-pods", values.clone())?;
+        let script = members::with_manifests(place, "upgrade-static-pods", values.clone())?;
         list.add("static-pods", 45 * MINUTE, Work::Unit(script));
     }
     let command = if first { "kubeadm upgrade apply" } else { "kubeadm upgrade node" };

@@ -34,7 +34,7 @@ pub(super) fn steps(list: &mut List, place: Place<'_>) -> Result<(), String> {
 /// Moves the address to another node, if this one has it.
 pub(super) fn hand_over(list: &mut List, place: Place<'_>) -> Result<(), String> {
     if place.machine.virtual_ip.as_ref().is_some_and(|wanted| wanted.holders.len() > 1) {
-        list.add("hand-over", 2 * MINUTE, Work::Now(body("hand-over", json!({}))? + "main() { hand_over; }\n"));
+        list.add("hand-over", 2 * MINUTE, Work::Now(body("release-virtual-ip", json!({}))?));
     }
     Ok(())
 }

@@ -137,14 +137,9 @@ fn children(path: &Path) -> Vec<PathBuf> {
 #[test]
 fn every_template_is_part_of_the_program() {
     // What may stand before a template's short name, without spaces.
-    const RENDERERS: [&str; 8] =
-        ["body(", "etcd(", "script(", "part(", "question(", "with_certificates(", "with_manifests(place,", "STEP:&str="];
+    const RENDERERS: [&str; 6] = ["body(", "script(", "part(", "question(", "with_manifests(place,", "STEP:&str="];
     // These compute the name.
-    const NAMED_IN: [(&str, &str); 3] = [
-        ("steps/etcd-", "src/bootstrap/etcd.rs"),
-        ("queries/etcd", "src/bootstrap/nodes/questions.rs"),
-        ("lib/certificates", "src/bootstrap/nodes/questions.rs"),
-    ];
+    const NAMED_IN: [(&str, &str); 1] = [("steps/etcd-", "src/bootstrap/etcd.rs")];
     let without_tests =
         |source: Source| source.text.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();
     let shipped = sources("src").into_iter().filter(|source| !source.shipped.trim().is_empty());

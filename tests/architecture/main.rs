@@ -1,6 +1,7 @@
 //! Rules of the house that the compiler does not keep. Only the standard library: this binary builds in a second.
 
 mod advice;
+mod calls;
 mod code;
 mod dependencies;
 mod documents;
@@ -8,6 +9,7 @@ mod files;
 mod layers;
 mod results;
 mod scripts;
+mod shell;
 mod vocabulary;
 mod words;
 

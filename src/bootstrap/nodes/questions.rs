@@ -130,21 +130,14 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
-        Query::Certificates => return with_certificates("all-certificates"),
-        Query::Look => return with_certificates("look"),
-        Query::News => return with_certificates("news"),
-        Query::Etcd | Query::EtcdStatus => {
-            let asked = if query == Query::Etcd { "etcd" } else { "etcd-status" };
-            let [tool, asked] = ["etcdctl", asked].map(|name| crate::recipe::steps::body(name, serde_json::json!({})));
-            return Ok(tool? + &asked?);
-        }
+        Query::Certificates => return render("queries/all-certificates.sh.j2", serde_json::json!({})),
+        Query::Look => return render("queries/look.sh.j2", serde_json::json!({})),
+        Query::News => return render("queries/news.sh.j2", serde_json::json!({})),
+        Query::Etcd => return render("queries/etcd.sh.j2", serde_json::json!({})),
+        Query::EtcdStatus => return render("queries/etcd-status.sh.j2", serde_json::json!({})),
         Query::OldCa(generation) => return render("queries/old-ca.sh.j2", serde_json::json!({"generation": generation})),
         Query::Deprecated => return render("queries/deprecated.sh.j2", serde_json::json!({})),
         Query::Budgets => return render("queries/budgets.sh.j2", serde_json::json!({"selector": "status.phase!=Succeeded"})),
     };
     Ok(fixed.to_owned())
-}
-
-fn with_certificates(name: &str) -> Result<String, String> {
-    ["certificates", name].iter().map(|name| crate::recipe::steps::body(name, serde_json::json!({}))).collect()
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use super::*;
-use crate::recipe::template::render;
+use crate::recipe::scripts_tests::render_for_stubs;
 
 /// Runs in an empty folder; gives stdout and stderr.
 fn sh(script: &str) -> String {
@@ -33,7 +33,7 @@ const OWN_REQUEST: &str = "SUBJECT=/O=system:nodes/CN=system:node:i-1 NAMES=DNS:
 
 #[test]
 fn only_a_known_nodes_own_name_and_address_are_approved() {
-    let asked = |but: &str| sh(&format!("{}\n{OWN_REQUEST}\n{but}\n{REQUEST}\napprove", approver().unwrap()));
+    let asked = |but: &str| sh(&format!("{}\n{OWN_REQUEST}\n{but}\n{REQUEST}\napprove", body("approve", json!({})).unwrap()));
     assert_eq!(asked(""), "approved csr-a");
     let dual_stack = |names: &str| asked(&format!("IPV6=fd000000000000000000000000000005 NAMES=DNS:i-1,{names}"));
     assert_eq!(dual_stack("IP:10.0.0.200,IP:fd00::5"), "approved csr-a");
@@ -59,7 +59,7 @@ fn only_a_known_nodes_own_name_and_address_are_approved() {
 
 #[test]
 fn a_join_deletes_only_its_own_nodes_request_for_another_address() {
-    let step = approver().unwrap() + &body("serving", json!({"node": "i-1", "label": "address=10.0.0.200"})).unwrap();
+    let step = body("serving", json!({"node": "i-1", "label": "address=10.0.0.200"})).unwrap();
     // The API server reaches the kubelet at the sixteenth try.
     let run = r#"
         FACTOR=1
@@ -114,7 +114,7 @@ main $WORD
 #[test]
 fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
     let program = body("restart", json!({"has_balancer": true})).unwrap()
-        + &render("renew-certificates.sh.j2", json!({})).unwrap().replace("main \"$@\"", "");
+        + &render_for_stubs("renew-certificates.sh.j2", json!({})).replace("main \"$@\"", "");
     let due = "DIR=$PWD AGE=250 LEFT=115 OWN=ok OTHER=ok BEAT=now HOLDER= RENEWED=now LOOPBACK=200 WORD= SIGNS='sign 365'";
     let restarts = "restart kube-controller-manager, restart kube-scheduler";
     let renewed = &format!("certificates were renewed, {restarts}");
@@ -142,7 +142,7 @@ fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
 
 #[test]
 fn a_member_proves_its_new_certificates_unless_the_old_ones_had_ended() {
-    let program = render("renew-certificates.sh.j2", json!({"member": true})).unwrap().replace("main \"$@\"", "");
+    let program = render_for_stubs("renew-certificates.sh.j2", json!({"member": true})).replace("main \"$@\"", "");
     let member = PLANE.replace("main $WORD", "prove_etcd() { echo proven; }\nmain now");
     for (left, does) in [(100, "proven"), (0, "")] {
         let script = format!("DIR=$PWD AGE=250 LEFT={left}\n{program}\nalone() {{ sign 365; }}\n{member}");
@@ -167,7 +167,10 @@ fn a_kubelet_with_an_embedded_certificate_gets_the_one_that_it_renews() {
 
 #[test]
 fn workloads_get_a_new_ca_after_those_that_they_need() {
-    let step = body("ca-publish", json!({"bundle": "", "patch": "", "generation": 2, "restarts": true, "patience": 1})).unwrap();
+    let step = render_for_stubs(
+        "steps/ca-publish.sh.j2",
+        json!({"bundle": "", "patch": "", "generation": 2, "restarts": true, "patience": 1}),
+    );
     for network in ["kube-flannel daemonset/kube-flannel-ds", "kube-system daemonset/cilium", "kube-system daemonset/calico-node"]
     {
         let own = [

@@ -9,7 +9,7 @@ mod tests;
 #[cfg(test)]
 mod update_tests;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::cluster::releases::NetworkRelease;
 use crate::cluster::{Cluster, Cni, Packages};
@@ -52,6 +52,16 @@ pub(crate) fn step(
     bundle: Option<&Bundle>,
     secrets: Secrets,
 ) -> Result<Option<(&'static str, String)>, String> {
+    let Some((command, values)) = describe_step(cluster, bundle, secrets)? else { return Ok(None) };
+    Ok(Some((command, render("steps/cni.sh.j2", values)?)))
+}
+
+/// The step's command, and the values of its template.
+pub(super) fn describe_step(
+    cluster: &Cluster,
+    bundle: Option<&Bundle>,
+    secrets: Secrets,
+) -> Result<Option<(&'static str, Value)>, String> {
     let (Some(release), Some(path)) = (cluster.network_release(), bundled_file(cluster.network.cni)) else { return Ok(None) };
     let helm = helm_archives(cluster);
     let source = match (&cluster.packages, bundle) {
@@ -66,7 +76,7 @@ pub(crate) fn step(
         Cni::Cilium => "helm upgrade --install cilium",
         Cni::Calico | Cni::Flannel | Cni::None => "kubectl apply -k /etc/kubernetes/kubewright/cni",
     };
-    Ok(Some((command, script(cluster, source, FOLDER, secrets)?)))
+    Ok(Some((command, list_values(cluster, source, FOLDER, secrets)?)))
 }
 
 /// Why the cluster's bundle cannot install the release that the spec names.
@@ -91,7 +101,7 @@ enum Source<'a> {
     },
 }
 
-fn script(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets) -> Result<String, String> {
+fn list_values(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets) -> Result<Value, String> {
     let chart = cluster.network.cni == Cni::Cilium;
     let (url, path, sum) = match source {
         Source::Download { release, .. } => (release.url.as_str(), "", release.sha256.as_str()),
@@ -102,7 +112,7 @@ fn script(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets)
         Source::Bundle { .. } => &helm_archives(cluster),
     };
     let files: Vec<_> = files(cluster)?.into_iter().map(|(name, text)| json!({"name": name, "text": text})).collect();
-    let values = json!({
+    Ok(json!({
         "folder": folder,
         "file": if chart { CHART } else { model::MANIFEST },
         "url": url,
@@ -112,8 +122,7 @@ fn script(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets)
         "chart": chart,
         "helm": helm::program(cluster, downloads),
         "values": cilium_values(cluster, secrets)?,
-    });
-    render("steps/cni.sh.j2", values)
+    }))
 }
 
 /// The spec's values. Most of them end up in a ConfigMap, which agents read only when they start.

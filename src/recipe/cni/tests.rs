@@ -54,6 +54,10 @@ proptest! {
     }
 }
 
+fn script(cluster: &Cluster, source: Source<'_>, folder: &str, secrets: Secrets) -> Result<String, String> {
+    render("steps/cni.sh.j2", list_values(cluster, source, folder, secrets)?)
+}
+
 #[test]
 fn calico_takes_the_mtu_of_a_tunnel_and_keeps_off_the_packet_marks_of_tailscale() {
     for (interface, found, pattern, mask) in [

@@ -9,7 +9,7 @@ use crate::cluster::Cluster;
 use crate::cluster::policy::etcd::bridge;
 use crate::recipe::bundle::Bundle;
 use crate::recipe::kubeadm::{self, Place};
-use crate::recipe::steps::{List, MINUTE, Work, body, etcd, restart};
+use crate::recipe::steps::{List, MINUTE, Work, add_restart_values, body};
 
 /// `None`: the version needs no patch, or `--force` does without one that the bundle is known to lack.
 pub(super) fn describe_available_patch(cluster: &Cluster, bundle: Option<&Bundle>) -> Option<Value> {
@@ -30,7 +30,7 @@ fn describe_patch(cluster: &Cluster, bundle: Option<&Bundle>) -> Option<Value> {
 
 pub fn patch(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>) -> Result<(), String> {
     let Some(values) = describe_patch(place.cluster, bundle) else { return Ok(()) };
-    list.add("etcd-patch", 20 * MINUTE, Work::Unit(restart(place.cluster)? + &etcd("etcd-patch", values)?));
+    list.add("etcd-patch", 20 * MINUTE, Work::Unit(body("etcd-patch", add_restart_values(place.cluster, values)?)?));
     if place.group.role.serves_api() {
         list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": kubeadm::own_server(place.machine)}))?));
     }
@@ -43,8 +43,8 @@ pub fn write_raft_snapshot(list: &mut List, place: Place<'_>) -> Result<(), Stri
     if !is_needed || place.group.role != place.cluster.etcd_role() {
         return Ok(());
     }
-    let script = etcd("raft-snapshot", json!({"serves": place.group.role.serves_api()}))?;
-    list.add("raft-snapshot", 20 * MINUTE, Work::Unit(restart(place.cluster)? + &script));
+    let values = add_restart_values(place.cluster, json!({"serves": place.group.role.serves_api()}))?;
+    list.add("raft-snapshot", 20 * MINUTE, Work::Unit(body("raft-snapshot", values)?));
     Ok(())
 }
 
@@ -53,6 +53,7 @@ mod tests {
     use std::process::Command;
 
     use super::*;
+    use crate::recipe::scripts_tests::render_for_stubs;
 
     const MANIFEST: &str = "spec:\n  containers:\n  - command:\n    - etcd\n    image: registry.k8s.io/etcd:TAG\n    imagePullPolicy: IfNotPresent\n";
 
@@ -75,7 +76,7 @@ mod tests {
              here() {{ [ \"$2\" = health ] || echo \"[{{\\\"Status\\\":{{\\\"version\\\":\\\"{runs}\\\"}}}}]\"; }}\n"
         );
         let values = json!({"least": "3.5.26", "tag": "3.5.32-0", "pull": pull.to_string(), "needs_raft_snapshot": false});
-        let script = body("etcd-patch", values).unwrap();
+        let script = render_for_stubs("steps/etcd-patch.sh.j2", values);
         let script = script.replace("/etc/kubernetes/manifests", &root).replace("/etc/kubernetes", &root);
         let output = Command::new("sh").args(["-c", &format!("{tools}{script}main 2>&1\n")]).output().unwrap();
         let text = std::fs::read_to_string(folder.path().join("etcd.yaml")).unwrap();
@@ -136,7 +137,9 @@ mod tests {
         let values = json!({
             "least": "3.6.11", "tag": "3.6.13-0", "pull": "false", "serves": true, "needs_raft_snapshot": true,
         });
-        let script = body(step, values).unwrap().replace("/etc/kubernetes/manifests", &root).replace("/etc/kubernetes", &root);
+        let script = render_for_stubs(&format!("steps/{step}.sh.j2"), values)
+            .replace("/etc/kubernetes/manifests", &root)
+            .replace("/etc/kubernetes", &root);
         let output = Command::new("sh").args(["-c", &format!("{tools}{script}main 2>&1\n")]).output().unwrap();
         let text = std::fs::read_to_string(directory.path().join("etcd.yaml")).unwrap();
         let rest =
