@@ -2,6 +2,7 @@
 
 mod adoption;
 mod etcd_recovery;
+mod format;
 mod history;
 mod hosts;
 mod logins;
@@ -12,6 +13,7 @@ mod tasks;
 pub use crate::task::NodePhase;
 pub use adoption::{Handover, Migration};
 pub use etcd_recovery::{EtcdRecovery, EtcdSource, Restored, SurvivingVolume};
+pub use format::{BASE_FORMAT, NEWEST_FORMAT};
 pub use history::Origin;
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
@@ -33,7 +35,6 @@ use crate::desired::settings::Told;
 
 /// The whole record of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct State {
     pub cluster: String,
     /// Identity of the cluster: 32 hexadecimal characters, made when it was registered.

@@ -3,23 +3,25 @@
 //! The checksum is the SHA-256 of the document's own text with 64 zeros where the checksum stands, so it covers every byte:
 //! header, state and layout. It guards against damage and careless edits, not against someone who means it.
 
+use std::borrow::Borrow;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::unknown::find_unknown_field;
+use crate::clean::marked;
 use crate::digest::hex;
-use crate::recorded::State;
+use crate::recorded::{BASE_FORMAT, NEWEST_FORMAT, State};
 
-/// Newest format that this build reads, and the one it writes.
-pub const FORMAT: u64 = 1;
+/// The newest format that this build reads. Each state is written in the lowest format that it needs.
+pub const FORMAT: u64 = NEWEST_FORMAT;
+const POINTER_FORMAT: u64 = 2;
 
-/// How every document of this format begins.
-const HEAD: &[u8] = b"{\n  \"format\": 1,\n  \"checksum\": \"";
 const NO_CHECKSUM: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// One written state; `S` is the state itself, or a reference to one that is to be written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct Document<S = State> {
     format: u64,
     checksum: String,
@@ -45,6 +47,9 @@ pub enum Unreadable {
     NotJson(String),
     #[error("it was written by a newer kubewright; format {0}, this one reads up to {FORMAT}")]
     Newer(u64),
+    /// Its checksum is right, so it is what a release has written.
+    #[error("it was written by a newer kubewright; this one does not know {0}")]
+    Unknown(String),
     #[error("its checksum does not match its content: it was edited by hand or damaged")]
     Checksum,
     #[error("its content is not a state ({0})")]
@@ -58,7 +63,7 @@ pub enum Unreadable {
 impl Unreadable {
     /// Nobody's state any more, as opposed to that of a newer kubewright or of another cluster.
     pub fn is_damage(&self) -> bool {
-        !matches!(self, Self::Newer(_) | Self::OtherCluster(_) | Self::Moved(_))
+        !matches!(self, Self::Newer(_) | Self::Unknown(_) | Self::OtherCluster(_) | Self::Moved(_))
     }
 }
 
@@ -70,10 +75,10 @@ struct Format {
 
 /// What stands in the place of a state that was moved. Released versions take it for a newer format, and leave it alone.
 pub(super) fn render_pointer(to: &str) -> Vec<u8> {
-    format!("{:#}\n", serde_json::json!({"format": FORMAT + 1, "moved_to": to})).into_bytes()
+    format!("{:#}\n", serde_json::json!({"format": POINTER_FORMAT, "moved_to": to})).into_bytes()
 }
 
-impl<S: Serialize> Document<S> {
+impl<S: Serialize + Borrow<State>> Document<S> {
     pub fn new(
         cluster: &str,
         lineage: &str,
@@ -84,7 +89,7 @@ impl<S: Serialize> Document<S> {
         state: Option<S>,
     ) -> Self {
         Self {
-            format: FORMAT,
+            format: state.as_ref().map_or(BASE_FORMAT, |state| state.borrow().compute_format()),
             checksum: NO_CHECKSUM.into(),
             cluster: cluster.into(),
             lineage: lineage.into(),
@@ -112,10 +117,11 @@ impl<S: Serialize> Document<S> {
         };
         let mut bytes = serde_json::to_vec_pretty(&blank)?;
         bytes.push(b'\n');
-        let end = HEAD.len() + NO_CHECKSUM.len();
-        if let (Some(tail), true) = (bytes.get(end..), bytes.starts_with(HEAD)) {
-            let checksum = checksum_of(tail);
-            bytes.splice(HEAD.len()..end, checksum.bytes());
+        let head = render_head(*format);
+        let end = head.len() + NO_CHECKSUM.len();
+        if let (Some(tail), true) = (bytes.get(end..), bytes.starts_with(&head)) {
+            let checksum = checksum_of(&head, tail);
+            bytes.splice(head.len()..end, checksum.bytes());
         }
         Ok(bytes)
     }
@@ -124,15 +130,22 @@ impl<S: Serialize> Document<S> {
 impl Document {
     /// Reads what [`Document::render`] wrote for this cluster, and nothing else.
     pub fn read(bytes: &[u8], cluster: &str) -> Result<Self, Unreadable> {
-        let Some(rest) = bytes.strip_prefix(HEAD) else { return Err(Self::why_not_ours(bytes)) };
+        let mut heads = (BASE_FORMAT..=FORMAT).filter(|format| *format != POINTER_FORMAT).map(render_head);
+        let Some((rest, head)) = heads.find_map(|head| Some((bytes.strip_prefix(head.as_slice())?, head))) else {
+            return Err(Self::why_not_ours(bytes));
+        };
         if !bytes.ends_with(b"\n}\n") {
             return Err(Unreadable::NotJson("it is truncated".into()));
         }
         let (checksum, tail) = rest.split_at_checked(NO_CHECKSUM.len()).ok_or(Unreadable::Checksum)?;
-        if checksum != checksum_of(tail).as_bytes() {
+        if checksum != checksum_of(&head, tail).as_bytes() {
             return Err(Unreadable::Checksum);
         }
-        let document: Self = serde_json::from_slice(bytes).map_err(|error| Unreadable::Shape(error.to_string()))?;
+        let document: Self = serde_json::from_slice(bytes)
+            .map_err(|error| Unreadable::Unknown(marked(&format!("one of its values ({error})"))))?;
+        if let Some(path) = find_unknown_field(bytes, &document) {
+            return Err(Unreadable::Unknown(marked(&format!("its field {path}"))));
+        }
         for found in [Some(&document.cluster), document.state.as_ref().map(|state| &state.cluster)].into_iter().flatten() {
             if found != cluster {
                 return Err(Unreadable::OtherCluster(found.clone()));
@@ -149,13 +162,18 @@ impl Document {
             Err(error) => return Unreadable::NotJson(error.to_string()),
         };
         if let Some(to) = moved_to {
-            return Unreadable::Moved(crate::clean::marked(&to));
+            return Unreadable::Moved(marked(&to));
         }
         if format > FORMAT { Unreadable::Newer(format) } else { Unreadable::Checksum }
     }
 }
 
+/// The text before a document's checksum.
+fn render_head(format: u64) -> Vec<u8> {
+    format!("{{\n  \"format\": {format},\n  \"checksum\": \"").into_bytes()
+}
+
 /// The checksum of a document whose text behind the checksum is `tail`, with zeros in its place.
-fn checksum_of(tail: &[u8]) -> String {
-    hex(Sha256::new().chain_update(HEAD).chain_update(NO_CHECKSUM).chain_update(tail).finalize())
+fn checksum_of(head: &[u8], tail: &[u8]) -> String {
+    hex(Sha256::new().chain_update(head).chain_update(NO_CHECKSUM).chain_update(tail).finalize())
 }

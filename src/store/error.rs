@@ -213,7 +213,9 @@ impl StoreError {
                 format!("correct its name, or create it:  aws s3 mb s3://{}", bucket_of(location))
             }
             Self::Denied { .. } | Self::Failed { .. } => "fix that, then run the same command again".into(),
-            Self::State { why: Unreadable::Newer(_), .. } => "use that newer kubewright; nothing was changed".into(),
+            Self::State { why: Unreadable::Newer(_) | Unreadable::Unknown(_), .. } => {
+                "use that newer kubewright; nothing was changed".into()
+            }
             Self::State { why: Unreadable::OtherCluster(name), .. } => {
                 format!("put it back under {name}, and this cluster's own state here; nothing was changed")
             }

@@ -35,6 +35,7 @@ mod settle;
 mod snapshots;
 mod status;
 mod takeover;
+mod unknown;
 
 pub use cluster::{ClusterStore, Held, clusters};
 pub use descent::Stamp;

@@ -10,6 +10,7 @@ mod layers;
 mod results;
 mod scripts;
 mod shell;
+mod stored;
 mod vocabulary;
 mod words;
 

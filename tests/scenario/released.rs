@@ -201,6 +201,8 @@ async fn nothing_is_behind_and_nothing_is_planned_but_what_was_put_right() {
         }
         let _ = world.run(&["update", "--yes"]).await.expect(0);
         let _ = world.settled().await;
+        let document: Value = serde_json::from_slice(&world.dump().await[&format!("{NAME}/state.json")]).unwrap();
+        assert_eq!(document["format"], 1, "{of}: a pinned runner of 0.2.0 is locked out");
         let after = world.state();
         let machines = |state: &State| {
             let node = |node: &Node| Node { upkeep: 0, ..node.clone() };

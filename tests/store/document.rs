@@ -6,6 +6,7 @@ use kubewright::clock::SystemClock;
 use kubewright::store::envelope::{Document, FORMAT, Unreadable};
 use kubewright::store::{ClusterStore, Condition, MemoryObjects, Objects, StoreError};
 use libtest_mimic::Trial;
+use serde_json::{Value, json};
 
 use super::rig::{real, real_store, state, trial};
 
@@ -14,6 +15,7 @@ const KEY: &str = "demo/state.json";
 pub fn add(trials: &mut Vec<Trial>) {
     trials.push(trial("document::reads_back_what_was_written", reads_back));
     trials.push(trial("document::format_1_is_read", format_1));
+    trials.push(trial("document::an_unknown_field_or_value_at_any_depth_means_newer", unknown_means_newer));
     trials.push(trial("document::every_truncation_is_noticed", every_truncation));
     trials.push(trial("document::every_flipped_bit_is_noticed", every_flipped_bit));
     trials.push(trial("document::what_cannot_be_used_is_explained_and_left_alone", || real(explained())));
@@ -48,6 +50,48 @@ fn format_1() {
     assert_eq!((state.revision, state.applied, state.nodes.len(), state.intents.len()), (1, 1, 2, 0));
     assert!(state.resources.len() >= 10 && state.applied_model.as_ref() == Some(&state.model), "{state:?}");
     assert!(matches!(Document::read(FIRST, "demo"), Err(Unreadable::OtherCluster(other)) if other == FIRST_CLUSTER));
+}
+
+/// Gives the document the checksum that a newer release would write, and reads it.
+fn read_sealed(mut document: Value) -> Result<Document, Unreadable> {
+    document["checksum"] = "0".repeat(64).into();
+    document["checksum"] = kubewright::digest::sha256(format!("{document:#}\n")).into();
+    Document::read(format!("{document:#}\n").as_bytes(), FIRST_CLUSTER)
+}
+
+fn list_objects(value: &Value, path: &str) -> Vec<String> {
+    let fields = value.as_object().into_iter().flatten().map(|(name, field)| (name.replace('/', "~1"), field));
+    let items = value.as_array().into_iter().flatten().enumerate().map(|(index, item)| (index.to_string(), item));
+    let below = fields.chain(items).flat_map(|(name, inner)| list_objects(inner, &format!("{path}/{name}")));
+    below.chain(value.is_object().then(|| path.to_owned())).collect()
+}
+
+fn unknown_means_newer() {
+    for text in [
+        include_str!("../released/0.2.0/repaired/store/demo.k8s.example.com/state.json"),
+        include_str!("../released/5f9f559/scaled/store/demo.k8s.example.com/state.json"),
+        include_str!("../released/af822eb7/adopted/store/demo.k8s.example.com/state.json"),
+    ] {
+        let original: Value = serde_json::from_str(text).unwrap();
+        let read_with = |path: &str, name: &str, value: Value| {
+            let mut document = original.clone();
+            document.pointer_mut(path).unwrap()[name] = value;
+            read_sealed(document)
+        };
+        // A group of hosts is stored with a placeholder for its tags.
+        let mut objects = list_objects(&original, "");
+        objects.retain(|path| !(original["state"]["hosts"].is_object() && path.contains("/groups/") && path.ends_with("/tags")));
+        for (path, value) in objects.iter().zip([json!("a"), json!(null), json!({})].into_iter().cycle()) {
+            match read_with(path, "from_the_future", value) {
+                // Maps, such as labels, take any key.
+                Ok(read) => assert!(String::from_utf8(read.render().unwrap()).unwrap().contains("from_the_future"), "{path}"),
+                Err(why) => assert!(matches!(why, Unreadable::Unknown(_)) && !why.is_damage(), "{path}: {why}"),
+            }
+        }
+        assert!(matches!(read_with("/state/model/network", "cni", json!("future")), Err(Unreadable::Unknown(_))));
+        assert!(matches!(read_with("/state", "repairs", json!({"future": 1})), Err(Unreadable::Unknown(_))));
+        assert!(read_with("/state", "repairs", json!({"given_up": []})).is_ok(), "a known field may have its default");
+    }
 }
 
 fn every_truncation() {

@@ -251,6 +251,7 @@ pub(super) async fn make_plan(
     let user_data = user_data_of(cluster)?;
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
+    findings.warnings.extend(opened.state.describe_format_raise(cluster));
     // Only in the first dry run: a cluster without a zone needs no access to Route 53.
     if purpose == Purpose::DryRun && opened.held.is_none() {
         findings.warnings.extend(Box::pin(findings::suggest_hosted_zone(opened)).await);
