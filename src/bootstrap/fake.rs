@@ -4,10 +4,12 @@ mod applied;
 mod hosts;
 mod keys;
 mod kubeadm;
+mod kubelets;
 mod members;
 mod resumed;
 mod trial;
 
+pub use kubelets::KubeletFault;
 pub use resumed::ResumedNodes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +43,7 @@ struct Inner {
     answers: Vec<(Query, String, Result<String, String>)>,
     /// Instances that nobody reaches.
     silent: BTreeSet<String>,
+    kubelets: kubelets::Kubelets,
     /// Why whoever asks gets into no machine.
     barred: Option<String>,
     etcd: FakeEtcd,
@@ -107,13 +110,15 @@ impl FakeNodes {
 
     /// Nodes of their own, which start equal.
     pub fn fork(&self) -> Self {
-        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, journals, kubeadm, .. } = &*self.lock();
+        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, journals, kubeadm, kubelets, .. } =
+            &*self.lock();
         let inner = Inner {
             tasks: tasks.clone(),
             faults: faults.clone(),
             durations: durations.clone(),
             answers: answers.clone(),
             silent: silent.clone(),
+            kubelets: kubelets.clone(),
             etcd: etcd.clone(),
             hosts: hosts.clone(),
             keys: keys.clone(),
@@ -262,16 +267,18 @@ impl Nodes for FakeNodes {
             .filter(|asked| last(&asked.instance, &[gone.as_slice(), &joins].concat()).is_some_and(|task| !gone.contains(&task)))
             .chain(&alone)
             .map(|asked| {
-                let ready = if inner.silent.contains(&asked.instance) { "Unknown" } else { "True" };
+                let is_down = inner.silent.contains(&asked.instance) || inner.kubelets.faults.contains_key(&asked.instance);
+                let ready = if is_down { "Unknown" } else { "True" };
                 let unschedulable = last(&asked.instance, &marks).is_some_and(|task| task != NodeTask::Uncordon);
                 serde_json::json!({
-                    "metadata": {"name": asked.instance},
+                    "metadata": {"name": asked.instance, "annotations": inner.kubelets.annotations.get(&asked.instance)},
                     "spec": {"unschedulable": unschedulable},
                     "status": {"conditions": [{"type": "Ready", "status": ready}], "nodeInfo": {"kubeletVersion": version(&asked.instance)}},
                 })
             })
             .collect();
         Ok(match query {
+            Query::Endpoint(_) if inner.kubelets.is_cut_off(&instance) => return Err(made_up(slot, "ask", "i/o timeout")),
             Query::Readyz | Query::Endpoint(_) => "ok".into(),
             Query::Host => {
                 fleet.machines.get(slot).map(|machine| hosts::facts(inner.hosts.get(&instance), machine)).unwrap_or_default()

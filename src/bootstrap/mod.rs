@@ -26,7 +26,7 @@ mod unit;
 
 pub use etcd::{EtcdWork, Saved, Stage};
 #[cfg(any(test, feature = "stand-ins"))]
-pub use fake::FakeNodes;
+pub use fake::{FakeNodes, KubeletFault};
 pub use nodes::SshNodes;
 
 use std::sync::Arc;

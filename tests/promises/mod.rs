@@ -49,6 +49,7 @@ const P19: &str = "P19 credentials that end between two calls";
 
 const P21: &str = "P21 every edit of a spec is refused or safe";
 const P22: &str = "P22 commands in any order, and their advice";
+const P23: &str = "P23 the timer of repair through lasting outages";
 
 /// In virtual time, on one thread.
 fn virtually<T>(work: impl Future<Output = T>) -> T {
@@ -118,6 +119,7 @@ pub fn run() -> ExitCode {
         trials.push(Trial::test(format!("p11 {name}"), move || model::turned(name, before, change, then).end(P11)));
     }
     trials.push(Trial::test("p22", || team::p22().end(P22)));
+    trials.push(Trial::test("p23", || team::p23().end(P23)));
     for (off, lives) in weak::EACH {
         let name = format!("without {off:?}");
         trials.push(Trial::test(name, move || virtually(weak::is_missed(off, lives))));

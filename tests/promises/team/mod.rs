@@ -4,11 +4,14 @@
 //! the reference is a set of rules. A story is a line of text: `KUBEWRIGHT_STORY` replays one, and `KUBEWRIGHT_STORIES=0..500` draws others.
 
 mod advice;
+mod outages;
 mod rules;
 mod steps;
 mod stories;
+mod timer;
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use crate::promises::rig::{Rig, Start};
 use crate::promises::tally::Tally;
@@ -32,6 +35,9 @@ struct Team {
     is_warned: bool,
     /// What the last command printed, unless it was killed.
     last: Option<Ran>,
+    outages: Arc<Mutex<outages::Outages>>,
+    /// What a client has last written to etcd.
+    written: Option<Vec<u8>>,
 }
 
 impl Team {
@@ -44,6 +50,8 @@ impl Team {
             denied: None,
             is_warned: false,
             last: None,
+            outages: Arc::default(),
+            written: None,
         }
     }
 }
@@ -73,16 +81,25 @@ fn shrink(mut steps: Vec<&str>, mut broken: String) -> String {
 }
 
 pub fn p22() -> Tally {
+    play_all(stories::KEPT, stories::draw_story, 6)
+}
+
+pub fn p23() -> Tally {
+    play_all(stories::OUTAGES, stories::draw_outages, 3)
+}
+
+/// `few` is the number of random stories in the small sample.
+fn play_all(kept: &[&str], draw: fn(u64) -> String, few: u64) -> Tally {
     let replayed = std::env::var("KUBEWRIGHT_STORY").ok();
     let stories: Vec<String> = match (&replayed, std::env::var("KUBEWRIGHT_STORIES")) {
         (Some(story), _) => vec![story.clone()],
         (None, Ok(seeds)) => {
             let (from, to) = seeds.split_once("..").expect("KUBEWRIGHT_STORIES is FROM..TO");
-            (from.parse().unwrap()..to.parse().unwrap()).map(stories::draw_story).collect()
+            (from.parse().unwrap()..to.parse().unwrap()).map(draw).collect()
         }
         (None, Err(_)) => {
-            let drawn = (0..if sample::is_few() { 6 } else { 100 }).map(stories::draw_story);
-            stories::KEPT.iter().map(ToString::to_string).chain(drawn).collect()
+            let drawn = (0..if sample::is_few() { few } else { 100 }).map(draw);
+            kept.iter().map(ToString::to_string).chain(drawn).collect()
         }
     };
     let mut tally = Tally::default();
@@ -92,6 +109,7 @@ pub fn p22() -> Tally {
         match play(&steps) {
             Ok(()) => {}
             Err(broken) if replayed.is_some() => tally.violations.push(broken),
+            Err(broken) if kept.contains(&story.as_str()) => tally.violations.push(format!("{broken}\n  story: {story}")),
             Err(broken) => tally.violations.push(shrink(steps, broken)),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kubewright::bootstrap::FakeNodes;
 use kubewright::observed::Instance;
 use kubewright::task::NodeTask;
 
@@ -60,29 +61,12 @@ impl Team {
 
     /// The instance on which the current etcd was initialised.
     fn find_founder(&self) -> Option<String> {
-        self.replay_etcd().0
-    }
-
-    /// The founder and the members.
-    fn replay_etcd(&self) -> (Option<String>, BTreeSet<String>) {
-        let (mut founder, mut members) = (None, BTreeSet::new());
-        for asked in self.rig.world.nodes.inner.asked().into_iter().filter(|asked| asked.succeeded == Some(true)) {
-            match (asked.task, asked.peers.etcd.is_empty()) {
-                // A member's journal skips a second init.
-                (NodeTask::InitEtcd, _) | (NodeTask::Init, true) if !members.contains(&asked.instance) => {
-                    (founder, members) = (Some(asked.instance.clone()), [asked.instance].into());
-                }
-                (NodeTask::JoinEtcd, _) | (NodeTask::JoinControlPlane, true) => drop(members.insert(asked.instance)),
-                (NodeTask::RemoveMember, _) => drop(members.remove(&asked.instance)),
-                _ => {}
-            }
-        }
-        (founder, members)
+        replay_etcd(&self.rig.world.nodes.inner).0
     }
 
     /// All members, and those whose disks exist.
     pub fn count_members(&self) -> (usize, usize) {
-        let (_, members) = self.replay_etcd();
+        let (_, members) = replay_etcd(&self.rig.world.nodes.inner);
         (members.len(), self.list_instances().iter().filter(|one| members.contains(&one.id)).count())
     }
 
@@ -110,4 +94,21 @@ impl Team {
         let journal: serde_json::Value = serde_json::from_slice(journal).unwrap();
         !stored.keys().any(|key| key.contains(journal["snapshot"].as_str().unwrap()))
     }
+}
+
+/// The founder and the members.
+pub fn replay_etcd(nodes: &FakeNodes) -> (Option<String>, BTreeSet<String>) {
+    let (mut founder, mut members) = (None, BTreeSet::new());
+    for asked in nodes.asked().into_iter().filter(|asked| asked.succeeded == Some(true)) {
+        match (asked.task, asked.peers.etcd.is_empty()) {
+            // A member's journal skips a second init.
+            (NodeTask::InitEtcd, _) | (NodeTask::Init, true) if !members.contains(&asked.instance) => {
+                (founder, members) = (Some(asked.instance.clone()), [asked.instance].into());
+            }
+            (NodeTask::JoinEtcd, _) | (NodeTask::JoinControlPlane, true) => drop(members.insert(asked.instance)),
+            (NodeTask::RemoveMember, _) => drop(members.remove(&asked.instance)),
+            _ => {}
+        }
+    }
+    (founder, members)
 }

@@ -11,13 +11,21 @@ use crate::promises::gate::{At, Script};
 use crate::promises::rig::Ended;
 use crate::support::beside::{scaled, with_pod_roles, zoneless};
 use crate::support::racks::rack;
-use crate::support::world::{LARGE, NAME, Ran, SMALL};
+use crate::support::world::{LARGE, NAME, PRIVATE, Ran, SMALL, with_etcd_volume};
 
 const ETCD: &str =
     "[[instance_group]]\nname = 'etcd'\nrole = 'etcd'\ncount = 3\nmachine_type = 't3.medium'\nimage = 'debian-12'\n";
 
 fn spec_of(cluster: &str) -> String {
+    if let Some(cluster) = cluster.strip_suffix(" with volumes") {
+        return with_etcd_volume(&spec_of(cluster));
+    }
+    if let Some((planes, workers)) = cluster.split_once('+') {
+        let spec = LARGE.replace("plane\"\ncount = 3", &format!("plane\"\ncount = {planes}"));
+        return spec.replace("node\"\ncount = 3", &format!("node\"\ncount = {workers}"));
+    }
     match cluster {
+        "private" => PRIVATE.into(),
         "small" => SMALL.into(),
         "large" => LARGE.into(),
         "scaled" => with_pod_roles(&scaled(1, 3), &["one"]),
@@ -49,6 +57,10 @@ impl Team {
             ("move", percent) => self.move_state_and_back(percent.parse().unwrap()).await?,
             ("no", "capacity") => self.lacks_capacity = true,
             ("terminate", role) => self.terminate_one(role),
+            ("outage", _) => self.begin_outage(argument, command),
+            ("timer", runs) => self.run_timer(runs.parse().unwrap()).await?,
+            ("heal", how) => self.end_outages(how == "alone").await?,
+            ("month", _) => self.pass_month().await,
             ("follow", "advice") => self.follow_advice().await?,
             ("lose", "state") => {
                 self.rig.lose(&["state.json"]).await;
@@ -77,8 +89,7 @@ impl Team {
     }
 
     fn find_instance(&self, role: &str) -> Option<String> {
-        let has_role = |one: &Instance| one.tags.get("kubewright.io/role").is_some_and(|has| has == role);
-        self.list_instances().into_iter().find(has_role).map(|one| one.id)
+        self.list_instances().into_iter().find(|one| super::outages::has_role(one, role)).map(|one| one.id)
     }
 
     /// Nobody loses a quorum while another member lives: the machines in memory would answer all the same.
@@ -93,6 +104,7 @@ impl Team {
     pub fn terminate(&self, id: &str) {
         self.rig.world.cloud.plant(&Change::TerminateInstance { instance: Ref::Known(id.into()) }).unwrap();
         self.rig.world.nodes.inner.silence(id);
+        self.outages.lock().unwrap().note_termination(id);
     }
 
     fn fill_in(&self, command: &str) -> String {
@@ -115,7 +127,8 @@ impl Team {
         let (nodes, denied, lacks_capacity) = (self.rig.world.nodes.inner.clone(), self.denied.clone(), self.lacks_capacity);
         let instances = self.list_instances();
         // The call at which a process is killed is never refused.
-        instances.iter().filter(|one| !one.is_stopped()).for_each(|one| nodes.hear(&one.id));
+        self.show_outages(&instances);
+        let outages = self.outages.clone();
         self.rig.world.cloud.fail_with(move |call| {
             if denied.as_ref() == Some(&call.action) {
                 return Some(Fault::refused("AccessDenied", "denied by the story"));
@@ -129,6 +142,9 @@ impl Team {
             };
             if lacks_capacity && needed.is_some_and(|needed| is_scarce(needed)) {
                 return Some(Fault::refused("InsufficientInstanceCapacity", "There is no capacity."));
+            }
+            if let Some(fault) = outages.lock().unwrap().take_call(call.change.as_ref()?, &instances, &nodes) {
+                return Some(fault);
             }
             match call.change.as_ref()? {
                 Change::SetPower { instance, running: true } => nodes.hear(instance.known()?),

@@ -86,3 +86,39 @@ pub fn draw_story(seed: u64) -> String {
     }
     steps.join("; ")
 }
+
+pub const OUTAGES: &[&str] = &[
+    "create small with volumes; month; no capacity; outage vanish control-plane; timer 3; heal alone",
+    "create small with volumes; outage budget node; rolling-update --patch --yes; outage vanish control-plane; heal alone",
+    "create 1+2; outage firewall node; timer 5; heal alone",
+    "create small; outage firewall node; timer 5; heal alone",
+    "create 3+2; no capacity; outage vanish node; timer 3; outage vanish control-plane; timer 1; heal alone",
+    "create 3+1; outage kubelet control-plane; outage kubelet control-plane; timer 5; heal alone",
+    "create large; outage zone node; timer 8; heal alone",
+    "create small; outage retire control-plane; heal alone",
+    "create small with volumes; month; outage break control-plane; timer 8; heal alone",
+    "create small; certs rotate ca --yes; outage vanish node; heal",
+];
+
+/// Three months, each with one outage of up to three faults. All clusters have volumes, because `repair` restores no snapshot.
+pub fn draw_outages(seed: u64) -> String {
+    const CLUSTERS: &[&str] = &["small", "1+2", "large", "3+1", "5+4", "3+20", "private", "zoneless"];
+    const FAULTS: &[&str] = &["hang", "break", "kubelet", "retire", "vanish", "vanish"];
+    const OTHERS: &[&str] =
+        &["no capacity", "outage zone node", "outage firewall node", "outage debug node", "outage vanish bastion"];
+    let below = |step: usize, what: &str, limit: usize| (draw(seed, &[&step.to_string(), what]) * limit as f64) as usize;
+    let pick = |step, what, all: &[&'static str]| all[below(step, what, all.len())];
+    let mut steps = vec![format!("create {} with volumes", pick(0, "cluster", CLUSTERS))];
+    for month in 0..3 {
+        steps.push("month".into());
+        for step in 3 * month..3 * month + 3 {
+            steps.push(match below(step, "kind", 3) {
+                0 => pick(step, "other", OTHERS).to_owned(),
+                _ => format!("outage {} {}", pick(step, "fault", FAULTS), pick(step, "role", &["node", "control-plane"])),
+            });
+            steps.push(format!("timer {}", pick(step, "runs", &["0", "0", "1", "4", "8"])));
+        }
+        steps.push("heal alone".into());
+    }
+    steps.join("; ")
+}
