@@ -41,6 +41,7 @@ pub mod cost;
 pub mod desired;
 pub mod diagnostic;
 pub mod digest;
+pub mod health;
 pub mod import;
 pub mod inspect;
 pub mod kops;

@@ -134,7 +134,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 12] = [
+pub const UPKEEP: [Upkeep; 13] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -150,6 +150,7 @@ pub const UPKEEP: [Upkeep; 12] = [
         Role::serves_api,
     ),
     ("machines report a new kernel also without unattended-upgrades", Role::joins),
+    ("Auto Scaling groups keep machines whose Nodes are cordoned or annotated with skip-repair", Role::serves_api),
 ];
 
 /// How far a machine can be maintained.

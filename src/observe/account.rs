@@ -125,6 +125,7 @@ pub async fn observe(
         launch_templates,
         borrowed,
         hosts: BTreeMap::new(),
+        marks: BTreeMap::new(),
     };
     if let Some(state) = recorded {
         look_closer(cloud, &mut observed, cluster, state).await?;

@@ -79,6 +79,9 @@ pub struct Observed {
     /// By slot, where hosts were asked. Each is among `instances` as well.
     #[serde(skip)]
     pub hosts: BTreeMap<String, SeenHost>,
+    /// By instance, for those that would count as lost without their mark.
+    #[serde(skip)]
+    pub marks: BTreeMap<String, crate::health::Mark>,
 }
 
 impl Observed {

@@ -11,6 +11,7 @@ use crate::change::{Change, Ref};
 use crate::cluster::{Cluster, Platform, Role};
 use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
+use crate::health::is_mass_failure;
 use crate::observed::Instance;
 use crate::observed::InstanceState;
 use crate::plan::ActionId;
@@ -21,15 +22,6 @@ use crate::plan::found::Found;
 use crate::plan::nodes;
 use crate::recorded::NodePhase;
 use crate::task::NodeTask;
-
-/// Percent of a zone's workers from which on the network is suspected rather than they are, and the fewest that this is said of: as
-/// kube-controller-manager stops evicting pods (`--unhealthy-zone-threshold`).
-const SUSPICIOUS: usize = 55;
-const AT_LEAST: usize = 3;
-
-pub fn is_mass_failure(away: usize, all: usize) -> bool {
-    away >= AT_LEAST && away * 100 >= all * SUSPICIOUS
-}
 
 /// What is dead in a cluster, and what a person has to know of it.
 #[derive(Default)]
@@ -75,7 +67,7 @@ impl<'a> Lost<'a> {
         } else {
             lost.workers(found);
         }
-        lost.warn(found, asleep);
+        lost.warn(input, found, asleep);
         lost
     }
 
@@ -162,7 +154,7 @@ impl<'a> Lost<'a> {
     }
 
     /// Warns of machines that nobody replaces, or not yet. `asleep`: the disks of control planes hold all that there is of etcd.
-    fn warn(&mut self, found: &Found<'a>, asleep: bool) {
+    fn warn(&mut self, input: &Input<'a>, found: &Found<'a>, asleep: bool) {
         for (resource, instance) in found.instances.iter().filter_map(|(resource, twins)| Some((resource, *twins.first()?))) {
             let is_replaced = self.planes.iter().any(|dead| dead.instance == instance.id);
             // One sentence is enough for many workers that are away together.
@@ -192,6 +184,8 @@ impl<'a> Lost<'a> {
                 // Never of one that holds a part of etcd: it may be the last one, or that of the quorum.
                 _ => ", or terminate it to have it replaced",
             };
+            let mark = input.observed.marks.get(&instance.id);
+            let otherwise = mark.map_or(otherwise.into(), |mark| format!("; it is not replaced while {}", mark.describe()));
             let name = resource.to_string().replace('/', " ");
             self.warnings.push(format!("{name} ({}) {why}; {mend}{otherwise}", instance.id));
         }

@@ -298,6 +298,7 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
         etcd_volumes: _,
         borrowed: _,
         hosts: _,
+        marks: _,
     } = observed;
     let mut all = BTreeMap::new();
     each(&mut all, "VPC", vpcs);

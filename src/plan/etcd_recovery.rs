@@ -168,11 +168,16 @@ pub(super) fn point_workers(builder: &mut Builder<'_>, first: &Machine) {
     }
 }
 
+/// Terminates the instance, and waits until that has freed its volume.
+pub fn terminate_member(slot: &str, instance: &str) -> Action {
+    let terminate = Change::TerminateInstance { instance: crate::change::Ref::Known(instance.to_owned()) };
+    dead::end(&ResourceId::Instance(slot.to_owned()), instance, vec![Call::Change(terminate)])
+}
+
 /// Before any launch: a new machine may take the same slot.
 pub(super) fn terminate_stranded(builder: &mut Builder<'_>, stranded: &[(&String, &Instance)]) {
     for (slot, instance) in stranded {
-        let terminate = Change::TerminateInstance { instance: crate::change::Ref::Known(instance.id.clone()) };
-        let end = dead::end(&ResourceId::Instance((*slot).clone()), &instance.id, vec![Call::Change(terminate)]);
+        let end = terminate_member(slot, &instance.id);
         builder.members.push(end.id.clone());
         builder.add(Action { reasons: vec!["its etcd member has no quorum; its volume is kept".into()], ..end });
     }

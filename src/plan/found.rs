@@ -96,6 +96,7 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         etcd_volumes: _,
         borrowed: _,
         hosts: _,
+        marks: _,
     } = observed;
     each(vpcs)
         .chain(each(subnets))

@@ -63,7 +63,6 @@ pub use action::{Action, Behind, Call, Capacity, Dead, GroupSummary, PHASES, Pla
 pub use action_id::{ActionId, ActionKind};
 pub use blockers::{Blocker, blockers, foreign_rules};
 pub use builder::Input;
-pub use dead::is_mass_failure;
 pub use deletion::{InUse, delete, going};
 pub use document::{Document, NoPlan};
 pub use drift::Drift;

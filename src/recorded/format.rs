@@ -5,7 +5,10 @@
 use super::State;
 use crate::cluster::Cluster;
 
-/// Release 0.2.0 reads all that this format holds. Format 2 marks the pointer of a moved state, so additions begin at 3.
+/// Release 0.2.0 works with this format. It drops `starting` and `blocked` of a repair, which only guide the next run of 0.3.0.
+/// Later releases refuse an unknown field, so no further one can join this format.
+///
+/// Format 2 marks the pointer of a moved state, so additions begin at 3.
 pub const BASE_FORMAT: u64 = 1;
 
 /// A field or value that earlier releases would misread.

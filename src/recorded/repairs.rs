@@ -21,6 +21,9 @@ pub struct Repairs {
     pub replacements: Vec<Replacement>,
     /// Instances that are left to a person.
     pub given_up: BTreeSet<String>,
+    /// Instances that are being started, until DNS has their new addresses.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub starting: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,9 +39,16 @@ pub struct Replacement {
     /// Attempts that have failed, also those for the machines that this one succeeded.
     pub failures: u32,
     pub successors: BTreeSet<String>,
+    /// When its last run was blocked, and why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocked: Option<(Timestamp, String)>,
 }
 
 impl Repairs {
+    pub fn find_unfinished(&self, instance: &str) -> Option<&Replacement> {
+        self.replacements.iter().find(|one| one.instance == instance && one.finished.is_none())
+    }
+
     /// Takes the place of an earlier record of the same instance.
     pub fn record(&mut self, replacement: Replacement) {
         self.replacements.retain(|other| other.instance != replacement.instance);
@@ -48,17 +58,16 @@ impl Repairs {
 }
 
 impl State {
-    /// The repair that has begun the unfinished recovery of etcd.
-    pub fn unfinished_restore(&self) -> Option<&Replacement> {
-        let recovery = self.etcd_recovery.as_ref().filter(|recovery| matches!(recovery.source, super::EtcdSource::Volumes(_)));
-        recovery.and(self.repairs.replacements.last()).filter(|last| last.finished.is_none())
+    /// Whether the unfinished recovery of etcd is one that `repair` continues.
+    pub fn recovers_from_volumes(&self) -> bool {
+        self.etcd_recovery.as_ref().is_some_and(|recovery| matches!(recovery.source, super::EtcdSource::Volumes(_)))
     }
 
-    /// A repair replaces a machine as `delete instance` does, so any roll that finishes also finishes it.
-    pub fn unfinished_repair(&self) -> Option<&Replacement> {
-        self.repairs
-            .replacements
-            .last()
-            .filter(|last| self.deleting.as_ref().is_some_and(|deleting| deleting.instance == last.instance))
+    /// A replacement that is no longer needed also takes back its request for a roll.
+    pub fn set_repairs(&mut self, repairs: Repairs) {
+        let is_dropped =
+            |instance: &str| self.repairs.find_unfinished(instance).is_some() && repairs.find_unfinished(instance).is_none();
+        self.deleting.take_if(|deleting| is_dropped(&deleting.instance));
+        self.repairs = repairs;
     }
 }

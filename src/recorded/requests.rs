@@ -25,6 +25,11 @@ impl Deleting {
 }
 
 impl Node {
+    /// An update, a roll or an upgrade has begun to work on it.
+    pub fn is_taken_out(&self) -> bool {
+        self.is_out_of_service() || self.upgrade_begun || self.phase >= super::NodePhase::Drained
+    }
+
     /// A roll has begun with it. An update finishes those that are leaving.
     pub fn is_out_of_service(&self) -> bool {
         self.phase != super::NodePhase::Leaving && (self.cordoned || self.withdrawn.is_some())

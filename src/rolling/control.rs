@@ -134,6 +134,15 @@ impl<'a> ControlPlane<'a> {
                 None => self.step(machine, Work::Clear),
             });
         }
+        // etcd takes no new member while another one is unhealthy, so the dead one leaves first.
+        let is_replaced = |other: &Machine| other.is_behind() && other.is_dead(self.view.now);
+        if self.view.launches_first
+            && member.is_none()
+            && self.surplus(machine.group) > 0
+            && self.of(machine.group).any(is_replaced)
+        {
+            return None;
+        }
         if let Some(learner) = members.iter().find(|other| other.learner && Some(*other) != member) {
             return Some(gate::wait_for_learner(self.view, learner));
         }
@@ -185,7 +194,8 @@ impl<'a> ControlPlane<'a> {
             if let Some(wait) = gate::others_are_healthy(self.view, members, Some(target)) {
                 return wait;
             }
-            let first = group.max_surge > 0 && group.refused.is_none() && !target.is_dead(self.view.now);
+            let first =
+                group.max_surge > 0 && group.refused.is_none() && (self.view.launches_first || !target.is_dead(self.view.now));
             if !first {
                 return self.leave(members, target);
             }

@@ -26,6 +26,8 @@ pub struct View {
     pub abort: bool,
     /// Go on although machines that stay were not well when the roll began. Quorum is never given up for it.
     pub force: bool,
+    /// A dead control-plane node keeps its member until its successor is launched: without capacity, its return is the only cure.
+    pub launches_first: bool,
     /// Bring every machine to this version, by its group's [`Group::replace`]; `None`: replace those that are behind.
     pub to: Option<KubernetesVersion>,
     /// The spec has that version already, so the upgrade has to be finished before anything else.

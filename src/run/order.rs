@@ -63,7 +63,7 @@ pub enum Verdict {
     Runs,
     /// The command continues this operation. No later one of [`Operation::ALL`] refuses it, so two never wait for each other.
     Continues,
-    /// An update changes only what the operation may need in order to finish: see `plan/limited.rs`.
+    /// An update changes only what the operation may need in order to finish: see `plan/limited.rs`. A repair begins no roll.
     Limited,
     Refused,
 }
@@ -145,7 +145,7 @@ impl Operation {
                 Unmanage => Verdict::Refused,
                 Trial => Verdict::Refused,
                 AbortTrial => Verdict::Runs,
-                Repair => Verdict::Refused,
+                Repair => Verdict::Runs,
             },
             // Every phase is one in which all API servers read all Secrets.
             Self::KeyRotation => match command {
@@ -154,7 +154,7 @@ impl Operation {
                 ImportSnapshot | Restore | Renew | RotateCa | Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,
                 Trial | AbortTrial => Verdict::Runs,
-                Repair => Verdict::Refused,
+                Repair => Verdict::Runs,
             },
             // The spec has a version that not all machines have.
             Self::Upgrade => match command {
@@ -166,7 +166,7 @@ impl Operation {
                 Unmanage => Verdict::Refused,
                 Trial => Verdict::Continues,
                 AbortTrial => Verdict::Refused,
-                Repair => Verdict::Refused,
+                Repair => Verdict::Limited,
             },
             // An update is how the spec is fixed that the roll has failed with.
             Self::RollingUpdate => match command {
@@ -177,7 +177,7 @@ impl Operation {
                 Unmanage => Verdict::Refused,
                 Trial => Verdict::Refused,
                 AbortTrial => Verdict::Runs,
-                // It continues its own roll, and refuses any other by itself.
+                // It leaves out the machines that the roll works on.
                 Repair => Verdict::Runs,
             },
             // Rolls, upgrades and `bake` refuse by themselves if their machines would lack what is pending.
@@ -187,7 +187,7 @@ impl Operation {
                 Read | Inspect | Roll | Upgrade | Start | Bake | Snapshot | Defrag | ImportSnapshot => Verdict::Runs,
                 Restore | Renew | RotateCa | RotateKey | Delete | Recover | MoveState | Adopt | Unmanage => Verdict::Runs,
                 Trial | AbortTrial => Verdict::Runs,
-                Repair => Verdict::Refused,
+                Repair => Verdict::Runs,
             },
             // It lasts for days. Only `--finish` gives up the way back, and plain kubeadm would not know of the trial.
             Self::Trial => match command {

@@ -25,6 +25,7 @@ ADDRESS = "node-restriction.kubernetes.io/kubewright-address"
 IPV6 = "node-restriction.kubernetes.io/kubewright-ipv6"
 SCALED = "node-restriction.kubernetes.io/kubewright-scaled"
 ZONE = "topology.kubernetes.io/zone"
+CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 CAPACITY_TYPE = "kubewright.io/capacity-type"
 REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
@@ -116,17 +117,31 @@ def approve(api: Api, addresses: dict[str, str]) -> list[str]:
     return done
 
 
-def replaceable(nodes: list[Any], lost: list[str], has_network: bool) -> list[str]:
-    """Leaves out the Nodes of zones that are mostly down, by Kubernetes' own rule: new machines would not help there."""
-    zones = {node["metadata"]["name"]: node["metadata"].get("labels", {}).get(ZONE) for node in nodes}
-    ready = {
-        node["metadata"]["name"]: next((one["status"] for one in node["status"].get("conditions", []) if one["type"] == "Ready"), "")
-        for node in nodes
-    }
-    sizes, down = collections.Counter(zones.values()), collections.Counter(zones[name] for name in zones if ready[name] != "True")
+def is_down(node: Any, has_network: bool) -> bool:
+    ready = next((one["status"] for one in node["status"].get("conditions", []) if one["type"] == "Ready"), "")
     # Without a pod network every Node says False.
-    ill = [name for name in lost if ready.get(name, "True") != "True" and (has_network or ready[name] != "False")]
-    return [name for name in ill if down[zones[name]] < 3 or down[zones[name]] < 0.55 * sizes[zones[name]]]
+    return ready != "True" and (has_network or ready != "False")
+
+
+def is_marked(node: Any) -> bool:
+    is_annotated = "kubewright.io/skip-repair" in node["metadata"].get("annotations", {})
+    return is_annotated or bool(node.get("spec", {}).get("unschedulable"))
+
+
+def is_mass_failure(down: int, size: int) -> bool:
+    return down >= 3 and down * 100 >= size * 55
+
+
+def replaceable(nodes: list[Any], lost: list[str], has_network: bool) -> list[str]:
+    """Leaves out marked Nodes, and those that are down for a common cause. src/health.rs has the same rules."""
+    workers = {node["metadata"]["name"]: node for node in nodes if CONTROL_PLANE not in node["metadata"].get("labels", {})}
+    zones = {name: node["metadata"].get("labels", {}).get(ZONE) for name, node in workers.items()}
+    down = {name for name, node in workers.items() if is_down(node, has_network)}
+    if is_mass_failure(len(down), len(workers)) or len(down) == len(workers) > 1:
+        return []
+    sizes, down_in = collections.Counter(zones.values()), collections.Counter(zones[name] for name in down)
+    unmarked = [name for name in lost if name in down and not is_marked(workers[name])]
+    return [name for name in unmarked if not is_mass_failure(down_in[zones[name]], sizes[zones[name]])]
 
 
 def listed(api: Api, selector: str) -> dict[str, str]:

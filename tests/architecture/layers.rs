@@ -16,14 +16,15 @@ const PURE: &[(&str, &[&str])] = &[
     ("kubeadm", &["cluster", "spec", "inspect", "import", "clean", "diagnostic"]),
     ("desired", &["cluster", "digest"]),
     ("cost.rs", &["cluster", "desired"]),
-    ("observed", &["desired"]),
+    ("health.rs", &[]),
+    ("observed", &["desired", "health"]),
     ("change.rs", &["cluster", "desired"]),
     ("task.rs", &["cluster"]),
     ("task", &["cluster"]),
     ("recorded", &["cluster", "desired", "change", "task"]),
     ("remedy.rs", &[]),
     ("ownership", &[]),
-    ("plan", &["diagnostic", "remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
+    ("plan", &["health", "diagnostic", "remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
     ("rolling", &["diagnostic", "cluster", "desired"]),
 ];
 

@@ -120,7 +120,9 @@ async fn commands_without_a_plan_say_that_the_cluster_is_stopped() {
 #[tokio::test(start_paused = true)]
 async fn a_control_plane_that_is_lost_during_an_operation_gets_its_data_back() {
     let operations = ["CA rotation", "key rotation", "upgrade", "rolling update", "update", "trial"];
-    for (operation, command) in operations.into_iter().flat_map(|one| [(one, "update --yes"), (one, "etcd restore latest --yes")])
+    for (operation, command) in operations
+        .into_iter()
+        .flat_map(|one| ["update --yes", "etcd restore latest --yes", "repair --yes"].map(|command| (one, command)))
     {
         let (world, _) = interrupt_in(World::of(&with_etcd_volume(SMALL)).await, operation).await;
         world.nodes.inner.write_etcd(b"last");

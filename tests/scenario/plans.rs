@@ -153,6 +153,7 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         target_groups: _,
         // Only clusters on hosts have these.
         hosts: _,
+        marks: _,
     } = Observed::default();
     vec![
         ("VPC", |account| account.vpcs.values_mut().for_each(|one| tag(&mut one.seen.tags))),

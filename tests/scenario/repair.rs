@@ -130,6 +130,10 @@ async fn what_needs_a_person_is_left_with_a_command() {
         let world = World::of(spec).await;
         let _ = world.enter("etcd snapshot").await.expect(0);
         slots.iter().for_each(|slot| drop(world.lose(slot, loss)));
+        if words == "etcd has no quorum" {
+            let _ = world.enter(REPAIR).await.expect(0).says(&["Rebooted:"]);
+            pass_minutes(15).await;
+        }
         assert_left(&world, 5, words).await;
     }
     for (is_cordoned, annotation, words) in
@@ -234,4 +238,68 @@ async fn a_node_that_turns_not_ready_during_its_replacement_is_not_waited_for() 
     };
     let (ran, ()) = tokio::join!(world.enter("repair --after 0s --yes"), notice);
     let _ = ran.expect(0).says(&["Replaced:"]).silent_about(&format!("{} to be Ready", WORKERS[0]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_launch_backs_off_holds_up_no_other_machine_and_costs_no_member() {
+    let world = World::of(LARGE).await;
+    let plane = world.lose(PLANES[0], Loss::Unreachable);
+    world
+        .cloud
+        .fail_with(|call| (call.action == "ec2:RunInstances").then(|| Fault::refused("InsufficientInstanceCapacity", "no")));
+    for code in [0, 1, 1] {
+        pass_minutes(40).await;
+        let _ = world.enter(REPAIR).await.expect(code);
+    }
+    assert_left(&world, 5, "wait for the next attempt").await;
+    world.lose(WORKERS[1], Loss::Unreachable);
+    let _ = world.enter(REPAIR).await.expect(5).says(&["Rebooted: nodes", "InsufficientInstanceCapacity"]);
+    assert!(is_live(&world, &plane) && world.nodes.inner.tasks().iter().all(|(task, _)| *task != NodeTask::RemoveMember));
+    world.cloud.fail_with(|_| None);
+    pass_minutes(30).await;
+    let _ = world.enter(REPAIR).await.expect(0).says(&["Replaced: control-plane", "Replaced: nodes"]);
+    let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_control_plane_node_is_replaced_only_after_ec2_has_called_it_dead() {
+    let world = World::of(&with_etcd_volume(SMALL)).await;
+    world.nodes.inner.write_etcd(b"last");
+    world.nodes.inner.silence(&world.instance(PLANES[0]));
+    assert_left(&world, 1, "could not be checked").await;
+    world.lose(PLANES[0], Loss::Unreachable);
+    for step in ["Rebooted:", "Restored from etcd's volume:"] {
+        let _ = world.enter(REPAIR).await.expect(0).says(&[step]);
+        pass_minutes(15).await;
+    }
+    assert_eq!(world.nodes.inner.etcd_data(PLANES[0]), b"last");
+    let _ = world.settled().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_patch_holds_only_its_own_machine() {
+    let world = World::of(LARGE).await;
+    world.nodes.inner.fail_at(NodeTask::Patch, WORKERS[0], "patch", "openssl cannot be installed");
+    let _ = world.enter("rolling-update --patch --instance-group nodes --yes").await.expect(7);
+    for slot in [WORKERS[1], PLANES[1]] {
+        world.lose(slot, Loss::Terminated);
+        let _ = world.enter(REPAIR).await.expect(0).says(&["Replaced:"]);
+        assert!(world.state().is_patching() && world.state().nodes[WORKERS[0]].cordoned);
+    }
+    world.lose(WORKERS[0], Loss::Unreachable);
+    assert_left(&world, 5, "an unfinished operation works on it").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_spares_an_annotated_machine_too() {
+    for (slot, loss) in [(WORKERS[0], Loss::Stopped), (PLANES[1], Loss::Unreachable)] {
+        let world = World::of(LARGE).await;
+        let instance = world.lose(slot, loss);
+        world.nodes.inner.annotate_nodes([instance.clone()], "kubewright.io/skip-repair");
+        let _ = world.enter("update --yes").await.expect(0).says(&["it is not replaced while its Node has the annotation"]);
+        assert!(is_live(&world, &instance));
+        world.nodes.inner.annotate_nodes([], "");
+        let _ = world.enter("update --yes").await.expect(0);
+        assert!(!is_live(&world, &instance));
+    }
 }

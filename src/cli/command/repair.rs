@@ -70,6 +70,7 @@ fn show(session: &Session<'_>, report: &RepairReport) -> Page {
     for finding in &report.done {
         let label = match finding.verdict {
             Verdict::Reboot => "Rebooted",
+            Verdict::Start => "Started",
             Verdict::Restore { .. } => "Restored from etcd's volume",
             _ => "Replaced",
         };
@@ -79,6 +80,7 @@ fn show(session: &Session<'_>, report: &RepairReport) -> Page {
         match &finding.verdict {
             Verdict::Wait { until } => add("Waiting", finding, format!("; it has until {}", until.strftime("%F %H:%M UTC"))),
             Verdict::Reboot => add("To reboot", finding, String::new()),
+            Verdict::Start => add("To start", finding, String::new()),
             Verdict::Replace { .. } => add("To replace", finding, String::new()),
             Verdict::Restore { .. } => add("To restore from etcd's volume", finding, String::new()),
             Verdict::Leave { because, .. } => add("Left", finding, format!("; {because}")),

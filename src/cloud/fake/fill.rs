@@ -21,6 +21,7 @@ impl World {
             etcd_volumes: _,
             borrowed: _,
             hosts: _,
+            marks: _,
             vpcs,
             subnets,
             internet_gateways,

@@ -10,9 +10,10 @@ fn is_read(action: &Value) -> bool {
 
 /// It replaces machines, publishes their addresses and writes the state. It changes no network, security group or role.
 fn is_for_repair(action: &Value) -> bool {
-    const CHANGES: [&str; 12] = [
+    const CHANGES: [&str; 13] = [
         "ec2:RunInstances",
         "ec2:RebootInstances",
+        "ec2:StartInstances",
         "ec2:TerminateInstances",
         "ec2:ModifyInstanceAttribute",
         "ec2:CreateTags",

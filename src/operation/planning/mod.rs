@@ -195,7 +195,8 @@ async fn read(
         };
         env.refuse_contradicted(held, &evidence).await?;
     }
-    Ok(Read { observed, catalogue, errors: vec![], warnings: Vec::from_iter(unasked), newer })
+    let unchecked = Box::pin(api::spare_marked(env, state, &mut observed)).await;
+    Ok(Read { observed, catalogue, errors: vec![], warnings: unasked.into_iter().chain(unchecked).collect(), newer })
 }
 
 /// What a plan is made for.

@@ -73,6 +73,11 @@ impl Rollout {
         }
         self.request.groups = vec![group.name.clone()];
         self.behind = [(instance.clone(), vec!["requested with delete instance".into()])].into();
+        // A machine whose patch has failed may be unfit for pods. One that waits for its replacement can take them again.
+        if self.request.is_repair && state.is_patching() {
+            let others = state.nodes.values().filter(|node| node.cordoned && node.instance != instance);
+            self.held = others.map(|node| node.instance.clone()).collect();
+        }
         self.deleting = Some(crate::recorded::Deleting { slot, instance });
         self.bastions.clear();
         Ok(())

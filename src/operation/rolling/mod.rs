@@ -81,6 +81,8 @@ pub struct RollRequest {
     pub window: Option<std::time::Duration>,
     /// This machine alone, as it was typed.
     pub instance: Option<String>,
+    /// Nobody watches the roll, and it leaves the cordons of an unfinished patch as they are.
+    pub is_repair: bool,
 }
 
 /// What a roll would do.
@@ -154,7 +156,11 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     rollout.add_outdated(env, &state).await?;
     rollout.add_asked(&state)?;
     let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
-    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki: keys, in_place: rollout.is_in_place() });
+    let inputs = Arc::new(NodeInputs {
+        cluster: opened.cluster.clone(),
+        pki: keys,
+        in_place: rollout.is_in_place() || (request.is_repair && state.is_patching()),
+    });
     let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let patches = Box::pin(rollout.survey_patches(&observer, &state)).await?;
     let mut memory = Memory::default();
@@ -269,15 +275,19 @@ async fn rolled(
     losses::of_roll(env, &state, &rollout).await.accept(run.events)?;
     adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
     let pki = pki_of(env, &opened.store, run.lock).await?;
-    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: rollout.is_in_place() });
+    let inputs = Arc::new(NodeInputs {
+        cluster: opened.cluster.clone(),
+        pki,
+        in_place: rollout.is_in_place() || (request.is_repair && state.is_patching()),
+    });
     let observer =
         Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };
     let patches = Box::pin(rollout.survey_patches(&observer, &state)).await?;
     let (begun, images, is_patch) = (env.begin(0), state.images, patches.is_some());
-    let federation = prepared.plan.federation;
+    let (federation, is_repair) = (prepared.plan.federation, request.is_repair);
     let edit = move |state: &mut State| {
         state.record_federation(federation);
-        state.patch_begun = is_patch;
+        state.patch_begun = is_patch || (is_repair && state.is_patching());
         (state.last_run, state.images, state.replacing, state.deleting) = (Some(begun), images, replacing, deleting);
     };
     recorder.update(edit).await?;
@@ -305,7 +315,7 @@ async fn record_end(recorder: &Recorder, outcome: &Outcome, end: &End, groups: B
     let edit = move |state: &mut State| {
         if finished {
             state.replacing.retain(|group, _| !groups.contains(group));
-            (state.deleting, state.patch_begun) = (None, false);
+            (state.deleting, state.patch_begun) = (None, state.is_patching());
         }
         if let Some(run) = &mut state.last_run {
             (run.finished, run.actions_done, run.actions_total) = (finished, Some(done), done);

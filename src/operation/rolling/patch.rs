@@ -7,13 +7,13 @@ use futures::StreamExt as _;
 
 use super::observer::{Observer, is_selected, now};
 use super::{End, Rollout, fetch, run, steps};
-use crate::apply::{Event, Outcome, World, addresses, fleet_of};
+use crate::apply::{Event, Failed, Outcome, World, addresses, fleet_of};
 use crate::cluster::Role;
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Patches, Query};
 use crate::observe::hosts::AT_ONCE;
-use crate::plan::Plan;
+use crate::plan::{Plan, Work};
 use crate::recorded::{Node, State};
 use crate::rolling::Time;
 use crate::run::OperationError;
@@ -114,7 +114,15 @@ pub(super) async fn roll(
         let mut part = rollout.clone();
         part.behind.retain(|instance, _| batch.contains(instance));
         let (outcome, end) = Box::pin(run::roll(&mut part, observer, Arc::clone(world), Arc::clone(&observer.inputs))).await?;
+        let is_drain = |failed: &Failed| matches!(failed.action.work, Work::Node { task: NodeTask::Evict, .. });
+        let has_blocked_drain =
+            matches!(end, End::Blocked(_)) && !outcome.failed.is_empty() && outcome.failed.iter().all(is_drain);
         all.append(outcome);
+        // Nothing was installed on that machine, and its evicted pods may have no other place.
+        if has_blocked_drain {
+            (part.request.abort, part.behind) = (true, BTreeMap::new());
+            all.append(Box::pin(run::roll(&mut part, observer, Arc::clone(world), Arc::clone(&observer.inputs))).await?.0);
+        }
         if end != End::Done {
             return Ok((all, end));
         }

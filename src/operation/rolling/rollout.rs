@@ -33,6 +33,8 @@ pub(super) struct Rollout {
     pub behind: BTreeMap<String, Vec<String>>,
     /// Instances that were stopped when this began: somebody may start them meanwhile.
     pub stopped: BTreeSet<String>,
+    /// In a repair, the instances that an unfinished patch has cordoned.
+    pub held: BTreeSet<String>,
     /// Bastions that need an update. A rolling update does not replace them.
     pub bastions: Vec<String>,
     /// The end of [`RollRequest::window`].
@@ -58,6 +60,7 @@ impl Rollout {
             restarts_once: false,
             behind: BTreeMap::new(),
             stopped: BTreeSet::new(),
+            held: BTreeSet::new(),
             bastions: vec![],
             deleting: None,
             deadline: None,

@@ -237,6 +237,7 @@ pub(super) fn rollout(
         super::refusals::refuse_new_instances(cluster)?;
     }
     Ok(Rollout {
+        held: Default::default(),
         cluster: cluster.clone(),
         request: RollRequest { name: request.name.clone(), force: request.force, ..RollRequest::default() },
         to: Some(to),

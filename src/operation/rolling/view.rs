@@ -44,6 +44,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         groups: groups.collect(),
         abort: rollout.request.abort,
         force: rollout.request.force,
+        launches_first: rollout.request.is_repair,
         to: rollout.to,
         is_registered: state.is_upgrading(),
         downgrading_from: state.downgrading_from,
@@ -186,7 +187,7 @@ fn machine(
             }
         }
     };
-    let ours = node.is_some_and(|node| node.cordoned);
+    let ours = node.is_some_and(|node| node.cordoned) && !rollout.held.contains(instance);
     let marked = its_node.map(|node| node.is_some_and(|node| node.unschedulable));
     let deleted = matches!(its_node, Some(None));
     let cordon = match (marked, ours) {

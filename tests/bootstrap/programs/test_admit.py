@@ -1,6 +1,8 @@
 """Which Nodes a control-plane node labels, deletes and reports, and whose certificates it approves."""
 
 import base64
+import json
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -196,4 +198,18 @@ class LostNodes(Cluster):
         for number, zone in enumerate("aaabcd"):
             self.add_node(f"i-{number}", "False" if zone == "b" else "Unknown", zone)
             self.add_instance(f"i-{number}", held=zone != "c")
+        for name in ("i-a", "i-b", "i-c", "i-d"):
+            self.add_node(name, "True", "e")
         self.assertEqual(self.heal_at(0, 301, has_network=False), ["i-5"])
+
+    def test_the_verdicts_are_those_of_repair(self):
+        for case, lines in json.loads(Path("verdicts.json").read_text()).items():
+            self.nodes, workers = {}, {f"i-{number}": line for number, line in enumerate(lines)}
+            self.add_node("plane", "True", "a")
+            self.nodes["plane"]["metadata"]["labels"][admit.CONTROL_PLANE] = ""
+            for name, line in workers.items():
+                self.add_node(name, "Unknown" if "down" in line else "True", line[0])
+                self.nodes[name]["spec"] = {"unschedulable": "cordoned" in line}
+                self.nodes[name]["metadata"]["annotations"] = {"kubewright.io/skip-repair": ""} if "annotated" in line else {}
+            replaced = [name for name, line in workers.items() if line.endswith("replaced")]
+            self.assertEqual(admit.replaceable(list(self.nodes.values()), list(workers), True), replaced, case)

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::verdicts::{ClusterHealth, Fault, MachineHealth};
-use crate::apply::{NodeInputs, addresses, fleet_of};
+use super::evidence::{ClusterHealth, Fault, MachineHealth};
+use crate::apply::{NodeInputs, addresses, fleet_of, with_scaled};
 use crate::cloud::optional::or_poorer;
 use crate::cluster::{Platform, Quorum, Role};
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
+use crate::health::{Evidence, Mark};
 use crate::inspect::{self, Etcd, Member, Query, SeenNode};
 use crate::observe::unreachable::refuse_blind;
 use crate::observe::{account, scaling};
@@ -39,12 +40,17 @@ pub(super) async fn read_health(
     let mut machines = list_machines(state, &observed);
     for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
         let since = impaired.get(&machine.instance);
+        machine.is_impaired = since.is_some();
         machine.fault = since.map(|since| (Fault::Unhealthy { since: since.parse().ok() }, "fails EC2's status check".into()));
     }
     let pki = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: state.cluster.clone() })?;
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
     let fleet = Arc::new(fleet_of(state, &inputs, &addresses(state, &observed.instances)));
     let has_quorum = ask_cluster(env, opened, &fleet, &mut machines).await?;
+    for machine in machines.iter_mut().filter(|machine| state.nodes.get(&machine.slot).is_some_and(|node| node.is_taken_out())) {
+        machine.mark.take_if(|mark| *mark == Mark::Cordon);
+    }
+    find_cut_off(env, opened, state, &fleet, &mut machines).await?;
     for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
         machine.fault = events.get(&machine.instance).map(|event| (Fault::Retiring, format!("has the scheduled event {event}")));
     }
@@ -52,7 +58,39 @@ pub(super) async fn read_health(
         observed.etcd_volumes = account::etcd_volumes(opened.cloud.as_ref(), Some(state)).await?;
         has_all_writes(state, &observed)
     };
-    Ok((ClusterHealth { machines, has_quorum, is_restorable, now: env.clock.now() }, warning))
+    let can_replace_only_member = has_one_member_with_volume(state, &observed);
+    Ok((ClusterHealth { machines, has_quorum, is_restorable, can_replace_only_member, now: env.clock.now() }, warning))
+}
+
+fn has_one_member_with_volume(state: &State, observed: &Observed) -> bool {
+    let [(_, node)] = state.list_members()[..] else { return false };
+    let instance = observed.instances.iter().find(|one| one.id == node.instance);
+    instance.is_some_and(|instance| observed.etcd_volumes.iter().any(|volume| volume.belongs_to(instance)))
+        && !state.model.groups_of(state.model.etcd_role()).any(|group| group.run_workloads)
+}
+
+/// A Node is not Ready both if its kubelet is dead and if it cannot reach the API. That matters only if no worker is Ready.
+async fn find_cut_off(
+    env: &Env,
+    opened: &Opened,
+    state: &State,
+    fleet: &Fleet,
+    machines: &mut [MachineHealth],
+) -> Result<(), OperationError> {
+    let is_silent = |machine: &MachineHealth| machine.role == Role::Node && machine.find_evidence() == Some(Evidence::Node);
+    if !machines.iter().any(is_silent) || machines.iter().any(|machine| machine.role == Role::Node && machine.works()) {
+        return Ok(());
+    }
+    let mut fleet = fleet.clone();
+    with_scaled(&mut fleet, &scaling::instances(opened.cloud.as_ref(), state).await?);
+    let (ssh, fleet) = (env.nodes(Arc::clone(&opened.cloud)), Arc::new(fleet));
+    let url = format!("https://{}", crate::recipe::kubeadm::control_plane_endpoint(&state.model));
+    // More of them count as a common cause anyway.
+    for machine in machines.iter_mut().filter(|machine| is_silent(machine)).take(3) {
+        let answer = ssh.ask(Query::Endpoint(url.clone()), &machine.slot, Arc::clone(&fleet)).await;
+        machine.is_cut_off = answer.is_err_and(|error| error.is_answer());
+    }
+    Ok(())
 }
 
 /// Whether an update would restore etcd from the volumes of a majority. Nobody's stopped instance is terminated for it.
@@ -82,20 +120,15 @@ fn list_machines(state: &State, observed: &Observed) -> Vec<MachineHealth> {
         let Slot { group, zone, .. } = Slot::read(slot, &state.region)?;
         let role = state.model.group(&group)?.role;
         let fault = judge_instance(instances.get(&node.instance).copied());
-        let machine =
-            MachineHealth { slot: slot.clone(), instance: node.instance.clone(), group, zone, role, fault, opt_out: None };
+        let machine = MachineHealth { fault, ..MachineHealth::new(slot, &node.instance, (&group, &zone), role) };
         (role == Role::Bastion || node.phase >= NodePhase::Serving).then_some(machine)
     });
     let scaled = observed.scaling_groups.iter().flat_map(|group| {
-        group.members.iter().filter(|member| member.serves()).map(|member| MachineHealth {
-            slot: member.id.clone(),
-            instance: member.id.clone(),
-            group: group.instance_group().to_owned(),
-            zone: member.zone.clone(),
-            role: Role::Node,
-            fault: None,
-            opt_out: None,
-        })
+        group
+            .members
+            .iter()
+            .filter(|member| member.serves())
+            .map(|member| MachineHealth::new(&member.id, &member.id, (group.instance_group(), &member.zone), Role::Node))
     });
     counted.chain(scaled).collect()
 }
@@ -178,9 +211,6 @@ fn add_cluster_view(machine: &mut MachineHealth, node: Option<&SeenNode>, member
     let is_deleted = node.is_none() && machine.role.joins() && machine.slot != machine.instance;
     machine.fault =
         machine.fault.take().or(of_node).or(of_member).or(is_deleted.then(|| (Fault::NodeDeleted, "has no Node".into())));
-    machine.opt_out = node.and_then(|node| match (node.skips_repair, node.unschedulable) {
-        (true, _) => Some("its Node has the annotation kubewright.io/skip-repair"),
-        (false, true) => Some("its Node is cordoned"),
-        (false, false) => None,
-    });
+    machine.mark = node.and_then(|node| Mark::find(node.skips_repair, node.unschedulable));
+    machine.votes = member.is_some_and(|member| !member.learner && votes(member));
 }

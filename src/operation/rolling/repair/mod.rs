@@ -2,38 +2,39 @@
 //!
 //! A machine is replaced by the roll of `delete instance`, which applies no plan. So drift stays, and so do machines that need an update.
 
+mod actions;
+mod attempts;
+mod evidence;
+mod guards;
 mod health;
 mod restore;
 mod verdicts;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use super::fetch::end_of;
-use super::{End, RollRequest, Rolled, of, prepare_roll, record_end, refuse_unborn, rolled, run, steps};
-use crate::apply::resume::adopt;
-use crate::apply::{Event, NodeInputs, Outcome, Sink};
+use super::{End, prepare_roll, refuse_unborn};
+use crate::apply::{Event, Outcome, Sink};
 use crate::change::{Change, Ref};
 use crate::cloud::ErrorClass;
 use crate::cluster::Role;
-use crate::desired::ResourceId;
-use crate::operation::planning::{Purpose, make_plan};
-use crate::plan::Plan;
-use crate::recorded::{Deleting, Replacement, State};
+use crate::diagnostic::Diagnostic;
+use crate::recorded::State;
 use crate::remedy::Fact;
-use crate::run::keys::pki_of;
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, Target, open};
 use crate::run::unfinished::refuse_during;
 use crate::run::{Env, Operation, OperationError};
 use crate::store::{Recorder, StoreError};
+use crate::suggestion::Suggest;
+use evidence::ClusterHealth;
 use health::read_health;
-use verdicts::{ClusterHealth, Rules, decide};
 pub use verdicts::{Finding, Verdict};
+use verdicts::{Rules, decide, leave};
 
 #[derive(Default, Serialize)]
 pub struct RepairReport {
@@ -46,7 +47,7 @@ pub struct RepairReport {
     /// Why the control plane does not work, or could not be checked.
     pub control_plane: Option<String>,
     pub warning: Option<String>,
-    /// Of a replacement that did not finish.
+    /// What stopped the first action that did not finish, and the failures of all of them.
     #[serde(skip)]
     pub unfinished: Option<(End, Outcome)>,
     #[serde(skip)]
@@ -69,36 +70,37 @@ impl RepairReport {
 }
 
 fn is_action(finding: &Finding) -> bool {
-    matches!(finding.verdict, Verdict::Reboot | Verdict::Replace { .. } | Verdict::Restore { .. })
+    matches!(finding.verdict, Verdict::Reboot | Verdict::Start | Verdict::Replace { .. } | Verdict::Restore { .. })
 }
 
 fn is_bastion(state: &State, finding: &Finding) -> bool {
     state.model.group(&finding.group).is_some_and(|group| group.role == Role::Bastion)
 }
 
-/// Other machines may be dead too, hence `force`, which never gives up the quorum. A machine that works leaves only a healthy cluster.
-fn request_roll(name: &str, finding: &Finding) -> RollRequest {
-    RollRequest {
-        name: Some(name.to_owned()),
-        instance: Some(finding.instance.clone()),
-        force: !finding.is_retiring,
-        ..RollRequest::default()
+/// A refusal that concerns one machine's replacement. Any other error ends the run.
+fn read_refusal(error: OperationError) -> Result<Diagnostic, OperationError> {
+    match &error {
+        OperationError::Refused(refusals) => refusals.first().cloned().ok_or(error),
+        OperationError::NotApplied { .. } => Ok(Diagnostic::new(error.to_string()).maybe_next(error.next())),
+        _ => Err(error),
     }
 }
 
 async fn open_for_repair(env: &Env, name: &str) -> Result<Opened, OperationError> {
     let opened = open(env, Target { name: Some(name), spec: None, create: false }).await?;
-    if opened.state.unfinished_restore().is_some() {
+    let state = &opened.state;
+    if state.recovers_from_volumes() {
         return Ok(opened);
     }
-    if opened.state.etcd_recovery.is_some() {
-        let refusal = crate::diagnostic::Diagnostic::new("somebody's recovery of the control plane is not finished");
-        return Err(OperationError::Unfinished(refusal.next(crate::suggestion::Suggest::Update.of(name).yes())));
+    if state.etcd_recovery.is_some() {
+        let refusal = Diagnostic::new("somebody's recovery of the control plane is not finished");
+        return Err(OperationError::Unfinished(refusal.next(Suggest::Update.of(name).yes())));
     }
-    refuse_unborn(&opened.state)?;
-    if opened.state.unfinished_repair().is_none() {
-        refuse_during(Operation::RollingUpdate, &opened.store, &opened.state).await?;
+    // The first update works on every machine.
+    if state.applied_model.is_none() {
+        refuse_during(Operation::Update, &opened.store, state).await?;
     }
+    refuse_unborn(state)?;
     Ok(opened)
 }
 
@@ -112,24 +114,44 @@ pub async fn prepare_repair(env: &Env, name: &str, after: SignedDuration) -> Res
     }
     let opened = open_for_repair(env, name).await?;
     let (health, warning) = read_health(env, &opened, &opened.state).await?;
-    let (mut findings, repairs) = decide(&opened.state, &health, Rules { after, may_reboot: true });
-    leave_blocked(env, &opened.state, &mut findings).await?;
+    let (mut findings, repairs) = decide(&opened.state, &health, &Rules { after, denied_reboots: BTreeSet::new() });
+    leave_blocked(env, &opened, &opened.state, &mut findings).await?;
     report.note(&health, findings, warning);
     report.needs_lock = report.has_actions() || repairs != opened.state.repairs;
     Ok(report)
 }
 
 /// Leaves the machines whose roll would be refused, for example for a local PV, up to the first that can be replaced.
-async fn leave_blocked(env: &Env, state: &State, findings: &mut [Finding]) -> Result<(), OperationError> {
+async fn leave_blocked(env: &Env, opened: &Opened, state: &State, findings: &mut [Finding]) -> Result<(), OperationError> {
     for finding in findings.iter_mut().filter(|finding| matches!(finding.verdict, Verdict::Replace { .. })) {
-        if is_bastion(state, finding) || state.unfinished_repair().is_some() {
-            break;
-        }
-        let roll = Box::pin(prepare_roll(env, &request_roll(&state.cluster, finding))).await?;
-        let Some(stop) = roll.end.stop() else { break };
-        finding.verdict = Verdict::Leave { because: stop.what.clone(), next: stop.advice().to_owned() };
+        let Some(stop) = Box::pin(find_obstacle(env, opened, state, finding)).await? else { break };
+        finding.verdict = leave(&stop.what, stop.advice());
     }
     Ok(())
+}
+
+async fn find_obstacle(
+    env: &Env,
+    opened: &Opened,
+    state: &State,
+    finding: &Finding,
+) -> Result<Option<Diagnostic>, OperationError> {
+    if let Some(limit) = &opened.limit {
+        return Ok(Some(limit.refusal.clone()));
+    }
+    // A roll would give the group its new size and machine type.
+    if state.applied_model.as_ref().is_some_and(|applied| applied.group(&finding.group) != state.model.group(&finding.group)) {
+        return Ok(Some(
+            Diagnostic::new("an unfinished update changes its instance group").next(Suggest::Update.of(&state.cluster)),
+        ));
+    }
+    if is_bastion(state, finding) || state.repairs.find_unfinished(&finding.instance).is_some() {
+        return Ok(None);
+    }
+    match prepare_roll(env, &actions::request_roll(&state.cluster, finding)).await {
+        Ok(roll) => Ok(roll.end.stop().cloned()),
+        Err(error) => read_refusal(error).map(Some),
+    }
 }
 
 pub async fn apply_repair(
@@ -156,129 +178,69 @@ async fn repair(run: LockedRun<'_>, mut opened: Opened, after: SignedDuration) -
     let Some(held) = opened.held.take() else { return Err(run.env.unknown(&opened.cluster.name).await?) };
     let recorder = Arc::new(Recorder::new(opened.store.clone(), held));
     let mut report = RepairReport { cluster: opened.cluster.name.clone(), ..RepairReport::default() };
-    let mut rules = Rules { after, may_reboot: true };
+    let mut rules = Rules { after, denied_reboots: BTreeSet::new() };
+    let mut blocked = BTreeMap::<String, Verdict>::new();
     loop {
         let state = recorder.state();
         let (health, warning) = read_health(&run.env, &opened, &state).await?;
-        let (mut findings, repairs) = decide(&state, &health, rules);
+        let (mut findings, repairs) = decide(&state, &health, &rules);
         if repairs != state.repairs {
-            recorder.update(move |state| state.repairs = repairs).await?;
+            recorder.update(move |state| state.set_repairs(repairs)).await?;
         }
         // One action for each machine, so that a run ends.
         findings.retain(|finding| report.done.iter().all(|done| done.instance != finding.instance));
-        leave_blocked(&run.env, &state, &mut findings).await?;
+        for finding in &mut findings {
+            finding.verdict = blocked.get(&finding.instance).unwrap_or(&finding.verdict).clone();
+        }
+        leave_blocked(&run.env, &opened, &state, &mut findings).await?;
         report.note(&health, findings, warning);
         let Some(finding) = report.left.iter().find(|finding| is_action(finding)).cloned() else { return Ok(report) };
         if run.stop.is_cancelled() {
             return Ok(RepairReport { unfinished: Some((End::Stopped, Outcome::default())), ..report });
         }
         (run.events)(Event::Note(format!("{} ({}) {}", finding.slot, finding.instance, finding.why)));
-        if let Verdict::Replace { failures } | Verdict::Restore { failures } = finding.verdict {
-            let (end, outcome) = Box::pin(replace(&run, &mut opened, &recorder, &health, (&finding, failures))).await?;
-            if end != End::Done {
-                return Ok(RepairReport { unfinished: Some((end, outcome)), ..report });
-            }
-        } else if !reboot(&run, &opened, &recorder, &finding.instance).await? {
-            rules.may_reboot = false;
+        let (end, outcome) = if let Verdict::Replace { failures } | Verdict::Restore { failures } = finding.verdict {
+            Box::pin(actions::replace(&run, &mut opened, &recorder, &health, (&finding, failures))).await?
+        } else if finding.verdict == Verdict::Start {
+            Box::pin(actions::start(&run, &mut opened, &recorder, &finding)).await?
+        } else if let Some(end) = reboot(&run, &opened, &recorder, &finding.instance).await? {
+            (end, Outcome::default())
+        } else {
+            rules.denied_reboots.insert(finding.instance);
             continue;
-        }
-        report.done.push(finding);
-    }
-}
-
-/// Returns false if the policy denies it. A run that is killed before the record reboots once more, which harms no dead machine.
-async fn reboot(run: &LockedRun<'_>, opened: &Opened, recorder: &Recorder, instance: &str) -> Result<bool, OperationError> {
-    match opened.cloud.change(&Change::RebootInstance { instance: Ref::Known(instance.to_owned()) }).await {
-        Err(error) if error.class == ErrorClass::Denied => {
-            (run.events)(Event::Note(format!("these credentials may not call {}, so the reboot is skipped", error.action)));
-            return Ok(false);
-        }
-        answer => answer?,
-    };
-    let (instance, now) = (instance.to_owned(), run.env.clock.now());
-    recorder.update(move |state| state.repairs.rebooted.extend([(instance, now)])).await?;
-    Ok(true)
-}
-
-async fn replace(
-    run: &LockedRun<'_>,
-    opened: &mut Opened,
-    recorder: &Arc<Recorder>,
-    before: &ClusterHealth,
-    (finding, failures): (&Finding, u32),
-) -> Result<(End, Outcome), OperationError> {
-    let record = async |replacement: Replacement| recorder.update(move |state| state.repairs.record(replacement)).await;
-    let Finding { slot, instance, group, why, is_retiring, .. } = finding.clone();
-    let state = recorder.state();
-    let begun = state.unfinished_repair().or(state.unfinished_restore()).map_or(before.now, |earlier| earlier.begun);
-    let mut replacement =
-        Replacement { slot, instance, group, why, is_retiring, begun, finished: None, failures, successors: BTreeSet::new() };
-    record(replacement.clone()).await?;
-    let (end, outcome) = if is_bastion(&opened.state, finding) {
-        Box::pin(replace_bastion(run, opened, recorder, finding)).await?
-    } else if matches!(finding.verdict, Verdict::Restore { .. }) {
-        Box::pin(restore::restore_etcd(run, opened, recorder)).await?
-    } else {
-        let request = request_roll(&opened.cluster.name, finding);
-        let Rolled { end, outcome, .. } = Box::pin(rolled(run, &request, opened, recorder)).await?;
-        (end, outcome)
-    };
-    match end {
-        End::Done => {
-            let state = recorder.state();
-            let (after, _) = read_health(&run.env, opened, &state).await?;
-            replacement.successors = find_successors(&state, &replacement, before, after);
-            replacement.finished = Some(run.env.clock.now());
-        }
-        End::Blocked(_) => replacement.failures += 1,
-        End::Stopped => {}
-    }
-    record(replacement).await?;
-    record_end(recorder, &outcome, &end, BTreeSet::new()).await?;
-    Ok((end, outcome))
-}
-
-/// The machines of its group that are new in this run, or that a killed run has launched for it.
-fn find_successors(state: &State, replacement: &Replacement, before: &ClusterHealth, after: ClusterHealth) -> BTreeSet<String> {
-    let known = BTreeSet::from_iter(before.machines.iter().map(|machine| &machine.instance));
-    let created = |slot: &str| state.resources.get(&ResourceId::Instance(slot.into()))?.created.parse::<Timestamp>().ok();
-    let of_group = after.machines.into_iter().filter(|machine| machine.group == replacement.group);
-    let new = of_group.filter(|machine| !known.contains(&machine.instance) || created(&machine.slot) > Some(replacement.begun));
-    new.map(|machine| machine.instance).collect()
-}
-
-/// No roll replaces a bastion. It is terminated, and then gets its own part of an update's plan, with its DNS record.
-async fn replace_bastion(
-    run: &LockedRun<'_>,
-    opened: &mut Opened,
-    recorder: &Arc<Recorder>,
-    finding: &Finding,
-) -> Result<(End, Outcome), OperationError> {
-    let (world, _) = run.settled(opened, recorder).await?;
-    let (deleting, begun) = (Deleting { slot: finding.slot.clone(), instance: finding.instance.clone() }, run.env.begin(0));
-    recorder.update(move |state| (state.deleting, state.last_run) = (Some(deleting), Some(begun))).await?;
-    let pki = pki_of(&run.env, &opened.store, run.lock).await?;
-    let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: false });
-    let (request, resource) = (of(&request_roll(&opened.cluster.name, finding)), ResourceId::Instance(finding.slot.clone()));
-    let mut all = Outcome::default();
-    for launches in [false, true] {
-        let prepared = make_plan(&run.env, opened, &request, Arc::unwrap_or_clone(recorder.state()), Purpose::Roll).await?;
-        if let Some(error) = prepared.plan.errors.first() {
-            return Ok((End::Blocked(error.clone()), all));
-        }
-        adopt(&world, &prepared.observed).await.map_err(OperationError::Unsettled)?;
-        let lives = prepared.observed.instances.iter().any(|one| one.id == finding.instance && one.is_live());
-        let actions = match launches {
-            false => Vec::from_iter(lives.then(|| steps::terminate(&finding.slot, &finding.instance))),
-            true => prepared.plan.select_actions(|action| [&resource, &ResourceId::Records].contains(&&action.resource)),
         };
-        let plan = Plan { actions, ..prepared.plan };
-        let outcome = run.watched(run::tried(&world, Arc::clone(&inputs), &prepared.observed, &plan)).await;
-        let end = end_of(&outcome, |action| format!("{} cannot be replaced", action.resource));
-        all.append(outcome);
-        if end != End::Done {
-            return Ok((end, all));
+        match &end {
+            End::Done => report.done.push(finding),
+            End::Stopped => return Ok(RepairReport { unfinished: Some((end, outcome)), ..report }),
+            End::Blocked(stop) => {
+                blocked.insert(finding.instance, leave(&stop.what, stop.advice()));
+                report.unfinished.get_or_insert((end, Outcome::default())).1.append(outcome);
+            }
         }
     }
-    Ok((End::Done, all))
+}
+
+/// `None`: the policy denies it.
+async fn reboot(
+    run: &LockedRun<'_>,
+    opened: &Opened,
+    recorder: &Recorder,
+    instance: &str,
+) -> Result<Option<End>, OperationError> {
+    let error = opened.cloud.change(&Change::RebootInstance { instance: Ref::Known(instance.to_owned()) }).await.err();
+    // A reboot without an answer may be under way, so the next machine has to wait for it too.
+    if error.as_ref().is_none_or(|error| error.class == ErrorClass::Ambiguous) {
+        let (instance, now) = (instance.to_owned(), run.env.clock.now());
+        recorder.update(move |state| state.repairs.rebooted.extend([(instance, now)])).await?;
+    }
+    Ok(match error {
+        None => Some(End::Done),
+        Some(error) if error.class == ErrorClass::Denied => {
+            (run.events)(Event::Note(format!("these credentials may not call {}, so the reboot is skipped", error.action)));
+            None
+        }
+        Some(error) => Some(End::Blocked(
+            Diagnostic::new(format!("{instance} cannot be rebooted: {error}")).next("run the same command again"),
+        )),
+    })
 }

@@ -1,62 +1,20 @@
 //! What `repair` does about each dead machine. Nobody watches it, so whatever is doubtful is left to a person.
 
+use std::collections::BTreeSet;
+
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
-use crate::cluster::{Platform, Role};
-use crate::plan::is_mass_failure;
+use super::evidence::{ClusterHealth, Fault, MachineHealth};
+use crate::cluster::Role;
 use crate::recorded::{Repairs, Replacement, State};
-use crate::remedy::{self, Fact};
 use crate::suggestion::Suggest;
 
-/// A successor that dies within this time counts as a failed attempt.
-const PROBATION: SignedDuration = SignedDuration::from_hours(1);
-const ATTEMPTS: u32 = 2;
-const GIVEN_UP: &str = "repair has given up after two attempts";
-
-#[derive(Clone, Debug)]
-pub struct MachineHealth {
-    /// The instance id, for a machine of an Auto Scaling group.
-    pub slot: String,
-    pub instance: String,
-    pub group: String,
-    pub zone: String,
-    pub role: Role,
-    /// With the rest of a sentence about the machine.
-    pub fault: Option<(Fault, String)>,
-    /// Why somebody does not want it touched: its Node is cordoned or annotated.
-    pub opt_out: Option<&'static str>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
-    Terminated,
-    StoppedByPerson,
-    StoppedByAws,
-    /// As EC2 or the other nodes see it. That SSH fails proves nothing.
-    Unhealthy {
-        since: Option<Timestamp>,
-    },
-    /// It runs, and its Node was deleted. A reboot would register it without its labels.
-    NodeDeleted,
-    /// It works, and EC2 has scheduled its retirement or stop.
-    Retiring,
-}
-
-pub struct ClusterHealth {
-    pub machines: Vec<MachineHealth>,
-    /// True also means that an API server has listed the Nodes.
-    pub has_quorum: Fact<bool>,
-    /// Most members of etcd are terminated, and its volumes have their writes.
-    pub is_restorable: bool,
-    pub now: Timestamp,
-}
-
-#[derive(Clone, Copy)]
 pub struct Rules {
     /// How long a machine is unhealthy before its reboot, and again before its replacement.
     pub after: SignedDuration,
-    pub may_reboot: bool,
+    /// Instances that the runner's policy does not let it reboot.
+    pub denied_reboots: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -66,6 +24,7 @@ pub enum Verdict {
         until: Timestamp,
     },
     Reboot,
+    Start,
     Replace {
         failures: u32,
     },
@@ -73,7 +32,7 @@ pub enum Verdict {
     Restore {
         failures: u32,
     },
-    /// It needs a person.
+    /// It needs a person, or the end of what blocks it.
     Leave {
         because: String,
         next: String,
@@ -92,173 +51,171 @@ pub struct Finding {
 }
 
 /// The findings in the order of their repair, and what the state has to record of them.
-pub fn decide(state: &State, health: &ClusterHealth, rules: Rules) -> (Vec<Finding>, Repairs) {
+pub fn decide(state: &State, health: &ClusterHealth, rules: &Rules) -> (Vec<Finding>, Repairs) {
     let mut judge = Judge { state, health, rules, repairs: state.repairs.clone() };
-    if let Some(finding) = judge.restore_etcd() {
-        return (vec![finding], judge.repairs);
+    judge.forget_healed();
+    let mut findings = Vec::from_iter(judge.restore_etcd());
+    let is_new = |findings: &[Finding], instance: &str| findings.iter().all(|found| found.instance != instance);
+    for begun in judge.repairs.replacements.clone().into_iter().filter(|begun| begun.finished.is_none()) {
+        if is_new(&findings, &begun.instance) {
+            let verdict = judge.continue_replacement(&begun);
+            let Replacement { slot, instance, group, why, is_retiring, .. } = begun;
+            findings.push(Finding { slot, instance, group, why, is_retiring, verdict });
+        }
     }
-    // The roll may have cordoned or launched machines, so nothing else is judged before it has finished.
-    if let Some(begun) = state.unfinished_repair().cloned() {
-        let role = state.model.group(&begun.group).map_or(Role::Node, |group| group.role);
-        let verdict = judge.require_quorum(role).unwrap_or_else(|| judge.limit_attempts(&begun.instance, role, begun.failures));
-        let Replacement { slot, instance, group, why, is_retiring, .. } = begun;
-        return (vec![Finding { slot, instance, group, why, is_retiring, verdict }], judge.repairs);
+    for machine in &health.machines {
+        let verdict = match &machine.fault {
+            None if judge.repairs.starting.contains(&machine.instance) => Verdict::Start,
+            Some((fault, _)) if is_new(&findings, &machine.instance) => judge.judge_machine(machine, *fault),
+            _ => continue,
+        };
+        findings.push(Finding::new(machine, verdict));
     }
-    let mut faulty = Vec::from_iter(health.machines.iter().filter_map(|machine| Some((machine, machine.fault.as_ref()?))));
-    // Everything is reached through the bastion, and workers need the control plane. What still works comes last.
-    faulty.sort_by_key(|(machine, (fault, _))| {
-        (*fault == Fault::Retiring, machine.role != Role::Bastion, machine.role != Role::Etcd, machine.role == Role::Node)
+    // Everything is reached through the bastion, and workers need the control plane. A terminated member goes before one that may
+    // still vote. What still works comes last.
+    findings.sort_by_cached_key(|finding| {
+        let role = judge.find_role(&finding.group);
+        let exists = health.find(&finding.instance).is_some_and(|machine| !machine.has(Fault::Terminated));
+        (finding.is_retiring, role != Role::Bastion, role != Role::Etcd, role == Role::Node, exists)
     });
-    // Unknown is not healthy.
-    if health.has_quorum == Fact::Known(true) {
-        let is_faulty = |instance: &String| faulty.iter().any(|(machine, _)| machine.instance == *instance);
-        judge.repairs.first_seen.retain(|instance, _| is_faulty(instance));
-        judge.repairs.rebooted.retain(|instance, _| is_faulty(instance));
-        judge.repairs.given_up.retain(is_faulty);
-    }
-    let findings = Vec::from_iter(faulty.into_iter().map(|(machine, (fault, why))| {
-        let verdict = judge.refuse(machine, *fault).unwrap_or_else(|| judge.escalate(machine, *fault));
-        let MachineHealth { slot, instance, group, .. } = machine.clone();
-        Finding { slot, instance, group, why: why.clone(), is_retiring: *fault == Fault::Retiring, verdict }
-    }));
     (findings, judge.repairs)
 }
 
-struct Judge<'a> {
-    state: &'a State,
-    health: &'a ClusterHealth,
-    rules: Rules,
-    repairs: Repairs,
+impl Finding {
+    fn new(machine: &MachineHealth, verdict: Verdict) -> Self {
+        let MachineHealth { slot, instance, group, fault, .. } = machine.clone();
+        let why = fault.map_or_else(|| "was stopped by AWS, and DNS lacks its new address".into(), |(_, why)| why);
+        Self { slot, instance, group, why, is_retiring: machine.has(Fault::Retiring), verdict }
+    }
 }
 
-fn leave(because: &str, next: impl ToString) -> Verdict {
+pub(super) struct Judge<'a> {
+    pub state: &'a State,
+    pub health: &'a ClusterHealth,
+    pub rules: &'a Rules,
+    pub repairs: Repairs,
+}
+
+pub(super) fn leave(because: &str, next: impl ToString) -> Verdict {
     Verdict::Leave { because: because.into(), next: next.to_string() }
 }
 
+pub(super) fn add_time(time: Timestamp, duration: SignedDuration) -> Timestamp {
+    time.checked_add(duration).unwrap_or(Timestamp::MAX)
+}
+
 impl Judge<'_> {
-    fn of_role(&self, role: Role) -> impl Iterator<Item = &MachineHealth> {
-        self.health.machines.iter().filter(move |machine| machine.role == role)
+    pub fn find_role(&self, group: &str) -> Role {
+        self.state.model.group(group).map_or(Role::Node, |group| group.role)
     }
 
-    fn suggest_validate(&self) -> String {
+    pub fn suggest_validate(&self) -> String {
         format!("{} says what to do", Suggest::Validate.of(&self.state.cluster))
     }
 
-    fn suggest_replacement(&self, instance: &str, role: Role) -> String {
-        match role {
-            Role::ControlPlane | Role::Node => Suggest::DeleteInstance.of(&self.state.cluster).operand(instance).into(),
-            Role::Bastion | Role::Etcd => Suggest::Update.of(&self.state.cluster).into(),
+    pub fn suggest_replacement(&self, instance: &str, role: Role) -> String {
+        let is_known =
+            self.health.find(instance).is_some() || self.state.deleting.as_ref().is_some_and(|one| one.names(instance));
+        if role.joins() && is_known && self.health.has_working_api() {
+            Suggest::DeleteInstance.of(&self.state.cluster).operand(instance).into()
+        } else {
+            Suggest::Update.of(&self.state.cluster).into()
         }
     }
 
-    /// Comes before all else but the bastion, through which the new machines are reached.
+    /// Waits only for a bastion, through which the new machines are reached.
     fn restore_etcd(&mut self) -> Option<Finding> {
-        let (role, health) = (self.state.model.etcd_role(), self.health);
-        if self.of_role(Role::Bastion).any(|bastion| !matches!(bastion.fault, None | Some((Fault::Retiring, _)))) {
+        let role = self.state.model.etcd_role();
+        if self.health.lacks_bastion() || !(self.health.is_restorable || self.state.recovers_from_volumes()) {
             return None;
         }
-        let (slot, instance, group, verdict) = match self.state.unfinished_restore().cloned() {
-            Some(Replacement { slot, instance, group, failures, .. }) => {
-                (slot, instance.clone(), group, self.limit_attempts(&instance, role, failures))
-            }
-            None => {
-                let is_lost =
-                    |machine: &&MachineHealth| machine.role == role && matches!(machine.fault, Some((Fault::Terminated, _)));
-                let lost = health.machines.iter().find(is_lost).filter(|_| health.is_restorable)?;
-                (lost.slot.clone(), lost.instance.clone(), lost.group.clone(), self.escalate(lost, Fault::Terminated))
-            }
+        let begun = self.repairs.replacements.iter().rfind(|one| one.finished.is_none() && self.find_role(&one.group) == role);
+        let lost = match begun {
+            Some(begun) => MachineHealth::new(&begun.slot, &begun.instance, (&begun.group, ""), role),
+            None => match self.health.of_role(role).min_by_key(|machine| !machine.has(Fault::Terminated)) {
+                Some(machine) => machine.clone(),
+                // Somebody's update has launched machines in their slots, and none has joined.
+                None => {
+                    let group = &self.state.model.groups_of(role).next()?.name;
+                    MachineHealth::new(group, "no member", (group, ""), role)
+                }
+            },
         };
-        let verdict = match verdict {
-            Verdict::Replace { failures } => Verdict::Restore { failures },
-            _ => leave(GIVEN_UP, format!("find the cause, then:  {}", Suggest::Update.of(&self.state.cluster))),
-        };
-        Some(Finding { slot, instance, group, why: "is terminated, and etcd has no quorum".into(), is_retiring: false, verdict })
+        let verdict = self.limit_attempts(&lost.instance, role, self.health.now, |failures| Verdict::Restore { failures });
+        Some(Finding { why: "is terminated, and etcd has no quorum".into(), ..Finding::new(&lost, verdict) })
     }
 
-    fn refuse(&self, machine: &MachineHealth, fault: Fault) -> Option<Verdict> {
-        match self.state.model.platform {
-            Platform::Ec2(_) => {}
-            Platform::Hosts => return Some(leave("hosts are only reported", self.suggest_validate())),
+    fn judge_machine(&mut self, machine: &MachineHealth, fault: Fault) -> Verdict {
+        if let Some(verdict) = self.revive_control_plane(machine, fault).or_else(|| self.refuse(machine, fault)) {
+            return verdict;
         }
-        if let Some(verdict) = self.require_quorum(machine.role) {
-            return Some(verdict);
-        }
-        let by_hand = || self.suggest_replacement(&machine.instance, machine.role);
-        let works = |other: &MachineHealth| matches!(other.fault, None | Some((Fault::Retiring, _)));
-        let has_peer = self.of_role(machine.role).any(|other| other.instance != machine.instance && works(other));
-        Some(match (fault, machine.opt_out) {
-            (Fault::StoppedByPerson, _) => leave("somebody may want it stopped", format!("start it, or:  {}", by_hand())),
-            (Fault::NodeDeleted, _) => leave("somebody has deleted it", self.suggest_validate()),
-            (_, Some(because)) => leave(because, by_hand()),
-            _ if machine.role.has_static_pods() && !has_peer => leave("no other machine of its role works", by_hand()),
-            (Fault::Unhealthy { .. }, _) if self.fails_with_many(machine) => {
-                leave("most workers are unhealthy, so the cause is probably not in them", self.suggest_validate())
-            }
-            _ => return None,
-        })
-    }
-
-    /// Without its bastion nothing is known of a cluster.
-    fn require_quorum(&self, role: Role) -> Option<Verdict> {
-        let name = &self.state.cluster;
-        let is_left = |machine: &&MachineHealth| !matches!(machine.fault, Some((Fault::Terminated, _)));
-        let members = || self.of_role(self.state.model.etcd_role());
-        let (left, all) = (members().filter(is_left).count(), members().count());
-        match &self.health.has_quorum {
-            _ if role == Role::Bastion => None,
-            Fact::Known(true) => None,
-            Fact::Unknown(why) => Some(leave(&format!("the control plane could not be checked: {why}"), self.suggest_validate())),
-            Fact::Known(false) if left == 0 => Some(leave("no etcd member is left", Suggest::Update.of(name))),
-            // A restore loses writes, so it is advised only if no start or reboot can bring the quorum back.
-            Fact::Known(false) => {
-                let restore = remedy::restore(name, &Fact::Known(left > all / 2));
-                Some(leave("etcd has no quorum", restore.map_or_else(|| self.suggest_validate(), String::from)))
-            }
+        let verdict = self.escalate(machine, fault).unwrap_or_else(|since| {
+            self.limit_attempts(&machine.instance, machine.role, since, |failures| Verdict::Replace { failures })
+        });
+        match verdict {
+            Verdict::Reboot => self.await_turn(machine).or_else(|| self.protect_quorum(machine)).unwrap_or(verdict),
+            Verdict::Replace { .. } => self.await_turn(machine).unwrap_or(verdict),
+            other => other,
         }
     }
 
-    fn fails_with_many(&self, machine: &MachineHealth) -> bool {
-        let is_mass = |zone: Option<&str>| {
-            let workers = || self.of_role(Role::Node).filter(|other| zone.is_none_or(|zone| other.zone == zone));
-            is_mass_failure(
-                workers().filter(|other| matches!(other.fault, Some((Fault::Unhealthy { .. }, _)))).count(),
-                workers().count(),
-            )
+    fn continue_replacement(&mut self, begun: &Replacement) -> Verdict {
+        let (role, health) = (self.find_role(&begun.group), self.health);
+        let faulty = health.find(&begun.instance).and_then(|machine| Some((machine, machine.fault.as_ref()?.0)));
+        let refusal = match faulty {
+            // The roll may have deleted the Node itself.
+            Some((_, Fault::NodeDeleted)) | None => self.require_quorum(role),
+            Some((machine, fault)) => self.revive_control_plane(machine, fault).or_else(|| self.refuse(machine, fault)),
         };
-        machine.role == Role::Node && (is_mass(Some(&machine.zone)) || is_mass(None))
+        refusal
+            .or_else(|| self.back_off(begun))
+            .unwrap_or_else(|| self.limit_attempts(&begun.instance, role, health.now, |failures| Verdict::Replace { failures }))
     }
 
-    /// Waits, reboots, waits, replaces. The first wait also gives EC2's own recovery its time.
-    fn escalate(&mut self, machine: &MachineHealth, fault: Fault) -> Verdict {
+    /// Without an API, only EC2's own evidence counts. A start and a reboot keep the disks, so they need no quorum.
+    fn revive_control_plane(&mut self, machine: &MachineHealth, fault: Fault) -> Option<Verdict> {
+        if self.health.has_working_api() || !machine.role.has_static_pods() {
+            return None;
+        }
+        if fault == Fault::StoppedByAws {
+            return Some(Verdict::Start);
+        }
+        if !machine.is_impaired {
+            return None;
+        }
+        let since = match self.escalate(machine, fault) {
+            Ok(verdict) => return Some(verdict),
+            Err(since) => since,
+        };
+        // In a zone that is down, no successor could read the volume.
+        let fails_alone =
+            self.health.machines.iter().filter(|other| other.zone == machine.zone && other.is_impaired).count() == 1;
+        let is_only_member = self.health.can_replace_only_member && machine.role == self.state.model.etcd_role();
+        (is_only_member && fails_alone && !self.health.lacks_bastion())
+            .then(|| self.limit_attempts(&machine.instance, machine.role, since, |failures| Verdict::Restore { failures }))
+    }
+
+    /// Waits, reboots and waits. The first wait also gives EC2's own recovery its time.
+    /// The error means that the machine is lost, and has the time at which its fault began.
+    fn escalate(&mut self, machine: &MachineHealth, fault: Fault) -> Result<Verdict, Timestamp> {
         let (now, instance) = (self.health.now, &machine.instance);
-        let later = |time: Timestamp| time.checked_add(self.rules.after).unwrap_or(Timestamp::MAX);
         let since = match fault {
             Fault::Unhealthy { since: Some(since) } => since,
             Fault::Unhealthy { since: None } | Fault::StoppedByAws => {
                 *self.repairs.first_seen.entry(instance.clone()).or_insert(now)
             }
-            Fault::Terminated | Fault::Retiring | Fault::StoppedByPerson | Fault::NodeDeleted => now,
+            Fault::Terminated | Fault::Retiring | Fault::StoppedByPerson | Fault::NodeDeleted => return Err(now),
         };
         // A fault that began long after the reboot is a new one.
-        let rebooted = self.repairs.rebooted.get(instance).copied().filter(|rebooted| since <= later(*rebooted));
-        let until = later(rebooted.map_or(since, |rebooted| rebooted.max(since)));
-        match fault {
-            Fault::Unhealthy { .. } | Fault::StoppedByAws if now < until => return Verdict::Wait { until },
-            Fault::Unhealthy { .. } if rebooted.is_none() && self.rules.may_reboot => return Verdict::Reboot,
-            _ => {}
+        let rebooted =
+            self.repairs.rebooted.get(instance).copied().filter(|rebooted| since <= add_time(*rebooted, self.rules.after));
+        let until = add_time(rebooted.map_or(since, |rebooted| rebooted.max(since)), self.rules.after);
+        if now < until {
+            Ok(Verdict::Wait { until })
+        } else if fault != Fault::StoppedByAws && rebooted.is_none() && !self.rules.denied_reboots.contains(instance) {
+            Ok(Verdict::Reboot)
+        } else {
+            Err(since)
         }
-        let earlier = self.repairs.replacements.iter().rfind(|earlier| earlier.successors.contains(instance));
-        let failed =
-            earlier.filter(|earlier| earlier.finished.is_some_and(|finished| since.duration_since(finished) < PROBATION));
-        self.limit_attempts(instance, machine.role, failed.map_or(0, |earlier| earlier.failures.saturating_add(1)))
-    }
-
-    fn limit_attempts(&mut self, instance: &str, role: Role, failures: u32) -> Verdict {
-        if failures < ATTEMPTS && !self.repairs.given_up.contains(instance) {
-            return Verdict::Replace { failures };
-        }
-        self.repairs.given_up.insert(instance.to_owned());
-        let next = format!("find the cause, then:  {}", self.suggest_replacement(instance, role));
-        leave(GIVEN_UP, next)
     }
 }
