@@ -160,8 +160,10 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
             "only a spec is printed as TOML, by `create cluster --dry-run`, `get spec` and `import`".into(),
         ));
     }
-    if session.global.output == args::Output::Prometheus && !matches!(command, Command::Status(_) | Command::Validate(_)) {
-        return Err(Refusal::Usage("only `status` and `validate` print metrics".into()));
+    if session.global.output == args::Output::Prometheus
+        && !matches!(command, Command::Status(_) | Command::Validate(_) | Command::Repair(_))
+    {
+        return Err(Refusal::Usage("only `status`, `validate` and `repair` print metrics".into()));
     }
     if !matches!(command, Command::Schema { .. } | Command::Completion { .. } | Command::Version) {
         session.mention_kops_store();

@@ -15,9 +15,13 @@ async fn with_snapshot() -> World {
     world
 }
 
-/// Returns the samples of both commands. Exactly these alerts fire if they stay so for 50 minutes, this many days later.
+/// Returns the samples of all commands. Exactly these alerts fire if they stay so for 50 minutes, this many days later.
 async fn export(world: &World, case: &str, days: i64, alerts: &[&str]) -> String {
-    let outputs = [world.enter("status -o prometheus").await.out, world.enter("validate -o prometheus").await.out];
+    let outputs = [
+        world.enter("status -o prometheus").await.out,
+        world.enter("validate -o prometheus").await.out,
+        world.enter("repair -o prometheus").await.out,
+    ];
     let samples = Vec::from_iter(outputs.iter().flat_map(|text| text.lines()).filter(|line| !line.starts_with('#')));
     // promtool's clock starts at 0.
     let shift = (world.clock.now().as_second() + days * 86_400) as f64;
@@ -26,13 +30,20 @@ async fn export(world: &World, case: &str, days: i64, alerts: &[&str]) -> String
         let value = value.parse::<f64>().unwrap() - if series.contains("_timestamp_") { shift } else { 0.0 };
         json!({"series": series, "values": format!("{value}+0x60")})
     }));
-    let expected =
-        Vec::from_iter(alerts.iter().map(|name| json!({"labels": format!("{{alertname=\"Kubewright{name}\"}}"), "value": 1})));
-    let check =
-        json!({"expr": "group by (alertname) (ALERTS{alertstate=\"firing\"})", "eval_time": "50m", "exp_samples": expected});
+    let expected = Vec::from_iter(alerts.iter().map(|name| {
+        let row = include_str!("../../docs/alerts.md").lines().find(|row| row.contains(&format!("[Kubewright{name}]"))).unwrap();
+        let severity = row.split(" | ").nth(2).unwrap();
+        json!({"labels": format!("{{alertname=\"Kubewright{name}\",severity=\"{severity}\"}}"), "value": 1})
+    }));
+    let check = json!({"expr": "group by (alertname, severity) (ALERTS{alertstate=\"firing\"})", "eval_time": "50m", "exp_samples": expected});
     let test = json!({"rule_files": [RULES], "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [check]}]});
     if let Ok(directory) = std::env::var("KUBEWRIGHT_RENDERED") {
-        for (ending, text) in [("status.prom", &outputs[0]), ("validate.prom", &outputs[1]), ("alerts.json", &test.to_string())] {
+        for (ending, text) in [
+            ("status.prom", &outputs[0]),
+            ("validate.prom", &outputs[1]),
+            ("repair.prom", &outputs[2]),
+            ("alerts.json", &test.to_string()),
+        ] {
             std::fs::write(format!("{directory}/{case}.{ending}"), text).unwrap();
         }
     }
@@ -60,7 +71,7 @@ async fn a_dead_machine_and_a_repair_that_gave_up_are_counted() {
         world.lose(world.state().nodes.keys().next_back().unwrap(), Loss::Terminated);
         let _ = world.enter("repair --yes").await;
     }
-    let samples = export(&world, "dead", 0, &["MachineDead", "ClusterInvalid", "RepairGaveUp"]).await;
+    let samples = export(&world, "dead", 0, &["MachineDead", "ClusterInvalid", "RepairGaveUp", "RepairBlocked"]).await;
     assert!(samples.contains("repairs_given_up{} 1") && samples.contains("machines_in_service{,group=\"nodes\"} 0"), "{samples}");
 }
 
@@ -78,5 +89,40 @@ async fn what_is_unknown_has_no_sample() {
     world.nodes.inner.silence(&world.instance(PLANE));
     let samples = export(&world, "unknown", 0, &["CannotCheck"]).await;
     assert!(samples.contains("run_complete{,command=\"validate\"} 0"), "{samples}");
-    assert!(!samples.contains("node_ready") && !samples.contains("validation_problems"), "{samples}");
+    assert!(
+        !samples.contains("api_up") && !samples.contains("node_ready") && !samples.contains("validation_problems"),
+        "{samples}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_api_is_critical_also_while_its_instance_runs() {
+    for case in ["hung", "dead-etcd"] {
+        let world = with_snapshot().await;
+        if case == "hung" {
+            world.lose(PLANE, Loss::Unreachable);
+        } else {
+            [Query::Readyz, Query::Etcd]
+                .into_iter()
+                .for_each(|query| world.nodes.inner.answer(query, PLANE, Err("connection refused")));
+        }
+        let samples = export(&world, case, 0, &["ApiDown", "ClusterInvalid", "CannotCheck"]).await;
+        assert!(samples.contains("api_up{} 0"), "{samples}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ready_node_that_evicts_pods_fails_the_validation() {
+    for pressure in ["DiskPressure", "MemoryPressure", "PIDPressure"] {
+        let world = with_snapshot().await;
+        let conditions = ["Ready", pressure].map(|kind| json!({"type": kind, "status": "True"}));
+        let nodes = world
+            .state()
+            .nodes
+            .into_values()
+            .map(|node| json!({"metadata": {"name": node.instance}, "status": {"conditions": conditions}}));
+        world.nodes.inner.answer(Query::Nodes, PLANE, Ok(&json!({"items": Vec::from_iter(nodes)}).to_string()));
+        let _ = world.enter("validate").await.expect(1).says(&[pressure, "evicts pods"]);
+        export(&world, pressure, 0, &["NodePressure", "ClusterInvalid"]).await;
+    }
 }

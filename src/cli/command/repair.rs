@@ -3,7 +3,7 @@
 use jiff::SignedDuration;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::args::{RepairArgs, cluster_in};
+use crate::cli::args::{Output, RepairArgs, cluster_in};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::rolling::{ended, planned};
 use crate::cli::progress::Progress;
@@ -33,7 +33,11 @@ pub async fn run(session: &Session<'_>, args: RepairArgs) -> Result<u8, Refusal>
     } else {
         prepare_repair(&env, &name, after).await?
     };
-    session.show(&report, || show(session, &report))?;
+    session.show_or_export(&report, || show(session, &report))?;
+    // The timer's journal has to say what was done.
+    if session.global.output == Output::Prometheus {
+        session.ui.status(&show(session, &report));
+    }
     report.warning.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
     if let Some((end, outcome)) = &report.unfinished {
         session.ui.status(&outcome::failures(outcome, session.ui.width()));

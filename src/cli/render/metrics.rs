@@ -1,12 +1,13 @@
 //! `-o prometheus`. What is unknown has no sample, so that no alert takes it for broken, and no graph for fine.
 //!
-//! The node exporter refuses a series that two of its files have, so the two commands share none.
+//! The node exporter refuses a series that two of its files have, so the commands share none.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use prometheus::{GaugeVec, Opts, Registry, Result, TextEncoder};
 
+use crate::operation::repair::{RepairReport, Verdict};
 use crate::operation::{NodeRow, Status, Validation};
 
 pub trait Measured {
@@ -123,6 +124,10 @@ impl Measured for Validation {
             "Checks that have failed.",
             self.is_complete().then_some(self.problems.len() as f64),
         )?;
+        gauges.add_one("api_up", "Whether an API server is ready, which needs etcd's quorum.", self.is_api_up.map(f64::from))?;
+        let ready = self.nodes.iter().filter(|row| row.ready);
+        let pressure = ready.map(|row| ([row.slot.as_str()], (!row.pressure.is_empty()).into()));
+        gauges.add(("node_pressure", "Whether the Node lacks disk space, memory or process ids."), ["machine"], pressure)?;
         let known = self.nodes.iter().filter(|row| row.ready || row.message != NodeRow::UNKNOWN);
         let nodes = known.map(|row| ([row.slot.as_str(), row.role.as_str()], row.ready.into()));
         gauges.add(("node_ready", "Whether the machine's Node is Ready."), ["machine", "role"], nodes)?;
@@ -141,5 +146,35 @@ impl Measured for Validation {
             self.etcd_quota.map(|quota| quota as f64),
         )?;
         gauges.add_one("etcd_full", "Whether etcd has the alarm NOSPACE.", space.map(|space| space.is_full.into()))
+    }
+}
+
+impl Measured for RepairReport {
+    const COMMAND: &str = "repair";
+
+    fn cluster(&self) -> &str {
+        &self.cluster
+    }
+
+    /// Another run's lock is no failure to read.
+    fn is_complete(&self) -> bool {
+        self.control_plane.is_none() && self.warning.is_none()
+    }
+
+    fn add_gauges(&self, gauges: &Gauges) -> Result<()> {
+        if self.locked_by.is_some() {
+            return Ok(());
+        }
+        gauges.add_one(
+            "repair_actions",
+            "Machines that the run has rebooted, started or replaced.",
+            Some(self.done.len() as f64),
+        )?;
+        let blocked = self.left.iter().filter(|finding| matches!(finding.verdict, Verdict::Leave { .. })).count();
+        gauges.add_one(
+            "repairs_blocked",
+            "Dead machines that the run could not repair, or has left to a person.",
+            Some(blocked as f64),
+        )
     }
 }

@@ -55,6 +55,12 @@ pub fn warn_of_nodes(seen: &[SeenNode], rows: &[NodeRow]) -> Vec<String> {
     seen.iter().filter_map(warn).collect()
 }
 
+/// Such a Node stays Ready.
+pub fn diagnose_pressure(row: &NodeRow) -> Option<Diagnostic> {
+    let what = format!("node {} ({}) has {}, so it evicts pods", row.slot, row.instance, row.pressure.join(" and "));
+    (!row.pressure.is_empty()).then(|| Diagnostic::new(what).next(format!("kubectl describe node {}", row.node())))
+}
+
 impl Seen<'_> {
     fn row(&self, node: &str) -> Option<&NodeRow> {
         self.rows.iter().find(|row| row.node() == node)

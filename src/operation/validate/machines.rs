@@ -134,6 +134,7 @@ impl Examination<'_> {
             cluster: self.state.cluster.clone(),
             problems: vec![Diagnostic::new(format!("SSH reaches no control-plane node: {why}")).next(next)],
             is_unknown: true,
+            is_api_up: None,
             warnings: vec![],
             nodes: self.rows(None),
             waits_for_network: false,
@@ -142,5 +143,15 @@ impl Examination<'_> {
             etcd_quota: None,
             ways: None,
         })
+    }
+
+    /// Given that no API server is ready: whether EC2 calls each control-plane node dead that could not be asked.
+    pub(super) async fn is_api_down(&self, unasked: &BTreeMap<String, String>) -> bool {
+        for machine in unasked.keys().filter(|slot| self.runs(slot)).filter_map(|slot| self.fleet.machines.get(slot)) {
+            if self.fails_status_check(&machine.instance).await != Fact::Known(true) {
+                return false;
+            }
+        }
+        true
     }
 }

@@ -50,6 +50,9 @@ pub struct Validation {
     /// No control-plane node could be asked, although their machines run: the problems say nothing of Kubernetes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_unknown: bool,
+    /// Whether an API server is ready. `None`: none said so, and one that may run could not be asked.
+    #[serde(skip)]
+    pub is_api_up: Option<bool>,
     /// What does not keep the cluster from working.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -79,6 +82,9 @@ pub struct NodeRow {
     pub version: String,
     /// What Kubernetes says of a node that is not Ready.
     pub message: String,
+    /// Conditions such as DiskPressure, under which the kubelet evicts pods.
+    #[serde(skip)]
+    pub pressure: Vec<String>,
     /// Why it does not work, as its machine tells it.
     pub cause: Option<String>,
     /// What its machine said, where it was asked.
@@ -266,6 +272,7 @@ impl Examination<'_> {
             cluster,
             problems,
             is_unknown: false,
+            is_api_up: if answering.is_empty() { self.is_api_down(&unasked).await.then_some(false) } else { Some(true) },
             warnings,
             nodes: rows,
             waits_for_network,
@@ -324,7 +331,7 @@ impl Examination<'_> {
         let next = fixes.get(&row.slot).cloned().flatten();
         let why = row.cause.as_ref().unwrap_or(&row.message);
         let what = match (row.ready, &row.cause) {
-            (true, None) => return None,
+            (true, None) => return findings::diagnose_pressure(row),
             (true, Some(_)) => format!("node {} ({}) is about to be NotReady: {why}", row.slot, row.instance),
             (false, _) => format!("node {} ({}) is not Ready: {why}", row.slot, row.instance),
         };
@@ -350,6 +357,7 @@ impl Examination<'_> {
                 version: node.map(|node| node.version.clone()).unwrap_or_default(),
                 message: node
                     .map_or_else(|| if seen.is_some() { NodeRow::UNREGISTERED } else { NodeRow::UNKNOWN }.into(), message),
+                pressure: node.map(|node| node.pressure.clone()).unwrap_or_default(),
                 cause: None,
                 look: None,
                 ssh: self.nodes.way_to(&self.fleet, machine),

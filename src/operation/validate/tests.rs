@@ -15,6 +15,7 @@ fn row(slot: &str, instance: &str, role: &str) -> NodeRow {
         ready: true,
         version: "v1.34.2".into(),
         message: String::new(),
+        pressure: vec![],
         cause: None,
         look: None,
         ssh: "ssh admin@198.51.100.7".into(),
