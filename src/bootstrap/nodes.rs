@@ -1,5 +1,6 @@
 //! The real [`Nodes`]: finds out how to reach a machine, and runs a task's steps on it.
 
+mod bastions;
 mod bundles;
 mod logins;
 mod proxy_command;
@@ -55,6 +56,8 @@ pub struct SshNodes {
     host_keys: Mutex<BTreeMap<String, Vec<String>>>,
     /// Where bastions answer, by public and private address.
     doors: Mutex<BTreeMap<(String, String), Address>>,
+    /// For a list of bastions, the index of the one that has answered.
+    bastions: Mutex<BTreeMap<Vec<String>, Arc<OnceCell<usize>>>>,
     learning: tokio::sync::Mutex<()>,
     permits: [Arc<Semaphore>; 3],
     /// Counts the tasks that ask a control plane.
@@ -80,6 +83,7 @@ impl SshNodes {
             lines: Mutex::default(),
             host_keys: Mutex::default(),
             doors: Mutex::default(),
+            bastions: Mutex::default(),
             learning: tokio::sync::Mutex::default(),
             permits: std::array::from_fn(|_| Arc::new(Semaphore::new(THROUGH_BASTION))),
             asked: AtomicUsize::new(0),
@@ -121,7 +125,7 @@ impl SshNodes {
                 .clone());
         }
         let group = fleet.group_of(machine).ok_or_else(|| Failure::plain(format!("no instance group `{}`", machine.group)))?;
-        let bastion = fleet.bastion_of(machine);
+        let bastion = self.choose_bastion(fleet, machine).await;
         let mut target = self.target(fleet, machine, bastion.is_some(), events, true).await?;
         if let Some(bastion) = bastion {
             let mut jump = self.target(fleet, bastion, false, events, false).await?;

@@ -147,11 +147,16 @@ impl Fleet {
         users
     }
 
-    /// The bastion through which a machine is reached.
-    pub fn bastion_of(&self, machine: &Machine) -> Option<&Machine> {
+    /// The bastions through which a machine can be reached.
+    pub fn list_bastions(&self, machine: &Machine) -> impl Iterator<Item = &Machine> + use<'_> {
         let is_bastion = |machine: &Machine| self.group_of(machine).is_some_and(|group| group.role == Role::Bastion);
+        let needs_one = !is_bastion(machine);
+        self.machines.values().filter(move |other| needs_one && is_bastion(other))
+    }
+
+    /// The bastion that is tried first.
+    pub fn bastion_of(&self, machine: &Machine) -> Option<&Machine> {
         // One that replaces another may still boot.
-        let bastions = self.machines.values().filter(|other| is_bastion(other) && !is_bastion(machine));
-        bastions.min_by_key(|bastion| bastion.host_keys.is_empty())
+        self.list_bastions(machine).min_by_key(|bastion| bastion.host_keys.is_empty())
     }
 }

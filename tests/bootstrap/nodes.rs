@@ -235,6 +235,23 @@ async fn a_private_machine_is_reached_through_the_bastion() {
 }
 
 #[tokio::test]
+async fn whichever_bastion_is_down_the_other_one_is_used() {
+    let site = Site::new();
+    let mut spec = site.spec.clone();
+    spec.groups.push(bastions());
+    for [first, second] in [["127.0.0.2", "127.0.0.1"], ["127.0.0.1", "127.0.0.2"]] {
+        let machines =
+            [site.machine(), machine("bastion-1", "bastion", "i-0b", first), machine("bastion-2", "bastion", "i-0c", second)];
+        let machines = machines.map(|machine| Machine { host_keys: vec![site.sshd.host_key("ed25519")], ..machine });
+        let nodes = SshNodes::new(Arc::new(Console(None)), Arc::new(SystemClock), Arc::new(RandomIds));
+        let all = fleet(&spec, &site.pki, &machines, &[]);
+        assert_eq!(nodes.login_to("cp-1", all.clone()).await.unwrap().through.unwrap().address.to_string(), "127.0.0.1");
+        let error = nodes.run(NodeTask::Prepare, "cp-1", all, Told::default().events()).await.unwrap_err();
+        assert_eq!(error.step, "facts", "{error:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_bastion_is_reached_at_its_public_address_or_else_the_private_one_and_the_command_to_paste_has_the_one_that_answered() {
     let site = Site::new();
     let mut spec = site.spec.clone();

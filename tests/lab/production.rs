@@ -113,7 +113,8 @@ fn try_restore(cluster: &Cluster<'_>) {
 
 fn assert_is_private_and_balanced(cluster: &Cluster<'_>) {
     let public = "Reservations[].Instances[?PublicIpAddress].Tags[][] | [?Key=='kubewright.io/role'].Value";
-    assert_eq!(aws(cluster.lab, &["ec2", "describe-instances", "--query", public]), "bastion");
+    let roles = aws(cluster.lab, &["ec2", "describe-instances", "--query", public]);
+    assert_eq!(Vec::from_iter(roles.split_whitespace()), ["bastion"; 2]);
     let group = aws(cluster.lab, &["elbv2", "describe-target-groups", "--query", "TargetGroups[0].TargetGroupArn"]);
     let states = "TargetHealthDescriptions[].TargetHealth.State";
     let health = aws(cluster.lab, &["elbv2", "describe-target-health", "--target-group-arn", &group, "--query", states]);
