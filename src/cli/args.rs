@@ -74,7 +74,7 @@ pub struct Global {
     /// Wait this long for a lock that another run holds
     #[arg(long, global = true, value_name = "DURATION", value_parser = duration)]
     pub lock_wait: Option<Duration>,
-    /// Output format; wide is a table with more columns, toml is for specs, and prometheus for `status` and `validate`
+    /// Output format; wide is a table with more columns, toml is for specs, and prometheus for `status`, `validate` and `repair`
     #[arg(short, long, global = true, value_enum, default_value_t, value_name = "FORM")]
     pub output: Output,
     /// When to use color

@@ -9,7 +9,7 @@ use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::pki::Pki;
 use crate::recipe::{Launcher, pack_cas, user_data_for};
-use crate::run::keys::stored_pki;
+use crate::run::keys::require_pki;
 use crate::run::{Env, OperationError};
 
 pub(super) struct Launched {
@@ -49,7 +49,7 @@ pub(super) async fn launched(env: &Env, name: &str, group: &str, launcher: Launc
         let next = format!("aws ec2 modify-subnet-attribute --subnet-id {subnet} --assign-ipv6-address-on-creation");
         return Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
     }
-    let pki = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.to_owned() })?;
+    let pki = require_pki(&store, &held.state).await?;
     template.user_data = complete_user_data(&cluster, &group, launcher, &pki)?;
     Ok(Launched { cluster, group, template, subnets, bootstrap_data: held.state.bootstrap_data.clone().map(String::from) })
 }

@@ -12,7 +12,7 @@ use crate::desired::{ResourceId, balancer, tags};
 use crate::observe::{account, scaling};
 use crate::pki::{self, Holder, Pki};
 use crate::recorded::{NodePhase, State};
-use crate::run::keys::stored_pki;
+use crate::run::keys::{require_pki, stored_pki};
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::clusters as names;
@@ -219,7 +219,7 @@ impl Access {
 pub async fn kubeconfig(env: &Env, name: Option<&str>, holder: &Holder) -> Result<Access, OperationError> {
     let name = env.name(name).await?;
     let (store, held) = env.held(&name).await?;
-    let keys = stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.clone() })?;
+    let keys = require_pki(&store, &held.state).await?;
     let model = &held.state.model;
     let Server { api, port, instead } = find_server(env, &held.state, &keys).await?;
     let server = pki::Server { name: &api, port, address: instead.as_ref().map(|(_, address)| address.as_str()) };
@@ -274,7 +274,8 @@ pub struct Credential {
 pub async fn credential(env: &Env, name: Option<&str>, holder: &Holder) -> Result<Credential, OperationError> {
     let name = env.name(name).await?;
     let Some(keys) = stored_pki(&env.store(&name)?).await? else {
-        return Err(env.held(&name).await.err().unwrap_or(OperationError::NoKeys { cluster: name }));
+        let (store, held) = env.held(&name).await?;
+        return Err(crate::run::keys::explain_missing_keys(&store, &held.state));
     };
     let now = env.clock.now();
     let (until, (certificate, key)) = (valid_until(&keys, now, holder)?, pki::client_pair(&keys, now, holder).map_err(unsigned)?);

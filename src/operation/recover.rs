@@ -83,7 +83,7 @@ impl Recovery {
 struct Opened {
     store: ClusterStore,
     damaged: Option<String>,
-    /// A state that stays, because only its keys are lost.
+    /// A state that stays, because only its keys are lost or wrong.
     intact: Option<State>,
     is_outdated: bool,
     /// The revision that an earlier recovery has stored. It was never applied.
@@ -119,7 +119,7 @@ async fn open(env: &Env, sources: &Sources) -> Result<Opened, OperationError> {
                 && (!sources.trusted.is_empty() || store.number_of(&sources.spec.bytes).await?.0 != held.state.revision);
             recovered = is_repeated.then_some(held.state.revision);
             if !is_outdated && !is_repeated {
-                if held.state.nodes.is_empty() || keys::read_stored(&store).await?.is_some() {
+                if held.state.nodes.is_empty() || Box::pin(keys::are_intact(env, &store, &held.state)).await? {
                     return Err(OperationError::NothingToRecover { name: cluster.name.clone(), location: store.location() });
                 }
                 env.locate(&store, Some(&mut held.state), None).await?;

@@ -91,7 +91,13 @@ async fn open(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
 
 pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, OperationError> {
     let site = LiveCluster::open(env, name).await?;
-    refuse_incomplete(&site).map(|()| site)
+    refuse_incomplete(&site)?;
+    // A rotation overwrites the keys on the nodes, which may have the only copy.
+    if let Some(slot) = crate::observe::keys::find_unknown_keys(site.nodes.as_ref(), &site.fleet).await? {
+        let what = Diagnostic::new(format!("{slot} works with keys that the state store does not have; nothing was changed"));
+        return Err(OperationError::Refused(vec![what.next(format!("read them back:  {}", Suggest::Recover.of(name)))]));
+    }
+    Ok(site)
 }
 
 /// Refuses a cluster in which a control-plane node would be left out: it could not work with the others afterwards.

@@ -17,7 +17,7 @@ use crate::operation::request::UpdateRequest;
 use crate::operation::rolling::{End, Rolled, replace_dead};
 use crate::plan::{ActionKind, Blocker, PHASES};
 use crate::recorded::{EtcdSource, NodePhase, State};
-use crate::run::keys::{pki_of, pki_with, refuse_other_cas};
+use crate::run::keys::{NewCluster, create_pki, refuse_other_cas, require_pki};
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
 use crate::run::{Env, OperationError};
@@ -115,7 +115,9 @@ async fn locked(
     // Before the state: a run without the flag may continue from there, and would generate CAs.
     if let Some(own) = &request.own_cas {
         refuse_other_cas(&opened.store, &opened.cluster.name, own).await?;
-        pki_with(env, &opened.store, run.lock, own).await?;
+        if let Some(new) = NewCluster::of(&prepared.state) {
+            create_pki(env, &opened.store, run.lock, own, new).await?;
+        }
     }
     let recorder = register(&run, &opened, &prepared, request, recorder).await?;
     let mut outcome = Box::pin(carry_out(&run, &opened, &recorder, &prepared)).await?;
@@ -162,11 +164,14 @@ pub(super) async fn carry_out(
         let source = prepared.plan.etcd_source.clone().unwrap_or(EtcdSource::Empty);
         recorder.update(move |state| state.begin_recovery(source)).await?;
     }
-    recovery::add_older_keys(run, &opened.store, &prepared.plan).await?;
+    recovery::add_older_keys(run, &opened.store, &prepared.state, &prepared.plan).await?;
     let saving = run.with_nodes(saving_nodes(env, &opened.store, recorder, run.lock, Next::Configured));
     let world = saving.world(&opened.cloud, &opened.state.uid, Arc::clone(recorder) as Arc<dyn Record>);
     adopt(&world, &prepared.observed).await.map_err(OperationError::Unsettled)?;
-    let pki = pki_of(env, &opened.store, run.lock).await?;
+    let pki = match NewCluster::of(&prepared.state) {
+        Some(new) => create_pki(env, &opened.store, run.lock, &Default::default(), new).await?,
+        None => require_pki(&opened.store, &prepared.state).await?,
+    };
     let inputs = Arc::new(NodeInputs { cluster: prepared.state.with_leaving(&prepared.cluster), pki, in_place: false });
 
     (run.events)(Event::Phase("apply"));

@@ -77,6 +77,12 @@ impl Keyring {
         self.keys.iter().cloned().chain(self.adopted.iter().flat_map(AdoptedEncryption::secrets)).collect()
     }
 
+    /// Whether this ring has every key of the other. The text of an adopted file is no key.
+    pub(super) fn has_keys_of(&self, other: &Self) -> bool {
+        let known = self.secrets();
+        other.secrets().iter().skip(usize::from(other.is_adopted())).all(|key| known.contains(key))
+    }
+
     /// etcd holds it before each Secret.
     fn name(&self, generation: usize) -> String {
         match &self.adopted {

@@ -33,6 +33,12 @@ impl NodeKeys {
         Some(Self { files, first_ca_hash, generation, encryption }).filter(|node| node.file("ca.key").is_some())
     }
 
+    /// Whether the store has a CA that the node trusts, and the keys of its Secrets.
+    pub fn are_known_to(&self, stored: &Pki) -> bool {
+        stored.trusted().any(|keys| self.trusted_cas().contains(keys.ca_cert.trim()))
+            && stored.encryption.has_keys_of(&self.encryption)
+    }
+
     /// By its name in the store.
     fn file(&self, name: &str) -> Option<&Secret> {
         self.files.get(&path_on_node(name))

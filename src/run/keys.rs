@@ -4,15 +4,33 @@ use std::collections::BTreeMap;
 
 use crate::diagnostic::Diagnostic;
 use crate::pki::{Keyring, OwnCas, Pki};
+use crate::recorded::{Node, NodePhase, State};
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::{ClusterStore, Lock};
 use crate::suggestion::Suggest;
 
-/// The cluster's keys: made once, before the first machine. They are one object of the store, so
-/// that a crash cannot leave half of them.
-pub async fn pki_of(env: &Env, store: &ClusterStore, lock: &Lock) -> Result<Pki, OperationError> {
-    pki_with(env, store, lock, &OwnCas::default()).await
+/// Shows that no machine and no snapshot depends on the cluster's keys yet. Only then may keys be made outside of a rotation.
+pub struct NewCluster(());
+
+impl NewCluster {
+    pub fn of(state: &State) -> Option<Self> {
+        let is_prepared = |node: &Node| node.phase > NodePhase::Created && node.phase != NodePhase::Leaving;
+        (!state.has_run() && state.etcd_recovery.is_none() && !state.nodes.values().any(is_prepared)).then_some(Self(()))
+    }
+}
+
+/// The cluster's keys. They are one object of the store, so that a crash cannot leave half of them.
+pub async fn require_pki(store: &ClusterStore, state: &State) -> Result<Pki, OperationError> {
+    stored_pki(store).await?.ok_or_else(|| explain_missing_keys(store, state))
+}
+
+/// Keys that are lost are not keys that never existed.
+pub fn explain_missing_keys(store: &ClusterStore, state: &State) -> OperationError {
+    match NewCluster::of(state) {
+        Some(_) => OperationError::NoKeys { cluster: state.cluster.clone() },
+        None => OperationError::LostKeys { name: state.cluster.clone(), location: store.location() },
+    }
 }
 
 /// Refuses CAs for a cluster that has others already.
@@ -24,8 +42,14 @@ pub async fn refuse_other_cas(store: &ClusterStore, name: &str, own: &OwnCas) ->
     Err(OperationError::Refused(vec![Diagnostic::new(format!("an earlier run has stored other CAs for {name}")).next(next)]))
 }
 
-/// The same as [`pki_of`]; keys that are made now take these CAs.
-pub async fn pki_with(env: &Env, store: &ClusterStore, lock: &Lock, own: &OwnCas) -> Result<Pki, OperationError> {
+/// Makes the keys with these CAs, unless an earlier run has made some.
+pub async fn create_pki(
+    env: &Env,
+    store: &ClusterStore,
+    lock: &Lock,
+    own: &OwnCas,
+    _: NewCluster,
+) -> Result<Pki, OperationError> {
     if let Some(stored) = stored_pki(store).await? {
         return Ok(stored);
     }

@@ -4,7 +4,7 @@ use super::*;
 use crate::apply::{Done, NodeInputs, World};
 use crate::plan::customization::{leaving, removed};
 use crate::plan::{Action, Work};
-use crate::run::keys::stored_pki;
+use crate::run::keys::require_pki;
 use crate::task::NodeTask;
 
 pub(super) fn add(plan: &mut Plan, state: &State, observed: &Observed) {
@@ -56,6 +56,6 @@ pub(super) async fn run(
 async fn inputs(env: &Env, store: &ClusterStore, state: &State) -> Result<NodeInputs, OperationError> {
     let mut state = state.clone();
     env.locate(store, Some(&mut state), None).await?;
-    let pki = stored_pki(store).await?.ok_or_else(|| OperationError::NoKeys { cluster: state.cluster.clone() })?;
+    let pki = require_pki(store, &state).await?;
     Ok(NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true })
 }

@@ -26,7 +26,7 @@ use crate::plan::node_action;
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::State;
 use crate::remedy::Fact;
-use crate::run::keys::stored_pki;
+use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
@@ -93,7 +93,7 @@ impl LiveCluster {
         let state = held.state;
         let cloud = env.cloud_of(&state).await?;
         let instances = account::machines(cloud.as_ref(), &state).await?;
-        let pki = stored_pki(&store).await?.ok_or_else(|| OperationError::NoKeys { cluster: name.to_owned() })?;
+        let pki = require_pki(&store, &state).await?;
         let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
         let mut fleet = fleet_of(&state, &inputs, &addresses(&state, &instances));
         let live: BTreeSet<&str> = instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();

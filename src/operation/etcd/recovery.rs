@@ -14,7 +14,7 @@ use crate::plan::etcd_recovery::list_stranded;
 use crate::plan::{Findings, Plan, etcd_volumes};
 use crate::recorded::{EtcdSource, Restored, State};
 use crate::remedy::Fact;
-use crate::run::keys::{pki_of, set_keyring};
+use crate::run::keys::{require_pki, set_keyring};
 use crate::run::locked::LockedRun;
 use crate::run::{CommandKind, Env, OperationError};
 use crate::store::{ClusterStore, Recorder};
@@ -79,10 +79,11 @@ pub(in crate::operation) async fn add_findings(
 pub(in crate::operation) async fn add_older_keys(
     run: &LockedRun<'_>,
     store: &ClusterStore,
+    state: &State,
     plan: &Plan,
 ) -> Result<(), OperationError> {
     if let Some(EtcdSource::Snapshot(_)) = plan.etcd_source {
-        let pki = pki_of(&run.env, store, run.lock).await?;
+        let pki = require_pki(store, state).await?;
         if pki.encryption.for_restore() != pki.encryption {
             set_keyring(store, run.lock, &pki, pki.encryption.for_restore()).await?;
         }

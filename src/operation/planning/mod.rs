@@ -27,6 +27,7 @@ use crate::plan::{Findings, Input, Options, Plan, plan};
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
+use crate::run::keys::{KEYS, NewCluster, explain_missing_keys};
 use crate::run::opened::Opened;
 use crate::run::outdated::{Evidence, read_tag};
 use crate::run::{Env, OperationError, SpecFile};
@@ -223,6 +224,11 @@ pub(super) async fn make_plan(
     let begun = env.clock.now();
     let Opened { cloud, cluster, .. } = opened;
     let is_new = opened.held.is_none();
+    // Before anything is planned or registered. A recovery brings the keys itself.
+    let needs_keys = matches!(purpose, Purpose::DryRun | Purpose::Apply) && NewCluster::of(&state).is_none();
+    if needs_keys && opened.store.secret(KEYS).await?.is_none() {
+        return Err(explain_missing_keys(&opened.store, &state));
+    }
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
     let mut early_labels = None;

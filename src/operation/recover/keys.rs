@@ -19,11 +19,24 @@ pub(super) struct Keys {
 }
 
 /// `None`: they are lost or damaged.
-pub(super) async fn read_stored(store: &ClusterStore) -> Result<Option<Pki>, OperationError> {
+async fn read_stored(store: &ClusterStore) -> Result<Option<Pki>, OperationError> {
     match stored_pki(store).await {
         Err(OperationError::Failed(_)) => Ok(None),
         read => read,
     }
+}
+
+/// Whether the store has keys, and no control-plane node contradicts them.
+pub(super) async fn are_intact(env: &Env, store: &ClusterStore, state: &State) -> Result<bool, OperationError> {
+    let Some(pki) = read_stored(store).await? else { return Ok(false) };
+    if state.stopped.is_some() {
+        return Ok(true);
+    }
+    let mut state = state.clone();
+    env.locate(store, Some(&mut state), None).await?;
+    let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
+    let fleet = Arc::new(fleet_of(&state, &inputs, &Addresses::new()));
+    Ok(crate::observe::keys::find_unknown_keys(env.nodes(env.cloud_of(&state).await?).as_ref(), &fleet).await?.is_none())
 }
 
 /// `None`: the cluster has no control-plane node, and the store no keys.

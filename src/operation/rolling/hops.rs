@@ -13,7 +13,7 @@ use crate::plan::{Plan, addons};
 use crate::recipe::addons::unbundled;
 use crate::rolling::{Decision, next_step};
 use crate::run::OperationError;
-use crate::run::keys::pki_of;
+use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Opened;
 use crate::spec::with_version;
@@ -145,7 +145,7 @@ impl UpgradeRun<'_> {
         let nodes = saving_nodes(&self.run.env, &self.opened.store, self.recorder, self.run.lock, Next::Upgraded(to));
         let record = Arc::clone(self.recorder) as Arc<dyn Record>;
         let world = self.run.with_nodes(nodes).world(&self.opened.cloud, &self.opened.state.uid, record);
-        let pki = pki_of(&self.run.env, &self.opened.store, self.run.lock).await?;
+        let pki = require_pki(&self.opened.store, &self.opened.state).await?;
         let inputs = Arc::new(NodeInputs { cluster: cluster.clone(), pki, in_place: true });
         let (mut fetched, end) = fetch(&world, &inputs, &observed, self.request.force).await;
         if end != End::Done {

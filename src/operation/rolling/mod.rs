@@ -47,7 +47,7 @@ use crate::operation::request::UpdateRequest;
 use crate::plan::{Plan, Work as Does, found::Found, slot_of};
 use crate::recorded::{NodePhase, State};
 use crate::rolling::{Decision, Line, Time, View, outline};
-use crate::run::keys::{pki_of, stored_pki};
+use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
 use crate::run::{Env, OperationError};
@@ -155,7 +155,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
     rollout.add_outdated(env, &state).await?;
     rollout.add_asked(&state)?;
-    let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
+    let keys = require_pki(&opened.store, &opened.state).await?;
     let inputs = Arc::new(NodeInputs {
         cluster: opened.cluster.clone(),
         pki: keys,
@@ -274,7 +274,7 @@ async fn rolled(
     let (replacing, deleting) = (rollout.add_asked(&state)?, rollout.deleting.clone());
     losses::of_roll(env, &state, &rollout).await.accept(run.events)?;
     adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
-    let pki = pki_of(env, &opened.store, run.lock).await?;
+    let pki = require_pki(&opened.store, &opened.state).await?;
     let inputs = Arc::new(NodeInputs {
         cluster: opened.cluster.clone(),
         pki,

@@ -25,7 +25,7 @@ use crate::recipe::upgrade::restarts_once;
 use crate::recorded::State;
 use crate::rolling::upgrade::{blocks, changes, course, images};
 use crate::rolling::{Address, Cordon, Decision, Line, Outline, Time, View, outlined};
-use crate::run::keys::stored_pki;
+use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
 use crate::run::unfinished::refuse_during;
@@ -141,7 +141,7 @@ fn of(request: &UpgradeRequest) -> UpdateRequest {
 /// The dry run: looks, and asks what would be done if all went well.
 pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<UpgradePrepared, OperationError> {
     let opened = open(env, of(request).target()).await?;
-    let keys = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
+    let keys = require_pki(&opened.store, &opened.state).await?;
     let observed = look_around(env, &opened, &opened.state).await?;
     let way = way(env, &opened, request, keys, &observed, &opened.state).await?;
     let mut losses = super::losses::of_upgrade(env, &opened.state, &observed, &way).await;
@@ -326,7 +326,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     let (world, settled) = run.settled(&mut opened, &recorder).await?;
     let state = recorder.state();
     let observed = look_around(env, &opened, &state).await?;
-    let pki = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: opened.cluster.name.clone() })?;
+    let pki = require_pki(&opened.store, &opened.state).await?;
     let way = way(env, &opened, request, pki, &observed, &state).await?;
     for &to in &way.hops {
         if let Some(what) = blocks(&state.model, to).first() {

@@ -34,7 +34,7 @@ use crate::observed::{Instance, Observed};
 use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::remedy::Fact;
-use crate::run::keys::stored_pki;
+use crate::run::keys::require_pki;
 use crate::run::{Env, OperationError};
 use crate::suggestion::Suggest;
 pub use certificates::CertificateEnd;
@@ -155,7 +155,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     scaled.retain(|instance| serving.contains(&instance.id));
     let inputs = NodeInputs {
         cluster: state.model.clone(),
-        pki: stored_pki(&store).await?.ok_or(OperationError::NoKeys { cluster: name.clone() })?,
+        pki: require_pki(&store, &state).await?,
         // In the middle of an upgrade one is drained and serves.
         in_place: true,
     };

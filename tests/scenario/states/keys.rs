@@ -102,3 +102,37 @@ async fn the_backup_of_a_deleted_namesake_lends_neither_keys_nor_network() {
     let _ = team.run("backup", "recover --yes").await.expect(0).says(&["10.152.0.0/16"]);
     assert!(read_keys(&team, "backup") == read_keys(&team, "two"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn missing_foreign_and_old_keys_reach_no_node_and_are_read_back() {
+    let path = format!("{NAME}/secrets/pki.json");
+    let foreign = World::of(SMALL).await.dump().await.remove(&path);
+    for case in ["missing", "foreign", "old"] {
+        let team = Team::of(SMALL).await;
+        let (bucket, old) = (team.bucket("one"), team.bucket("one").dump().remove(&path));
+        team.apply("one", "certs rotate encryption-key").await;
+        let own = read_keys(&team, "one");
+        let mut lines = vec!["certs rotate ca --yes", "certs rotate encryption-key --yes"];
+        if case == "missing" {
+            bucket.delete(&path, Condition::Always).await.unwrap();
+            lines.extend(["validate", "update", "update --yes", "scale nodes --count 2 --yes", "rolling-update --all --yes"]);
+            lines.extend([
+                "repair --yes",
+                "upgrade --to 1.34.9 --yes",
+                "etcd snapshot",
+                "export kubeconfig",
+                "certs renew --yes",
+            ]);
+        } else {
+            bucket.put(&path, if case == "old" { old } else { foreign.clone() }.unwrap(), Condition::Always).await.unwrap();
+        }
+        let before = (bucket.dump().remove(&path), team.world.nodes.calls());
+        for line in lines {
+            let ran = team.run("one", line).await.says(&["kubewright recover"]);
+            assert!(ran.code != 0 && (bucket.dump().remove(&path), team.world.nodes.calls()) == before, "{case}: {ran}");
+        }
+        team.apply("one", "recover").await;
+        assert!(read_keys(&team, "one") == own, "{case}");
+        team.apply("one", "certs rotate encryption-key").await;
+    }
+}

@@ -18,7 +18,7 @@ use crate::operation::rolling::{End, RollRequest, Rolled, record_end, rolled, ru
 use crate::plan::{Action, Plan, Work, power};
 use crate::recorded::{Deleting, Replacement, State};
 use crate::run::OperationError;
-use crate::run::keys::pki_of;
+use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Opened;
 use crate::store::Recorder;
@@ -183,7 +183,7 @@ async fn apply_parts(
     parts: &[Part],
 ) -> Ended {
     let (world, _) = run.settled(opened, recorder).await?;
-    let pki = pki_of(&run.env, &opened.store, run.lock).await?;
+    let pki = require_pki(&opened.store, &opened.state).await?;
     let inputs = Arc::new(NodeInputs { cluster: opened.cluster.clone(), pki, in_place: false });
     let mut all = Outcome::default();
     for part in parts {

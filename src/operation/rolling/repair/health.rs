@@ -20,7 +20,7 @@ use crate::plan::etcd_volumes::list_surviving;
 use crate::recipe::Fleet;
 use crate::recorded::{NodePhase, State};
 use crate::remedy::Fact;
-use crate::run::keys::stored_pki;
+use crate::run::keys::require_pki;
 use crate::run::opened::Opened;
 use crate::run::{Env, OperationError};
 
@@ -43,7 +43,7 @@ pub(super) async fn read_health(
         machine.is_impaired = since.is_some();
         machine.fault = since.map(|since| (Fault::Unhealthy { since: since.parse().ok() }, "fails EC2's status check".into()));
     }
-    let pki = stored_pki(&opened.store).await?.ok_or(OperationError::NoKeys { cluster: state.cluster.clone() })?;
+    let pki = require_pki(&opened.store, state).await?;
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
     let fleet = Arc::new(fleet_of(state, &inputs, &addresses(state, &observed.instances)));
     let has_quorum = ask_cluster(env, opened, &fleet, &mut machines).await?;
