@@ -3,6 +3,7 @@
 mod exports;
 mod fixtures;
 mod scaled;
+mod unfinished;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,7 +10,7 @@ use crate::scenario::desk::Desk;
 use crate::support::world::{NAME, World};
 
 /// The actions of the operator's policies. Only the lab's simulator judges resources and conditions.
-fn list_actions(stack: &str) -> BTreeSet<String> {
+pub fn list_actions(stack: &str) -> BTreeSet<String> {
     let stack: Value = serde_json::from_slice(&std::fs::read(folder(stack)).unwrap()).unwrap();
     let policies = stack["Resources"].as_object().unwrap().iter().filter(|(kind, _)| *kind != "boundary");
     let statements = policies.flat_map(|(_, policy)| policy["Properties"]["PolicyDocument"]["Statement"].as_array().unwrap());

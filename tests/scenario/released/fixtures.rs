@@ -115,7 +115,12 @@ async fn hosts(world: &World, of: &str, pki: Pki) {
 async fn join(world: &World, pki: Pki) {
     let state = world.state();
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-    let fleet = Arc::new(fleet_of(&state, &inputs, &Addresses::new()));
+    let mut fleet = fleet_of(&state, &inputs, &Addresses::new());
+    // The workers joined while the lost control-plane node served.
+    if state.etcd_recovery.is_some() {
+        fleet.ready_control_planes.push("lost".into());
+    }
+    let fleet = Arc::new(fleet);
     let mut planes = 0;
     let mut machines = Vec::from_iter(&fleet.machines);
     machines.sort_by_key(|(_, machine)| fleet.group_of(machine).unwrap().role != Role::Etcd);
