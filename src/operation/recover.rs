@@ -132,6 +132,12 @@ async fn open(env: &Env, sources: &Sources) -> Result<Opened, OperationError> {
         Err(StoreError::State { why, .. }) if why.is_damage() => Some(why.to_string()),
         Err(error) => return Err(error.into()),
     };
+    // A rebuilt state would push the last copy of a newer release's state out of the store. Policies may deny reading the copies.
+    if former_uid.is_none()
+        && let Err(error @ StoreError::State { .. }) = store.earlier_states().await
+    {
+        return Err(error.into());
+    }
     let (cloud, account) = env.account_of(&cluster.platform, cluster.region()).await?;
     Ok(Opened { store, damaged, intact, is_outdated, recovered, former_uid, cloud, account })
 }

@@ -106,6 +106,8 @@ pub enum NoPlan {
     NotJson(String),
     #[error("it was written by a newer kubewright: format {0}, this one reads {FORMAT}")]
     Newer(u64),
+    #[error("it was written by another release of kubewright ({0})")]
+    Unknown(String),
     #[error("it is not a kubewright plan ({0})")]
     Shape(String),
     #[error("its checksum does not match its content: it was edited or damaged")]
@@ -151,7 +153,7 @@ impl Document {
         if checksum != sha256([head, CHECKSUM, NO_CHECKSUM, tail].concat()) {
             return Err(NoPlan::Checksum);
         }
-        let document: Self = serde_json::from_str(text).map_err(|error| NoPlan::Shape(error.to_string()))?;
+        let document: Self = serde_json::from_str(text).map_err(|error| NoPlan::Unknown(error.to_string()))?;
         if document.format != FORMAT {
             return Err(NoPlan::Shape(format!("format {format}")));
         }

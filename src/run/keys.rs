@@ -110,9 +110,17 @@ pub async fn stored_pki(store: &ClusterStore) -> Result<Option<Pki>, OperationEr
 }
 
 fn read_pki(store: &ClusterStore, stored: &Secret) -> Result<Pki, OperationError> {
-    let mut files: BTreeMap<String, String> = serde_json::from_str(stored.expose())
+    let mut files: BTreeMap<String, serde_json::Value> = serde_json::from_str(stored.expose())
         .map_err(|_| damaged(store, "damaged: it is not the JSON that kubewright wrote".into()))?;
-    Pki::from_files(|name| files.remove(name).map(Secret::new)).map_err(|error| damaged(store, error))
+    let pki = Pki::from_files(|name| files.remove(name)?.as_str().map(Secret::new)).map_err(|error| damaged(store, error))?;
+    // The next rotation would drop it.
+    let Some(unknown) = files.keys().next() else { return Ok(pki) };
+    let what = format!(
+        "{}/secrets/{KEYS} was written by a newer kubewright; this one does not know {}",
+        store.location(),
+        crate::clean::line(unknown)
+    );
+    Err(OperationError::Refused(vec![Diagnostic::new(what).next("use that newer kubewright")]))
 }
 
 fn damaged(store: &ClusterStore, error: String) -> OperationError {

@@ -61,6 +61,10 @@ pub enum Unreadable {
 }
 
 impl Unreadable {
+    pub fn is_newer(&self) -> bool {
+        matches!(self, Self::Newer(_) | Self::Unknown(_))
+    }
+
     /// Nobody's state any more, as opposed to that of a newer kubewright or of another cluster.
     pub fn is_damage(&self) -> bool {
         !matches!(self, Self::Newer(_) | Self::Unknown(_) | Self::OtherCluster(_) | Self::Moved(_))

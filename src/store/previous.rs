@@ -59,9 +59,14 @@ impl ClusterStore {
         self.earlier_states().await.ok()?.into_iter().next().map(Box::new)
     }
 
-    /// With the number of replaced ones that are newer.
+    /// With the number of replaced ones that are newer. If the last whole one is of a newer release, so was the damaged one: that is an error.
     async fn whole(&self) -> Result<Vec<(u64, Document)>, StoreError> {
         let replaced = self.settler.history(&self.key(STATE), LOOKED_AT).await?;
+        let last_whole = replaced
+            .iter()
+            .map(|object| self.read(object))
+            .find(|read| !matches!(read, Err(StoreError::State { why, .. }) if !why.is_newer()));
+        last_whole.transpose()?;
         let read = (0..).zip(&replaced).filter_map(|(newer, object)| Some((newer, self.read(object).ok()?)));
         Ok(read.filter(|(_, document)| document.state.is_some()).collect())
     }

@@ -110,6 +110,13 @@ impl Described {
         Self::render(snapshot, sha256(&open))
     }
 
+    /// Whatever fields it has.
+    fn has_right_checksum(bytes: &[u8]) -> bool {
+        let document: serde_json::Value = serde_json::from_slice(bytes).unwrap_or_default();
+        let checksum = document.get("checksum").and_then(serde_json::Value::as_str);
+        checksum.is_some_and(|checksum| sha256(String::from_utf8_lossy(bytes).replacen(checksum, "", 1)) == checksum)
+    }
+
     fn read(bytes: &[u8], cluster: &str, id: &str) -> Result<Snapshot, String> {
         #[derive(Deserialize)]
         struct Format {
@@ -126,6 +133,9 @@ impl Described {
             Ok(described) => described.snapshot,
             Err(_) if outline.snapshot.format > FORMAT => {
                 return Err(format!("it was written by a newer kubewright; format {}", outline.snapshot.format));
+            }
+            Err(error) if Self::has_right_checksum(bytes) => {
+                return Err(format!("it was written by a newer kubewright: {error}"));
             }
             Err(error) => return Err(damaged(&error.to_string())),
         };

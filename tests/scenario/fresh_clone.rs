@@ -51,3 +51,10 @@ async fn the_cluster_of_the_readme_works_as_typed_among_the_tracked_files() {
     }
     let _ = desk.run("delete cluster dev --yes").await.expect(0).says(&["0 remain"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_dry_run_warns_of_a_file_that_is_in_the_way() {
+    let desk = Desk::new();
+    std::fs::write(desk.world.home.path().join("dev.toml"), "x = 1").unwrap();
+    let _ = desk.run("create cluster dev").await.expect(0).says(&["warning: dev.toml exists"]);
+}

@@ -47,6 +47,7 @@ mod lost;
 mod members;
 mod metrics;
 mod names;
+mod newer;
 mod news;
 mod order;
 mod output;

@@ -67,6 +67,10 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     if applies {
         write(&session.outside.directory().join(&path), &text)?;
         session.say(&format!("The spec is in {}. Keep it: it describes the cluster from now on.", path.display()));
+    } else if !args.apply.yes
+        && std::fs::read(session.outside.directory().join(&path)).is_ok_and(|there| there != text.as_bytes())
+    {
+        session.say(&format!("warning: {} exists and says something else; move it away before you add --yes.", path.display()));
     } else if !args.apply.yes {
         session.say(&format!("--yes writes the spec to {}; --dry-run prints it.", path.display()));
     }
