@@ -134,7 +134,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 13] = [
+pub const UPKEEP: [Upkeep; 14] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -151,6 +151,7 @@ pub const UPKEEP: [Upkeep; 13] = [
     ),
     ("machines report a new kernel also without unattended-upgrades", Role::joins),
     ("Auto Scaling groups keep machines whose Nodes are cordoned or annotated with skip-repair", Role::serves_api),
+    ("scheduled snapshots work in a bucket with Object Lock", Role::serves_api),
 ];
 
 /// How far a machine can be maintained.

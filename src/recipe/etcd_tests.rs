@@ -122,3 +122,18 @@ fn a_defragmentation_turns_clients_away_and_recognises_a_restart_by_the_kubelet(
         assert!(passed == passes && said.starts_with("closed\nopened\n") && said.ends_with(end), "{defrag}: {said}");
     }
 }
+
+#[test]
+fn an_upload_has_a_signed_checksum_and_a_refusal_has_its_reason() {
+    let program = render("snapshot.sh.j2", json!({"part": 1, "keys": "-", "destination": "place"})).unwrap();
+    let functions = &program[program.find("\nsum()").unwrap()..program.find("\n# store NAME").unwrap()];
+    let curl = "cat >&2; printf '<Error><Code>AccessDenied</Code><Message>Not yours</Message><Token>hidden</Token></Error> 403'";
+    let stubs =
+        "access=a secret=b session= region=r; endpoint() { echo https://s3; }; setting() { echo bucket; }; printf abc >file";
+    let (passed, output) = run(&[("curl", curl)], 1, &format!("{stubs}{functions}\ns3 PUT /a '' file ''"));
+    // The digest is that of RFC 1321's test suite.
+    for part in ["content-md5:kAFQmDzST7DWlj99KOF/cg==", "SignedHeaders=content-md5;host;", "with 403: AccessDenied Not yours\n"]
+    {
+        assert!(!passed && output.contains(part) && !output.contains("hidden"), "{part}: {output}");
+    }
+}
