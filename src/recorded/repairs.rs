@@ -21,7 +21,7 @@ pub struct Repairs {
     pub replacements: Vec<Replacement>,
     /// Instances that are left to a person.
     pub given_up: BTreeSet<String>,
-    /// Instances that are being started, until DNS has their new addresses.
+    /// Instances whose addresses DNS has to get once they run again.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub starting: BTreeSet<String>,
 }

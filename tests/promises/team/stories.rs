@@ -98,11 +98,14 @@ pub const OUTAGES: &[&str] = &[
     "create small; outage retire control-plane; heal alone",
     "create small with volumes; month; outage break control-plane; timer 8; heal alone",
     "create small; certs rotate ca --yes; outage vanish node; heal",
+    "create external-etcd; no capacity; outage vanish control-plane; timer 1; heal alone",
+    "create 3+1; outage zone node; timer 8; outage retire control-plane; timer 1; heal alone",
+    "create 3+2; kill 60 rolling-update --all --yes; outage vanish node; outage vanish control-plane; heal",
 ];
 
 /// Three months, each with one outage of up to three faults. All clusters have volumes, because `repair` restores no snapshot.
 pub fn draw_outages(seed: u64) -> String {
-    const CLUSTERS: &[&str] = &["small", "1+2", "large", "3+1", "5+4", "3+20", "private", "zoneless"];
+    const CLUSTERS: &[&str] = &["small", "1+2", "large", "3+1", "5+4", "3+20", "private", "zoneless", "external-etcd"];
     const FAULTS: &[&str] = &["hang", "break", "kubelet", "retire", "vanish", "vanish"];
     const OTHERS: &[&str] =
         &["no capacity", "outage zone node", "outage firewall node", "outage debug node", "outage vanish bastion"];
@@ -114,7 +117,11 @@ pub fn draw_outages(seed: u64) -> String {
         for step in 3 * month..3 * month + 3 {
             steps.push(match below(step, "kind", 3) {
                 0 => pick(step, "other", OTHERS).to_owned(),
-                _ => format!("outage {} {}", pick(step, "fault", FAULTS), pick(step, "role", &["node", "control-plane"])),
+                _ => format!(
+                    "outage {} {}",
+                    pick(step, "fault", FAULTS),
+                    pick(step, "role", &["node", "control-plane", "control-plane", "etcd"])
+                ),
             });
             steps.push(format!("timer {}", pick(step, "runs", &["0", "0", "1", "4", "8"])));
         }

@@ -102,7 +102,8 @@ async fn replace_once(
     health: &ClusterHealth,
 ) -> Ended {
     let machine = health.find(&finding.instance);
-    if matches!(finding.verdict, Verdict::Restore { .. }) {
+    // A roll needs an API server.
+    if matches!(finding.verdict, Verdict::Restore { .. }) || (health.lacks_api_servers && !is_bastion(&opened.state, finding)) {
         // The only member holds its volume until it is terminated.
         if health.can_replace_only_member && machine.is_some_and(|machine| machine.is_impaired) {
             let terminated = apply_parts(run, opened, recorder, finding, &[Part::Terminate]).await?;
@@ -130,7 +131,14 @@ async fn replace_once(
         return apply_parts(run, opened, recorder, finding, &[Part::Terminate, Part::Launch]).await;
     }
     let request = request_roll(&opened.cluster.name, finding);
-    let Rolled { end, outcome, .. } = Box::pin(rolled(run, &request, opened, recorder)).await?;
+    let Rolled { end, mut outcome, .. } = Box::pin(rolled(run, &request, opened, recorder)).await?;
+    // The address of a terminated node leaves DNS when its successor is published, which an interrupted roll may have done before.
+    let serves_api = opened.cluster.group(&finding.group).is_some_and(|group| group.role.serves_api());
+    if end == End::Done && serves_api && outcome.done.iter().all(|done| done.action.resource != ResourceId::Records) {
+        let (end, published) = apply_parts(run, opened, recorder, finding, &[Part::Publish]).await?;
+        outcome.append(published);
+        return Ok((end, outcome));
+    }
     Ok((end, outcome))
 }
 
@@ -194,6 +202,11 @@ async fn apply_parts(
             return Ok((End::Blocked(error.clone()), all));
         }
         adopt(&world, &prepared.observed).await.map_err(OperationError::Unsettled)?;
+        // The plan's records leave out dead control-plane nodes, which have to be published again if they return.
+        if matches!(part, Part::Publish | Part::Launch) && !prepared.plan.dead.is_empty() {
+            let dead = Vec::from_iter(prepared.plan.dead.iter().map(|dead| dead.instance.clone()));
+            recorder.update(move |state| state.repairs.starting.extend(dead)).await?;
+        }
         let plan = Plan { actions: part.select_actions(&prepared, finding), ..prepared.plan };
         let outcome = run.watched(run::tried(&world, Arc::clone(&inputs), &prepared.observed, &plan)).await;
         let end = end_of(&outcome, |action| format!("{} cannot be repaired", action.resource));

@@ -48,6 +48,8 @@ pub struct ClusterHealth {
     pub is_restorable: bool,
     /// etcd has one member, whose volume would outlive it, and whose node runs no workloads.
     pub can_replace_only_member: bool,
+    /// etcd works on machines of its own, and every control-plane node is terminated.
+    pub lacks_api_servers: bool,
     pub now: Timestamp,
 }
 

@@ -56,7 +56,7 @@ impl Judge<'_> {
         let members = || self.health.of_role(self.state.model.etcd_role());
         let (left, all) = (members().filter(is_left).count(), members().count());
         match &self.health.has_quorum {
-            _ if role == Role::Bastion => None,
+            _ if role == Role::Bastion || (role == Role::ControlPlane && self.health.lacks_api_servers) => None,
             _ if self.health.is_restorable || self.state.etcd_recovery.is_some() => {
                 Some(leave("etcd has to be restored first", Suggest::Update.of(name)))
             }

@@ -24,6 +24,9 @@ use crate::run::keys::require_pki;
 use crate::run::opened::Opened;
 use crate::run::{Env, OperationError};
 
+/// etcd has its quorum if this is all that is unknown.
+const NO_API: &str = "no API server lists the Nodes";
+
 type Faulty = Option<(Fault, String)>;
 
 /// Also returns what could not be read.
@@ -59,7 +62,12 @@ pub(super) async fn read_health(
         has_all_writes(state, &observed)
     };
     let can_replace_only_member = has_one_member_with_volume(state, &observed);
-    Ok((ClusterHealth { machines, has_quorum, is_restorable, can_replace_only_member, now: env.clock.now() }, warning))
+    let mut planes = machines.iter().filter(|machine| machine.role == Role::ControlPlane);
+    let lacks_api_servers = has_quorum == Fact::Unknown(NO_API.into()) && planes.all(|plane| plane.has(Fault::Terminated));
+    Ok((
+        ClusterHealth { machines, lacks_api_servers, has_quorum, is_restorable, can_replace_only_member, now: env.clock.now() },
+        warning,
+    ))
 }
 
 fn has_one_member_with_volume(state: &State, observed: &Observed) -> bool {
@@ -187,7 +195,7 @@ async fn ask_cluster(
         }
         return Ok(Fact::Known(true));
     }
-    Ok(Fact::Unknown("no API server lists the Nodes".into()))
+    Ok(Fact::Unknown(NO_API.into()))
 }
 
 /// An alarm makes etcdctl call every member unhealthy, and no new machine would clear it.

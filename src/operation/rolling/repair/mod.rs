@@ -115,14 +115,24 @@ pub async fn prepare_repair(env: &Env, name: &str, after: SignedDuration) -> Res
     let opened = open_for_repair(env, name).await?;
     let (health, warning) = read_health(env, &opened, &opened.state).await?;
     let (mut findings, repairs) = decide(&opened.state, &health, &Rules { after, denied_reboots: BTreeSet::new() });
-    leave_blocked(env, &opened, &opened.state, &mut findings).await?;
+    leave_blocked(env, &opened, &opened.state, &health, &mut findings).await?;
     report.note(&health, findings, warning);
     report.needs_lock = report.has_actions() || repairs != opened.state.repairs;
     Ok(report)
 }
 
 /// Leaves the machines whose roll would be refused, for example for a local PV, up to the first that can be replaced.
-async fn leave_blocked(env: &Env, opened: &Opened, state: &State, findings: &mut [Finding]) -> Result<(), OperationError> {
+async fn leave_blocked(
+    env: &Env,
+    opened: &Opened,
+    state: &State,
+    health: &ClusterHealth,
+    findings: &mut [Finding],
+) -> Result<(), OperationError> {
+    // No roll brings the first API server back.
+    if health.lacks_api_servers {
+        return Ok(());
+    }
     for finding in findings.iter_mut().filter(|finding| matches!(finding.verdict, Verdict::Replace { .. })) {
         let Some(stop) = Box::pin(find_obstacle(env, opened, state, finding)).await? else { break };
         finding.verdict = leave(&stop.what, stop.advice());
@@ -192,7 +202,7 @@ async fn repair(run: LockedRun<'_>, mut opened: Opened, after: SignedDuration) -
         for finding in &mut findings {
             finding.verdict = blocked.get(&finding.instance).unwrap_or(&finding.verdict).clone();
         }
-        leave_blocked(&run.env, &opened, &state, &mut findings).await?;
+        leave_blocked(&run.env, &opened, &state, &health, &mut findings).await?;
         report.note(&health, findings, warning);
         let Some(finding) = report.left.iter().find(|finding| is_action(finding)).cloned() else { return Ok(report) };
         if run.stop.is_cancelled() {

@@ -1,4 +1,4 @@
-//! The part of an update's plan that brings a lost control plane back from etcd's volumes.
+//! The part of an update's plan that brings a lost control plane back: from etcd's volumes, or beside an etcd on its own machines.
 
 use std::sync::Arc;
 
@@ -19,13 +19,15 @@ use crate::store::Recorder;
 use crate::suggestion::Suggest;
 
 /// The new machines, etcd's volumes, and whatever leads clients to the API.
-fn is_needed(action: &Action, cluster: &Cluster) -> bool {
+fn is_needed(action: &Action, cluster: &Cluster, is_etcd_lost: bool) -> bool {
     match (&action.work, &action.resource) {
         (Work::Node { task, .. }, _) if task.points() => true,
         // The end of the recovery applies them, and only warns if a dead worker keeps them from starting.
         (Work::Node { task, .. }, _) if task.applies_addons() => false,
         (_, resource) if action.id == ActionKind::Tag.of(resource) => false,
-        (_, ResourceId::Instance(slot)) => Slot::role(slot, cluster).is_some_and(Role::has_static_pods),
+        (_, ResourceId::Instance(slot)) => {
+            Slot::role(slot, cluster).is_some_and(|role| role.serves_api() || (is_etcd_lost && role == Role::Etcd))
+        }
         (_, ResourceId::Records | ResourceId::TargetGroup | ResourceId::Leftover(..)) => true,
         _ => false,
     }
@@ -43,13 +45,17 @@ pub(super) async fn restore_etcd(
     let is_lossless = match prepared.plan.etcd_source {
         Some(EtcdSource::Volumes(_)) => true,
         Some(EtcdSource::Snapshot(_) | EtcdSource::Empty) => false,
-        None => has_started && !crate::plan::power::begins_empty_etcd(&prepared.plan, &prepared.cluster),
+        None => {
+            (has_started || prepared.cluster.has_etcd_apart())
+                && !crate::plan::power::begins_empty_etcd(&prepared.plan, &prepared.cluster)
+        }
     };
     let lossy = || Diagnostic::new("etcd cannot be restored from its volumes").next(Suggest::Update.of(&opened.cluster.name));
     if let Some(refusal) = prepared.plan.errors.first().cloned().or_else(|| (!is_lossless).then(lossy)) {
         return Ok((End::Blocked(refusal), Outcome::default()));
     }
-    prepared.plan.actions = prepared.plan.select_actions(|action| is_needed(action, &opened.cluster));
+    let is_etcd_lost = has_started || prepared.plan.etcd_source.is_some();
+    prepared.plan.actions = prepared.plan.select_actions(|action| is_needed(action, &opened.cluster, is_etcd_lost));
     let begun = run.env.begin(0);
     recorder.update(move |state| state.last_run = Some(begun)).await?;
     let outcome = Box::pin(carry_out(run, opened, recorder, &prepared)).await?;

@@ -84,7 +84,7 @@ pub fn decide(state: &State, health: &ClusterHealth, rules: &Rules) -> (Vec<Find
 impl Finding {
     fn new(machine: &MachineHealth, verdict: Verdict) -> Self {
         let MachineHealth { slot, instance, group, fault, .. } = machine.clone();
-        let why = fault.map_or_else(|| "was stopped by AWS, and DNS lacks its new address".into(), |(_, why)| why);
+        let why = fault.map_or_else(|| "runs again, and DNS lacks its address".into(), |(_, why)| why);
         Self { slot, instance, group, why, is_retiring: machine.has(Fault::Retiring), verdict }
     }
 }
