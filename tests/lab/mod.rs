@@ -78,6 +78,7 @@ use std::process::ExitCode;
 use libtest_mimic::{Arguments, Trial};
 
 use crate::support::lab::{self, Lab};
+use crate::support::suites::time_trial;
 
 type Test = fn(&Lab);
 
@@ -199,7 +200,7 @@ pub fn run() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
     let trials = |tests: &'static [(&str, Test)]| -> Vec<Trial> {
-        tests.iter().map(|(name, test)| Trial::test(*name, move || lab::run(*test))).collect()
+        tests.iter().map(|(name, test)| time_trial(*name, move || lab::run(*test))).collect()
     };
     let mut all = trials(TESTS);
     let mut real = trials(REAL);

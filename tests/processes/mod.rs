@@ -14,10 +14,11 @@ mod table;
 
 use std::process::ExitCode;
 
-use libtest_mimic::{Arguments, Trial};
+use libtest_mimic::Arguments;
 
 use crate::support::control;
 use crate::support::inside;
+use crate::support::suites::time_trial;
 
 pub fn run() -> ExitCode {
     let mut arguments = Arguments::from_args();
@@ -31,11 +32,11 @@ pub fn run() -> ExitCode {
     }
     // They mostly wait: a run that resumes looks a minute for what may have been made.
     arguments.test_threads = Some(3);
-    let mut trials = vec![Trial::test("every_point_converges", points::all)];
+    let mut trials = vec![time_trial("every_point_converges", points::all)];
     for on_s3 in [false, true] {
         let store = points::store(on_s3);
-        trials.push(Trial::test(format!("eight_runs_at_once_on_{store}"), move || race::at_once(on_s3)));
-        trials.push(Trial::test(format!("eight_runs_in_turn_on_{store}"), move || race::in_turn(on_s3)));
+        trials.push(time_trial(format!("eight_runs_at_once_on_{store}"), move || race::at_once(on_s3)));
+        trials.push(time_trial(format!("eight_runs_in_turn_on_{store}"), move || race::in_turn(on_s3)));
     }
     let conclusion = libtest_mimic::run(&arguments, trials);
     table::print();

@@ -30,6 +30,7 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Failed, Trial};
 
+use crate::support::suites::time_trial;
 use lives::{LIVES, Life};
 use rig::Without;
 use tally::Tally;
@@ -60,7 +61,7 @@ fn trial<F>(promise: &'static str, name: &str, work: impl FnOnce() -> F + Send +
 where
     F: Future<Output = Tally>,
 {
-    Trial::test(name.to_owned(), move || -> Result<(), Failed> {
+    time_trial(name.to_owned(), move || -> Result<(), Failed> {
         // Every violation is told in full; the panics of a run that is caught need not be told twice.
         virtually(work()).end(promise)
     })
@@ -68,7 +69,7 @@ where
 
 pub fn run() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {}));
-    let mut trials = vec![Trial::test("places", tally::every_place_is_in_a_life)];
+    let mut trials = vec![time_trial("places", tally::every_place_is_in_a_life)];
     for life in LIVES {
         trials.push(trial(P1, &format!("p1 {}", life.name), move || kill::p1(life)));
     }
@@ -99,7 +100,7 @@ pub fn run() -> ExitCode {
     for part in 0..edits::PARTS {
         trials.push(trial(P21, &format!("p21 {part}"), move || edits::p21(part)));
     }
-    trials.push(Trial::test("p21 keys", || Ok(edits::every_key_has_an_edit()?)));
+    trials.push(time_trial("p21 keys", || Ok(edits::every_key_has_an_edit()?)));
     for scale in [1.0, 0.5] {
         trials.push(trial(P8, &format!("p8 {scale}"), move || seeds::p8(scale)));
     }
@@ -111,18 +112,18 @@ pub fn run() -> ExitCode {
         trials.push(trial(P10, &format!("p10 {name}"), move || seeds::p10(life, 10)));
     }
     for seed in 0..2 {
-        trials.push(Trial::test(format!("p11 {seed}"), move || {
+        trials.push(time_trial(format!("p11 {seed}"), move || {
             model::p11(seed, if sample::is_few() { 60 } else { 300 }, 9).end(P11)
         }));
     }
     for (name, before, change, then) in model::TURNS {
-        trials.push(Trial::test(format!("p11 {name}"), move || model::turned(name, before, change, then).end(P11)));
+        trials.push(time_trial(format!("p11 {name}"), move || model::turned(name, before, change, then).end(P11)));
     }
-    trials.push(Trial::test("p22", || team::p22().end(P22)));
-    trials.push(Trial::test("p23", || team::p23().end(P23)));
+    trials.push(time_trial("p22", || team::p22().end(P22)));
+    trials.push(time_trial("p23", || team::p23().end(P23)));
     for (off, lives) in weak::EACH {
         let name = format!("without {off:?}");
-        trials.push(Trial::test(name, move || virtually(weak::is_missed(off, lives))));
+        trials.push(time_trial(name, move || virtually(weak::is_missed(off, lives))));
     }
     let args = Arguments::from_args();
     let whole = args.filter.is_none() && !args.list && !sample::is_few();

@@ -15,10 +15,11 @@ use libtest_mimic::{Failed, Trial};
 use crate::steps_lab::run_on_machine;
 use crate::support::fleet::{cluster, fleet, machine};
 use crate::support::lab::{Lab, real};
+use crate::support::suites::time_trial;
 use crate::support::worker_rights;
 
 pub fn trials() -> Vec<Trial> {
-    let trial = |name: &'static str, needs_helm| Trial::test(format!("api::{name}"), move || run_case(name, needs_helm));
+    let trial = |name: &'static str, needs_helm| time_trial(format!("api::{name}"), move || run_case(name, needs_helm));
     let mut trials = vec![
         trial("a_pod_with_a_role_may_repeat_keys", false),
         trial("a_pod_gets_an_existing_role", false),

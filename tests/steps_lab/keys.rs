@@ -14,6 +14,7 @@ use libtest_mimic::Trial;
 use crate::steps_lab::{run_on_machine, stdout_of};
 use crate::support::fleet::{cluster, fleet, machine};
 use crate::support::lab::{Lab, real};
+use crate::support::suites::time_trial;
 
 const OWN: u32 = 34;
 const NEWEST: u32 = *KubernetesVersion::SUPPORTED_MINORS.end();
@@ -56,7 +57,7 @@ enum Debian {
 
 pub fn trials() -> Vec<Trial> {
     let trial = |name: &str, debian: Debian, test: fn(&Repositories)| {
-        Trial::test(format!("keys::{name}"), move || {
+        time_trial(format!("keys::{name}"), move || {
             test(&Repositories::make(debian));
             Ok(())
         })

@@ -11,14 +11,15 @@ use libtest_mimic::{Failed, Trial};
 use crate::steps_lab::run_on_machine;
 use crate::support::fleet::{cluster, fleet, machine};
 use crate::support::lab::Lab;
+use crate::support::suites::time_trial;
 
 pub fn trials() -> Vec<Trial> {
     vec![
-        Trial::test("system::cloud_init_keeps_the_lines_of_etc_hosts", keep_hosts_lines),
-        Trial::test("system::networkd_keeps_foreign_routes_on_debian", keep_foreign_routes),
-        Trial::test("system::conntrack_is_loaded_now_and_at_boot", load_conntrack),
-        Trial::test("system::only_the_newest_backups_of_kubeadm_stay", prune_backups),
-        Trial::test("system::a_kubelet_on_docker_takes_no_websockets", turn_websockets_off),
+        time_trial("system::cloud_init_keeps_the_lines_of_etc_hosts", keep_hosts_lines),
+        time_trial("system::networkd_keeps_foreign_routes_on_debian", keep_foreign_routes),
+        time_trial("system::conntrack_is_loaded_now_and_at_boot", load_conntrack),
+        time_trial("system::only_the_newest_backups_of_kubeadm_stay", prune_backups),
+        time_trial("system::a_kubelet_on_docker_takes_no_websockets", turn_websockets_off),
     ]
 }
 

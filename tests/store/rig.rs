@@ -5,6 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::suites::time_trial;
 use jiff::Timestamp;
 use kubewright::clock::{Clock, RandomIds, SystemClock};
 use kubewright::cluster::Cluster;
@@ -63,7 +64,7 @@ pub fn paused(test: impl Future<Output = ()>) {
 }
 
 pub fn trial(name: impl Into<String>, test: impl FnOnce() + Send + 'static) -> Trial {
-    Trial::test(name, move || {
+    time_trial(name, move || {
         test();
         Ok(())
     })

@@ -1,7 +1,10 @@
 //! Several suites with a harness of their own, in one binary.
 
 use std::env;
+use std::io::Write;
 use std::process::{Command, ExitCode};
+
+use libtest_mimic::{Failed, Trial};
 
 const VARIABLE: &str = "KUBEWRIGHT_SUITE";
 
@@ -23,4 +26,17 @@ pub fn run(suites: &[Suite]) -> ExitCode {
         }
     }
     code
+}
+
+/// A test that adds its time to the list of `tests/times.sh`.
+pub fn time_trial(name: impl Into<String>, test: impl FnOnce() -> Result<(), Failed> + Send + 'static) -> Trial {
+    let name = name.into();
+    Trial::test(name.clone(), move || {
+        let (begun, result) = (std::time::Instant::now(), test());
+        if let (Some(path), Ok(suite)) = (env::var_os("KUBEWRIGHT_TIMES"), env::var(VARIABLE)) {
+            let line = format!("test {} {suite}::{name}\n", begun.elapsed().as_secs());
+            std::fs::File::options().append(true).create(true).open(path)?.write_all(line.as_bytes())?;
+        }
+        result
+    })
 }
