@@ -23,6 +23,8 @@ pub(super) struct FakeEtcd {
     /// By slot: which restore, who the members are, and the data.
     staged: BTreeMap<String, (String, Vec<String>, Vec<u8>)>,
     swapped: BTreeMap<String, (String, Vec<String>)>,
+    /// The logs on its volumes were last written long ago.
+    pub has_old_logs: bool,
     pub stopped: BTreeSet<String>,
     /// What a real etcd would not have survived.
     pub violations: Vec<String>,
@@ -74,7 +76,7 @@ impl FakeEtcd {
                 return Err("etcd does not run on this control-plane node".into());
             }
             EtcdWork::Salvage { name: None, .. } => {
-                return Ok(serde_json::json!({"cluster": 1, "last": [2, self.revision], "written": i64::MAX})
+                return Ok(serde_json::json!({"cluster": 1, "last": [2, self.revision], "written": if self.has_old_logs { 0 } else { i64::MAX }})
                     .to_string()
                     .into_bytes());
             }

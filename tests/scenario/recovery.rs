@@ -139,3 +139,17 @@ async fn a_live_cluster_gets_changes_and_loses_its_volumes_by_rolls() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn volumes_that_are_older_than_a_snapshot_count_by_their_revision() {
+    let world = lose_members(&with_etcd_volume(LARGE), 2).await;
+    world.nodes.inner.age_etcd_volumes(0);
+    let _ = world.enter("repair --yes").await.expect(0);
+    assert_back(&world, "newer", "no writes without a quorum").await;
+
+    let world = lose_members(&with_etcd_volume(SMALL), 1).await;
+    world.nodes.inner.age_etcd_volumes(2);
+    let _ = world.enter("update --yes").await.expect(7).says(&["and the newest snapshot has"]);
+    let listed: serde_json::Value = serde_json::from_str(&world.enter("etcd list -o json").await.out).unwrap();
+    assert_eq!(listed["snapshots"].as_array().unwrap().len(), 1, "the stale data must not become the newest snapshot");
+}

@@ -9,6 +9,12 @@ impl super::FakeNodes {
         self.lock().etcd.write(data);
     }
 
+    /// etcd's volumes were last written long ago, and lack so many revisions.
+    pub fn age_etcd_volumes(&self, lacking: u64) {
+        let etcd = &mut self.lock().etcd;
+        (etcd.has_old_logs, etcd.revision) = (true, etcd.revision.saturating_sub(lacking));
+    }
+
     /// What the etcd of a control plane holds.
     pub fn etcd_data(&self, slot: &str) -> Vec<u8> {
         self.lock().etcd.data(slot).to_vec()

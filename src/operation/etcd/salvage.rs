@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::save::{Order, transfer, work};
+use super::save::{Order, publish, transfer, work};
 use super::{LiveCluster, newest};
 use crate::bootstrap::EtcdWork;
 use crate::cluster::Quorum;
@@ -69,7 +69,14 @@ pub(super) async fn save_most_recent(
     let (mut logs, stored) = (rank(logs), newest(site.store.snapshots().await?, &site.state.uid));
     // A volume from before a roll may be all that is left. An earlier attempt has stored a snapshot of the same data.
     let taken = stored.as_ref().filter(|snapshot| snapshot.why != order.why).map_or(0, |snapshot| snapshot.taken.as_second());
-    logs.retain(|(_, log)| log.written.saturating_add(CLOCK_MARGIN) >= taken);
+    let is_recent = |log: &LogEnd| log.written.saturating_add(CLOCK_MARGIN) >= taken;
+    let mut least_revision = 0;
+    if logs.iter().any(|(_, log)| is_recent(log)) {
+        logs.retain(|(_, log)| is_recent(log));
+    } else {
+        // A member without a quorum writes nothing, and still serves snapshots. So only the replayed revision can tell.
+        least_revision = stored.as_ref().map_or(0, |snapshot| snapshot.revision);
+    }
     for (place, (volume, _)) in logs.iter().enumerate() {
         if !(Quorum { voters: members, healthy: logs.len() - place }).is_kept() {
             if !warnings.is_empty() {
@@ -82,7 +89,14 @@ pub(super) async fn save_most_recent(
         let (saving, slot) = salvage(volume, Some(id.clone())).map_err(OperationError::Failed)?;
         site.store.sweep_parts().await?;
         match transfer(site, saving, (slot, &id), order, &mut warnings).await {
-            Ok(snapshot) => return Ok((snapshot, warnings)),
+            Ok(snapshot) if snapshot.revision < least_revision => {
+                warnings.push(format!(
+                    "{} ends at revision {}, and the newest snapshot has {least_revision}",
+                    volume.id, snapshot.revision
+                ));
+                break;
+            }
+            Ok(snapshot) => return publish(site, &snapshot, order).await.map(|()| (snapshot, warnings)),
             Err(OperationError::Node(error)) => warnings.push(format!("{} cannot be read: {}", volume.id, error.cause)),
             Err(error) => return Err(error),
         }

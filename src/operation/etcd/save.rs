@@ -105,11 +105,12 @@ pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Store
     let id = Snapshot::name(order.clock.now(), &order.fresh);
     (order.tell)(format!("taking a snapshot on {slot}"));
     let snapshot = transfer(site, EtcdWork::Save { name: id.clone() }, (&slot, &id), order, &mut warnings).await?;
+    publish(site, &snapshot, order).await?;
     let dropped = retain(site, &snapshot, order).await?;
     Ok(Stored { snapshot, dropped, warnings })
 }
 
-/// `saving` makes the snapshot of this id on this slot. It is in the store afterwards, and no longer on the machine.
+/// `saving` makes the snapshot of this id on this slot. Its parts are in the store afterwards, and no longer on the machine.
 pub(super) async fn transfer(
     site: &LiveCluster,
     saving: EtcdWork,
@@ -123,10 +124,14 @@ pub(super) async fn transfer(
             "the snapshot's file is still on {slot} (/var/lib/kubewright/etcd); the next snapshot there removes it"
         ));
     }
-    let snapshot = result?;
+    result
+}
+
+/// Makes stored parts a snapshot that is listed. Parts without this are swept later.
+pub(super) async fn publish(site: &LiveCluster, snapshot: &Snapshot, order: &Order<'_>) -> Result<(), OperationError> {
     order.hold.confirm().await?;
-    site.store.describe(&snapshot).await?;
-    Ok(snapshot)
+    site.store.describe(snapshot).await?;
+    Ok(())
 }
 
 /// The control plane whose member has come farthest, rather not the leader, who has more to do. Without a quorum, any that answers.

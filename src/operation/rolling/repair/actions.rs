@@ -88,7 +88,9 @@ pub(super) async fn replace(
 /// Only a machine that was launched and then failed counts as an attempt. AWS's refusals pass, and cost nothing.
 fn is_fault_of_successor(failed: &Failed) -> bool {
     match (&failed.failure, &failed.action.work) {
-        (Failure::Node(error), Work::Node { task, .. }) => !error.here && (task.joins() || *task == NodeTask::Prepare),
+        (Failure::Node(error), Work::Node { task, .. }) => {
+            !error.here && (task.joins() || matches!(task, NodeTask::Prepare | NodeTask::RestoreEtcd))
+        }
         (Failure::Ended { reason, .. }, _) => !reason.starts_with("Server."),
         _ => false,
     }
