@@ -161,7 +161,7 @@ pub fn deleted(report: &DeleteReport, width: usize) -> Page {
     }
     if let Some((n, location)) = &report.kept_snapshots {
         let text = format!(
-            "Kept: {} of etcd ({location}), with the Secrets that were in it; --purge deletes them.",
+            "Kept: {} of etcd ({location}), which kubewright cannot restore without the deleted state and keys; --purge deletes them.",
             count(*n, "snapshot")
         );
         page.flow(0, 2, vec![text.into()]);
