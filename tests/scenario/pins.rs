@@ -70,7 +70,7 @@ async fn flags_and_examples_have_the_upstream_containerd_and_the_first_plan_warn
         assert!(!text.contains("debian-12"), "{name}");
     }
     let world = World::new();
-    let flags = ["create", "cluster", "dev", "--admin-access", "203.0.113.0/24"];
+    let flags = ["create", "cluster", "pin", "--admin-access", "203.0.113.0/24"];
     let _ = world.run(&flags).await.expect(0).silent_about("warning");
     let mirror = ["--set", "packages.mirror=https://a.example.com"];
     let both = [&mirror[..], &["--set", "packages.containerd_mirror=https://b.example.com"]].concat();
