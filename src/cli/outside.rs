@@ -30,7 +30,8 @@ pub trait Outside: Send + Sync {
     fn variable(&self, name: &str) -> Option<String>;
     /// Where a new spec is written.
     fn directory(&self) -> PathBuf {
-        ".".into()
+        // Only the process has a working directory. A stand-in must not write into that of its test.
+        self.home().unwrap_or_default()
     }
     /// The address from which this machine reaches the internet.
     async fn public_address(&self) -> Result<Ipv4Addr, String> {
@@ -71,6 +72,10 @@ pub struct Process {
 
 #[async_trait]
 impl Outside for Process {
+    fn directory(&self) -> PathBuf {
+        ".".into()
+    }
+
     async fn env(&self, state: &Location, command: &str) -> Result<Env, OperationError> {
         let clock = self.clock();
         let objects: Arc<dyn Objects> = match state {

@@ -65,10 +65,6 @@ impl Outside for Desk {
         self.world.home()
     }
 
-    fn directory(&self) -> PathBuf {
-        self.world.home.path().to_owned()
-    }
-
     fn variable(&self, name: &str) -> Option<String> {
         self.variables.get(name).map(ToString::to_string)
     }
