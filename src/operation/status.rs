@@ -38,6 +38,9 @@ pub struct Status {
     pub account: String,
     /// Where the state is.
     pub location: String,
+    /// What endangers the state in its store.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub store_warnings: Vec<String>,
     /// Revisions of the spec: registered, and applied to its end (0: none).
     pub revision: u32,
     pub applied: u32,
@@ -182,6 +185,7 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     status.snapshot = snapshots.map(|listed| newest(listed, &held.state.uid).map(short)).map_err(|error| summarize(error.into()));
     status.snapshot_overdue =
         status.snapshot.as_ref().is_ok_and(|newest| is_overdue(&held.state, newest.as_ref(), env.clock.now()));
+    status.store_warnings = env.objects.describe(&held.state.cluster).warnings;
     Ok((status, failure))
 }
 
@@ -231,6 +235,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         region: state.region.clone(),
         kubernetes: state.model.kubernetes.to_string(),
         end_of_life: None,
+        store_warnings: vec![],
         account: state.account.clone(),
         location,
         revision: state.revision,

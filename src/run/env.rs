@@ -34,7 +34,7 @@ pub type Accounts = Arc<Mutex<BTreeMap<Option<String>, (Arc<dyn Cloud>, Account)
 pub struct LockOptions {
     /// How long it waits for a holder that lives.
     pub wait: Duration,
-    /// Receives one line for each wait and each takeover.
+    /// Receives one line for each wait, each takeover and each warning about the store.
     pub report: Arc<dyn Fn(&str) + Send + Sync>,
 }
 

@@ -78,6 +78,10 @@ impl Env {
         work: impl AsyncFnOnce(&Self, &Lock) -> Result<T, OperationError>,
     ) -> Result<T, OperationError> {
         let lock = self.acquire(store, stop).await?;
+        self.objects.probe_conditions(store.cluster()).await;
+        for warning in self.objects.describe(store.cluster()).warnings {
+            (self.lock.report)(&format!("warning: {warning}"));
+        }
         let env = Self { hold: Some(lock.hold()), ..self.clone() };
         let result = Box::pin(work(&env, &lock)).await;
         let released = lock.release().await;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use jiff::Timestamp;
 
-use super::objects::{Condition, Object, ObjectError, Objects, Version};
+use super::objects::{Condition, Object, ObjectError, Objects, StoreFacts, Version};
 use crate::cluster::Bucket;
 
 /// Reads of an object that is listed, before the store is taken for not answering.
@@ -62,6 +62,14 @@ impl Objects for CheckedByListing {
 
     async fn create(&self) -> Result<(), ObjectError> {
         self.0.create().await
+    }
+
+    async fn probe_conditions(&self, cluster: &str) {
+        self.0.probe_conditions(cluster).await;
+    }
+
+    fn describe(&self, cluster: &str) -> StoreFacts {
+        self.0.describe(cluster)
     }
 
     fn bucket(&self) -> Option<Bucket> {

@@ -50,7 +50,7 @@ pub use location::Location;
 pub use lock::{Hold, Lock, Owner};
 #[cfg(any(test, feature = "stand-ins"))]
 pub use memory::MemoryObjects;
-pub use objects::{Condition, Object, ObjectError, Objects, Version};
+pub use objects::{Condition, Object, ObjectError, Objects, StoreFacts, Version};
 pub use recorder::Recorder;
 pub use snapshots::{Listed, PART, Restore, RestorePhase, Snapshot};
 pub use status::{Earlier, LockStatus};

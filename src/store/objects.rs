@@ -41,6 +41,14 @@ pub enum ObjectError {
     Failed { key: String, message: String },
 }
 
+/// What a store's answers to this process have shown of one cluster's objects.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoreFacts {
+    /// The KMS key that new objects get.
+    pub kms_key: Option<String>,
+    pub warnings: Vec<String>,
+}
+
 /// Keys are relative paths of `[A-Za-z0-9._-]` parts joined by `/`.
 #[async_trait]
 pub trait Objects: Send + Sync {
@@ -73,6 +81,12 @@ pub trait Objects: Send + Sync {
     /// Creates the bucket: private, versioned and encrypted. One that holds anything is left as it is.
     async fn create(&self) -> Result<(), ObjectError> {
         Ok(())
+    }
+    /// Tries whether the store honours conditions, unless that is known. It writes, so call it with the cluster's lock held.
+    async fn probe_conditions(&self, _cluster: &str) {}
+    /// Makes no call.
+    fn describe(&self, _cluster: &str) -> StoreFacts {
+        StoreFacts::default()
     }
     /// The store as machines reach it; `None`: they do not.
     fn bucket(&self) -> Option<Bucket> {

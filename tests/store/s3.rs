@@ -1,5 +1,7 @@
 //! The bucket: the conformance suite where there is one, and everywhere what a bucket can answer, by a scripted server.
 
+mod company;
+
 use std::fmt::Write;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -35,6 +37,10 @@ pub fn bucket() -> Pin<Box<dyn Future<Output = Place> + Send>> {
         client.create_bucket().bucket(&bucket).send().await.expect("a bucket");
         client.put_object().bucket(&bucket).key("team/clusters2/demo/state.json").send().await.expect("put");
         let objects = S3Objects::connect(&settings, &bucket, "team/clusters", None, Patience::default());
+        // A real store has to keep concurrent writers apart by itself.
+        if std::env::var_os("KUBEWRIGHT_TEST_S3_ENDPOINT").is_some() {
+            return Place { objects: Arc::new(objects), folder: None };
+        }
         Place { objects: Arc::new(WholeWrites { objects, turn: tokio::sync::Mutex::new(()) }), folder: None }
     })
 }
@@ -85,6 +91,7 @@ impl Objects for WholeWrites {
 }
 
 pub fn add(trials: &mut Vec<Trial>) {
+    company::add(trials);
     trials.push(trial("s3_answers::each_means_what_the_caller_may_do", || real(sorted())));
     trials.push(trial("s3_answers::retries_and_waits_are_bounded", || real(bounded())));
     trials.push(trial("s3_answers::its_own_retry_does_not_lock_it_out", || real(own_retry())));
@@ -339,13 +346,13 @@ async fn plain() {
         })
         .await;
         let objects = server.objects(kms_key).await;
-        for key in ["a", "b"] {
+        for key in ["a", "b", "c"] {
             let put = objects.put(key, vec![1], Condition::Absent).await;
             assert_eq!(put.is_ok(), kms_key.is_none(), "{put:?}");
             assert!(put.err().is_none_or(|error| error.to_string().contains("KMS is not configured")));
         }
         let headers = Vec::from_iter(server.seen().iter().map(|request| request.head.contains("x-amz-server-side-encryption")));
-        assert_eq!(headers, if kms_key.is_none() { vec![true, false, false] } else { vec![true, true] });
+        assert_eq!(headers, if kms_key.is_none() { vec![false, true, false, false] } else { vec![true; 3] });
     }
 }
 
@@ -379,7 +386,8 @@ async fn encrypted() {
             let put = puts.iter().find(|put| put.head.contains(&format!("put /acme/team/demo/{name}"))).expect(name);
             assert!(put.head.contains("if-none-match: *"), "{}", put.head);
         }
-        for put in puts {
+        // The lock tries the bucket's default, which this store does not have.
+        for put in &puts[usize::from(kms_key.is_none())..] {
             assert!(right.iter().all(|header| put.head.contains(header)), "{}", put.head);
         }
     }

@@ -122,6 +122,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         let text = "the scheduled one is overdue; the etcd leader's journal shows why: journalctl -u kubewright-snapshot";
         page.flow(2 + LABEL, 2 + LABEL, vec![ink(Ink::Warn, text)]);
     }
+    for warning in &status.store_warnings {
+        page.labelled(2, LABEL, "warning", vec![ink(Ink::Warn, warning)]);
+    }
     if let Some(warning) = &status.end_of_life {
         page.labelled(2, LABEL, "version", vec![ink(Ink::Warn, warning)]);
     }

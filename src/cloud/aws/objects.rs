@@ -2,17 +2,15 @@
 //!
 //! An object's version is its ETag, taken as opaque (with KMS it is no digest). Conditions are S3's `If-Match` and
 //! `If-None-Match`, evaluated by the bucket. The SDK retries by itself, so a conflict may be with its own first attempt: the
-//! store's own code reads back and compares. Encryption headers go with every object, the lock too: bucket policies refuse
-//! what comes without them. A compatible store without a key service refuses them, and gets none unless a KMS key is named.
+//! store's own code reads back and compares. [`rules`] decides how each object is encrypted.
 
 mod bucket;
 mod date;
+mod rules;
+mod writes;
 
-use aws_sdk_s3::operation::put_object::builders::PutObjectFluentBuilder;
-use aws_sdk_s3::operation::put_object::{PutObjectError, PutObjectOutput};
 use std::future::Future;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -22,15 +20,14 @@ use aws_sdk_s3::Client;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::config::timeout::TimeoutConfig;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
-use aws_sdk_s3::primitives::ByteStream;
-use aws_sdk_s3::types::{BucketVersioningStatus, ServerSideEncryption};
+use aws_sdk_s3::types::BucketVersioningStatus;
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use jiff::Timestamp;
 
 use self::date::DateSeen;
 use super::publishers::partition;
 use crate::clean::marked;
-use crate::store::{Condition, Object, ObjectError, Objects, Version, check_key, folder_of};
+use crate::store::{Condition, Object, ObjectError, Objects, StoreFacts, Version, check_key, folder_of};
 
 const POLICY: &str = "`export iam-policy` with this --state prints a policy that allows it";
 const OVERRULED: &str = "no further IAM policy overrides that; ask the owner of the bucket or account to permit it";
@@ -62,8 +59,9 @@ pub struct S3Objects {
     prefix: String,
     kms_key: Option<String>,
     body: Duration,
-    /// The store has said that it cannot encrypt.
-    is_plain: AtomicBool,
+    rules: Mutex<rules::Rules>,
+    /// Amazon S3 honours conditions, so only other endpoints are probed.
+    has_endpoint: bool,
 }
 
 /// A call's failure, or where the bucket really is.
@@ -74,13 +72,15 @@ enum Trouble {
 
 /// Where the settings name an endpoint, buckets are addressed by path: emulators and most compatible stores have no name per bucket.
 pub(super) fn settings(config: &SdkConfig) -> aws_sdk_s3::config::Builder {
-    let endpoint = config.endpoint_url().is_some() || std::env::var_os("AWS_ENDPOINT_URL_S3").is_some();
-    aws_sdk_s3::config::Builder::from(config).force_path_style(endpoint)
+    aws_sdk_s3::config::Builder::from(config).force_path_style(names_endpoint(config))
+}
+
+fn names_endpoint(config: &SdkConfig) -> bool {
+    config.endpoint_url().is_some() || std::env::var_os("AWS_ENDPOINT_URL_S3").is_some()
 }
 
 impl S3Objects {
     /// `client` must have time-outs; see [`S3Objects::connect`]. `prefix` has no slash at either end and may be empty.
-    /// Without `kms_key` objects are encrypted with the bucket's own keys (AES256).
     pub fn new(client: Client, bucket: &str, prefix: &str, kms_key: Option<String>) -> Self {
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
         let body = Patience::default().operation;
@@ -89,9 +89,10 @@ impl S3Objects {
             anonymous: None,
             bucket: bucket.into(),
             prefix,
+            rules: Mutex::new(rules::Rules::new(kms_key.clone())),
             kms_key,
             body,
-            is_plain: AtomicBool::new(false),
+            has_endpoint: false,
         }
     }
 
@@ -104,7 +105,12 @@ impl S3Objects {
         let mut anonymous = config.to_builder();
         anonymous.set_credentials_provider(None);
         let store = Self::new(Client::from_conf(patient(config).build()), bucket, prefix, kms_key);
-        Self { body: patience.operation, anonymous: Some(patient(&anonymous.build())), ..store }
+        Self {
+            body: patience.operation,
+            has_endpoint: names_endpoint(config),
+            anonymous: Some(patient(&anonymous.build())),
+            ..store
+        }
     }
 
     fn client(&self) -> Client {
@@ -122,6 +128,9 @@ impl S3Objects {
                 return Err(self.sort(&client, key, action, error));
             }
         };
+        if version.is_none() {
+            self.rules().note_read(key, &found);
+        }
         let (tag, modified) = (found.e_tag().map(str::to_owned), found.last_modified().and_then(timestamp));
         let unanswered = |message: String| ObjectError::Ambiguous { key: key.to_owned(), message };
         // The SDK's own time-outs end with the headers.
@@ -135,22 +144,8 @@ impl S3Objects {
         }
     }
 
-    async fn encrypted(
-        &self,
-        put: impl Fn() -> PutObjectFluentBuilder,
-    ) -> Result<PutObjectOutput, SdkError<PutObjectError, HttpResponse>> {
-        if let Some(kms) = &self.kms_key {
-            return put().server_side_encryption(ServerSideEncryption::AwsKms).ssekms_key_id(kms).send().await;
-        }
-        if !self.is_plain.load(Ordering::Relaxed) {
-            match put().server_side_encryption(ServerSideEncryption::Aes256).send().await {
-                Err(SdkError::ServiceError(answer)) if answer.raw().status().as_u16() == 501 => {}
-                done => return done,
-            }
-            tracing::warn!("the state store has no server-side encryption; the cluster's keys are stored as they are");
-            self.is_plain.store(true, Ordering::Relaxed);
-        }
-        put().send().await
+    fn rules(&self) -> MutexGuard<'_, rules::Rules> {
+        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn name(&self, key: &str) -> String {
@@ -214,6 +209,10 @@ impl S3Objects {
             (_, "NoSuchBucket") => ObjectError::Failed { key, message: crate::store::describe_missing_bucket(bucket) },
             // A condition on an object that is gone is answered with 404.
             (409 | 412, _) | (404, "NoSuchKey") => ObjectError::Conflict { key },
+            (_, "InvalidObjectState") => ObjectError::Failed {
+                key,
+                message: format!("a lifecycle rule has archived it; restore it in S3 first ({code}: {text})"),
+            },
             (501, _) => {
                 ObjectError::Failed { key, message: format!("the store does not support {action} as required: {code}: {text}") }
             }
@@ -295,20 +294,15 @@ impl Objects for S3Objects {
 
     async fn put(&self, key: &str, bytes: Vec<u8>, condition: Condition) -> Result<Version, ObjectError> {
         check_key(key)?;
-        let (bytes, condition) = (&bytes, &condition);
-        self.call(key, |client| async move {
-            let call = || {
-                let call = client.put_object().bucket(&self.bucket).key(self.name(key)).body(ByteStream::from(bytes.clone()));
-                match condition {
-                    Condition::Always => call,
-                    Condition::Absent => call.if_none_match("*"),
-                    Condition::Is(version) => call.if_match(&version.0),
-                }
-            };
-            let done = self.encrypted(call).await.map_err(|error| self.sort(&client, key, "s3:PutObject", error))?;
-            done.e_tag().map(|tag| Version(tag.to_owned())).ok_or_else(|| Trouble::Error(lacks(key, "ETag")))
-        })
-        .await
+        self.call(key, |client| self.write(client, key, &bytes, &condition)).await
+    }
+
+    async fn probe_conditions(&self, cluster: &str) {
+        self.probe(cluster).await;
+    }
+
+    fn describe(&self, cluster: &str) -> StoreFacts {
+        self.rules().describe(cluster, &self.location())
     }
 
     async fn delete(&self, key: &str, condition: Condition) -> Result<(), ObjectError> {
