@@ -188,6 +188,8 @@ pub(super) fn dead_control_planes(builder: &mut Builder<'_>) {
         if !builder.input.cluster.has_etcd_apart() {
             builder.remove_member(&mut last, &slot);
         }
+        // EC2 may be unable to terminate anything in a lost zone. New members wait only for the removal from etcd.
+        let mut last = last.clone();
         let resource = ResourceId::Instance(slot.clone());
         if builder.exists(&resource) {
             let terminate = Call::Change(Change::TerminateInstance { instance: Ref::Known(instance.clone()) });

@@ -31,13 +31,14 @@ impl Name {
 }
 
 /// Fields whose value tells a person which resource a call is about, the most telling first.
-const HINTS: [&str; 18] = [
+const HINTS: [&str; 19] = [
     "InstanceId",
     "InstanceId.1",
     "ResourceId.1",
     "GroupId",
     "RouteTableId",
     "SubnetId",
+    "NetworkInterface.1.SubnetId",
     "NatGatewayId",
     "AllocationId",
     "InternetGatewayId",
