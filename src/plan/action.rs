@@ -218,6 +218,10 @@ impl Plan {
     /// The actions of one step of a roll, with the dependencies among them. The roll orders its steps itself.
     pub fn select_actions(&self, is_wanted: impl Fn(&Action) -> bool) -> Vec<Action> {
         let mut actions: Vec<Action> = self.actions.iter().filter(|action| is_wanted(action)).cloned().collect();
+        // One call publishes the API and the bastions, and an instance that is not launched now has no address.
+        let unlaunched = self.actions.iter().filter(|action| action.verb == Verb::Create && !is_wanted(action));
+        let unlaunched = BTreeSet::from_iter(unlaunched.map(|action| &action.resource));
+        actions.iter_mut().for_each(|action| action.drop_addresses(&unlaunched));
         let ids: BTreeSet<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
         for action in &mut actions {
             action.after.retain(|id| ids.contains(id));
@@ -321,6 +325,18 @@ impl Action {
             | Call::Retire
             | Call::Release => None,
         })
+    }
+
+    fn drop_addresses(&mut self, instances: &BTreeSet<&ResourceId>) {
+        let Work::Calls(calls) = &mut self.work else { return };
+        let is_dropped =
+            |value: &Ref| matches!(value, Ref::PrivateAddress(of) | Ref::PublicAddress(of) if instances.contains(of));
+        calls.retain_mut(|call| {
+            let Call::Change(Change::ChangeRecords { changes, .. }) = call else { return true };
+            changes.retain(|record| record.values.is_empty() || !record.values.iter().all(is_dropped));
+            changes.iter_mut().for_each(|record| record.values.retain(|value| !is_dropped(value)));
+            !changes.is_empty()
+        });
     }
 
     /// AWS id of the duplicate that it takes away, which an interrupted run left.

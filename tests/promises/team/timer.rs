@@ -15,12 +15,19 @@ impl Team {
     async fn run_repair_after(&mut self, pause: Duration) -> Checked<Ran> {
         tokio::time::sleep(pause).await;
         let dead = self.list_dead();
+        let workers = self.rig.world.state().nodes.into_iter().filter(|(slot, _)| slot.starts_with("nodes"));
+        let workers = Vec::from_iter(workers.map(|(_, node)| node.instance));
         self.outages.lock().unwrap().harm = None;
         let ran = self.run("repair --yes", Script::default()).await?.expect("nothing kills it");
         if let Some(harm) = self.outages.lock().unwrap().harm.take() {
             return Err(format!("{harm}\n{ran}"));
         }
-        match self.list_dead().into_iter().find(|id| dead.contains(id) && !ran.out.contains(id)) {
+        if ran.err.contains("defect") {
+            return Err(format!("repair meets a defect of its own\n{ran}"));
+        }
+        // A worker that the state has forgotten still has to be named. The members of a restored etcd are named as one.
+        let is_due = |id: &String| self.list_dead().contains(id) || workers.contains(id);
+        match dead.into_iter().find(|id| is_due(id) && !ran.out.contains(id)) {
             Some(id) => Err(format!("repair does not name a dead machine\n{id}\n{ran}")),
             None => Ok(ran),
         }

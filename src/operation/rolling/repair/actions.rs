@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::evidence::ClusterHealth;
+use super::evidence::{ClusterHealth, Fault};
 use super::health::read_health;
 use super::{Finding, Verdict, is_bastion, read_refusal, restore};
 use crate::apply::resume::adopt;
 use crate::apply::{Failed, Failure, NodeInputs, Outcome};
+use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::operation::UpdateRequest;
 use crate::operation::planning::{Prepared, Purpose, make_plan};
@@ -63,6 +64,12 @@ pub(super) async fn replace(
     let mut replacement =
         Replacement { slot, instance, group, why, is_retiring, begun, finished: None, failures, successors, blocked: None };
     record(replacement.clone()).await?;
+    // The roll forgets every terminated worker of the group. Each needs its own record, so that runs name it until it has a successor.
+    let lost = before.of_role(Role::Node).filter(|worker| worker.group == finding.group && worker.has(Fault::Terminated));
+    for worker in lost.filter(|worker| recorder.state().repairs.find_unfinished(&worker.instance).is_none()) {
+        let (slot, instance, why) = (worker.slot.clone(), worker.instance.clone(), "is terminated".into());
+        record(Replacement { slot, instance, why, is_retiring: false, ..replacement.clone() }).await?;
+    }
     let (end, outcome) = match Box::pin(replace_once(run, opened, recorder, finding, before)).await {
         Ok(ended) => ended,
         Err(error) => (End::Blocked(read_refusal(error)?), Outcome::default()),
