@@ -177,6 +177,10 @@ pub enum Change {
         volume: String,
         instance: Ref,
     },
+    GrowVolume {
+        volume: Ref,
+        size_gib: u32,
+    },
     /// Only of a stopped instance.
     SetMachineType {
         instance: Ref,
@@ -280,6 +284,7 @@ impl Change {
             Self::RunInstance { .. } => "RunInstances",
             Self::TerminateInstance { .. } => "TerminateInstances",
             Self::AttachVolume { .. } => "AttachVolume",
+            Self::GrowVolume { .. } => "ModifyVolume",
             Self::DetachVolume { .. } => "DetachVolume",
             Self::RebootInstance { .. } => "RebootInstances",
             Self::SetPower { running: true, .. } => "StartInstances",
@@ -347,6 +352,7 @@ impl Change {
             | Self::RebootInstance { instance }
             | Self::AttachVolume { instance, .. }
             | Self::DetachVolume { instance, .. }
+            | Self::GrowVolume { volume: instance, .. }
             | Self::SetMachineType { instance, .. }
             | Self::CreateImage { instance, .. }
             | Self::ModifySourceDestCheck { instance, .. } => vec![instance],

@@ -8,12 +8,14 @@ mod keyring;
 mod own;
 mod read_back;
 mod rotation;
+mod snapshot_keys;
 
 pub use ca_keys::CaKeys;
 pub use keyring::{Keyring, Phase};
 pub use own::OwnCas;
 pub use read_back::NodeKeys;
 pub use rotation::{CaPhase, Rotated};
+pub use snapshot_keys::SnapshotKeys;
 
 use std::time::Duration;
 

@@ -73,6 +73,8 @@ verbs! {
     Scale "scale",
     Ssh "ssh",
     Start "start",
+    StateActivate "state activate",
+    StateCopy "state copy",
     StateMove "state move",
     Status "status",
     Stop "stop",

@@ -134,7 +134,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 14] = [
+pub const UPKEEP: [Upkeep; 16] = [
     ("security updates are no longer held back", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -152,6 +152,8 @@ pub const UPKEEP: [Upkeep; 14] = [
     ("machines report a new kernel also without unattended-upgrades", Role::joins),
     ("Auto Scaling groups keep machines whose Nodes are cordoned or annotated with skip-repair", Role::serves_api),
     ("scheduled snapshots work in a bucket with Object Lock", Role::serves_api),
+    ("etcd's file system grows with its volume", Role::has_static_pods),
+    ("scheduled snapshots get the bucket's default encryption", Role::serves_api),
 ];
 
 /// How far a machine can be maintained.

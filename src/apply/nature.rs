@@ -73,6 +73,7 @@ pub(super) fn nature(change: &Change) -> Nature {
         | Change::RebootInstance { .. }
         | Change::AttachVolume { .. }
         | Change::DetachVolume { .. }
+        | Change::GrowVolume { .. }
         | Change::SetMachineType { .. }
         | Change::PublicObject { .. }
         | Change::CreateImage { .. }

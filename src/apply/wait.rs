@@ -9,12 +9,14 @@ use crate::apply::call::{elapsed, is_young};
 use crate::apply::event::{Event, Failure};
 use crate::apply::world::World;
 use crate::bootstrap::NodeEvent;
+use crate::change::{Change, Ref};
 use crate::cloud::optional::if_there;
 use crate::cloud::{CloudError, SETTLE, Scope};
 use crate::desired::balancer;
 use crate::observed::InstanceState;
 use crate::observed::{Instance, LoadBalancer, NatGateway, ScalingGroup};
 use crate::plan::Until;
+use crate::plan::found::Tagged;
 
 /// The shortest pause between two looks at what is waited for.
 const BETWEEN_READS: Duration = Duration::from_secs(2);
@@ -22,6 +24,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 /// Until the first look at the instances whose machines are worked on; one listing serves all of them. The longer one has lived, the less likely
 /// it ends.
 const FIRST_GLANCE: Duration = Duration::from_secs(30);
+/// An instance that takes longer to shut down is forced off.
+const SHUTDOWN: Duration = Duration::from_secs(3 * 60);
 /// Instances boot within minutes; a NAT gateway takes two or three.
 pub(super) const DEADLINE: Duration = Duration::from_secs(15 * 60);
 
@@ -82,6 +86,7 @@ impl Watch {
 pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id: &str) -> Result<Option<Instance>, Failure> {
     let begun = world.clock.now();
     let mut paused = Duration::ZERO;
+    let mut may_force = matches!(until, Until::InstanceTerminated | Until::InstanceTerminatedFirst);
     loop {
         let since = world.clock.now();
         // What another one saw during the second half of the pause is new enough: machines that start together are looked at together.
@@ -97,6 +102,13 @@ pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id:
         };
         if elapsed(begun, world.clock.now()) > DEADLINE {
             return Err(Failure::Timeout(format!("{id}: {what} after {} min", DEADLINE.as_secs() / 60)));
+        }
+        // Somebody else may have terminated it without `Force`. If EC2 refuses, the wait continues.
+        if may_force && elapsed(begun, world.clock.now()) > SHUTDOWN {
+            may_force = false;
+            if let Err(error) = world.cloud.change(&Change::TerminateInstance { instance: Ref::Known(id.to_owned()) }).await {
+                (world.events)(Event::Note(format!("{id} cannot be forced off: {error}")));
+            }
         }
         (world.events)(Event::Waiting { action: action.to_owned(), what });
         paused = pause(BETWEEN_READS, elapsed(begun, world.clock.now()));
@@ -209,10 +221,20 @@ enum Looked {
     Ended(String),
 }
 
+/// An object that is not new and not listed may only have lost its tags.
+fn widen_scope(world: &World, listing: &[impl Tagged], until: Until, id: &str) -> Option<Scope> {
+    // The record of a NAT gateway goes with the call that deletes it, so its age is not known.
+    let is_missing = listing.iter().all(|object| object.id() != id) && (until == Until::NatDeleted || !is_young(world, id));
+    is_missing.then(|| world.vpc_id().map_or(Scope::Region, Scope::Vpc))
+}
+
 async fn look(world: &World, watch: &Watch, since: jiff::Timestamp, until: Until, id: &str) -> Result<Looked, CloudError> {
     Ok(match until {
         Until::InstanceRunning | Until::InstanceStopped | Until::InstanceTerminated | Until::InstanceTerminatedFirst => {
-            let listing = watch.instances(world, since).await?;
+            let mut listing = watch.instances(world, since).await?;
+            if let Some(wider) = widen_scope(world, &listing, until, id) {
+                listing = Arc::new(world.cloud.instances(&wider).await?);
+            }
             let instance = listing.iter().find(|instance| instance.id == id);
             match (until, instance.map(|instance| instance.state)) {
                 (Until::InstanceRunning, Some(InstanceState::Running)) => Looked::Done(instance.cloned().map(Box::new)),
@@ -232,7 +254,10 @@ async fn look(world: &World, watch: &Watch, since: jiff::Timestamp, until: Until
             }
         }
         Until::NatAvailable | Until::NatDeleted => {
-            let listing = watch.gateways(world, since).await?;
+            let mut listing = watch.gateways(world, since).await?;
+            if let Some(wider) = widen_scope(world, &listing, until, id) {
+                listing = Arc::new(world.cloud.nat_gateways(&wider).await?);
+            }
             let state = listing.iter().find(|gateway| gateway.id == id).map(|gateway| gateway.state.as_str());
             match (until, state) {
                 (Until::NatAvailable, Some("available")) | (Until::NatDeleted, Some("deleted")) => Looked::Done(None),

@@ -367,7 +367,10 @@ impl Nodes for FakeNodes {
             && !inner
                 .tasks
                 .iter()
-                .any(|asked| asked.task.joins() && asked.instance == machine.instance && asked.succeeded == Some(true))
+                .rev()
+                .filter(|asked| asked.instance == machine.instance && asked.succeeded == Some(true))
+                .take_while(|asked| asked.task != NodeTask::Reset)
+                .any(|asked| asked.task.joins())
         {
             inner.etcd.start_first(slot, &machine.node);
         }

@@ -182,7 +182,7 @@ pub enum Command {
     /// Show or break the lock of a cluster
     #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright lock status demo.k8s.example.com")]
     Lock(LockCommand),
-    /// Move the state of a cluster to another store
+    /// Move the state of a cluster, back it up, or activate a backup
     #[command(subcommand, arg_required_else_help = true, after_help = "Example:\n  kubewright state move --to s3://acme-state")]
     State(StateCommand),
     /// Create an air-gapped bundle

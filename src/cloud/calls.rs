@@ -247,6 +247,7 @@ calls! {
     DELETE_TARGET_GROUP = Elb Change "DeleteTargetGroup" Grant::Apart(Part::Balancers);
     DELETE_VOLUME = Ec2 Change "DeleteVolume" Grant::Apart(Part::Volumes);
     ATTACH_VOLUME = Ec2 Change "AttachVolume" Grant::Apart(Part::EtcdVolumes);
+    MODIFY_VOLUME = Ec2 Change "ModifyVolume" Grant::Apart(Part::EtcdVolumes);
     DETACH_VOLUME = Ec2 Change "DetachVolume" Grant::Apart(Part::EtcdVolumes);
     DELETE_SNAPSHOT = Ec2 Change "DeleteSnapshot" Grant::Apart(Part::Volumes);
 
@@ -365,6 +366,7 @@ pub fn of(change: &Change) -> &'static Call {
         Change::DeleteKeyPair { .. } => &DELETE_KEY_PAIR,
         Change::RunInstance { .. } => &RUN_INSTANCES,
         Change::AttachVolume { .. } => &ATTACH_VOLUME,
+        Change::GrowVolume { .. } => &MODIFY_VOLUME,
         Change::DetachVolume { .. } => &DETACH_VOLUME,
         Change::RebootInstance { .. } => &REBOOT_INSTANCES,
         Change::SetPower { running: true, .. } => &START_INSTANCES,

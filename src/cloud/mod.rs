@@ -43,6 +43,8 @@ pub enum Scope {
     Vpc(String),
     /// Objects with a tag: its key and its value.
     Tag(String, String),
+    /// All objects of the region: the only way to find one that has lost its tags and is in no VPC.
+    Region,
 }
 
 /// How many calls were made since the start.

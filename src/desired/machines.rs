@@ -130,6 +130,12 @@ pub fn names_etcd_volume(tag: &str) -> bool {
     parts(tag).any(|(key, value)| key == "volume" && value.contains('+'))
 }
 
+/// The tag as it would be with a volume for etcd of this size. `None`: the tag has only a digest of that volume.
+pub fn set_etcd_size(tag: &str, size_gib: u32) -> Option<String> {
+    let (before, rest) = tag.split_once("+etcd-")?;
+    Some(format!("{before}+etcd-{size_gib}-{}", rest.split_once('-')?.1))
+}
+
 fn describe_tuning(Volume { tuning, .. }: &Volume) -> String {
     let speeds = [(tuning.iops, "iops"), (tuning.throughput, "mibps")];
     let speeds: String = speeds.into_iter().filter_map(|(speed, unit)| Some(format!("-{}{unit}", speed?))).collect();

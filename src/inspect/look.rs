@@ -33,6 +33,9 @@ pub struct Look {
     /// Files in `/etc/cni/net.d`.
     pub cni: Option<u64>,
     pub disk_free_kib: Option<u64>,
+    /// Only if etcd has its own file system.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd_free_kib: Option<u64>,
     pub inodes_free: Option<u64>,
     /// The state of the kubelet's client certificate: `valid`, `expired`.
     pub certificate: String,
@@ -76,6 +79,7 @@ impl Look {
             runtime_unit: UNITS.into_iter().find(|unit| *unit == text("runtime_unit")).unwrap_or("containerd").into(),
             cni: number("cni"),
             disk_free_kib: number("disk_free_kib"),
+            etcd_free_kib: number("etcd_free_kib"),
             inodes_free: number("inodes_free"),
             certificate: text("certificate"),
             ended: ["etcd", "kube-apiserver"].into_iter().filter_map(ended).collect(),
@@ -110,6 +114,11 @@ impl Look {
         self.certificate == "expired"
     }
 
+    /// etcd needs 64 MB for each segment of its log.
+    pub fn has_full_etcd_volume(&self) -> bool {
+        self.etcd_free_kib.is_some_and(|free| free < 100 * 1024)
+    }
+
     /// A kubelet that crashes, by its last words.
     pub fn crash(&self) -> Option<Diagnostic> {
         let times = if self.kubelet_restarts > 0 { format!(" ({} restarts)", self.kubelet_restarts) } else { String::new() };
@@ -122,6 +131,9 @@ impl Look {
     /// The one cause, the most fundamental first; `None` if the machine looks well.
     pub fn cause(&self) -> Option<Diagnostic> {
         let cause = |what: String, fix: &str| Some(Diagnostic::new(what).maybe_next((!fix.is_empty()).then(|| fix.to_owned())));
+        if self.has_full_etcd_volume() {
+            return cause("etcd's volume has no space left".into(), "df -h /var/lib/etcd");
+        }
         if self.disk_free_kib.is_some_and(|free| free < 100 * 1024) {
             return cause(
                 format!("the disk is full: {} MiB are free on /var/lib", self.disk_free_kib.unwrap_or_default() / 1024),

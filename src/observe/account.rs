@@ -53,7 +53,7 @@ pub async fn observe(
     // The topology of a cluster never changes, and only a private one has NAT gateways.
     let is_public = recorded.is_some_and(|state| {
         let applied = state.applied_model.as_ref().unwrap_or(&state.model);
-        state.applied > 0 && !applied.is_unknown() && applied.network.topology == Topology::Public
+        state.applied_revision().is_some() && !applied.is_unknown() && applied.network.topology == Topology::Public
     });
     let (
         vpcs,
@@ -136,7 +136,17 @@ pub async fn observe(
 /// The machines of a cluster: one listing of the account, or the hosts that are recorded.
 pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>, CloudError> {
     match state.model.platform {
-        Platform::Ec2(_) => cloud.instances(&Scope::Uid(state.uid.clone())).await,
+        Platform::Ec2(_) => {
+            let mut instances = cloud.instances(&Scope::Uid(state.uid.clone())).await?;
+            let mut unseen = BTreeSet::from_iter(state.nodes.values().map(|node| node.instance.as_str()));
+            instances.iter().for_each(|instance| _ = unseen.remove(instance.id.as_str()));
+            // An instance that has only lost its tags still runs, so no restore or rotation may leave it out.
+            if !unseen.is_empty() {
+                let wider = state.resources.get(&ResourceId::Vpc).map_or(Scope::Region, |vpc| Scope::Vpc(vpc.id.clone()));
+                add(&mut instances, cloud.instances(&wider).await?, &unseen);
+            }
+            Ok(instances)
+        }
         Platform::Hosts => Ok(hosts(state)),
     }
 }
@@ -242,16 +252,13 @@ async fn look_closer(cloud: &dyn Cloud, observed: &mut Observed, cluster: &str, 
         add(&mut observed.route_tables, theirs, &all.iter().map(String::as_str).collect());
     }
     let mut scopes = vec![Scope::Name(cluster.to_owned())];
-    scopes.extend(vpc);
+    scopes.extend(vpc.or_else(|| observed.borrowed.vpc().map(|theirs| Scope::Vpc(theirs.id.clone()))));
     let all: BTreeSet<&str> = unseen.iter().map(|(_, id)| *id).collect();
     let kinds: BTreeSet<Kind> = unseen.iter().filter_map(|(resource, _)| kind(resource)).collect();
     for kind in kinds {
         for scope in &scopes {
-            // These are in no VPC.
-            if matches!((kind, scope), (Kind::Address | Kind::KeyPair | Kind::ScalingGroup | Kind::LaunchTemplate, Scope::Vpc(_)))
-            {
-                continue;
-            }
+            let is_in_no_vpc = matches!(kind, Kind::Address | Kind::KeyPair | Kind::ScalingGroup | Kind::LaunchTemplate);
+            let scope = if is_in_no_vpc && matches!(scope, Scope::Vpc(_)) { &Scope::Region } else { scope };
             match kind {
                 Kind::Vpc => add(&mut observed.vpcs, cloud.vpcs(scope).await?, &all),
                 Kind::Subnet => add(&mut observed.subnets, cloud.subnets(scope).await?, &all),

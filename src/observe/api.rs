@@ -1,12 +1,7 @@
 //! Questions to the Kubernetes API before a plan. A plan does not need the answers: it may be what lets the operator in again.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
 
-use futures::future::select_ok;
-
-use crate::apply::{NodeInputs, addresses, fleet_of};
 use crate::cluster::NodeLabels;
 use crate::desired::ResourceId;
 use crate::health::Mark;
@@ -14,7 +9,7 @@ use crate::inspect::{self, LocalVolume, Query};
 use crate::observed::{Instance, Observed};
 use crate::recorded::State;
 use crate::run::Env;
-use crate::run::keys::stored_pki;
+use crate::run::control_plane::ask;
 
 /// Every plan asks this, so it does not wait long. Without `observed` it asks at the recorded addresses.
 pub(crate) async fn list_node_labels(env: &Env, state: &State, observed: Option<&Observed>) -> Option<NodeLabels> {
@@ -57,28 +52,4 @@ pub(crate) async fn spare_marked(env: &Env, state: &State, observed: &mut Observ
 /// The error says why they are not known.
 pub(crate) async fn list_local_volumes(env: &Env, state: &State, observed: &Observed) -> Result<Vec<LocalVolume>, String> {
     inspect::local_volumes(&ask(env, state, Some(observed), Query::Volumes, 60).await?)
-}
-
-/// The first answer of a control-plane node that runs.
-async fn ask(env: &Env, state: &State, observed: Option<&Observed>, query: Query, seconds: u64) -> Result<String, String> {
-    let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
-    let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
-    let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-    let fleet =
-        Arc::new(fleet_of(state, &inputs, &observed.map(|observed| addresses(state, &observed.instances)).unwrap_or_default()));
-    let nodes = env.nodes(env.cloud_of(state).await.map_err(|error| error.to_string())?);
-    let planes = fleet.ready_control_planes.iter().filter_map(|slot| fleet.machines.get(slot));
-    let running = planes.filter(|machine| {
-        observed.is_none_or(|observed| observed.instances.iter().any(|one| one.id == machine.instance && one.runs()))
-    });
-    let questions: Vec<_> = running.map(|machine| nodes.ask(query.clone(), &machine.slot, Arc::clone(&fleet))).collect();
-    if questions.is_empty() {
-        return Err("no control-plane node runs".into());
-    }
-    let patience = Duration::from_secs(seconds * u64::from(state.model.timeout_factor));
-    tokio::select! {
-        biased;
-        answer = select_ok(questions) => answer.map(|(text, _)| text).map_err(|error| error.cause),
-        () = env.clock.wait(patience) => Err("no control-plane node answered in time".into()),
-    }
 }

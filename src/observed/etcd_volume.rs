@@ -3,12 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Instance, Tags};
+use crate::cluster::Volume;
 use crate::desired::tags;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EtcdVolume {
     pub id: String,
     pub zone: String,
+    pub size_gib: Option<u32>,
     pub attachment: Option<Attachment>,
     /// Those of the instance that it was launched with.
     pub tags: Tags,
@@ -25,8 +27,13 @@ impl EtcdVolume {
         self.attachment.as_ref().map(|attachment| attachment.instance.as_str())
     }
 
-    /// Whether it was launched with this instance. Either sign is enough: tags can be edited, and an attachment is listed late.
+    /// Whether it was launched with this instance. Each sign is enough: tags can be edited, and an attachment is listed late.
     pub fn belongs_to(&self, instance: &Instance) -> bool {
-        instance.attached.contains(&self.id) || self.tags.get(tags::ATTEMPT) == instance.tags.get(tags::ATTEMPT)
+        // A recovery attaches the volumes of others at other devices.
+        let is_at_own_device =
+            self.attachment.as_ref().is_some_and(|at| at.instance == instance.id && at.device == Volume::ETCD_DEVICE);
+        is_at_own_device
+            || instance.attached.contains(&self.id)
+            || self.tags.get(tags::ATTEMPT) == instance.tags.get(tags::ATTEMPT)
     }
 }

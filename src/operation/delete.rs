@@ -156,7 +156,14 @@ pub async fn prepare_delete(
 ) -> Result<DeletePrepared, OperationError> {
     let opened = open(env, name, also, open_store).await?;
     env.refuse_outdated(name).await?;
-    Ok(make_plan(env, &opened, &opened.state, also).await?.0)
+    let (mut prepared, _) = make_plan(env, &opened, &opened.state, also).await?;
+    // A policy may deny the snapshots.
+    if opened.held.is_some() && !opened.store.snapshots().await.is_ok_and(|snapshots| snapshots.is_empty()) {
+        let fate = if also.history { "are deleted" } else { "become unusable, because the state and the keys are deleted" };
+        let copy = Suggest::StateCopy.of(name).option("--to", "file://DIR").yes();
+        prepared.plan.warnings.push(format!("the snapshots of etcd {fate}; to keep a way back, first:  {copy}"));
+    }
+    Ok(prepared)
 }
 
 async fn make_plan(env: &Env, opened: &Opened, state: &State, also: Also) -> Result<(DeletePrepared, Observed), OperationError> {

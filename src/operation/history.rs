@@ -155,7 +155,7 @@ pub async fn earlier_spec(env: &Env, name: Option<&str>, to: Option<u32>) -> Res
         Some(revision) => revision,
         // An interrupted rollback is continued, not reverted.
         None if state.applied != current && state.history.last().is_some_and(by_rollback) => current,
-        None if state.applied != current && state.applied > 0 => state.applied,
+        None if state.applied_revision().is_some_and(|applied| applied != current) => state.applied,
         None => current.saturating_sub(1),
     };
     let is_of_deleted_cluster = revision < state.first_revision();

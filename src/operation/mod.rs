@@ -3,11 +3,13 @@
 //! `planning`, `request`, `saved`, `changed` and `login` are the parts of `update` that `rolling-update` and `upgrade` share.
 
 mod access;
+mod activate;
 mod adopt;
 mod bake;
 mod bundle;
 mod certs;
 mod changed;
+mod copy_state;
 mod delete;
 pub mod discover;
 mod dump;
@@ -37,10 +39,12 @@ mod validate;
 mod volumes;
 
 pub use access::{Route, Routes, Wanted, log_command, routes};
+pub use activate::{Activation, activate_copy};
 pub use adopt::{Adoption, apply_adoption, prepare_adoption};
 pub use bake::{Baked, apply_bake, prepare_bake};
 pub use bundle::{BundleRequest, create_bundle};
 pub use certs::{Certificate, CertsRenewed, CertsReport, MachineCertificates, certs_status, renew_certs};
+pub use copy_state::Backup;
 pub use delete::{Also, DeletePrepared, DeleteReport, OpenStore, apply_delete, prepare_delete};
 pub use dump::{Dumped, dump};
 pub use etcd::{
@@ -49,7 +53,7 @@ pub use etcd::{
 };
 pub use history::{EarlierSpec, RevisionRow, earlier_spec, history};
 pub use launch::node_class;
-pub use move_state::{Move, MoveRequest};
+pub use move_state::{Move, Transfer};
 pub use planning::Prepared;
 pub use power::{Switched, apply_power, prepare_power};
 pub use read::{

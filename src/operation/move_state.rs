@@ -7,16 +7,18 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::Sink;
 use crate::diagnostic::Diagnostic;
+use crate::recorded::State;
 use crate::run::keys::outdate_copies;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
 use crate::store::{CheckedByListing, ClusterStore, Held, ObjectError, StoreError};
 use crate::suggestion::Suggest;
 
-pub struct MoveRequest {
-    name: String,
-    from: Env,
-    to: Env,
+/// The two stores of a move or a copy.
+pub struct Transfer {
+    pub(super) name: String,
+    pub(super) from: Env,
+    pub(super) to: Env,
     create_bucket: bool,
 }
 
@@ -46,32 +48,57 @@ impl Lockable for Stored {
     }
 }
 
-fn refuse<T>(what: impl Into<String>, next: impl Into<String>) -> Result<T, OperationError> {
+pub(super) fn refuse<T>(what: impl Into<String>, next: impl Into<String>) -> Result<T, OperationError> {
     Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]))
 }
 
-impl MoveRequest {
+impl Transfer {
     pub fn new(name: String, from: Env, mut to: Env, create_bucket: bool) -> Self {
         // The bucket may be new, whoever created it.
         to.objects = Arc::new(CheckedByListing(to.objects));
         Self { name, from, to, create_bucket }
     }
 
-    /// The dry run.
-    pub async fn prepare(&self) -> Result<Move, OperationError> {
+    /// Refuses a target that must not get this state. Returns whether its bucket exists.
+    pub(super) async fn check_target(&self, state: &State) -> Result<bool, OperationError> {
         let Self { name, from, to, create_bucket } = self;
         let [old, new] = [from, to].map(|env| env.objects.location());
         if old == new || format!("{new}/").starts_with(&format!("{old}/{name}/")) {
             return refuse(format!("the state of {name} is in {old} already"), "name another directory or bucket with --to");
         }
+        if state.model.iam.issuer.as_ref().zip(to.objects.bucket()).is_some_and(|(issuer, bucket)| issuer.bucket() == bucket.name)
+        {
+            return refuse(format!("{new} is in the public bucket of iam.issuer"), "name another bucket with --to");
+        }
+        let exists = to.objects.exists().await.map_err(|error| self.explain(error))?;
+        if !exists && !create_bucket {
+            return refuse(format!("the bucket of {new} does not exist"), "run the same command with --create-bucket");
+        }
+        Ok(exists)
+    }
+
+    pub(super) async fn create_target(&self) -> Result<(), StoreError> {
+        if self.create_bucket { self.to.objects.create().await.map_err(|error| self.explain(error)) } else { Ok(()) }
+    }
+
+    /// A KMS key belongs to one account and region, so it does not travel with the objects.
+    pub(super) fn warn_of_encryption(&self) -> Option<String> {
+        let [old, new] = [&self.from, &self.to].map(|env| env.objects.describe(&self.name).kms_key);
+        let target = self.to.objects.location();
+        old.filter(|_| new.is_none())
+            .map(|key| format!("the state has the KMS key {key}; in {target} it gets only that store's default encryption"))
+    }
+
+    /// The dry run.
+    pub async fn prepare_move(&self) -> Result<Move, OperationError> {
+        let Self { name, from, to, create_bucket } = self;
+        let [old, new] = [from, to].map(|env| env.objects.location());
         let is_copied = self.is_copied().await?;
         let current = if is_copied { to } else { from };
         let (store, held) = current.held(name).await?;
         current.refuse_outdated(name).await?;
         let (model, bucket) = (&held.state.model, to.objects.bucket());
-        if model.iam.issuer.as_ref().zip(bucket.as_ref()).is_some_and(|(issuer, bucket)| issuer.bucket() == bucket.name) {
-            return refuse(format!("{new} is in the public bucket of iam.issuer"), "name another bucket with --to");
-        }
+        let exists = self.check_target(&held.state).await?;
         let needs_update = model.schedule.as_ref().is_some_and(|schedule| schedule.to.is_none());
         if needs_update && bucket.is_none() {
             let next = format!(
@@ -80,14 +107,10 @@ impl MoveRequest {
             );
             return refuse("etcd.snapshot_every needs the state in a bucket", next);
         }
-        let exists = to.objects.exists().await.map_err(|error| self.explain(error))?;
-        if !exists && !create_bucket {
-            return refuse(format!("the bucket of {new} does not exist"), "run the same command with --create-bucket");
-        }
         if exists && !is_copied {
             self.refuse_obstacle(&store, &held).await?;
         }
-        let mut warnings = vec![];
+        let mut warnings = Vec::from_iter(self.warn_of_encryption());
         if exists && to.objects.keeps_history().await == Some(false) && !create_bucket {
             warnings.push(format!("{new} keeps no versions: a damaged state could not be restored from it"));
         }
@@ -102,15 +125,13 @@ impl MoveRequest {
     }
 
     /// The same command continues a move that was killed.
-    pub async fn apply(&self) -> Result<Move, OperationError> {
-        let moved = self.prepare().await?;
+    pub async fn apply_move(&self) -> Result<Move, OperationError> {
+        let moved = self.prepare_move().await?;
         let (events, stop): (Sink, _) = (Arc::new(|_| {}), CancellationToken::new());
         let open = async |env: &Env| env.held(&self.name).await.map(|(store, held)| Stored { store, held });
         let (source, target) = (self.from.store(&self.name)?, self.to.store(&self.name)?);
         if !self.is_copied().await? {
-            if self.create_bucket {
-                self.to.objects.create().await.map_err(|error| self.explain(error))?;
-            }
+            self.create_target().await?;
             // Two names for one store end here: its lock cannot be taken twice.
             let copied = self.from.locked(&events, &stop, &open, async |run, stored: Stored| {
                 let copied = self.to.under_lock(&target, &stop, async |_, lock| {

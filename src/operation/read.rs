@@ -49,6 +49,7 @@ pub async fn clusters(env: &Env) -> Result<Vec<ClusterSummary>, OperationError> 
             Ok(Some(held)) => summary(&held.state, locked_by),
             Ok(None) => unreadable(name, "not applied", locked_by),
             Err(error) if error.moved_to().is_some() => unreadable(name, "moved", locked_by),
+            Err(error) if error.is_copy() => unreadable(name, "copy", locked_by),
             Err(_) => unreadable(name, "unreadable", locked_by),
         };
         out.push(row);
@@ -193,7 +194,12 @@ pub async fn registered(env: &Env, name: Option<&str>, revision: Option<u32>) ->
     let cluster = env.name(name).await?;
     let (store, held) = env.held(&cluster).await?;
     let revision = revision.unwrap_or(held.state.revision);
-    Ok(Registered { spec: store.revision(revision).await?, cluster, revision })
+    let spec = if revision == held.state.revision {
+        store.current_revision(&held.state).await?
+    } else {
+        store.revision(revision).await?
+    };
+    Ok(Registered { spec, cluster, revision })
 }
 
 /// A way into a cluster.

@@ -3,6 +3,7 @@
 mod hosts;
 mod instances;
 mod keys;
+mod missing;
 mod next_update;
 mod running;
 

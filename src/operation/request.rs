@@ -34,6 +34,8 @@ pub struct UpdateRequest {
     pub abandon: bool,
     /// What a lost etcd is to start from, in place of its most recent data. The planner fills in a list of volumes.
     pub etcd_source: Option<crate::recorded::EtcdSource>,
+    /// As [`crate::plan::Options::left_out`].
+    pub left_out: Vec<crate::desired::ResourceId>,
     /// The CAs that a new cluster gets in the place of generated ones.
     pub own_cas: Option<crate::pki::OwnCas>,
 }

@@ -94,8 +94,7 @@ pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, Ope
     refuse_incomplete(&site)?;
     // A rotation overwrites the keys on the nodes, which may have the only copy.
     if let Some(slot) = crate::observe::keys::find_unknown_keys(site.nodes.as_ref(), &site.fleet).await? {
-        let what = Diagnostic::new(format!("{slot} works with keys that the state store does not have; nothing was changed"));
-        return Err(OperationError::Refused(vec![what.next(format!("read them back:  {}", Suggest::Recover.of(name)))]));
+        return Err(OperationError::Refused(vec![crate::run::control_plane::describe_unknown_keys(&slot, name)]));
     }
     Ok(site)
 }

@@ -10,7 +10,7 @@ use crate::cloud::Calls;
 use crate::cluster::{Cni, Platform, Role};
 use crate::desired::ResourceId;
 use crate::observe::updates;
-use crate::operation::etcd::{Next, recovery, saving_nodes};
+use crate::operation::etcd::{Next, majority, recovery, saving_nodes};
 use crate::operation::login;
 use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::request::UpdateRequest;
@@ -81,8 +81,15 @@ pub async fn apply_update(
     on_plan: &(dyn Fn(&Prepared) + Sync),
 ) -> Result<Report, OperationError> {
     let look = async |env: &Env| {
-        let opened = open(env, request.target()).await?;
+        let mut opened = open(env, request.target()).await?;
         refuse_early(&opened, request)?;
+        // Only the lock's write shows the bucket's default key, so a saved plan does not have it.
+        if opened.held.is_none()
+            && request.saved.is_none()
+            && let Some(bucket) = opened.cluster.schedule.as_mut().and_then(|schedule| schedule.bucket.as_mut())
+        {
+            bucket.kms_key = env.objects.describe(&opened.state.cluster).kms_key;
+        }
         login::before_settling(env, &opened).await?;
         Ok(opened)
     };
@@ -175,9 +182,21 @@ pub(super) async fn carry_out(
     let inputs = Arc::new(NodeInputs { cluster: prepared.state.with_leaving(&prepared.cluster), pki, in_place: false });
 
     (run.events)(Event::Phase("apply"));
-    let mut outcome = run.watched(apply::run(&prepared.plan, Arc::clone(&world), Some(inputs), &prepared.observed)).await;
+    let mut outcome =
+        run.watched(apply::run(&prepared.plan, Arc::clone(&world), Some(Arc::clone(&inputs)), &prepared.observed)).await;
     let is_complete = outcome.is_complete() && !outcome.stopped;
     if prepared.continuation.is_none() {
+        let mut left_out = vec![];
+        while let Some(rest) = majority::plan_without_failures(run, opened, &recorder.state(), &outcome, &mut left_out).await? {
+            if let Some(source) = rest.plan.etcd_source.clone() {
+                recorder.update(move |state| state.begin_recovery(source)).await?;
+            }
+            let names = Vec::from_iter(left_out.iter().map(ToString::to_string)).join(", ");
+            (run.events)(Event::Note(format!("the control plane is restored without {names} for now")));
+            let later = run.watched(apply::run(&rest.plan, Arc::clone(&world), Some(Arc::clone(&inputs)), &rest.observed)).await;
+            outcome.skipped.retain(|skipped| rest.plan.actions.iter().all(|action| action.id != skipped.action.id));
+            outcome.append(later);
+        }
         recovery::finish(run, recorder, is_complete).await?;
         if is_complete {
             outcome.append(run.watched(recovery::delete_unused_volumes(&world)).await?);

@@ -78,7 +78,7 @@ impl Keyring {
     }
 
     /// Whether this ring has every key of the other. The text of an adopted file is no key.
-    pub(super) fn has_keys_of(&self, other: &Self) -> bool {
+    pub fn has_keys_of(&self, other: &Self) -> bool {
         let known = self.secrets();
         other.secrets().iter().skip(usize::from(other.is_adopted())).all(|key| known.contains(key))
     }

@@ -87,7 +87,7 @@ pub fn delete(cluster: &str, uid: &str, region: &str, recorded: &State, observed
     }
     let records = records(&mut plan, cluster, uid, recorded, observed);
     plan.actions = actions(doomed, &found, observed, &BTreeMap::new(), records);
-    super::etcd_volumes::delete_all(&mut plan, observed);
+    super::etcd_volumes::delete_all(&mut plan, recorded, observed);
     plan.actions.extend(super::pod_roles::unpublish(recorded, observed, None));
     plan
 }

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use super::action::{Action, Call};
-use super::builder::{Builder, update};
-use super::etcd_volumes::{find_borrower, find_live, list_surviving};
+use super::builder::{Builder, await_id, create_id, update};
+use super::etcd_volumes::{await_holder, find_borrower, find_live, list_surviving};
 use super::nodes::{task, task_id};
 use super::{ActionId, ActionKind, dead};
-use crate::change::Change;
+use crate::change::{Change, Ref};
 use crate::cluster::{Quorum, Role};
 use crate::desired::{Leftover, Machine, ResourceId};
 use crate::observed::{EtcdVolume, Instance, Observed};
@@ -25,7 +25,9 @@ pub fn list_stranded<'a>(state: &'a State, observed: &'a Observed) -> Vec<(&'a S
     let members = state.list_members();
     let live = Vec::from_iter(members.iter().filter_map(|(slot, node)| Some((*slot, find_live(observed, &node.instance)?))));
     let has_volumes = live.iter().all(|(_, instance)| observed.etcd_volumes.iter().any(|volume| volume.belongs_to(instance)));
-    let has_majority = Quorum { voters: members.len(), healthy: live.len() }.is_kept();
+    // Successors take the records of their slots.
+    let voters = state.unstarted_recovery().map_or(members.len(), |recovery| recovery.members);
+    let has_majority = Quorum { voters, healthy: live.len() }.is_kept();
     if has_volumes && !has_majority { live } else { vec![] }
 }
 
@@ -54,6 +56,11 @@ pub(super) fn restore_first(builder: &mut Builder<'_>, first: &Machine) -> Optio
     };
     let warning = describe(builder, source.as_ref());
     builder.plan.warnings.push(warning);
+    match (&source, &builder.input.findings.snapshot_verdict) {
+        (Some(EtcdSource::Snapshot(_)) | None, Some(Ok(warnings))) => builder.plan.warnings.extend(warnings.iter().cloned()),
+        (Some(EtcdSource::Snapshot(_)) | None, Some(Err(refusal))) => builder.plan.errors.push(refusal.clone()),
+        (Some(EtcdSource::Volumes(_) | EtcdSource::Empty), _) | (_, None) => {}
+    }
     builder.plan.etcd_source.clone_from(&source);
     source.filter(|source| *source != EtcdSource::Empty)?;
     after.push(task_id(NodeTask::Prepare, &first.name));
@@ -104,6 +111,10 @@ fn attach(
         let what = format!("etcd's volume {} is attached to {borrower}, which is not a machine of this cluster", volume.id);
         builder.error(what, "unmount and detach it, then run the same command again");
     }
+    let resource = ResourceId::Leftover(Leftover::Volume, volume.id.clone());
+    if builder.input.options.left_out.contains(&resource) {
+        return None;
+    }
     let role = builder.input.cluster.etcd_role();
     let in_zone = builder.desired.machines.iter().filter(|machine| machine.role == role && machine.slot.zone == volume.zone);
     let find_attachment =
@@ -118,9 +129,13 @@ fn attach(
     }
     let device = devices.next()?;
     let change = Change::AttachVolume { volume: volume.id.clone(), instance: builder.id_of(&reader.id), device: device.clone() };
-    let resource = ResourceId::Leftover(Leftover::Volume, volume.id.clone());
-    let mut action =
-        update(ActionKind::Attach, resource, vec![Call::Change(change)], format!("{} reads etcd's data", reader.name));
+    let freed = await_holder(volume, builder.input.observed);
+    let mut action = update(
+        ActionKind::Attach,
+        resource,
+        freed.into_iter().chain([Call::Change(change)]).collect(),
+        format!("{} reads etcd's data", reader.name),
+    );
     action.after = builder.members.iter().cloned().chain([prepared]).collect();
     after.push(action.id.clone());
     builder.add(action);
@@ -170,14 +185,17 @@ pub(super) fn point_workers(builder: &mut Builder<'_>, first: &Machine) {
 
 /// Terminates the instance, and waits until that has freed its volume.
 pub fn terminate_member(slot: &str, instance: &str) -> Action {
-    let terminate = Change::TerminateInstance { instance: crate::change::Ref::Known(instance.to_owned()) };
+    let terminate = Change::TerminateInstance { instance: Ref::Known(instance.to_owned()) };
     dead::end(&ResourceId::Instance(slot.to_owned()), instance, vec![Call::Change(terminate)])
 }
 
-/// Before any launch: a new machine may take the same slot.
-pub(super) fn terminate_stranded(builder: &mut Builder<'_>, stranded: &[(&String, &Instance)]) {
+/// A member without a quorum can still be saved and restored. So it stays until the successors among `others` run.
+pub(super) fn terminate_stranded(builder: &mut Builder<'_>, stranded: &[(&String, &Instance)], others: &[&Machine]) {
+    let role = builder.input.cluster.etcd_role();
     for (slot, instance) in stranded {
-        let end = terminate_member(slot, &instance.id);
+        let successors = others.iter().filter(|machine| machine.role == role);
+        let after = successors.flat_map(|machine| [create_id(&machine.id), await_id(&machine.id)]).collect();
+        let end = Action { after, ..terminate_member(slot, &instance.id) };
         builder.members.push(end.id.clone());
         builder.add(Action { reasons: vec!["its etcd member has no quorum; its volume is kept".into()], ..end });
     }

@@ -43,7 +43,7 @@ pub fn needs_catalogue(cluster: &Cluster, recorded: &State) -> Option<CatalogueQ
     if unknown.is_empty() {
         return None;
     }
-    let mut query = CatalogueQuery { account_plan: recorded.applied == 0, ..CatalogueQuery::default() };
+    let mut query = CatalogueQuery { account_plan: !recorded.has_run(), ..CatalogueQuery::default() };
     for launch in unknown {
         query.machine_types.insert(launch.machine_type.clone());
         match &launch.image {

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::change::{Change, Ref, RunInstance};
 use crate::cluster::Role;
 use crate::cluster::scaling::name_capacity_type;
+use crate::desired::machines::set_etcd_size;
 use crate::desired::{Machine, ResourceId, Slot, tags};
 use crate::observed::Instance;
 use crate::observed::InstanceState;
@@ -125,10 +126,22 @@ fn keep_port(builder: &mut Builder<'_>) {
     builder.error(format!("ssh.port cannot be changed while there are machines: {was} -> {is}"), next);
 }
 
-pub fn instances(builder: &mut Builder<'_>) {
+/// `stranded` are the members of etcd without a quorum. Their slots are filled last, because they end only once the other successors run.
+pub fn instances(builder: &mut Builder<'_>, stranded: &[(&String, &Instance)]) {
     keep_port(builder);
+    let is_stranded = |machine: &&Machine| stranded.iter().any(|(slot, _)| **slot == machine.name);
+    let (last, first): (Vec<_>, Vec<_>) = builder.desired.machines.iter().partition(is_stranded);
+    compare_instances(builder, first.clone());
+    super::etcd_recovery::terminate_stranded(builder, stranded, &first);
+    compare_instances(builder, last);
+    room::check(builder);
+    room::spread(builder);
+    summarise(builder);
+}
+
+fn compare_instances(builder: &mut Builder<'_>, machines: Vec<&Machine>) {
     let mut after = BTreeMap::new();
-    for machine in &builder.desired.machines {
+    for machine in machines {
         let slot = &machine.name;
         if let Some(instance) = builder.found.instances.get(&machine.id).and_then(|twins| twins.first()) {
             // What replaces a dead one is as the spec says.
@@ -174,9 +187,6 @@ pub fn instances(builder: &mut Builder<'_>) {
         after.extend(stranded.map(|id| super::dead::end_id(&machine.id, id)));
         create_instance(builder, machine, after, reason);
     }
-    room::check(builder);
-    room::spread(builder);
-    summarise(builder);
 }
 
 pub(super) fn summarise(builder: &mut Builder<'_>) {
@@ -309,7 +319,8 @@ fn behind(builder: &mut Builder<'_>, machine: &Machine, instance: &Instance) {
             .nodes
             .get(&machine.name)
             .is_some_and(|node| node.login.is_some() || state.has_other_keys(node, builder.input.cluster));
-        let differences = made_from.differences(tag).into_iter();
+        let grown = super::etcd_volumes::find_grown_size(builder, instance).and_then(|size| set_etcd_size(tag, size));
+        let differences = made_from.differences(grown.as_ref().unwrap_or(tag)).into_iter();
         let differences = differences.filter(|(key, ..)| !((key == "settings" && is_live) || (key == "key" && is_rekeyed)));
         reasons.extend(differences.map(|(key, was, is)| format!("{key} {was} -> {is}")));
     }

@@ -72,3 +72,4 @@ pub use machines::slot_of;
 pub use nodes::task as node_action;
 pub use planner::{plan, plan_with};
 pub use request::{Findings, Options, unset_variable};
+pub use retag::suggest_tagging;

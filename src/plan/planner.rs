@@ -24,12 +24,14 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     let mut found = Found::new(input.observed, input.uid, input.recorded);
     // A limited plan replaces nothing, so no machine counts as dead.
     let lost = if input.options.limit.is_some() { Lost::default() } else { Lost::new(&input, &mut found) };
+    found.instances.retain(|resource, _| !input.options.left_out.contains(resource));
     let mut taken = machines::taken_slots(&found);
     taken.extend(slots.iter().cloned());
     let mut closed = machines::closed_slots(&found, input.recorded);
     closed.extend(members::dead(&input, &found).into_iter().filter(|_| input.options.limit.is_none()));
     closed.extend(departures::find_superseded(&input, &taken, &closed));
-    let desired = desired(input.cluster, &taken, &closed, input.user_data);
+    let mut desired = desired(input.cluster, &taken, &closed, input.user_data);
+    desired.machines.retain(|machine| !input.options.left_out.contains(&machine.id));
     let mut builder = Builder::new(input, &found, &desired, Slots { taken: &taken, closed: &closed, asked: slots });
     if let Some(limit) = input.options.limit {
         super::limited::plan(&mut builder, limit);
@@ -106,8 +108,8 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     dns::ownership(builder);
     dead::workers(builder, lost);
     departures::dead_control_planes(builder);
-    super::etcd_recovery::terminate_stranded(builder, &lost.stranded);
-    machines::instances(builder);
+    super::etcd_volumes::follow_spec(builder);
+    machines::instances(builder, &lost.stranded);
     if builder.gains_zone() {
         // Workers that join look the name up.
         dns::refresh(builder, false);

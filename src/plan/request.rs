@@ -21,6 +21,8 @@ pub struct Options<'a> {
     pub abandon_command: Option<&'a str>,
     /// What a lost etcd is to start from, in place of its most recent data.
     pub etcd_source: Option<&'a crate::recorded::EtcdSource>,
+    /// Machines and volumes that have just failed in a recovery of etcd, which continues without them.
+    pub left_out: &'a [crate::desired::ResourceId],
     /// `scale`: the desired capacity that this Auto Scaling group is to get.
     pub capacity: Option<(&'a str, u32)>,
     /// The unfinished operation that limits this plan.
@@ -66,6 +68,8 @@ pub struct Findings {
     pub lost_volumes: Option<Diagnostic>,
     /// The id of the newest snapshot. It is only looked up if etcd may be lost.
     pub newest_snapshot: Option<String>,
+    /// The warnings about the snapshot that etcd would start from, or why it cannot. It is only read if etcd may be lost.
+    pub snapshot_verdict: Option<Result<Vec<String>, Diagnostic>>,
     /// The members that are left have said so.
     pub has_lost_quorum: bool,
     /// The bucket that holds the state.

@@ -15,7 +15,7 @@ use crate::plan::drift::{BY_HAND, Drift};
 use crate::plan::{ActionKind, firewall, network, roles, scaling};
 
 pub fn existing(builder: &mut Builder<'_>) {
-    let mut actions = vec![];
+    let (mut actions, mut warnings) = (vec![], vec![]);
     // The registered revision too: a run that did not finish may have set its tags.
     let before: Vec<&Cluster> = builder.input.previous.into_iter().chain([&builder.input.recorded.model]).collect();
     let mut groups_before = BTreeMap::<&str, Vec<&InstanceGroup>>::new();
@@ -81,6 +81,13 @@ pub fn existing(builder: &mut Builder<'_>) {
         let instance = builder.found.instances.get(resource).and_then(|twins| twins.first()).filter(|_| !all_by_hand);
         let attached = instance.iter().flat_map(|instance| &instance.attached).map(String::as_str);
         let calls = attached.chain([id]).flat_map(|id| calls(builder, resource, id, missing.clone(), surplus.clone())).collect();
+        if missing.contains_key(tags::CLUSTER_UID)
+            && !limits_characters(resource)
+            && !matches!(resource, ResourceId::ScalingGroup(_))
+        {
+            let command = suggest_tagging(&builder.plan.region, id, &missing);
+            warnings.push(format!("{resource} ({id}) has lost the tag by which exported IAM policies allow changes; if they deny this plan, an administrator runs:  {command}"));
+        }
         let reason = if all_by_hand { BY_HAND } else { "tags differ" };
         let mut action = update(ActionKind::Tag, resource.clone(), calls, reason.into());
         action.details = details;
@@ -90,7 +97,17 @@ pub fn existing(builder: &mut Builder<'_>) {
         builder.drifted(&mut action, drift);
         builder.add(action);
     }
+    builder.plan.warnings.extend(warnings);
     unreached(builder);
+}
+
+/// The command that gives EC2 resources those of the tags by which they are found.
+pub fn suggest_tagging(region: &str, ids: &str, all: &Tags) -> String {
+    let keys = [tags::CLUSTER, tags::CLUSTER_UID, tags::ATTEMPT, tags::RESOURCE, tags::GROUP, "kubewright.io/role"];
+    // kubewright's own values need no quotes, and others are left out.
+    let is_plain = |value: &&String| value.chars().all(|c| c.is_ascii_alphanumeric() || ".-/".contains(c));
+    let pairs = keys.into_iter().filter_map(|key| Some(format!("Key={key},Value={}", all.get(key).filter(is_plain)?)));
+    format!("aws ec2 create-tags --region {region} --resources {ids} --tags {}", Vec::from_iter(pairs).join(" "))
 }
 
 /// Says where the spec's tags do not go, when they or the resources are new.

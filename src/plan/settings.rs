@@ -265,7 +265,7 @@ fn refuse_left_out(builder: &mut Builder<'_>) {
     let behind = builder.control_planes().into_iter().find(|machine| follows(builder, machine) == Follows::Replaced);
     if let Some((slot, command)) = dead.or(behind.map(|machine| (machine.name.clone(), "rolling-update"))) {
         let state = builder.input.recorded;
-        let is_stored = state.model == *cluster && state.applied > 0;
+        let is_stored = state.model == *cluster && state.applied_revision().is_some();
         let rollback = if is_stored {
             format!(":  {}", Suggest::Rollback.of(&cluster.name).option("--to", state.applied).yes())
         } else {

@@ -57,6 +57,10 @@ pub(super) fn timers(list: &mut List, cluster: &crate::cluster::Cluster, role: R
         timers.push(timer("snapshot", "Saves etcd where the spec schedules that", 120, &script));
         timers.extend(build_dns_timer(cluster)?);
     }
+    if cluster.etcd_volume_of(role).is_some() {
+        let script = program("kubelet")? + &render("grow-etcd-volume.sh.j2", json!({}))?;
+        timers.push(timer("etcd-volume", "Grows the file system of etcd with its volume", 20, &script));
+    }
     if cluster.has_apt() {
         let script = program("kubelet")? + &render("apt/renew-keys.sh.j2", json!({"newest_minor": NEWEST_MINOR}))?;
         timers.push(timer("package-keys", "Renews the keys of apt repositories", 86_400, &script));
@@ -81,8 +85,10 @@ fn timer(name: &'static str, about: &'static str, seconds: u32, script: &str) ->
     let service = format!(
         "{head}[Service]\nType=oneshot\nExecStart={path}\nTimeoutStartSec=30min\nSyslogLevel=notice\nLogLevelMax=notice\n"
     );
+    // A timer that runs more often than each minute does not depend on the clock.
+    let first = if seconds < 60 { "1s" } else { "5min" };
     let timer = format!(
-        "{head}[Timer]\nOnActiveSec=5min\nOnUnitInactiveSec={seconds}\nAccuracySec=10\n\n[Install]\nWantedBy=timers.target\n"
+        "{head}[Timer]\nOnActiveSec={first}\nOnUnitInactiveSec={seconds}\nAccuracySec=10\n\n[Install]\nWantedBy=timers.target\n"
     );
     json!({"unit": format!("kubewright-{name}"), "path": path, "script": script, "service": service, "timer": timer})
 }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Node, NodePhase, State};
-use crate::desired::Slot;
+use crate::desired::{ResourceId, Slot};
 
 /// Where the first new member of etcd gets its data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -65,6 +65,15 @@ impl State {
     /// Whether the next first member has to start from restored data.
     pub fn restores_etcd(&self) -> bool {
         self.unstarted_recovery().is_some_and(|recovery| recovery.source != EtcdSource::Empty)
+    }
+
+    /// The new etcd has none of the lost members, so their slots count as empty from now on.
+    pub(super) fn start_recovered_etcd(&mut self) {
+        let Some(recovery) = &mut self.etcd_recovery else { return };
+        recovery.has_started = true;
+        let is_gone = |slot: &String| !self.resources.contains_key(&ResourceId::Instance(slot.clone()));
+        let lost = Vec::from_iter(self.list_members().into_iter().map(|(slot, _)| slot.clone()).filter(is_gone));
+        self.nodes.retain(|slot, _| !lost.contains(slot));
     }
 
     /// Before any launch, because a new machine takes the record of its slot.

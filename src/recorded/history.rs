@@ -23,6 +23,11 @@ impl State {
         self.applied > 0 || self.nodes.values().any(|node| node.adopted)
     }
 
+    /// The last revision that was applied to its end. A cluster without one may still run: see [`State::has_run`].
+    pub fn applied_revision(&self) -> Option<u32> {
+        (self.applied > 0).then_some(self.applied)
+    }
+
     /// The revision that the cluster was created with, or 1 if that is not known. Earlier ones are of a deleted cluster of the same name.
     pub fn first_revision(&self) -> u32 {
         let creation =

@@ -227,8 +227,8 @@ impl State {
         for part in list_writes(task).after.iter().filter(|part| !kept.contains(*part)) {
             self.record_part(*part, target, now);
         }
-        if let Some(recovery) = &mut self.etcd_recovery {
-            recovery.has_started |= starts_etcd;
+        if starts_etcd {
+            self.start_recovered_etcd();
         }
         if let (Some(node), Some(phase)) = (self.nodes.get_mut(&target.slot), task.describe().phase_after) {
             node.phase = phase;

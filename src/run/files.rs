@@ -64,7 +64,7 @@ impl Given {
         // In his home everybody has a key of his own.
         let own = is.public_key.as_ref().filter(|path| path.starts_with('~') && was.public_key.as_ref() == Some(*path));
         let (here, there) = (&mut cluster.ssh.public_key, &registered.ssh.public_key);
-        if let Some(path) = own.filter(|_| state.applied > 0 && here != there) {
+        if let Some(path) = own.filter(|_| state.has_run() && here != there) {
             let key = |line: &str| line.split_whitespace().take(2).map(str::to_owned).collect::<Vec<_>>();
             if key(here) != key(there) {
                 self.warnings.push(format!(

@@ -64,12 +64,18 @@ pub async fn set_keyring(store: &ClusterStore, lock: &Lock, pki: &Pki, encryptio
     set_pki(store, lock, pki, Pki { encryption, ..pki.clone() }).await
 }
 
-/// Stores other keys, unless somebody else has done that since `pki` was read.
+/// This also writes the state, which a run that holds the state would take for somebody else's write.
 pub async fn set_pki(store: &ClusterStore, lock: &Lock, pki: &Pki, next: Pki) -> Result<Pki, OperationError> {
+    replace_pki(store, lock, pki, &next).await?;
+    outdate_copies(store, lock).await.map(|()| next)
+}
+
+/// Stores other keys, unless somebody else has done that since `pki` was read.
+pub async fn replace_pki(store: &ClusterStore, lock: &Lock, pki: &Pki, next: &Pki) -> Result<(), OperationError> {
     lock.check().await?;
     let is_known = |stored: &Secret| read_pki(store, stored).is_ok_and(|stored| stored.to_files() == pki.to_files());
-    match store.replace_secret(KEYS, is_known, &text_of(&next)).await? {
-        true => outdate_copies(store, lock).await.map(|()| next),
+    match store.replace_secret(KEYS, is_known, &text_of(next)).await? {
+        true => Ok(()),
         false => Err(damaged(store, "another run has changed them meanwhile; run the same command again".into())),
     }
 }
@@ -109,7 +115,18 @@ pub async fn stored_pki(store: &ClusterStore) -> Result<Option<Pki>, OperationEr
     store.secret(KEYS).await?.map(|stored| read_pki(store, &stored)).transpose()
 }
 
+/// `None`: they are lost or damaged.
+pub async fn read_intact_pki(store: &ClusterStore) -> Result<Option<Pki>, OperationError> {
+    match stored_pki(store).await {
+        Err(OperationError::Failed(_)) => Ok(None),
+        read => read,
+    }
+}
+
 fn read_pki(store: &ClusterStore, stored: &Secret) -> Result<Pki, OperationError> {
+    let damaged = |store: &ClusterStore, why: String| {
+        damaged(store, format!("{why}; read them back from a control-plane node:  {}", Suggest::Recover.of(store.cluster())))
+    };
     let mut files: BTreeMap<String, serde_json::Value> = serde_json::from_str(stored.expose())
         .map_err(|_| damaged(store, "damaged: it is not the JSON that kubewright wrote".into()))?;
     let pki = Pki::from_files(|name| files.remove(name)?.as_str().map(Secret::new)).map_err(|error| damaged(store, error))?;

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::resume::{Settled, settle};
 use crate::apply::{Record, Sink, World};
 use crate::cloud::Cloud;
+use crate::run::control_plane::refuse_unknown_keys;
 use crate::run::lock::watch_lock;
 use crate::run::opened::{Lockable, Opened};
 use crate::run::stamp::Stamper;
@@ -43,6 +44,9 @@ impl Env {
             let mut seen = look(env).await?;
             if S::TRUSTS_STATE {
                 Box::pin(stamper.refuse_outdated()).await?;
+            }
+            if let Some(state) = seen.state().filter(|_| env.kind.sends_keys()) {
+                refuse_unknown_keys(env, state).await?;
             }
             // After the look: whoever takes the lock over from here on writes the state, and what was seen cannot be saved any more.
             lock.check().await?;

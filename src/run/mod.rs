@@ -1,5 +1,6 @@
 //! What a command runs in: its environment, the cluster that it has opened, the lock, and the guards that stop it once the lock is lost.
 
+pub(crate) mod control_plane;
 mod env;
 mod error;
 pub mod exit;

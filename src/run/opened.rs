@@ -23,6 +23,11 @@ pub(crate) trait Lockable {
 
     fn store(&self) -> &ClusterStore;
 
+    /// The state, if the command works on its machines.
+    fn state(&self) -> Option<&State> {
+        None
+    }
+
     /// The account, where the command changes something in it.
     fn cloud(&mut self) -> Option<&mut Arc<dyn Cloud>> {
         None
@@ -67,7 +72,7 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
     let store = env.store(&name)?;
     let mut held = store.load().await?;
     if let (Some(held), true) = (&held, request.create)
-        && held.state.applied > 0
+        && held.state.has_run()
     {
         return Err(OperationError::Exists { name, location: env.objects.location() });
     }
@@ -97,7 +102,11 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
         None => State::new(cluster.clone(), &env.ids.fresh(), &account.id, &account.partition),
     };
     // What is typed otherwise may mean something else to others.
-    let new_revision = state.revision == 0 || state.model != cluster || !given.retyped.is_empty();
+    let mut new_revision = state.revision == 0 || state.model != cluster || !given.retyped.is_empty();
+    // A file also brings back a revision that the store has lost.
+    if !new_revision && request.spec.is_some() {
+        new_revision = !store.revisions().await?.contains(&state.revision);
+    }
     let revision = match &request.spec {
         // Not one more than the state's: revisions outlive a cluster, and a run that was killed may have registered one.
         Some(spec) if new_revision => match revisions {
@@ -110,6 +119,10 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
 }
 
 impl Lockable for Opened {
+    fn state(&self) -> Option<&State> {
+        Some(&self.state)
+    }
+
     fn store(&self) -> &ClusterStore {
         &self.store
     }

@@ -37,6 +37,18 @@ pub enum CommandKind {
     Unmanage,
 }
 
+impl CommandKind {
+    /// Whether it gives the stored keys to machines. An update does so only if its plan is not empty, and rotations check more strictly.
+    pub fn sends_keys(self) -> bool {
+        use CommandKind::*;
+        match self {
+            Roll | Repair | Upgrade | Trial | AbortTrial | Restore | Renew => true,
+            Read | Inspect | Update | Stop | Start | Bake | Snapshot | Defrag | ImportSnapshot | RotateCa | RotateKey => false,
+            Delete | Recover | MoveState | Adopt | Unmanage => false,
+        }
+    }
+}
+
 /// What can be unfinished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]

@@ -15,7 +15,7 @@ use crate::inspect::Query;
 use crate::observed::{Observed, SecurityGroup};
 use crate::plan::found::Found;
 use crate::recorded::State;
-use crate::run::keys::stored_pki;
+use crate::run::keys::read_intact_pki;
 use crate::run::{Env, OperationError};
 use crate::store::{Held, Stamp};
 
@@ -75,9 +75,8 @@ impl Evidence {
     }
 
     fn find_unknown_machine(&self, state: &State) -> Option<String> {
-        if state.applied == 0 {
-            return None;
-        }
+        // A recovery leaves out the instances that nobody has confirmed.
+        state.applied_revision()?;
         let found = Found::by_tags(&self.unstamped, &state.uid, state);
         let (resource, id, ..) = found.all().into_iter().find(|(resource, id, _, is_twin)| {
             let is_recorded = state.resources.get(*resource).is_some_and(|record| record.id == *id);
@@ -114,7 +113,7 @@ impl Env {
                 let cloud = self.cloud_of(state).await?;
                 let security_groups = cloud.security_groups(&Scope::Name(state.cluster.clone())).await?;
                 let mut evidence = Evidence::of_account(&Observed { security_groups, ..Observed::default() }, state);
-                if evidence.stamp.is_none() && state.applied > 0 {
+                if evidence.stamp.is_none() && state.applied_revision().is_some() {
                     evidence.unstamped.instances = cloud.instances(&Scope::Uid(state.uid.clone())).await?;
                 }
                 Ok(evidence)
@@ -129,7 +128,7 @@ impl Env {
     }
 
     /// Gives hosts a new stamp, if there is one, and returns by slot what they have then.
-    pub(super) async fn exchange_stamps(
+    pub(crate) async fn exchange_stamps(
         &self,
         state: &State,
         new: Option<&Stamp>,
@@ -143,7 +142,7 @@ impl Env {
             return Ok(vec![]);
         }
         let store = self.store(&state.cluster)?;
-        let Some(pki) = stored_pki(&store).await? else { return Ok(vec![]) };
+        let Some(pki) = read_intact_pki(&store).await? else { return Ok(vec![]) };
         // Only the SSH key is needed: `--bundle` may name that of another version.
         let (mut env, mut state) = (self.clone(), state.clone());
         (env.here.bundle, env.here.insists) = (None, false);

@@ -28,7 +28,7 @@ pub struct Unfinished {
 impl Unfinished {
     fn into_limit(self, state: &State) -> Limit {
         let (mut next, cluster) = (self.next, &state.cluster);
-        if self.operation == Operation::Update && state.applied > 0 {
+        if self.operation == Operation::Update && state.applied_revision().is_some() {
             next += &format!("; or roll it back:  {}", Suggest::Rollback.of(cluster).option("--to", state.applied).yes());
         }
         if self.operation == Operation::RollingUpdate {

@@ -179,7 +179,11 @@ impl ClusterStore {
     pub(super) async fn fence_base(&self) -> Result<Result<Option<(Document, Version)>, Unreadable>, StoreError> {
         match self.document().await {
             Ok(found) => Ok(Ok(found)),
-            Err(StoreError::State { why, .. }) if why.is_damage() || matches!(why, Unreadable::Moved(_)) => Ok(Err(why)),
+            Err(StoreError::State { why, .. })
+                if why.is_damage() || matches!(why, Unreadable::Moved(_) | Unreadable::Copy(_)) =>
+            {
+                Ok(Err(why))
+            }
             Err(error) => Err(error),
         }
     }
@@ -250,7 +254,7 @@ impl ClusterStore {
         format!("{}/{name}", self.location())
     }
 
-    fn unreadable(&self, why: Unreadable) -> StoreError {
+    pub(super) fn unreadable(&self, why: Unreadable) -> StoreError {
         StoreError::State { cluster: self.cluster.clone(), location: self.place(STATE), why, earlier: None }
     }
 

@@ -16,7 +16,7 @@ use crate::recorded::{BASE_FORMAT, NEWEST_FORMAT, State};
 
 /// The newest format that this build reads. Each state is written in the lowest format that it needs.
 pub const FORMAT: u64 = NEWEST_FORMAT;
-const POINTER_FORMAT: u64 = 2;
+pub(super) const POINTER_FORMAT: u64 = 2;
 
 const NO_CHECKSUM: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
@@ -58,6 +58,8 @@ pub enum Unreadable {
     OtherCluster(String),
     #[error("it was moved to {0}")]
     Moved(String),
+    #[error("it is a backup of the state in {0}, and changes nothing until it is activated")]
+    Copy(String),
 }
 
 impl Unreadable {
@@ -67,7 +69,7 @@ impl Unreadable {
 
     /// Nobody's state any more, as opposed to that of a newer kubewright or of another cluster.
     pub fn is_damage(&self) -> bool {
-        !matches!(self, Self::Newer(_) | Self::Unknown(_) | Self::OtherCluster(_) | Self::Moved(_))
+        !matches!(self, Self::Newer(_) | Self::Unknown(_) | Self::OtherCluster(_) | Self::Moved(_) | Self::Copy(_))
     }
 }
 
@@ -75,6 +77,7 @@ impl Unreadable {
 struct Format {
     format: u64,
     moved_to: Option<String>,
+    copy_of: Option<String>,
 }
 
 /// What stands in the place of a state that was moved. Released versions take it for a newer format, and leave it alone.
@@ -160,13 +163,16 @@ impl Document {
 
     /// Explains bytes that do not begin as this format does: a newer one may have another head, another checksum and other fields.
     fn why_not_ours(bytes: &[u8]) -> Unreadable {
-        let Format { format, moved_to } = match serde_json::from_slice(bytes) {
+        let Format { format, moved_to, copy_of } = match serde_json::from_slice(bytes) {
             Ok(format) => format,
             Err(error) if error.is_data() => return Unreadable::Shape(error.to_string()),
             Err(error) => return Unreadable::NotJson(error.to_string()),
         };
         if let Some(to) = moved_to {
             return Unreadable::Moved(marked(&to));
+        }
+        if let Some(of) = copy_of.filter(|_| format == POINTER_FORMAT) {
+            return Unreadable::Copy(marked(&of));
         }
         if format > FORMAT { Unreadable::Newer(format) } else { Unreadable::Checksum }
     }

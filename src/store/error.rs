@@ -103,6 +103,11 @@ impl StoreError {
         }
     }
 
+    /// Whether this store has a copy of the state that was not activated.
+    pub fn is_copy(&self) -> bool {
+        matches!(self, Self::State { why: Unreadable::Copy(_), .. })
+    }
+
     pub(crate) fn of_object(location: &str, error: ObjectError) -> Self {
         let place = |key: &str| if key.is_empty() { location.to_owned() } else { format!("{location}/{key}") };
         match error {
@@ -209,6 +214,13 @@ impl StoreError {
             Self::State { why: Unreadable::Moved(to), .. } => {
                 format!("run the same command with --state {}, or set KUBEWRIGHT_STATE to that", crate::shell::word(to))
             }
+            Self::State { cluster, why: Unreadable::Copy(of), .. } => {
+                format!(
+                    "use --state {}; or, if the cluster is lost:  {}",
+                    crate::shell::word(of),
+                    Suggest::StateActivate.of(cluster)
+                )
+            }
             Self::Failed { location, message } if *message == describe_missing_bucket(bucket_of(location)) => {
                 format!("correct its name, or create it:  aws s3 mb s3://{}", bucket_of(location))
             }
@@ -231,7 +243,12 @@ impl StoreError {
                 )
             }
             Self::Name { .. } => return None,
-            Self::NoRevision { .. } => "name one that is registered".into(),
+            Self::NoRevision { cluster, .. } => {
+                format!(
+                    "name one that is registered; or store your spec again:  {}",
+                    Suggest::Update.of(cluster).option("-f", "FILE").yes()
+                )
+            }
         })
     }
 }
@@ -257,7 +274,7 @@ impl fmt::Display for StoreError {
 impl std::error::Error for StoreError {}
 
 /// `41 s`, `5 min 2 s`, `3 h 0 min`, `2 days 4 h`.
-pub(super) fn span(seconds: u64) -> String {
+pub(crate) fn span(seconds: u64) -> String {
     match seconds {
         0..60 => format!("{seconds} s"),
         60..3600 => format!("{} min {} s", seconds / 60, seconds % 60),

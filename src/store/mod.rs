@@ -12,6 +12,7 @@
 
 mod aside;
 mod cluster;
+mod copies;
 mod descent;
 pub mod envelope;
 pub mod error;
@@ -38,6 +39,7 @@ mod takeover;
 mod unknown;
 
 pub use cluster::{ClusterStore, Held, clusters};
+pub use copies::StateCopy;
 pub use descent::Stamp;
 pub use error::StoreError;
 pub(crate) use error::describe_missing_bucket;

@@ -20,6 +20,7 @@ impl ClusterStore {
     pub async fn find_obstacle(&self, held: &Held, target: &Self) -> Result<Option<String>, StoreError> {
         let there = match target.load().await {
             Err(error) if error.moved_to().is_some() => None,
+            Err(error) if error.is_copy() => return Ok(Some(target.place(STATE))),
             loaded => loaded?,
         };
         if let Some(there) = there {
@@ -47,22 +48,29 @@ impl ClusterStore {
             }
         }
         for name in names.iter().map(String::as_str).chain([STATE]) {
-            // Control-plane nodes delete their scheduled snapshots without the lock.
-            let Some(bytes) = self.read_bytes(name).await? else { continue };
-            let there = target.settler.read(&target.key(name)).await?;
-            if there.as_ref().is_some_and(|object| object.bytes == bytes) {
-                continue;
-            }
-            for lock in locks {
-                lock.hold().confirm().await?;
-            }
-            target.settler.write(&target.key(name), &bytes, there.as_ref().map(|object| &object.version)).await?;
-            if target.read_bytes(name).await? != Some(bytes) {
-                return Err(StoreError::Failed {
-                    location: target.place(name),
-                    message: "the copy differs from its original".into(),
-                });
-            }
+            self.copy_object(name, target, &locks).await?;
+        }
+        Ok(())
+    }
+
+    /// Copies one object unless the target has its bytes, and reads it back.
+    pub async fn copy_object(&self, name: &str, target: &Self, locks: &[&Lock]) -> Result<(), StoreError> {
+        // Control-plane nodes delete their scheduled snapshots without the lock.
+        let Some(bytes) = self.read_bytes(name).await? else { return Ok(()) };
+        target.write_checked(name, bytes, locks).await
+    }
+
+    pub(super) async fn write_checked(&self, name: &str, bytes: Vec<u8>, locks: &[&Lock]) -> Result<(), StoreError> {
+        let there = self.settler.read(&self.key(name)).await?;
+        if there.as_ref().is_some_and(|object| object.bytes == bytes) {
+            return Ok(());
+        }
+        for lock in locks {
+            lock.hold().confirm().await?;
+        }
+        self.settler.write(&self.key(name), &bytes, there.as_ref().map(|object| &object.version)).await?;
+        if self.read_bytes(name).await? != Some(bytes) {
+            return Err(StoreError::Failed { location: self.place(name), message: "the copy differs from its original".into() });
         }
         Ok(())
     }

@@ -30,7 +30,12 @@ impl ClusterStore {
                 }
                 Err(
                     error @ StoreError::State {
-                        why: Unreadable::Newer(_) | Unreadable::Unknown(_) | Unreadable::OtherCluster(_) | Unreadable::Moved(_),
+                        why:
+                            Unreadable::Newer(_)
+                            | Unreadable::Unknown(_)
+                            | Unreadable::OtherCluster(_)
+                            | Unreadable::Moved(_)
+                            | Unreadable::Copy(_),
                         ..
                     },
                 ) => {

@@ -57,6 +57,21 @@ impl ClusterStore {
         }
     }
 
+    /// The revision that the state names. A truncated spec may still be valid, and an edit of it would remove what is cut off.
+    /// So `spec.toml`, which is the newest revision's second copy, takes the place of one that is truncated.
+    pub async fn current_revision(&self, state: &crate::recorded::State) -> Result<Vec<u8>, StoreError> {
+        let own = self.revision(state.revision).await?;
+        let copy = self.settler.read(&self.key(SPEC)).await?.map(|object| object.bytes);
+        let Some(longer) = copy.filter(|copy| copy.len() > own.len() && copy.starts_with(&own)) else { return Ok(own) };
+        // After a killed run, or a rollback of the object, it is the copy of another revision.
+        for number in self.revisions().await?.into_iter().rev() {
+            if self.revision(number).await? == longer {
+                return Ok(own);
+            }
+        }
+        Ok(longer)
+    }
+
     /// The registered spec with its number; None where none is registered, also after the cluster was deleted.
     pub async fn latest(&self) -> Result<Option<(u32, Vec<u8>)>, StoreError> {
         if self.settler.read(&self.key(SPEC)).await?.is_none() {

@@ -151,6 +151,12 @@ impl Described {
 }
 
 impl Snapshot {
+    /// The names of its objects, in the order in which they are written.
+    pub fn list_objects(&self) -> impl Iterator<Item = String> {
+        let parts = (1..=self.parts).map(|part| part_name(&self.id, part));
+        parts.chain([format!("{}.json", self.id)]).map(|name| format!("{ETCD}/{name}"))
+    }
+
     /// The oldest format that has room for what is written: older builds read those of format 1.
     pub fn format(has_reason: bool) -> u32 {
         1 + u32::from(has_reason)
@@ -167,9 +173,16 @@ impl ClusterStore {
     /// All snapshots that are whole as far as their descriptions tell, and those whose description is damaged; the oldest first.
     pub async fn snapshots(&self) -> Result<Vec<Listed>, StoreError> {
         let mut all = vec![];
-        for id in self.described().await? {
-            let Some(object) = self.settler.read(&self.snapshot_key(&format!("{id}.json"))?).await? else { continue };
-            all.push(Listed { snapshot: Described::read(&object.bytes, self.cluster(), &id), id });
+        let ids = self.described().await?;
+        for id in &ids {
+            let snapshot = match self.settler.read(&self.snapshot_key(&format!("{id}.json"))?).await {
+                // An old one may be archived, or have a KMS key that is disabled. That must not hide the newer ones.
+                Err(StoreError::Failed { message, .. }) if Some(id) != ids.last() => {
+                    Some(Err(format!("it cannot be read: {message}")))
+                }
+                read => read?.map(|object| Described::read(&object.bytes, self.cluster(), id)),
+            };
+            all.extend(snapshot.map(|snapshot| Listed { snapshot, id: id.clone() }));
         }
         Ok(all)
     }

@@ -62,7 +62,10 @@ fn every_stored_field_has_its_format() {
     let (mut listed, mut findings) = (BTreeSet::new(), vec![]);
     for line in list.lines().filter(|line| !line.starts_with('#')) {
         listed.insert(Vec::from_iter(line.split(' ').map(|word| word.split('@').next().unwrap())).join(" "));
-        let unknown = line.split(' ').filter_map(|word| word.split_once('@')).filter(|(member, _)| !formats.contains(member));
+        let unknown = line
+            .split(' ')
+            .filter_map(|word| word.split_once('@'))
+            .filter(|(member, format)| *format != "never" && !formats.contains(member));
         findings.extend(unknown.map(|(member, _)| format!("src/recorded/format.rs does not ask for {member}")));
     }
     findings.extend(found.difference(&listed).map(|line| format!("+ {line}")));

@@ -108,3 +108,10 @@ fn no_path_of_a_developers_machine_is_written_down() {
     }
     none(findings, "a path that exists on one machine only");
 }
+
+#[test]
+fn nobody_takes_a_recovered_cluster_for_a_new_one() {
+    let compares = |text: &str| [".applied == 0", ".applied > 0", ".applied != 0"].iter().any(|words| text.contains(words));
+    let others = sources("src").into_iter().filter(|source| compares(&source.shipped) && !source.is_in(&["src/recorded"]));
+    none(others.map(|source| source.path.display().to_string()).collect(), "ask `State::has_run` or `State::applied_revision`");
+}

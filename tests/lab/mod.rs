@@ -34,6 +34,7 @@ mod kubernetes;
 mod lifecycle;
 mod live;
 mod lock_out;
+mod lost_zone;
 mod members;
 mod minors;
 mod networks;
@@ -134,6 +135,9 @@ const REAL: &[(&str, Test)] = &[
     ("opentofu_finds_no_change_in_its_network_after_create_roll_and_delete", daily::terraform),
     ("a_shop_keeps_its_data_and_its_balancer_through_a_roll_and_a_restore", workloads::rolled),
     ("a_shop_keeps_them_through_an_upgrade", workloads::upgraded),
+    ("a_deleted_shop_comes_back_from_a_copy_of_its_state", workloads::copied),
+    ("a_lost_zone_returns_and_is_then_left_without_a_lost_write", lost_zone::returns_and_is_left),
+    ("a_full_volume_of_etcd_is_cured_by_a_larger_size", recovery::grows_a_full_volume),
     ("a_volume_moves_to_another_cluster_as_the_guide_says", workloads::moved),
     ("the_api_gets_a_load_balancer_and_a_roll_behind_it_loses_no_request", balancer::loses_no_request),
     ("settings_reach_a_live_cluster_and_wrong_ones_are_set_back", settings::follows),

@@ -87,6 +87,23 @@ pub fn three_nodes(lab: &Lab) {
     recover(&cluster, &cluster.spec(HA).count("nodes", 1), 3, &["etcd", "restore", "latest"], &kills);
 }
 
+pub fn grows_a_full_volume(lab: &Lab) {
+    let cluster = Cluster::real(lab, "full", true);
+    applied(&cluster, "create", &with_volume(&cluster.spec(MINIMAL)), &[]);
+    cluster.assert_ready(2);
+    cluster.kubectl(&["create", "secret", "generic", "kept"]);
+    // etcd has reserved its next log, so it only meets the full volume when it starts.
+    machine(lab, "control-plane-us-east-1a-1")
+        .sh("systemctl stop kubelet; crictl stop $(crictl ps -q --name '^etcd$'); cd /var/lib/etcd
+        rm -f member/wal/*.tmp; fallocate -l 9G filler || cat /dev/zero >>filler || systemctl start kubelet");
+    cluster.run(&["validate"]).expect(1).says(&["etcd's volume has no space left", "etcd.volume.size_gib=16"]);
+    done(&cluster, &["update", "--set", "etcd.volume.size_gib=16"], &[]);
+    cluster.assert_ready(2);
+    cluster.kubectl(&["get", "secret", "kept"]);
+    cluster.assert_no_op();
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
+}
+
 /// The untouched copy mostly lacks the last write. That depends on timing, so it is only printed.
 pub fn replays_the_log(lab: &Lab) {
     let found = lab.ask(&["components", "--kubernetes", &lab.kubernetes(), "--only", "etcd"]);

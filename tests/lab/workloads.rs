@@ -151,6 +151,35 @@ pub fn moved(lab: &Lab) {
     timed(new, &["delete", "cluster", &new.name, "--volumes", "--purge"]);
 }
 
+/// By the commands of docs/backup-copies.md. The snapshot is older than the rotation, so it needs a key that no node has any more.
+pub fn copied(lab: &Lab) {
+    let mut cluster = Cluster::real(lab, "shop", true);
+    let spec = cluster.spec(include_str!("../../clusters/workloads.toml")).count("control-plane", 1).count("nodes", 1);
+    let spec = spec.bundle(&bundle(lab, &lab.kubernetes())).set("[aws]", "zones", "['us-east-1a']");
+    timed(&cluster, &["create", "-f", &cluster.write("shop.toml", &spec)]);
+    cluster.assert_ready(2);
+    cluster.kubectl(&["apply", "-f", &cluster.write("shop.yaml", &Spec(include_str!("shop.yaml").into()))]);
+    cluster.kubectl(&["create", "secret", "generic", "order", "--from-literal=state=paid"]);
+    shop(&cluster, "put", r#"{"key": "b3JkZXI=", "value": "cGFpZA=="}"#, "revision");
+    cluster.ok(&["etcd", "snapshot"]);
+    timed(&cluster, &["certs", "rotate", "encryption-key"]);
+    let backup = "s3://kubewright-lab/backup";
+    timed(&cluster, &["state", "copy", "--to", backup]).says(&["the copy decrypts the Secrets"]);
+    timed(&cluster, &["delete", "cluster", &cluster.name, "--purge"]);
+
+    cluster.state = backup.into();
+    timed(&cluster, &["state", "activate"]);
+    println!("{}", timed(&cluster, &["update"]).err);
+    cluster.assert_ready(2);
+    assert_eq!(field(&cluster, "secret/order", ".data.state"), "cGFpZA==");
+    // Kubernetes waits up to six minutes before it detaches a volume from a Node that is gone.
+    until("the database", 2 * WAIT, || {
+        cluster.try_kubectl(&["rollout", "status", "deployment/database", "--timeout=60s"]).code == Some(0)
+    });
+    has_its_data(&cluster);
+    timed(&cluster, &["delete", "cluster", &cluster.name, "--volumes", "--purge"]).says(&["0 remain"]);
+}
+
 /// The volume grows. Its file system does so only where the host has CAP_SYS_RESOURCE, and could not be mounted again elsewhere.
 fn claims_grow_and_have_snapshots(cluster: &Cluster<'_>) {
     std::fs::write(cluster.path("snapshot.yaml"), format!("---\n{SNAPSHOT}")).unwrap();

@@ -179,7 +179,7 @@ fn every_verb_names_every_cluster() {
                 Suggest::EditGroup | Suggest::EtcdRestore | Suggest::Ssh => verb.of(name).operand("nodes"),
                 Suggest::Scale => verb.of(name).operand("nodes").option("--count", 2),
                 Suggest::EtcdImport => verb.of(name).operand(STATE),
-                Suggest::StateMove => verb.of(name).option("--to", STATE),
+                Suggest::StateCopy | Suggest::StateMove => verb.of(name).option("--to", STATE),
                 Suggest::Upgrade => verb.of(name).option("--to", "1.35"),
                 _ => verb.of(name),
             };
@@ -206,7 +206,8 @@ async fn what_a_dry_run_suggests_works_for_any_name_beside_another_cluster() {
         for line in lines.into_iter().chain(others) {
             let ran = world.run_alone(&Vec::from_iter(line.split(' ').chain(["--name", name]))).await.expect(0);
             assert!(!ran.suggestions.is_empty(), "{ran}");
-            for suggestion in &ran.suggestions {
+            // A person chooses the place of a copy, and `states::backups` has the second store for it.
+            for suggestion in ran.suggestions.iter().filter(|one| !one.contains("file://DIR")) {
                 let _ = run_in_fork(&world, &shlex::split(suggestion).unwrap()).expect(0).silent_about(NAME);
             }
         }

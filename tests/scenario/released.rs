@@ -120,6 +120,8 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["lock", "break", "--yes"], 0),
     // This world has only one store.
     (&["state", "move", "--to", "s3://other"], 5),
+    (&["state", "copy", "--to", "s3://other"], 5),
+    (&["state", "activate"], 5),
     // Its state can be read, and it exists.
     (&["recover"], 1),
     (&["create", "cluster", "-f", "SPEC"], 1),

@@ -1,10 +1,12 @@
 //! A team with several state stores for one account: old copies, moves, lost and public keys, old files, and kubeconfigs.
 
+mod backups;
 mod copies;
 mod files;
 mod guards;
 mod keys;
 mod kubeconfigs;
+mod losses;
 mod moves;
 mod recovery;
 

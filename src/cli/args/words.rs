@@ -46,7 +46,9 @@ impl Command {
             Self::Etcd(EtcdCommand::Import(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::List(args)) => return args.cluster.as_deref(),
             Self::Etcd(EtcdCommand::Restore(args)) => return args.cluster.as_deref(),
-            Self::State(StateCommand::Move { cluster, .. }) => return cluster.as_deref(),
+            Self::State(
+                StateCommand::Move { cluster, .. } | StateCommand::Copy { cluster, .. } | StateCommand::Activate { cluster, .. },
+            ) => return cluster.as_deref(),
             Self::Lock(LockCommand::Status { cluster } | LockCommand::Break { cluster, .. }) => return cluster.as_deref(),
             // kops's `-v 10` leaves its number among the words.
             Self::Create(args) => return args.words.get(1).map(String::as_str).filter(|name| name.parse::<u8>().is_err()),

@@ -136,7 +136,7 @@ fn page(session: &Session<'_>, recovery: &Recovery, done: bool) -> Page {
     page.labelled(2, 10, "uid", vec![recovery.uid.clone().into()]);
     page.labelled(2, 10, "spec", vec![format!("revision {}", recovery.state.revision).into()]);
     page.labelled(2, 10, "found", vec![found.into()]);
-    if is_by_tags {
+    if is_by_tags && !recovery.state.nodes.is_empty() {
         let advice = "anybody can set tags, and these will get the cluster's secrets; check that they are yours";
         page.labelled(2, 10, "instances", vec![advice.into()]);
         for (slot, node) in &recovery.state.nodes {

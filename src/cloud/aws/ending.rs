@@ -67,7 +67,8 @@ impl AwsCloud {
     }
 
     async fn terminate(&self, ids: Vec<String>) -> Result<()> {
-        let request = self.ec2.terminate_instances().set_instance_ids(Some(ids));
+        // With `Force`, EC2 still tries a graceful shutdown first. Without it, a hung instance keeps its volumes for hours.
+        let request = self.ec2.terminate_instances().set_instance_ids(Some(ids)).force(true);
         send(&self.pace, &calls::TERMINATE_INSTANCES, Repeat::Harmless, || request.clone().send()).await.map(drop)
     }
 }

@@ -107,8 +107,8 @@ impl AwsCloud {
 
     pub(super) async fn list_claimed(&self, uid: &str) -> Result<Vec<Claimed>> {
         let scope = Scope::Tag(tags::CLAIMED_IN.into(), uid.into());
-        let volumes = self.ec2.describe_volumes().filters(scoped(&scope, "")).max_results(PAGE / 2);
-        let snapshots = self.ec2.describe_snapshots().owner_ids("self").filters(scoped(&scope, "")).max_results(PAGE);
+        let volumes = self.ec2.describe_volumes().set_filters(scoped(&scope, "")).max_results(PAGE / 2);
+        let snapshots = self.ec2.describe_snapshots().owner_ids("self").set_filters(scoped(&scope, "")).max_results(PAGE);
         let volumes = |token| volumes.clone().set_next_token(token).send();
         let snapshots = |token| snapshots.clone().set_next_token(token).send();
         let (volumes, snapshots) = futures::try_join!(

@@ -74,7 +74,7 @@ impl AwsCloud {
     }
 
     pub(super) async fn list_instances(&self, scope: &Scope) -> Result<Vec<Instance>> {
-        let request = self.ec2_long.describe_instances().filters(scoped(scope, "vpc-id")).max_results(PAGE);
+        let request = self.ec2_long.describe_instances().set_filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_INSTANCES, fetch, |page| page.next_token()).await?;
         let all = pages.iter().flat_map(|page| page.reservations()).flat_map(|reservation| reservation.instances());

@@ -365,6 +365,7 @@ impl Cloud for AwsCloud {
             Change::CreateImage { instance, name, tags } => self.create_image(instance, name, tags).await,
             Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type).await,
             Change::AttachVolume { volume, instance, device } => self.attach_volume(volume, instance, device).await,
+            Change::GrowVolume { volume, size_gib } => self.grow_volume(volume, *size_gib).await,
             Change::DetachVolume { volume, instance } => self.detach_volume(volume, instance).await,
             Change::RebootInstance { instance } => self.reboot_instance(instance).await,
             Change::SetPower { instance, running } => self.set_power(instance, *running).await,

@@ -14,7 +14,7 @@ use crate::observed::{InternetGateway, Subnet, Tags, Vpc};
 
 impl AwsCloud {
     pub(super) async fn list_vpcs(&self, scope: &Scope) -> Result<Vec<Vpc>> {
-        let request = self.ec2.describe_vpcs().filters(scoped(scope, "vpc-id")).max_results(PAGE);
+        let request = self.ec2.describe_vpcs().set_filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_VPCS, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.vpcs()).filter_map(|vpc| {
@@ -29,7 +29,7 @@ impl AwsCloud {
     }
 
     pub(super) async fn list_subnets(&self, scope: &Scope) -> Result<Vec<Subnet>> {
-        let request = self.ec2.describe_subnets().filters(scoped(scope, "vpc-id")).max_results(PAGE);
+        let request = self.ec2.describe_subnets().set_filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_SUBNETS, fetch, |page| page.next_token()).await?;
         // A subnet of IPv6 alone has no `cidr_block`; kubewright makes none and can put nothing into it.
@@ -49,7 +49,7 @@ impl AwsCloud {
     }
 
     pub(super) async fn list_internet_gateways(&self, scope: &Scope) -> Result<Vec<InternetGateway>> {
-        let request = self.ec2.describe_internet_gateways().filters(scoped(scope, "attachment.vpc-id")).max_results(PAGE);
+        let request = self.ec2.describe_internet_gateways().set_filters(scoped(scope, "attachment.vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_INTERNET_GATEWAYS, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.internet_gateways()).filter_map(|gateway| {

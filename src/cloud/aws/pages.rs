@@ -50,13 +50,14 @@ pub fn filter(name: &str, values: impl IntoIterator<Item = impl AsRef<str>>) -> 
 }
 
 /// The filter of a scope; `vpc`: the name of the listing's filter for VPCs.
-pub fn scoped(scope: &Scope, vpc: &str) -> Filter {
-    match scope {
+pub fn scoped(scope: &Scope, vpc: &str) -> Option<Vec<Filter>> {
+    Some(vec![match scope {
+        Scope::Region => return None,
         Scope::Uid(uid) => filter(&format!("tag:{}", tags::CLUSTER_UID), [literal(uid)]),
         Scope::Name(name) => filter(&format!("tag:{}", tags::CLUSTER), [literal(name)]),
         Scope::Tag(key, value) => filter(&format!("tag:{key}"), [literal(value)]),
         Scope::Vpc(id) => filter(vpc, [literal(id)]),
-    }
+    }])
 }
 
 /// Whether an object's tags are those of the scope. A listing is believed by the tags that it shows: to take somebody else's
@@ -66,7 +67,7 @@ pub fn within(scope: &Scope, tagged: &Tags) -> bool {
         Scope::Uid(uid) => tagged.get(tags::CLUSTER_UID) == Some(uid),
         Scope::Name(name) => tagged.get(tags::CLUSTER) == Some(name),
         Scope::Tag(key, value) => tagged.get(key) == Some(value),
-        Scope::Vpc(_) => true,
+        Scope::Vpc(_) | Scope::Region => true,
     }
 }
 
@@ -102,9 +103,9 @@ mod tests {
 
     #[test]
     fn a_scope_is_matched_literally() {
-        let filter = scoped(&Scope::Name("a*b?c\\d".into()), "vpc-id");
+        let filter = scoped(&Scope::Name("a*b?c\\d".into()), "vpc-id").unwrap().remove(0);
         assert_eq!(filter.name(), Some("tag:kubewright.io/cluster"));
         assert_eq!(filter.values(), ["a\\*b\\?c\\\\d"]);
-        assert_eq!(scoped(&Scope::Vpc("vpc-1".into()), "attachment.vpc-id").name(), Some("attachment.vpc-id"));
+        assert_eq!(scoped(&Scope::Vpc("vpc-1".into()), "attachment.vpc-id").unwrap()[0].name(), Some("attachment.vpc-id"));
     }
 }

@@ -28,7 +28,7 @@ macro_rules! routed {
 
 impl AwsCloud {
     pub(super) async fn list_nat_gateways(&self, scope: &Scope) -> Result<Vec<NatGateway>> {
-        let request = self.ec2.describe_nat_gateways().filter(scoped(scope, "vpc-id")).max_results(PAGE);
+        let request = self.ec2.describe_nat_gateways().set_filter(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_NAT_GATEWAYS, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.nat_gateways()).filter_map(|gateway| {
@@ -49,7 +49,7 @@ impl AwsCloud {
         if matches!(scope, Scope::Vpc(_)) {
             return Ok(Vec::new());
         }
-        let request = self.ec2.describe_addresses().filters(scoped(scope, "vpc-id"));
+        let request = self.ec2.describe_addresses().set_filters(scoped(scope, "vpc-id"));
         let answer = send(&self.pace, &calls::DESCRIBE_ADDRESSES, Repeat::Harmless, || request.clone().send()).await?;
         let seen = answer.addresses().iter().filter_map(|address| {
             Some(Address {
@@ -63,7 +63,7 @@ impl AwsCloud {
     }
 
     pub(super) async fn list_route_tables(&self, scope: &Scope) -> Result<Vec<RouteTable>> {
-        let request = self.ec2.describe_route_tables().filters(scoped(scope, "vpc-id")).max_results(SMALL_PAGE);
+        let request = self.ec2.describe_route_tables().set_filters(scoped(scope, "vpc-id")).max_results(SMALL_PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_ROUTE_TABLES, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.route_tables()).filter_map(|table| {

@@ -26,14 +26,15 @@ const VERSION: &str = "1";
 
 impl AwsCloud {
     pub(super) async fn list_scaling_groups(&self, scope: &Scope) -> Result<Vec<ScalingGroup>> {
-        let (key, value) = match scope {
-            Scope::Uid(uid) => (tags::CLUSTER_UID, uid),
-            Scope::Name(name) => (tags::CLUSTER, name),
-            Scope::Tag(key, value) => (key.as_str(), value),
+        let tag = match scope {
+            Scope::Uid(uid) => Some((tags::CLUSTER_UID, uid)),
+            Scope::Name(name) => Some((tags::CLUSTER, name)),
+            Scope::Tag(key, value) => Some((key.as_str(), value)),
+            Scope::Region => None,
             Scope::Vpc(_) => return Ok(vec![]),
         };
-        let filter = Filter::builder().name(format!("tag:{key}")).values(value).build();
-        let request = Client::new(&self.sdk).describe_auto_scaling_groups().filters(filter).max_records(PAGE);
+        let filters = tag.map(|(key, value)| vec![Filter::builder().name(format!("tag:{key}")).values(value).build()]);
+        let request = Client::new(&self.sdk).describe_auto_scaling_groups().set_filters(filters).max_records(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_AUTO_SCALING_GROUPS, fetch, |page| page.next_token()).await?;
         let all = pages.iter().flat_map(|page| page.auto_scaling_groups()).filter_map(seen);

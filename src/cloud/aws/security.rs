@@ -17,7 +17,7 @@ use crate::observed::{KeyPair, SecurityGroup, Tags};
 
 impl AwsCloud {
     pub(super) async fn list_security_groups(&self, scope: &Scope) -> Result<Vec<SecurityGroup>> {
-        let request = self.ec2.describe_security_groups().filters(scoped(scope, "vpc-id")).max_results(PAGE);
+        let request = self.ec2.describe_security_groups().set_filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_SECURITY_GROUPS, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.security_groups()).filter_map(|group| {
@@ -39,7 +39,7 @@ impl AwsCloud {
         if matches!(scope, Scope::Vpc(_)) {
             return Ok(Vec::new());
         }
-        let request = self.ec2.describe_key_pairs().filters(scoped(scope, "vpc-id")).include_public_key(true);
+        let request = self.ec2.describe_key_pairs().set_filters(scoped(scope, "vpc-id")).include_public_key(true);
         let answer = send(&self.pace, &calls::DESCRIBE_KEY_PAIRS, Repeat::Harmless, || request.clone().send()).await?;
         let seen = answer.key_pairs().iter().filter_map(|pair| {
             Some(KeyPair {

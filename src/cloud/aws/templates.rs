@@ -24,7 +24,7 @@ const PAGE: i32 = 200;
 
 impl AwsCloud {
     pub(super) async fn list_launch_templates(&self, scope: &Scope) -> Result<Vec<LaunchTemplate>> {
-        let request = self.ec2.describe_launch_templates().filters(scoped(scope, "vpc-id")).max_results(PAGE);
+        let request = self.ec2.describe_launch_templates().set_filters(scoped(scope, "vpc-id")).max_results(PAGE);
         let fetch = |token| request.clone().set_next_token(token).send();
         let pages = pages(&self.pace, &calls::DESCRIBE_LAUNCH_TEMPLATES, fetch, |page| page.next_token()).await?;
         let seen = pages.iter().flat_map(|page| page.launch_templates()).filter_map(|one| {

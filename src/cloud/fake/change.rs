@@ -40,6 +40,7 @@ impl World {
             Change::CreateImage { instance, name, .. } => self.create_image(instance, name),
             Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type),
             Change::AttachVolume { volume, instance, device } => self.attach_volume(volume, instance, device),
+            Change::GrowVolume { volume, size_gib } => self.grow_volume(volume, *size_gib),
             Change::DetachVolume { volume, instance } => self.detach_volume(volume, instance),
             Change::RebootInstance { instance } => self.reboot_instance(instance),
             Change::SetPower { instance, running } => self.set_power(instance, *running),

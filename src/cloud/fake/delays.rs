@@ -44,7 +44,7 @@ impl World {
     pub(super) fn shown(&mut self, id: &str, scope: &Scope) -> bool {
         let delays = &self.options.delays;
         let old_enough = match scope {
-            Scope::Vpc(_) => self.is_older(id, "listed", delays.listed),
+            Scope::Vpc(_) | Scope::Region => self.is_older(id, "listed", delays.listed),
             // Never in the index before the object itself is there.
             Scope::Uid(_) | Scope::Name(_) | Scope::Tag(..) => {
                 !self.untagged.contains(id)

@@ -8,12 +8,14 @@ use crate::desired::tags;
 use crate::observed::{Attachment, EtcdVolume, Instance, InstanceState};
 
 impl World {
-    pub(super) fn launch_etcd_volume(&mut self, instance: &Instance) {
+    pub(super) fn launch_etcd_volume(&mut self, instance: &Instance, size_gib: u32) {
         // The root volume has the digits of its instance.
         let id = instance.id.replacen("i-0", "vol-e", 1);
         let attachment = Some(Attachment { instance: instance.id.clone(), device: Volume::ETCD_DEVICE.into() });
-        self.etcd_volumes
-            .insert(id.clone(), EtcdVolume { id, zone: instance.zone.clone(), attachment, tags: instance.tags.clone() });
+        self.etcd_volumes.insert(
+            id.clone(),
+            EtcdVolume { id, zone: instance.zone.clone(), size_gib: Some(size_gib), attachment, tags: instance.tags.clone() },
+        );
     }
 
     /// A volume stays attached until its instance has shut down.
@@ -56,6 +58,16 @@ impl World {
             return Err(Refusal::new("InvalidParameterValue", format!("Attachment point {device} is already in use")));
         }
         volume.attachment = attachment;
+        Ok(Changed::default())
+    }
+
+    pub(super) fn grow_volume(&mut self, volume: &Ref, size_gib: u32) -> Answer<Changed> {
+        let id = known(volume)?;
+        let volume = self.etcd_volumes.get_mut(id).ok_or_else(|| not_found(id))?;
+        if volume.size_gib > Some(size_gib) {
+            return Err(Refusal::new("InvalidParameterValue", "New size cannot be smaller than existing size"));
+        }
+        volume.size_gib = Some(size_gib);
         Ok(Changed::default())
     }
 

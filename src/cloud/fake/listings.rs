@@ -18,6 +18,7 @@ pub(super) fn within(scope: &Scope, tagged: &Tags, vpcs: &[&str]) -> bool {
         Scope::Uid(uid) => tagged.get(tags::CLUSTER_UID) == Some(uid),
         Scope::Name(name) => tagged.get(tags::CLUSTER) == Some(name),
         Scope::Tag(key, value) => tagged.get(key) == Some(value),
+        Scope::Region => true,
         Scope::Vpc(id) => vpcs.contains(&id.as_str()),
     }
 }

@@ -103,7 +103,7 @@ impl World {
             spot: request.spot,
             attached: ["vol", "eni"].map(|kind| id.replacen('i', kind, 1)).into(),
         };
-        request.etcd_volume.iter().for_each(|_| self.launch_etcd_volume(&seen));
+        request.etcd_volume.iter().for_each(|volume| self.launch_etcd_volume(&seen, volume.size_gib));
         let reads_left = self.options.reads_until_running;
         let console_left = self.options.reads_until_console;
         let public_key = self.key_pairs.get(&request.key_name).and_then(|pair| pair.public_key.clone()).unwrap_or_default();
@@ -219,7 +219,15 @@ impl World {
             instance.seen.state = InstanceState::ShuttingDown;
             instance.reads_left = reads;
         }
+        instance.reads_left = instance.reads_left.min(reads);
         Ok(Changed::default())
+    }
+
+    /// The instance stays in `shutting-down` until kubewright terminates it, which it does with `Force`.
+    pub fn hang_in_shutdown(&mut self, id: &str) {
+        if let Some(instance) = self.instances.get_mut(id) {
+            (instance.seen.state, instance.reads_left) = (InstanceState::ShuttingDown, u32::MAX);
+        }
     }
 
     pub(super) fn reboot_instance(&self, instance: &Ref) -> Answer<Changed> {

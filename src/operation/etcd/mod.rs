@@ -3,10 +3,12 @@
 mod before;
 mod defrag;
 mod import;
+pub(in crate::operation) mod majority;
 pub(in crate::operation) mod recovery;
 mod restore;
 mod salvage;
 mod save;
+pub(in crate::operation) mod verify;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -82,6 +84,10 @@ pub(in crate::operation) struct LiveCluster {
 }
 
 impl Lockable for LiveCluster {
+    fn state(&self) -> Option<&State> {
+        Some(&self.state)
+    }
+
     fn store(&self) -> &ClusterStore {
         &self.store
     }

@@ -4,17 +4,18 @@ use std::sync::Arc;
 
 use super::restore::{LATEST, Restoring, find_snapshot, revision, stage};
 use super::save::{Order, work};
-use super::{LiveCluster, newest, salvage};
+use super::{LiveCluster, newest, salvage, verify};
 use crate::apply::{self, Outcome, World};
 use crate::bootstrap::EtcdWork;
 use crate::observe::account;
 use crate::observed::Observed;
 use crate::operation::UpdateRequest;
+use crate::pki::Pki;
 use crate::plan::etcd_recovery::list_stranded;
 use crate::plan::{Findings, Plan, etcd_volumes};
 use crate::recorded::{EtcdSource, Restored, State};
 use crate::remedy::Fact;
-use crate::run::keys::{require_pki, set_keyring};
+use crate::run::keys::{replace_pki, require_pki};
 use crate::run::locked::LockedRun;
 use crate::run::{CommandKind, Env, OperationError};
 use crate::store::{ClusterStore, Recorder};
@@ -55,7 +56,7 @@ async fn observe_volumes(cloud: &dyn crate::cloud::Cloud, state: &State) -> Resu
 /// Reads nothing while etcd has its members.
 pub(in crate::operation) async fn add_findings(
     env: &Env,
-    store: &ClusterStore,
+    request: &UpdateRequest,
     state: &State,
     observed: &Observed,
     findings: &mut Findings,
@@ -63,14 +64,25 @@ pub(in crate::operation) async fn add_findings(
     // After a restore, the terminated instances are no members any more.
     if !list_stranded(state, observed).is_empty() {
         let status = open_within_update(env, &state.cluster).await?.status().await;
-        findings.has_lost_quorum = matches!(status, Ok((.., Fact::Known(false))));
+        findings.has_lost_quorum = match status {
+            Ok((.., Fact::Known(has_quorum))) => !has_quorum,
+            Ok((.., Fact::Unknown(_))) | Err(_) => state.unstarted_recovery().is_some(),
+        };
     }
     let has_member = state.list_members().into_iter().any(|(slot, node)| {
         let is_live = observed.instances.iter().any(|one| one.id == node.instance && one.is_live());
         is_live && node.phase.serves() && observed.hosts.get(slot).is_none_or(|host| host.dead.is_none())
     });
     if state.has_served() && !has_member {
+        let store = env.store(&state.cluster)?;
         findings.newest_snapshot = newest(store.snapshots().await?, &state.uid).map(|snapshot| snapshot.id);
+        let id = match request.etcd_source.as_ref().or(state.unstarted_recovery().map(|begun| &begun.source)) {
+            Some(EtcdSource::Snapshot(id)) => id,
+            Some(EtcdSource::Empty) => return Ok(()),
+            _ if !etcd_volumes::list_surviving(observed, |one| one.is_live()).is_empty() => return Ok(()),
+            Some(EtcdSource::Volumes(_)) | None => LATEST,
+        };
+        findings.snapshot_verdict = Some(verify::judge_source(&store, state, id, env.clock.now()).await?);
     }
     Ok(())
 }
@@ -85,7 +97,7 @@ pub(in crate::operation) async fn add_older_keys(
     if let Some(EtcdSource::Snapshot(_)) = plan.etcd_source {
         let pki = require_pki(store, state).await?;
         if pki.encryption.for_restore() != pki.encryption {
-            set_keyring(store, run.lock, &pki, pki.encryption.for_restore()).await?;
+            replace_pki(store, run.lock, &pki, &Pki { encryption: pki.encryption.for_restore(), ..pki.clone() }).await?;
         }
     }
     Ok(())

@@ -24,7 +24,7 @@ use crate::store::{ClusterStore, Restore, RestorePhase, Snapshot};
 use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
-use super::{LiveCluster, Reader, newest};
+use super::{LiveCluster, Reader, newest, verify};
 
 /// The snapshot that is meant where no name is.
 pub const LATEST: &str = "latest";
@@ -71,7 +71,7 @@ pub struct RestoreReport {
 pub async fn prepare_restore(env: &Env, name: Option<&str>, id: &str) -> Result<RestorePlan, OperationError> {
     let site = LiveCluster::open(env, &env.name(name).await?).await?;
     let (snapshot, revision) = chosen(&site, id).await?;
-    Reader::new(&site.store, &snapshot).check().await.map_err(|trouble| damaged(&snapshot, trouble))?;
+    verify_snapshot(env, &site, &snapshot).await?;
     Ok(RestorePlan {
         raises_quota: crate::inspect::quota_of(site.applied())
             .is_some_and(|quota| snapshot.size.saturating_mul(11) / 10 >= quota),
@@ -162,12 +162,19 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
 }
 
 /// Major and minor of `3.6.5-0`; what is no version is newer than all.
-fn minor(version: &str) -> (u32, u32) {
+pub(super) fn minor(version: &str) -> (u32, u32) {
     let mut numbers = version.trim_start_matches('v').split('.').map(|part| part.parse().unwrap_or(u32::MAX));
     (numbers.next().unwrap_or(u32::MAX), numbers.next().unwrap_or(u32::MAX))
 }
 
-fn refused(id: &str, why: String, next: String) -> OperationError {
+/// Reads the whole snapshot, and refuses a damaged one.
+async fn verify_snapshot(env: &Env, site: &LiveCluster, snapshot: &Snapshot) -> Result<(), OperationError> {
+    let keys = verify::require_whole(&site.store, snapshot, &site.fleet.pki.encryption).await?;
+    verify::describe_missing_keys(snapshot, &keys).inspect(|warning| (env.lock.report)(&format!("warning: {warning}")));
+    Ok(())
+}
+
+pub(super) fn refused(id: &str, why: String, next: String) -> OperationError {
     OperationError::SnapshotRefused { id: id.to_owned(), why, next }
 }
 
@@ -181,7 +188,7 @@ fn damaged(snapshot: &Snapshot, trouble: Result<String, OperationError>) -> Oper
 async fn locked(locked: LockedRun<'_>, site: &LiveCluster, id: &str) -> Result<RestoreReport, OperationError> {
     let (snapshot, running) = chosen(site, id).await?;
     // Read whole before anything is recorded or sent.
-    Reader::new(&site.store, &snapshot).check().await.map_err(|trouble| damaged(&snapshot, trouble))?;
+    verify_snapshot(&locked.env, site, &snapshot).await?;
     let earlier = site.store.restore().await?.filter(|begun| goes_on(begun, site, &snapshot));
     let is_new = earlier.is_none();
     let mut record = earlier.unwrap_or_else(|| Restore {

@@ -96,8 +96,13 @@ pub(super) struct Stored {
 /// Takes a snapshot on the best control plane, stores and proves it, and drops older ones of its kind.
 pub(super) async fn store(site: &LiveCluster, order: &Order<'_>) -> Result<Stored, OperationError> {
     site.store.sweep_parts().await?;
-    let (status, ..) = site.status().await?;
-    let mut warnings = vec![];
+    let (status, silent, _) = site.status().await?;
+    let describe = |(slot, why): (&String, &String)| {
+        let zone = site.fleet.machines.get(slot).filter(|machine| machine.host.is_none());
+        let zone = zone.map(|machine| format!(" in the zone {}", machine.zone)).unwrap_or_default();
+        format!("the etcd member of {slot}{zone} could not be asked: {why}")
+    };
+    let mut warnings = Vec::from_iter(silent.iter().map(describe));
     if !status.has_quorum() {
         warnings.push("etcd has no quorum: the snapshot lacks any writes that only other members have".to_owned());
     }

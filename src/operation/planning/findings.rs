@@ -34,7 +34,7 @@ pub(super) async fn gather(
     let cluster = &opened.cluster;
     warnings.extend(opened.given.warnings.clone());
     warnings.extend(warn_of_end_of_life(cluster, opened.held.is_none(), env.clock.now()));
-    let had_zone = state.applied > 0 && state.applied_model.as_ref().is_none_or(|applied| applied.has_zone());
+    let had_zone = state.has_run() && state.applied_model.as_ref().is_none_or(|applied| applied.has_zone());
     if let Some(zone) = observed.hosted_zones.iter().find(|zone| !zone.private).filter(|_| !had_zone) {
         warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);
     }
@@ -63,6 +63,7 @@ pub(super) async fn gather(
         node_labels: None,
         lost_volumes: None,
         newest_snapshot: None,
+        snapshot_verdict: None,
         has_lost_quorum: false,
         oversized_user_data: vec![],
         host_errors,

@@ -27,7 +27,7 @@ use crate::plan::{Findings, Input, Options, Plan, plan};
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
-use crate::run::keys::{KEYS, NewCluster, explain_missing_keys};
+use crate::run::keys::{KEYS, NewCluster, require_pki};
 use crate::run::opened::Opened;
 use crate::run::outdated::{Evidence, read_tag};
 use crate::run::{Env, OperationError, SpecFile};
@@ -181,7 +181,7 @@ async fn read(
     let newer = async { Ok(images::warnings(request.images, cloud.as_ref(), cluster, state).await) };
     let (mut observed, catalogue, (silent, unasked), newer) = futures::try_join!(reading, selling, silent, newer)?;
     mark_unreachable(&mut observed.instances, &silent, state, env.clock.now());
-    if let Some(vpc) = observed.borrowed.vpc().filter(|_| state.applied == 0) {
+    if let Some(vpc) = observed.borrowed.vpc().filter(|_| !state.has_run()) {
         observed.borrowed.dns = Some(cloud.vpc_dns(&vpc.id).await?);
     }
     if is_new {
@@ -226,8 +226,9 @@ pub(super) async fn make_plan(
     let is_new = opened.held.is_none();
     // Before anything is planned or registered. A recovery brings the keys itself.
     let needs_keys = matches!(purpose, Purpose::DryRun | Purpose::Apply) && NewCluster::of(&state).is_none();
-    if needs_keys && opened.store.secret(KEYS).await?.is_none() {
-        return Err(explain_missing_keys(&opened.store, &state));
+    // `status` reports damaged keys itself, beside the result of a dry run.
+    if needs_keys && (purpose == Purpose::Apply || opened.store.secret(KEYS).await?.is_none()) {
+        require_pki(&opened.store, &state).await?;
     }
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
@@ -259,12 +260,14 @@ pub(super) async fn make_plan(
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
     findings.warnings.extend(opened.state.describe_format_raise(cluster));
+    // A run with the lock has printed these already.
+    findings.warnings.extend(env.objects.describe(&cluster.name).warnings.into_iter().filter(|_| env.hold.is_none()));
     // Only in the first dry run: a cluster without a zone needs no access to Route 53.
     if purpose == Purpose::DryRun && opened.held.is_none() {
         findings.warnings.extend(Box::pin(findings::suggest_hosted_zone(opened)).await);
     }
     if purpose != Purpose::Roll && purpose != Purpose::Recovery {
-        Box::pin(super::etcd::recovery::add_findings(env, &opened.store, &state, &observed, &mut findings)).await?;
+        Box::pin(super::etcd::recovery::add_findings(env, request, &state, &observed, &mut findings)).await?;
     }
     if purpose != Purpose::Roll {
         findings.node_labels = match early_labels {
@@ -288,6 +291,7 @@ pub(super) async fn make_plan(
         abandon_command: (asks_for_consent && !request.abandon).then_some(&abandon_command),
         capacity: request.capacity.as_ref().map(|(group, count)| (group.as_str(), *count)),
         etcd_source: request.etcd_source.as_ref(),
+        left_out: &request.left_out,
         limit,
         locate_key: Some(&locate_key),
     };
@@ -304,6 +308,9 @@ pub(super) async fn make_plan(
         findings: &findings,
     };
     let first = plan(input);
+    if needs_keys && !first.is_empty() {
+        crate::run::control_plane::refuse_unknown_keys(env, &state).await?;
+    }
     let leaving = if purpose == Purpose::Roll { Default::default() } else { volumes::leaving_by(&first, &state, &observed) };
     let losses = Box::pin(volumes::find_losses(env, &state, &observed, &leaving)).await;
     let findings = losses.added_to(&findings);

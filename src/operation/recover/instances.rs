@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::running::{Running, build_fleet};
-use super::{Findings, Opened, keys};
+use super::{Findings, Opened, keys, missing};
 use crate::apply::resume::reconcile;
 use crate::cloud::{Cloud, CloudError, Scope};
 use crate::cluster::{Cluster, Role};
@@ -36,6 +36,7 @@ pub(super) async fn from_tags(
         state
     };
     *state = rebuild(&without_copies(&observed, trusted));
+    missing::refuse_untagged(opened, state, &observed).await?;
     let keys = keys::find(env, opened, state).await?;
     let running = match &keys {
         Some(keys) => Running::ask(env.nodes(Arc::clone(&opened.cloud)).as_ref(), &build_fleet(state, &keys.pki)).await,
@@ -58,6 +59,7 @@ pub(super) async fn from_tags(
         vpc.complete = !state.nodes.is_empty();
     }
     record_phases(state, &running);
+    missing::record_lost_etcd(opened, state, keys.is_some()).await?;
     let has_planes = state.nodes.keys().any(|slot| Slot::role(slot, &state.model).is_some_and(Role::serves_api));
     let is_unknown = has_planes && keys.is_some() && running.nodes.is_none();
     if has_planes {

@@ -7,7 +7,7 @@ use crate::apply::{Addresses, NodeInputs, fleet_of};
 use crate::inspect::Query;
 use crate::pki::{NodeKeys, Pki};
 use crate::recorded::State;
-use crate::run::keys::stored_pki;
+use crate::run::keys::read_intact_pki;
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::ClusterStore;
@@ -18,17 +18,9 @@ pub(super) struct Keys {
     pub read_from: Option<String>,
 }
 
-/// `None`: they are lost or damaged.
-async fn read_stored(store: &ClusterStore) -> Result<Option<Pki>, OperationError> {
-    match stored_pki(store).await {
-        Err(OperationError::Failed(_)) => Ok(None),
-        read => read,
-    }
-}
-
 /// Whether the store has keys, and no control-plane node contradicts them.
 pub(super) async fn are_intact(env: &Env, store: &ClusterStore, state: &State) -> Result<bool, OperationError> {
-    let Some(pki) = read_stored(store).await? else { return Ok(false) };
+    let Some(pki) = read_intact_pki(store).await? else { return Ok(false) };
     if state.stopped.is_some() {
         return Ok(true);
     }
@@ -42,7 +34,7 @@ pub(super) async fn are_intact(env: &Env, store: &ClusterStore, state: &State) -
 /// `None`: the cluster has no control-plane node, and the store no keys.
 pub(super) async fn find(env: &Env, opened: &Opened, state: &State) -> Result<Option<Keys>, OperationError> {
     let are_its_own = opened.former_uid.as_ref().is_none_or(|uid| *uid == state.uid);
-    let stored = read_stored(&opened.store).await?.filter(|_| are_its_own);
+    let stored = read_intact_pki(&opened.store).await?.filter(|_| are_its_own);
     // A question sends no key, so any will do for it.
     let pki = stored.clone().map_or_else(|| Pki::generate(env.clock.now()), Ok).map_err(OperationError::Failed)?;
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };

@@ -110,7 +110,7 @@ impl UpgradeRun<'_> {
         let state = self.recorder.state();
         let store = &self.opened.store;
         if *cluster != state.model {
-            let bytes = store.revision(state.revision).await?;
+            let bytes = store.current_revision(&state).await?;
             let bytes = with_version(&bytes, cluster.kubernetes, moved).map_err(|why| {
                 let what = format!("revision {} of the spec ({}) cannot be edited", state.revision, store.location());
                 OperationError::Failed(format!("{what}: {why}"))

@@ -1,6 +1,6 @@
 //! Why a node does not work, as its machine tells it. That a machine cannot be asked says nothing of it, unless AWS knows more.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt as _;
 
@@ -11,7 +11,32 @@ use crate::inspect::{Look, Query, Vitals};
 use crate::remedy::{self, Fact};
 use crate::suggestion::Suggest;
 
+const UNREACHABLE: &str = "its machine is unreachable";
+
 impl Examination<'_> {
+    /// Zones in which several machines run and none answers, while the rest of the cluster does.
+    pub(super) async fn find_lost_zones(&self, rows: &[NodeRow]) -> Vec<Diagnostic> {
+        let is_silent = |row: &&NodeRow| !row.ready && row.cause.as_ref().is_some_and(|cause| cause.starts_with(UNREACHABLE));
+        let silent = BTreeSet::from_iter(rows.iter().filter(is_silent).map(|row| &row.instance));
+        if silent.is_empty() {
+            return vec![];
+        }
+        let mut zones = BTreeMap::<&str, Vec<bool>>::new();
+        for instance in self.observed.instances.iter().filter(|instance| instance.runs()) {
+            let is_lost = silent.contains(&instance.id) || self.fails_status_check(&instance.id).await == Fact::Known(true);
+            // Nothing has asked a bastion, so one that passes its check says nothing.
+            if is_lost || rows.iter().any(|row| row.instance == instance.id) {
+                zones.entry(&instance.zone).or_default().push(is_lost);
+            }
+        }
+        let lost = zones.iter().filter(|(_, machines)| machines.len() > 1 && !machines.contains(&false));
+        let describe = |(zone, machines): (&&str, &Vec<bool>)| {
+            Diagnostic::new(format!("the zone {zone} may be down: none of its {} machines answers", machines.len()))
+                .next("wait for the zone, or leave it as docs/lost-zone.md says")
+        };
+        lost.filter(|_| zones.values().any(|machines| machines.contains(&false))).map(describe).collect()
+    }
+
     /// Asks the machines of nodes that do not work, all at once; gives what to type for each slot.
     pub(super) async fn look_at(
         &self,
@@ -66,12 +91,17 @@ impl Examination<'_> {
         }
         let text = match self.ask(Query::Look, &row.slot).await {
             Ok(text) => text,
-            Err(error) => return cause(format!("its machine is unreachable: {error}"), Some(self.way_in(row).await)),
+            Err(error) => return cause(format!("{UNREACHABLE}: {error}"), Some(self.way_in(row).await)),
         };
         let look = Look::parse(&text, self.env.clock.now().as_duration().as_secs_f64());
         let network = findings::network(self.state.model.network.cni);
+        let grow = self.state.model.etcd_volume.as_ref().filter(|_| look.has_full_etcd_volume()).map(|volume| {
+            let size = format!("etcd.volume.size_gib={}", volume.size_gib.saturating_mul(2));
+            Suggest::Update.of(&self.state.cluster).option("--set", size).yes().to_string()
+        });
         let cause = look.cause().map(|cause| {
             let next = match (&cause.next, network) {
+                _ if grow.is_some() => grow,
                 (Some(fix), _) => Some(row.on(fix)),
                 (None, _) if look.has_expired() => Some(Suggest::CertsRenew.of(&self.state.cluster).yes().to_string()),
                 (None, _) if !look.joined => update,

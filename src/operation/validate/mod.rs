@@ -171,6 +171,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     }
     super::events_etcd::validate(&mut validation, &state, site.nodes.as_ref(), &site.fleet).await;
     site.scaling(&mut validation).await?;
+    validation.problems.extend(Box::pin(crate::run::control_plane::compare_keys(env, &state)).await);
     let before = validation.problems.len();
     site.try_new_service(&mut validation).await;
     if network {
@@ -203,7 +204,7 @@ impl Examination<'_> {
             return Ok(unknown);
         }
         let mut warnings = vec![];
-        if self.state.applied > 0 && self.state.applied != self.state.revision {
+        if self.state.applied_revision().is_some_and(|applied| applied != self.state.revision) {
             let (revision, status) = (self.state.revision, Suggest::Status.of(&self.state.cluster));
             warnings.push(format!("revision {revision} of the spec is not fully applied; `{status}` shows what is left"));
         }
@@ -235,6 +236,7 @@ impl Examination<'_> {
         }
         let waiting = rows.iter().filter(|row| self.waits_for_network(row)).count();
         let fixes = self.look_at(&mut rows, &silent, &vitals).await;
+        problems.splice(0..0, self.find_lost_zones(&rows).await);
         for (slot, error) in &silent {
             let row = rows.iter().find(|row| row.slot == *slot);
             let why = row.and_then(|row| row.cause.clone()).unwrap_or_else(|| error.clone());

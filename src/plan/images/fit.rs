@@ -113,7 +113,7 @@ fn named(name: &str) -> Option<&'static str> {
 /// What an account may lack that has run nothing yet; of one that has, the first cluster was proof enough.
 pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
     let cluster = builder.input.cluster;
-    if builder.input.recorded.applied > 0 {
+    if builder.input.recorded.has_run() {
         return;
     }
     let of = |launch: &Launch| catalogue.machine_types.iter().find(|known| known.name == launch.machine_type);

@@ -137,9 +137,10 @@ impl Team {
                 let seen = &mut account.instances.get_mut(&id).unwrap().seen;
                 (seen.reason, seen.public_address) = (Some("Server.ScheduledStop".into()), None);
             }),
-            "vanish" => {
+            "vanish" | "shutting-down" => {
                 drop(outages);
                 self.terminate(&id);
+                world.cloud.edit(|account| (kind != "vanish").then(|| account.hang_in_shutdown(&id)));
             }
             other => panic!("no outage is called {other}"),
         }

@@ -100,15 +100,24 @@ pub const OUTAGES: &[&str] = &[
     "create small; certs rotate ca --yes; outage vanish node; heal",
     "create external-etcd; no capacity; outage vanish control-plane; timer 1; heal alone",
     "create 3+1; outage zone node; timer 8; outage retire control-plane; timer 1; heal alone",
+    "create 1+3; no capacity; outage vanish node; outage vanish node; timer 2; heal alone",
+    "create private with volumes; month; outage vanish bastion; outage shutting-down control-plane; timer 1; heal alone",
+    "create large with volumes; outage shutting-down control-plane; heal alone",
     "create 3+2; kill 60 rolling-update --all --yes; outage vanish node; outage vanish control-plane; heal",
 ];
 
 /// Three months, each with one outage of up to three faults. All clusters have volumes, because `repair` restores no snapshot.
 pub fn draw_outages(seed: u64) -> String {
-    const CLUSTERS: &[&str] = &["small", "1+2", "large", "3+1", "5+4", "3+20", "private", "zoneless", "external-etcd"];
-    const FAULTS: &[&str] = &["hang", "break", "kubelet", "retire", "vanish", "vanish"];
-    const OTHERS: &[&str] =
-        &["no capacity", "outage zone node", "outage firewall node", "outage debug node", "outage vanish bastion"];
+    const CLUSTERS: &[&str] = &["small", "1+2", "large", "3+1", "5+4", "3+20", "private", "zoneless", "external-etcd", "scaled"];
+    const FAULTS: &[&str] = &["hang", "break", "kubelet", "retire", "vanish", "shutting-down"];
+    const OTHERS: &[&str] = &[
+        "no capacity",
+        "outage zone node",
+        "outage firewall node",
+        "outage debug node",
+        "outage vanish bastion",
+        "outage budget node",
+    ];
     let below = |step: usize, what: &str, limit: usize| (draw(seed, &[&step.to_string(), what]) * limit as f64) as usize;
     let pick = |step, what, all: &[&'static str]| all[below(step, what, all.len())];
     let mut steps = vec![format!("create {} with volumes", pick(0, "cluster", CLUSTERS))];

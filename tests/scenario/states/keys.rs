@@ -113,16 +113,16 @@ async fn missing_foreign_and_old_keys_reach_no_node_and_are_read_back() {
         team.apply("one", "certs rotate encryption-key").await;
         let own = read_keys(&team, "one");
         let mut lines = vec!["certs rotate ca --yes", "certs rotate encryption-key --yes"];
+        lines.extend([
+            "validate",
+            "scale nodes --count 2 --yes",
+            "rolling-update --all --yes",
+            "upgrade --to 1.34.9 --yes",
+            "certs renew --yes",
+        ]);
         if case == "missing" {
             bucket.delete(&path, Condition::Always).await.unwrap();
-            lines.extend(["validate", "update", "update --yes", "scale nodes --count 2 --yes", "rolling-update --all --yes"]);
-            lines.extend([
-                "repair --yes",
-                "upgrade --to 1.34.9 --yes",
-                "etcd snapshot",
-                "export kubeconfig",
-                "certs renew --yes",
-            ]);
+            lines.extend(["update", "update --yes", "repair --yes", "etcd snapshot", "export kubeconfig"]);
         } else {
             bucket.put(&path, if case == "old" { old } else { foreign.clone() }.unwrap(), Condition::Always).await.unwrap();
         }

@@ -55,9 +55,12 @@ impl Judge<'_> {
         let is_left = |machine: &&MachineHealth| !matches!(machine.fault, Some((Fault::Terminated, _)));
         let members = || self.health.of_role(self.state.model.etcd_role());
         let (left, all) = (members().filter(is_left).count(), members().count());
+        // A recovery stays open while one zone cannot launch its member. Workers need only the API.
+        let awaits_recovery =
+            self.state.etcd_recovery.as_ref().is_some_and(|recovery| !recovery.has_started || role != Role::Node);
         match &self.health.has_quorum {
             _ if role == Role::Bastion || (role == Role::ControlPlane && self.health.lacks_api_servers) => None,
-            _ if self.health.is_restorable || self.state.etcd_recovery.is_some() => {
+            _ if self.health.is_restorable || awaits_recovery => {
                 Some(leave("etcd has to be restored first", Suggest::Update.of(name)))
             }
             Fact::Known(true) => None,

@@ -97,7 +97,7 @@ async fn open_for_repair(env: &Env, name: &str) -> Result<Opened, OperationError
         return Err(OperationError::Unfinished(refusal.next(Suggest::Update.of(name).yes())));
     }
     // The first update works on every machine.
-    if state.applied_model.is_none() {
+    if !state.has_run() {
         refuse_during(Operation::Update, &opened.store, state).await?;
     }
     refuse_unborn(state)?;

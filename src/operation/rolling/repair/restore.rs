@@ -3,35 +3,18 @@
 use std::sync::Arc;
 
 use crate::apply::Outcome;
-use crate::cluster::{Cluster, Role};
-use crate::desired::{ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
+use crate::operation::etcd::majority::is_needed;
 use crate::operation::planning::{Purpose, make_plan};
 use crate::operation::rolling::fetch::end_of;
 use crate::operation::update::carry_out;
 use crate::operation::{End, UpdateRequest};
-use crate::plan::{Action, ActionKind, Work};
 use crate::recorded::EtcdSource;
 use crate::run::OperationError;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Opened;
 use crate::store::Recorder;
 use crate::suggestion::Suggest;
-
-/// The new machines, etcd's volumes, and whatever leads clients to the API.
-fn is_needed(action: &Action, cluster: &Cluster, is_etcd_lost: bool) -> bool {
-    match (&action.work, &action.resource) {
-        (Work::Node { task, .. }, _) if task.points() => true,
-        // The end of the recovery applies them, and only warns if a dead worker keeps them from starting.
-        (Work::Node { task, .. }, _) if task.applies_addons() => false,
-        (_, resource) if action.id == ActionKind::Tag.of(resource) => false,
-        (_, ResourceId::Instance(slot)) => {
-            Slot::role(slot, cluster).is_some_and(|role| role.serves_api() || (is_etcd_lost && role == Role::Etcd))
-        }
-        (_, ResourceId::Records | ResourceId::TargetGroup | ResourceId::Leftover(..)) => true,
-        _ => false,
-    }
-}
 
 pub(super) async fn restore_etcd(
     run: &LockedRun<'_>,
@@ -59,5 +42,10 @@ pub(super) async fn restore_etcd(
     let begun = run.env.begin(0);
     recorder.update(move |state| state.last_run = Some(begun)).await?;
     let outcome = Box::pin(carry_out(run, opened, recorder, &prepared)).await?;
-    Ok((end_of(&outcome, |_| "the control plane cannot be restored".into()), outcome))
+    let end = if is_etcd_lost && recorder.state().unstarted_recovery().is_none() {
+        end_of(&outcome, |action| format!("etcd runs again, but `{}` has failed", action.id))
+    } else {
+        end_of(&outcome, |_| "the control plane cannot be restored".into())
+    };
+    Ok((end, outcome))
 }

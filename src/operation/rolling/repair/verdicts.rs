@@ -142,7 +142,12 @@ impl Judge<'_> {
             },
         };
         let verdict = self.limit_attempts(&lost.instance, role, self.health.now, |failures| Verdict::Restore { failures });
-        Some(Finding { why: "is terminated, and etcd has no quorum".into(), ..Finding::new(&lost, verdict) })
+        let why = if self.health.has_working_api() {
+            "is terminated, and etcd still lacks members"
+        } else {
+            "is terminated, and etcd has no quorum"
+        };
+        Some(Finding { why: why.into(), ..Finding::new(&lost, verdict) })
     }
 
     fn judge_machine(&mut self, machine: &MachineHealth, fault: Fault) -> Verdict {

@@ -1,0 +1,68 @@
+//! Questions to whichever control-plane node answers first, such as whether it works with the stored keys.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::select_ok;
+
+use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::diagnostic::Diagnostic;
+use crate::inspect::Query;
+use crate::observed::Observed;
+use crate::pki::NodeKeys;
+use crate::recorded::State;
+use crate::run::keys::stored_pki;
+use crate::run::{Env, OperationError};
+use crate::secret::Secret;
+use crate::suggestion::Suggest;
+
+/// The first answer of a control-plane node that runs.
+pub(crate) async fn ask(
+    env: &Env,
+    state: &State,
+    observed: Option<&Observed>,
+    query: Query,
+    seconds: u64,
+) -> Result<String, String> {
+    let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
+    let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
+    let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
+    let fleet =
+        Arc::new(fleet_of(state, &inputs, &observed.map(|observed| addresses(state, &observed.instances)).unwrap_or_default()));
+    let nodes = env.nodes(env.cloud_of(state).await.map_err(|error| error.to_string())?);
+    let planes = fleet.ready_control_planes.iter().filter_map(|slot| fleet.machines.get(slot));
+    let running = planes.filter(|machine| {
+        observed.is_none_or(|observed| observed.instances.iter().any(|one| one.id == machine.instance && one.runs()))
+    });
+    let questions: Vec<_> = running.map(|machine| nodes.ask(query.clone(), &machine.slot, Arc::clone(&fleet))).collect();
+    if questions.is_empty() {
+        return Err("no control-plane node runs".into());
+    }
+    let patience = Duration::from_secs(seconds * u64::from(state.model.timeout_factor));
+    tokio::select! {
+        biased;
+        answer = select_ok(questions) => answer.map(|(text, _)| text).map_err(|error| error.cause),
+        () = env.clock.wait(patience) => Err("no control-plane node answered in time".into()),
+    }
+}
+
+pub(crate) fn describe_unknown_keys(node: &str, cluster: &str) -> Diagnostic {
+    Diagnostic::new(format!("{node} works with keys that the state store does not have"))
+        .next(format!("read them back:  {}", Suggest::Recover.of(cluster)))
+}
+
+/// The refusal for a run that would give the stored keys to machines. If no node answers, the run may be the one that cures that.
+pub(crate) async fn compare_keys(env: &Env, state: &State) -> Option<Diagnostic> {
+    // The components of a host that was just adopted do not read kubewright's files yet.
+    if !state.has_run() || state.stopped.is_some() || state.nodes.values().any(|node| node.migration.is_some()) {
+        return None;
+    }
+    let answer = Secret::new(ask(env, state, None, Query::Keys, 10).await.ok()?);
+    let stored = stored_pki(&env.store(&state.cluster).ok()?).await.ok()??;
+    let are_known = NodeKeys::parse(&answer, &state.cluster)?.are_known_to(&stored);
+    (!are_known).then(|| describe_unknown_keys("the control plane", &state.cluster))
+}
+
+pub(crate) async fn refuse_unknown_keys(env: &Env, state: &State) -> Result<(), OperationError> {
+    Box::pin(compare_keys(env, state)).await.map_or(Ok(()), |refusal| Err(OperationError::Refused(vec![refusal])))
+}
