@@ -145,8 +145,12 @@ fn way_out(builder: &mut Builder<'_>, key: &str, subnet: &Subnet, is_public: boo
             "machines without a public address have no outbound access",
             "name a subnet with a route to a NAT or transit gateway",
         ),
-        (false, false) if target.is_none() && matches!(builder.input.cluster.packages, Packages::Apt { mirror: None, .. }) => {
-            ("machines cannot fetch packages", "give it a route to a NAT or transit gateway, or use a bundle")
+        (false, false)
+            if target.is_none()
+                && builder.input.cluster.proxy.is_none()
+                && matches!(builder.input.cluster.packages, Packages::Apt { mirror: None, .. }) =>
+        {
+            ("machines cannot fetch packages", "give it a route to a NAT or transit gateway, set [proxy], or use a bundle")
         }
         _ => return,
     };
