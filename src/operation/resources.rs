@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::read::{Server, find_server};
 use crate::cloud::Scope;
-use crate::desired::ResourceId;
+use crate::desired::{ResourceId, pod_roles, roles};
 use crate::observed::Instance;
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};
@@ -45,7 +45,10 @@ pub async fn list_resources(env: &Env, name: Option<&str>) -> Result<Resources, 
             ResourceId::Vpc => found.vpc = Some(entry.1),
             ResourceId::Subnet(..) => found.subnets.extend([entry]),
             ResourceId::SecurityGroup(_) => found.security_groups.extend([entry]),
-            ResourceId::IamRole(_) | ResourceId::PodRole(_) => found.roles.extend([entry]),
+            ResourceId::IamRole(role) => found.roles.extend([(entry.0, roles::name(&state.cluster, &state.region, *role))]),
+            ResourceId::PodRole(account) => {
+                found.roles.extend([(entry.0, pod_roles::name(&state.cluster, &state.region, account))])
+            }
             _ => {}
         }
     }
