@@ -334,7 +334,8 @@ pub(super) async fn make_plan(
         tracing::debug!("{defect}");
         defects.extend(env.refuses_lost_dependencies.then_some(defect));
     }
-    if let Some(defect) = defects.first() {
+    // A refused plan may refer to what its errors say is missing.
+    if let Some(defect) = defects.first().filter(|_| plan.errors.is_empty()) {
         return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
     }
     let new_images = images::moved(&pinned, &plan.images);
