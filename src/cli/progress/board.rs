@@ -63,7 +63,10 @@ impl Board {
                 self.once_in_a_while(action, what, now).into_iter().collect()
             }
             Event::Again { action, error, in_seconds } => {
-                let why = format!("{}: {}; again in {in_seconds} s", error.action, error.code);
+                let awaits_profile =
+                    error.class == crate::cloud::ErrorClass::NotFound && error.message.contains("nstance Profile");
+                let cause = if awaits_profile { "EC2 does not know the new instance profile yet" } else { &error.code };
+                let why = format!("{}: {cause}; again in {in_seconds} s", error.action);
                 if let Some(task) = self.calls.get_mut(action) {
                     task.waiting = Some(why.clone());
                 }

@@ -19,7 +19,12 @@ pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
     if overrides_allow(&error.message) {
         let next = format!("no further policy overrides that; ask the account's administrator to permit {}", error.action);
         let is_of_organization = error.message.contains("service control policy");
-        return if is_of_organization { diagnostic.row("note", PROJECTS) } else { diagnostic }.next(next);
+        let diagnostic = match error.message.contains("Encoded authorization failure message") {
+            true => diagnostic.row("details", "aws sts decode-authorization-message --encoded-message MESSAGE"),
+            false => diagnostic,
+        };
+        let tags = "if that policy demands tags, set `tags` in the spec";
+        return if is_of_organization { diagnostic.row("hint", tags).row("note", PROJECTS) } else { diagnostic }.next(next);
     }
     // One call can need several actions, such as iam:PassRole for a launch. AWS names the one that is missing.
     let named = error.message.split_once("not authorized to perform: ").and_then(|(_, rest)| rest.split([' ', '.']).next());
