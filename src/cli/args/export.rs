@@ -186,6 +186,9 @@ pub struct IamPolicyArgs {
     /// Also allow reading the states of the bucket's other clusters, which `get clusters` shows
     #[arg(long)]
     pub list_clusters: bool,
+    /// Also allow the cluster's objects in this store: the target of `state move` or `state copy`
+    #[arg(long, value_name = "URL")]
+    pub also_state: Option<crate::store::Location>,
     /// Allow only what a dry run needs; it can still read the cluster's keys
     #[arg(long)]
     pub read_only: bool,

@@ -48,6 +48,10 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         lists_clusters: args.list_clusters,
     };
     let mut policies = needs.policies();
+    let target = args.also_state.as_ref().and_then(|location| read_bucket(session, location));
+    policies.extend(
+        target.map(|bucket| ("target", crate::cloud::permissions::tailored::state_policy(&bucket, &cluster.name, false))),
+    );
     if policies.is_empty() {
         session.say(&format!("{} runs on hosts and has its state in a directory, so it needs no IAM policy.", cluster.name));
         return Ok(exit::DONE);
@@ -176,7 +180,11 @@ fn draft_spec(
 }
 
 fn state_bucket(session: &Session<'_>) -> Option<Bucket> {
-    let Location::S3 { bucket, prefix } = &session.global.state else { return None };
+    read_bucket(session, &session.global.state)
+}
+
+fn read_bucket(session: &Session<'_>, location: &Location) -> Option<Bucket> {
+    let Location::S3 { bucket, prefix } = location else { return None };
     let prefix = prefix.split_terminator('/').flat_map(|part| [part, "/"]).collect();
     Some(Bucket { name: bucket.clone(), prefix, kms_key: session.outside.variable("KUBEWRIGHT_KMS_KEY") })
 }

@@ -3,11 +3,12 @@
 use crate::cli::args::StateCommand;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Page, count};
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Move, Transfer, activate_copy};
 use crate::report::exit;
-use crate::run::Env;
+use crate::run::{Env, OperationError};
 use crate::shell::word;
-use crate::store::Location;
+use crate::store::{Location, StoreError};
 use crate::suggestion::Suggest;
 
 const NEW_BUCKET: &str = "new: private, versioned and encrypted";
@@ -17,7 +18,14 @@ pub async fn run(session: &Session<'_>, command: StateCommand) -> Result<u8, Ref
         &command;
     let env = session.env().await?;
     let name = env.name(session.cluster(cluster.as_deref()).as_deref()).await?;
-    match command {
+    let target = match &command {
+        StateCommand::Move { to, .. } | StateCommand::Copy { to, .. } => {
+            matches!(to, Location::S3 { .. }).then(|| to.to_string())
+        }
+        StateCommand::Activate { .. } => None,
+    };
+    let export = Suggest::ExportIamPolicy.of(&name);
+    let done = match command {
         StateCommand::Move { to, create_bucket, yes, .. } => {
             let transfer = Transfer::new(name, env, session.env_at(&to).await?, create_bucket);
             Box::pin(move_state(session, &transfer, create_bucket, yes)).await
@@ -27,6 +35,15 @@ pub async fn run(session: &Session<'_>, command: StateCommand) -> Result<u8, Ref
             Box::pin(copy_state(session, &transfer, create_bucket, yes)).await
         }
         StateCommand::Activate { yes, .. } => Box::pin(activate(session, &env, &name, yes)).await,
+    };
+    match (done, target) {
+        (Err(Refusal::Operation(OperationError::Store(StoreError::Denied { location, message }))), Some(to))
+            if location.starts_with(&to) =>
+        {
+            let refusal = Diagnostic::new("the target refuses access").row("where", location).row("why", message);
+            Err(refusal.next(format!("add the target to your policies:  {}", export.option("--also-state", to))).into())
+        }
+        (done, _) => done,
     }
 }
 

@@ -173,7 +173,7 @@ fn login_policy(cluster: &str) -> Value {
 }
 
 /// The bucket's other clusters have their CAs' keys in it.
-fn state_policy(bucket: &Bucket, cluster: &str, lists_clusters: bool) -> Value {
+pub fn state_policy(bucket: &Bucket, cluster: &str, lists_clusters: bool) -> Value {
     let arn = format!("arn:*:s3:::{}", bucket.name);
     let objects = json!(format!("{arn}/{}{cluster}/*", bucket.prefix));
     let mut statements = vec![
