@@ -2,6 +2,7 @@
 //!
 //! [`ui`] is the only door to the terminal; [`outside`] is what commands take from the process.
 
+mod access;
 pub mod args;
 pub mod command;
 mod estimate;

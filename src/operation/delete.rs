@@ -106,7 +106,8 @@ async fn open(env: &Env, name: &str, also: Also, open_store: &impl OpenStore) ->
             Platform::Ec2(_) => {}
             Platform::Hosts => drop(env.locate(&store, Some(&mut held.state), None).await?),
         }
-        if held.state.model.prevent_destroy {
+        // A first create that has failed before any API server ran has nothing to protect.
+        if held.state.model.prevent_destroy && (held.state.has_served() || held.state.was_adopted) {
             return Err(OperationError::Protected(name.to_owned()));
         }
         let (cloud, account) = env.account_of(&held.state.model.platform, &held.state.region).await?;

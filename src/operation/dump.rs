@@ -39,6 +39,11 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
     let recorded =
         serde_json::json!({"resources": live.state.resources, "intents": live.state.intents, "last_run": live.state.last_run});
     add("state.json", &format!("{recorded:#}\n"))?;
+    add("version.txt", concat!(env!("CARGO_PKG_VERSION"), "\n"))?;
+    if let Some(failed) = live.store.failed_run().await {
+        add("last-failure.json", &format!("{:#}\n", serde_json::json!(failed)))?;
+    }
+    let cloud = env.cloud_of(&live.state).await?;
     let (nodes, fleet) = (&live.nodes, &live.fleet);
     let slots: Vec<String> = fleet.machines.keys().cloned().collect();
     let ask = |slot: String| async move { (nodes.ask(Query::Dump, &slot, Arc::clone(fleet)).await, slot) };
@@ -58,6 +63,10 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
             }
             Err(error) => {
                 add(&format!("{slot}/unreachable.txt"), &error.cause)?;
+                if let Some(machine) = fleet.machines.get(&slot).filter(|machine| machine.host.is_none()) {
+                    let console = cloud.console_output(&machine.instance).await.unwrap_or_else(|error| Some(error.to_string()));
+                    add(&format!("{slot}/console.txt"), console.as_deref().unwrap_or("EC2 has no console output yet"))?;
+                }
                 dumped.silent.push((slot, error.cause));
             }
         }

@@ -45,6 +45,9 @@ pub struct Status {
     pub revision: u32,
     pub applied: u32,
     pub last_run: Option<Run>,
+    /// The first error of that run, if it has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<String>,
     /// The last run did not come to its end, and is not under way.
     pub interrupted: bool,
     /// Since when `stop` has parked it.
@@ -185,6 +188,11 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     status.snapshot = snapshots.map(|listed| newest(listed, &held.state.uid).map(short)).map_err(|error| summarize(error.into()));
     status.snapshot_overdue =
         status.snapshot.as_ref().is_ok_and(|newest| is_overdue(&held.state, newest.as_ref(), env.clock.now()));
+    if let Some(run) = held.state.last_run.as_ref().filter(|_| status.interrupted) {
+        let failed =
+            store.failed_run().await.filter(|failed| run.started.parse().is_ok_and(|started: Timestamp| started <= failed.ended));
+        status.last_error = failed.and_then(|failed| Some(crate::clean::line(failed.errors.first()?)));
+    }
     status.store_warnings = env.objects.describe(&held.state.cluster).warnings;
     Ok((status, failure))
 }
@@ -235,6 +243,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         region: state.region.clone(),
         kubernetes: state.model.kubernetes.to_string(),
         end_of_life: None,
+        last_error: None,
         store_warnings: vec![],
         account: state.account.clone(),
         location,

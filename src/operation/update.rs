@@ -1,5 +1,6 @@
 //! Create and update: one operation, the first revision or a later one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
@@ -41,6 +42,8 @@ pub struct Report {
     pub on_hosts: bool,
     /// Dead hosts that left without a reset.
     pub unreset: Vec<Blocker>,
+    /// The recorded resources that AWS bills by the hour, by kind.
+    pub billed: BTreeMap<&'static str, usize>,
     /// As [`Prepared::continuation`].
     pub continuation: Option<String>,
 }
@@ -145,6 +148,7 @@ async fn locked(
     Ok(Report {
         cluster: prepared.cluster.name.clone(),
         joined: (joined.saturating_sub(dead), wanted),
+        billed: if prepared.plan.on_hosts { BTreeMap::new() } else { count_billed(&state) },
         on_hosts: prepared.plan.on_hosts,
         continuation: prepared.continuation.clone(),
         unreset: prepared.plan.kept.clone(),
@@ -285,6 +289,22 @@ async fn finish(recorder: &Recorder, prepared: &Prepared, outcome: &Outcome, rol
         })
         .await?;
     Ok(())
+}
+
+fn count_billed(state: &State) -> BTreeMap<&'static str, usize> {
+    let mut counts = BTreeMap::new();
+    for resource in state.resources.keys() {
+        let kind = match resource {
+            ResourceId::Instance(_) => "instance",
+            ResourceId::NatGateway(_) => "NAT gateway",
+            ResourceId::NatAddress(_) => "Elastic IP",
+            ResourceId::LoadBalancer => "load balancer",
+            ResourceId::ScalingGroup(_) => "Auto Scaling group",
+            _ => continue,
+        };
+        *counts.entry(kind).or_default() += 1;
+    }
+    counts
 }
 
 /// The nodes that have joined, and those that should.

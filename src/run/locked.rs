@@ -10,6 +10,7 @@ use crate::apply::{Record, Sink, World};
 use crate::cloud::Cloud;
 use crate::run::control_plane::refuse_unknown_keys;
 use crate::run::lock::watch_lock;
+use crate::run::log::RunLog;
 use crate::run::opened::{Lockable, Opened};
 use crate::run::stamp::Stamper;
 use crate::run::{Env, Guarded, MakeNodes, OperationError};
@@ -53,10 +54,13 @@ impl Env {
             if let Some(cloud) = seen.cloud() {
                 *cloud = stamper.wrap_cloud(Guarded::by(Arc::clone(cloud), lock.hold()));
             }
+            let log = RunLog::default();
+            let events = &log.listen(env, events);
             let result = work(LockedRun { env: env.clone(), lock, events, stop, begun }, seen).await;
             if S::TRUSTS_STATE {
                 Box::pin(stamper.finish(S::TAKES_OVER)).await;
             }
+            Box::pin(log.store(env, before.store(), lock)).await;
             result
         };
         self.under_lock(before.store(), stop, work).await

@@ -10,6 +10,7 @@ pub(crate) mod here;
 pub(crate) mod keys;
 pub(crate) mod lock;
 pub(crate) mod locked;
+mod log;
 pub(crate) mod opened;
 mod order;
 pub(crate) mod outdated;

@@ -27,6 +27,7 @@ mod etcd;
 mod events_etcd;
 mod existing;
 mod faults;
+mod first_run;
 mod flags;
 mod fresh_clone;
 mod full_etcd;

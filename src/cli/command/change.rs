@@ -181,6 +181,9 @@ async fn dry_run(
         }
         (Err(error), _) => return Err(error.into()),
     };
+    if prepared.is_new && request.saved.is_none() {
+        prepared.plan.warnings.extend(crate::cli::access::warn_if_shut_out(session, &prepared.cluster).await);
+    }
     let plan = &prepared.plan;
     if request.saved.is_none() && plan.errors.is_empty() {
         let changes = !plan.is_empty() || prepared.new_revision;
@@ -313,6 +316,10 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
     }
     let rollback = before.map(|revision| Suggest::Rollback.of(&report.cluster).option("--to", revision));
     let is_new = request.create && !has_run.into_inner();
+    if is_new && !report.outcome.failed.is_empty() && !report.billed.is_empty() {
+        let billed = Vec::from_iter(report.billed.iter().map(|(kind, number)| crate::cli::text::count(*number, kind)));
+        session.say(&format!("Billed until the cluster is deleted: {}.", billed.join(", ")));
+    }
     let way_back = rollback.or_else(|| is_new.then(|| Suggest::DeleteCluster.of(&report.cluster)));
     if let Some(command) = way_back.filter(|_| !report.outcome.failed.is_empty()) {
         session.next("If the cause remains:", command, None);

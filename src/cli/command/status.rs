@@ -98,6 +98,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         row("repair", format!("has given up on {instance}"));
     }
     row("last run", status.last_run.as_ref().map_or_else(|| "none".to_owned(), |run| last_run(run, status.interrupted)));
+    if let Some(error) = &status.last_error {
+        row("last error", error.clone());
+    }
     row(
         "lock",
         match &status.lock {
