@@ -14,7 +14,7 @@ pub(super) fn mount_volume(list: &mut List, place: Place<'_>) -> Result<(), Stri
     Ok(())
 }
 
-/// The data has the pod network, CoreDNS and kube-proxy. They are left alone, so that none of their pods restarts.
+/// The data has the pod network, CoreDNS and kube-proxy. They are not installed again.
 pub(super) fn init(list: &mut List, place: Place<'_>) -> Result<(), String> {
     super::authentication::write_file(list, place)?;
     let command = "kubeadm init --config /etc/kubernetes/kubewright/init.yaml";
