@@ -28,7 +28,9 @@ pub fn list_stranded<'a>(state: &'a State, observed: &'a Observed) -> Vec<(&'a S
     // Successors take the records of their slots.
     let voters = state.unstarted_recovery().map_or(members.len(), |recovery| recovery.members);
     let has_majority = Quorum { voters, healthy: live.len() }.is_kept();
-    if has_volumes && !has_majority { live } else { vec![] }
+    // `repair` begins a recovery for an only member that EC2 calls dead.
+    let is_given_up = voters == 1 && state.unstarted_recovery().is_some();
+    if has_volumes && (!has_majority || is_given_up) { live } else { vec![] }
 }
 
 /// Adds what the first member needs before it starts, and returns what that start waits for.

@@ -29,6 +29,9 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     taken.extend(slots.iter().cloned());
     let mut closed = machines::closed_slots(&found, input.recorded);
     closed.extend(members::dead(&input, &found).into_iter().filter(|_| input.options.limit.is_none()));
+    // The successor of an only member needs another slot, because it is launched first.
+    let only = lost.stranded.iter().filter(|_| input.recorded.unstarted_recovery().is_some_and(|recovery| recovery.members == 1));
+    closed.extend(only.filter_map(|(slot, _)| Slot::read(slot, input.cluster.region())));
     closed.extend(departures::find_superseded(&input, &taken, &closed));
     let mut desired = desired(input.cluster, &taken, &closed, input.user_data);
     desired.machines.retain(|machine| !input.options.left_out.contains(&machine.id));

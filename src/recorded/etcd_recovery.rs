@@ -67,6 +67,16 @@ impl State {
         self.unstarted_recovery().is_some_and(|recovery| recovery.source != EtcdSource::Empty)
     }
 
+    /// Takes back a recovery that has launched no successor while a member survives. That member may still return, or be restored.
+    pub fn drop_idle_recovery(&mut self) {
+        let is_member = |slot: &str| Slot::role(slot, &self.model) == Some(self.model.etcd_role());
+        let exists = |slot: &str| self.resources.contains_key(&ResourceId::Instance(slot.to_owned()));
+        let phases =
+            Vec::from_iter(self.nodes.iter().filter(|(slot, _)| is_member(slot) && exists(slot)).map(|(_, node)| node.phase));
+        let is_idle = !phases.is_empty() && phases.iter().all(|phase| *phase >= NodePhase::Serving) && self.intents.is_empty();
+        self.etcd_recovery.take_if(|recovery| is_idle && !recovery.has_started);
+    }
+
     /// The new etcd has none of the lost members, so their slots count as empty from now on.
     pub(super) fn start_recovered_etcd(&mut self) {
         let Some(recovery) = &mut self.etcd_recovery else { return };

@@ -73,7 +73,8 @@ pub fn of_kill(at: At) -> String {
 }
 
 /// Places that no command of these lives reaches, and why.
-const UNREACHED: [(&str, &str); 20] = [
+const UNREACHED: [(&str, &str); 21] = [
+    ("ec2:ModifyVolume", "any error only postpones it, and it records nothing: tests/scenario/recovery.rs"),
     ("node:restore-etcd", "it is made of works on etcd, which the life `lost-etcd-volume` reaches"),
     ("node:adopt", "killed at every task and every write: tests/scenario/adoption.rs"),
     ("node:migrate", "the same"),

@@ -303,3 +303,31 @@ async fn an_update_spares_an_annotated_machine_too() {
         assert!(!is_live(&world, &instance));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_machine_that_returns_before_a_successor_can_be_launched_stays() {
+    for slot in [PLANES[0], WORKERS[0]] {
+        let world = World::of(&with_etcd_volume(SMALL)).await;
+        let refusal = || Fault::refused("InsufficientInstanceCapacity", "There is no capacity.");
+        world.cloud.fail_with(move |call| (call.action == "ec2:RunInstances").then(refusal));
+        let instance = world.instance(slot);
+        // A worker that EC2 calls dead runs no pods, so it is terminated at once.
+        if slot == PLANES[0] {
+            world.lose(slot, Loss::Unreachable);
+        } else {
+            world.nodes.inner.set_kubelet_faults([(instance.clone(), kubewright::bootstrap::KubeletFault::Dead)].into());
+        }
+        for step in [&instance, &instance, "InsufficientInstanceCapacity", "InsufficientInstanceCapacity"] {
+            let _ = world.run_alone(&["repair", "--yes"]).await.says(&[step]);
+            pass_minutes(15).await;
+        }
+        world.cloud.edit(|account| account.silent.clear());
+        world.nodes.inner.hear(&instance);
+        world.nodes.inner.set_kubelet_faults(Default::default());
+        world.cloud.fail_with(|_| None);
+        let ran = world.enter(REPAIR).await.expect(0);
+        assert!(is_live(&world, &instance) && !world.state().nodes[slot].cordoned, "{ran}");
+        let _ = world.enter(REPAIR).await.expect(0).says(&["Nothing to repair"]);
+        let _ = world.settled().await;
+    }
+}

@@ -75,6 +75,7 @@ fn show(session: &Session<'_>, report: &RepairReport) -> Page {
         let label = match finding.verdict {
             Verdict::Reboot => "Rebooted",
             Verdict::Start => "Started",
+            Verdict::Uncordon => "Uncordoned",
             Verdict::Restore { .. } => "Restored from etcd's volume",
             _ => "Replaced",
         };
@@ -84,6 +85,7 @@ fn show(session: &Session<'_>, report: &RepairReport) -> Page {
         match &finding.verdict {
             Verdict::Wait { until } => add("Waiting", finding, format!("; it has until {}", until.strftime("%F %H:%M UTC"))),
             Verdict::Reboot => add("To reboot", finding, String::new()),
+            Verdict::Uncordon => add("To uncordon", finding, String::new()),
             Verdict::Start => add("To start", finding, String::new()),
             Verdict::Replace { .. } => add("To replace", finding, String::new()),
             Verdict::Restore { .. } => add("To restore from etcd's volume", finding, String::new()),

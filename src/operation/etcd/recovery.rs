@@ -148,6 +148,8 @@ pub(in crate::operation) async fn finish(
     if is_complete {
         caught_up?;
         recorder.update(|state| state.etcd_recovery = None).await?;
+    } else if !recovery.has_started && recorder.fence().is_none() {
+        recorder.update(State::drop_idle_recovery).await?;
     }
     Ok(())
 }

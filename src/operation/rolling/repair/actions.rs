@@ -10,6 +10,7 @@ use super::health::read_health;
 use super::{Finding, Verdict, is_bastion, read_refusal, restore};
 use crate::apply::resume::adopt;
 use crate::apply::{Failed, Failure, NodeInputs, Outcome};
+use crate::cloud::ErrorClass;
 use crate::cluster::Role;
 use crate::desired::ResourceId;
 use crate::operation::UpdateRequest;
@@ -17,7 +18,7 @@ use crate::operation::planning::{Prepared, Purpose, make_plan};
 use crate::operation::rolling::fetch::end_of;
 use crate::operation::rolling::{End, RollRequest, Rolled, record_end, rolled, run, steps};
 use crate::plan::{Action, Plan, Work, power};
-use crate::recorded::{Deleting, Replacement, State};
+use crate::recorded::{Deleting, EtcdSource, Replacement, State};
 use crate::run::OperationError;
 use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
@@ -48,6 +49,12 @@ pub(super) async fn start(run: &LockedRun<'_>, opened: &mut Opened, recorder: &A
         recorder.update(move |state| state.repairs.starting.retain(|other| *other != instance)).await?;
     }
     Ok(ended)
+}
+
+pub(super) async fn uncordon(run: &LockedRun<'_>, opened: &mut Opened, recorder: &Arc<Recorder>, finding: &Finding) -> Ended {
+    let (end, outcome) = apply_parts(run, opened, recorder, finding, &[Part::Uncordon]).await?;
+    record_end(recorder, &outcome, &end, BTreeSet::new()).await?;
+    Ok((end, outcome))
 }
 
 pub(super) async fn replace(
@@ -113,8 +120,20 @@ async fn replace_once(
     let machine = health.find(&finding.instance);
     // A roll needs an API server.
     if matches!(finding.verdict, Verdict::Restore { .. }) || (health.lacks_api_servers && !is_bastion(&opened.state, finding)) {
-        // The only member holds its volume until it is terminated.
         if health.can_replace_only_member && machine.is_some_and(|machine| machine.is_impaired) {
+            // By this record the plan terminates the only member, once its successor runs.
+            recorder.update(|state| state.begin_recovery(EtcdSource::Volumes(vec![]))).await?;
+            let ended = Box::pin(restore::restore_etcd(run, opened, recorder)).await;
+            recorder.update(State::drop_idle_recovery).await?;
+            let (end, outcome) = ended?;
+            // Under a full quota the successor needs the old instance's vCPUs.
+            if !outcome
+                .failed
+                .iter()
+                .any(|failed| matches!(&failed.failure, Failure::Cloud(error) if error.class == ErrorClass::Quota))
+            {
+                return Ok((end, outcome));
+            }
             let terminated = apply_parts(run, opened, recorder, finding, &[Part::Terminate]).await?;
             if terminated.0 != End::Done {
                 return Ok(terminated);
@@ -164,6 +183,7 @@ fn find_successors(state: &State, replacement: &Replacement, before: &ClusterHea
 #[derive(Clone, Copy)]
 enum Part {
     Start,
+    Uncordon,
     Publish,
     Terminate,
     /// With its DNS record.
@@ -176,6 +196,7 @@ impl Part {
         let of = |plan: &Plan, resources: &[ResourceId]| plan.select_actions(|action| resources.contains(&action.resource));
         match self {
             Self::Start => of(&power::plan(&prepared.state, &prepared.observed, true), &[own]),
+            Self::Uncordon => vec![crate::plan::node_action(NodeTask::Uncordon, &finding.slot, vec![])],
             Self::Publish => of(&prepared.plan, &[ResourceId::Records, ResourceId::TargetGroup]),
             Self::Launch => of(&prepared.plan, &[own, ResourceId::Records]),
             Self::Terminate => {

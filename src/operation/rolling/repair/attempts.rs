@@ -52,6 +52,20 @@ impl Judge<'_> {
         !(is_whole && is_over)
     }
 
+    /// Whether a worker works again, and its roll has done no more than to cordon it.
+    pub fn has_recovered_in_time(&self, begun: &Replacement) -> bool {
+        let state = self.state;
+        let size = state
+            .nodes
+            .keys()
+            .filter(|slot| Slot::read(slot, &state.region).is_some_and(|slot| slot.group == begun.group))
+            .count();
+        self.health.has_working_api()
+            && self.health.find(&begun.instance).is_some_and(|machine| machine.role == Role::Node && machine.fault.is_none())
+            && state.nodes.get(&begun.slot).is_some_and(|node| node.cordoned && node.phase == NodePhase::Joined)
+            && state.model.group(&begun.group).is_some_and(|group| size <= group.slot_count() as usize)
+    }
+
     /// The pause grows with the time for which the replacement has been blocked.
     pub fn back_off(&self, begun: &Replacement) -> Option<Verdict> {
         let (tried, why) = begun.blocked.as_ref()?;
@@ -76,7 +90,8 @@ impl Judge<'_> {
             has_died_young.then_some((earlier.failures.saturating_add(1), finished))
         };
         let (failures, tried) = own.or_else(inherited).unwrap_or((0, since));
-        let until = add_time(tried, GIVEN_UP_FOR);
+        // Without an API, another attempt disturbs nobody.
+        let until = add_time(tried, if self.health.has_working_api() { GIVEN_UP_FOR } else { PROBATION });
         if failures < ATTEMPTS || self.health.now >= until {
             return attempt(failures.min(ATTEMPTS - 1));
         }

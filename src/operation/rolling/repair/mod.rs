@@ -70,7 +70,10 @@ impl RepairReport {
 }
 
 fn is_action(finding: &Finding) -> bool {
-    matches!(finding.verdict, Verdict::Reboot | Verdict::Start | Verdict::Replace { .. } | Verdict::Restore { .. })
+    matches!(
+        finding.verdict,
+        Verdict::Reboot | Verdict::Start | Verdict::Uncordon | Verdict::Replace { .. } | Verdict::Restore { .. }
+    )
 }
 
 fn is_bastion(state: &State, finding: &Finding) -> bool {
@@ -211,6 +214,8 @@ async fn repair(run: LockedRun<'_>, mut opened: Opened, after: SignedDuration) -
         (run.events)(Event::Note(format!("{} ({}) {}", finding.slot, finding.instance, finding.why)));
         let (end, outcome) = if let Verdict::Replace { failures } | Verdict::Restore { failures } = finding.verdict {
             Box::pin(actions::replace(&run, &mut opened, &recorder, &health, (&finding, failures))).await?
+        } else if finding.verdict == Verdict::Uncordon {
+            Box::pin(actions::uncordon(&run, &mut opened, &recorder, &finding)).await?
         } else if finding.verdict == Verdict::Start {
             Box::pin(actions::start(&run, &mut opened, &recorder, &finding)).await?
         } else if let Some(end) = reboot(&run, &opened, &recorder, &finding.instance).await? {

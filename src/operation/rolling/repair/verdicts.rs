@@ -25,6 +25,8 @@ pub enum Verdict {
     },
     Reboot,
     Start,
+    /// A worker has recovered before its successor was launched.
+    Uncordon,
     Replace {
         failures: u32,
     },
@@ -60,6 +62,8 @@ pub fn decide(state: &State, health: &ClusterHealth, rules: &Rules) -> (Vec<Find
         if is_new(&findings, &begun.instance) {
             let verdict = judge.continue_replacement(&begun);
             let Replacement { slot, instance, group, why, is_retiring, .. } = begun;
+            let works = health.has_working_api() && health.find(&instance).is_some_and(|machine| machine.fault.is_none());
+            let why = if works { "has recovered during its replacement".into() } else { why };
             findings.push(Finding { slot, instance, group, why, is_retiring, verdict });
         }
     }
@@ -166,6 +170,9 @@ impl Judge<'_> {
 
     fn continue_replacement(&mut self, begun: &Replacement) -> Verdict {
         let (role, health) = (self.find_role(&begun.group), self.health);
+        if self.has_recovered_in_time(begun) {
+            return Verdict::Uncordon;
+        }
         let faulty = health.find(&begun.instance).and_then(|machine| Some((machine, machine.fault.as_ref()?.0)));
         let refusal = match faulty {
             // The roll may have deleted the Node itself.
