@@ -130,6 +130,11 @@ pub fn names_etcd_volume(tag: &str) -> bool {
     parts(tag).any(|(key, value)| key == "volume" && value.contains('+'))
 }
 
+/// Whether an instance has the volume of its own member at this device.
+pub fn is_etcd_device(device: &str) -> bool {
+    device == Volume::ETCD_DEVICE
+}
+
 /// The tag as it would be with a volume for etcd of this size. `None`: the tag has only a digest of that volume.
 pub fn set_etcd_size(tag: &str, size_gib: u32) -> Option<String> {
     let (before, rest) = tag.split_once("+etcd-")?;

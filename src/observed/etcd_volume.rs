@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Instance, Tags};
-use crate::cluster::Volume;
+use crate::desired::machines::is_etcd_device;
 use crate::desired::tags;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ impl EtcdVolume {
     pub fn belongs_to(&self, instance: &Instance) -> bool {
         // A recovery attaches the volumes of others at other devices.
         let is_at_own_device =
-            self.attachment.as_ref().is_some_and(|at| at.instance == instance.id && at.device == Volume::ETCD_DEVICE);
+            self.attachment.as_ref().is_some_and(|at| at.instance == instance.id && is_etcd_device(&at.device));
         is_at_own_device
             || instance.attached.contains(&self.id)
             || self.tags.get(tags::ATTEMPT) == instance.tags.get(tags::ATTEMPT)

@@ -30,7 +30,7 @@ async fn the_dry_run_warns_if_ssh_access_lacks_this_machine() {
     let desk = Desk::new();
     for (access, warns) in [("192.0.2.0/28", true), ("128.0.0.0/1", false)] {
         let ran = desk.run(&format!("create cluster -f {} --set ssh.access={access}", desk.world.spec(SMALL))).await.expect(0);
-        assert_eq!(flat(&ran.out).contains("ssh.access lacks"), warns, "{ran}");
+        assert_eq!(flat(&ran.err).contains("ssh.access lacks"), warns, "{ran}");
     }
 }
 

@@ -181,9 +181,6 @@ async fn dry_run(
         }
         (Err(error), _) => return Err(error.into()),
     };
-    if prepared.is_new && request.saved.is_none() {
-        prepared.plan.warnings.extend(crate::cli::access::warn_if_shut_out(session, &prepared.cluster).await);
-    }
     let plan = &prepared.plan;
     if request.saved.is_none() && plan.errors.is_empty() {
         let changes = !plan.is_empty() || prepared.new_revision;
@@ -206,6 +203,11 @@ async fn dry_run(
     if !plan.errors.is_empty() {
         session.say("Nothing was changed.");
         return Ok(exit::REFUSED);
+    }
+    if prepared.is_new
+        && let Some(warning) = crate::cli::access::warn_if_shut_out(session, &prepared.cluster).await
+    {
+        session.say(&format!("warning: {warning}"));
     }
     let pipe = request.spec.as_ref().filter(|spec| is_pipe(&spec.file)).map(|_| Path::new("-"));
     let remark = pipe.map(|_| "with the same spec on standard input");
