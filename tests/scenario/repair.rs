@@ -309,9 +309,11 @@ async fn a_machine_that_returns_before_a_successor_can_be_launched_stays() {
     for slot in [PLANES[0], WORKERS[0]] {
         let world = World::of(&with_etcd_volume(SMALL)).await;
         let refusal = || Fault::refused("InsufficientInstanceCapacity", "There is no capacity.");
-        world.cloud.fail_with(move |call| (call.action == "ec2:RunInstances").then(refusal));
+        // A dead worker is terminated while its successor is launched. It can return only if neither call went through.
+        let refused: &[&str] =
+            if slot == PLANES[0] { &["ec2:RunInstances"] } else { &["ec2:RunInstances", "ec2:TerminateInstances"] };
+        world.cloud.fail_with(move |call| refused.iter().any(|action| call.action == *action).then(refusal));
         let instance = world.instance(slot);
-        // A worker that EC2 calls dead runs no pods, so it is terminated at once.
         if slot == PLANES[0] {
             world.lose(slot, Loss::Unreachable);
         } else {
