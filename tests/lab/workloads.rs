@@ -173,9 +173,13 @@ pub fn copied(lab: &Lab) {
     cluster.assert_ready(2);
     assert_eq!(field(&cluster, "secret/order", ".data.state"), "cGFpZA==");
     // Kubernetes waits up to six minutes before it detaches a volume from a Node that is gone.
+    // The status of the Deployment proves nothing, because at first it is the snapshot's. Only a running pod has logs.
+    let begun = Instant::now();
     until("the database", 2 * WAIT, || {
-        cluster.try_kubectl(&["rollout", "status", "deployment/database", "--timeout=60s"]).code == Some(0)
+        std::thread::sleep(Duration::from_secs(5));
+        cluster.try_kubectl(&["logs", "deployment/database", "--tail=1"]).code == Some(0)
     });
+    println!("the database runs after {:.0?}", begun.elapsed());
     has_its_data(&cluster);
     timed(&cluster, &["delete", "cluster", &cluster.name, "--volumes", "--purge"]).says(&["0 remain"]);
 }
