@@ -247,6 +247,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     scripts += &steps::body("metrics-firewall", json!({"ipv4": node, "ipv6": address}))?;
     scripts += &render("queries/old-ca.sh.j2", json!({"generation": 2}))?;
+    scripts += &render("grow-etcd-volume.sh.j2", json!({}))?;
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;
     scripts += &render("queries/new-service.sh.j2", json!({"address": address}))?;
