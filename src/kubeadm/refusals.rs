@@ -61,7 +61,25 @@ pub fn list_refusals(cluster: &KubeadmCluster, own_identity: Option<&str>) -> Ve
         all.push(refuse("none of the hosts is a control-plane node", &why, "name a control-plane node"));
     }
     all.extend(check_agreement(cluster));
+    all.extend(refuse_shared_addresses(cluster));
     all
+}
+
+fn refuse_shared_addresses(cluster: &KubeadmCluster) -> Vec<Diagnostic> {
+    let mut names = std::collections::BTreeMap::<&str, Vec<&str>>::new();
+    for (name, node) in cluster.nodes.iter().flatten() {
+        let mut addresses = node.pointer("/status/addresses").and_then(|list| list.as_array()).into_iter().flatten();
+        if let Some(address) = addresses.find(|one| one["type"] == "InternalIP").and_then(|one| one["address"].as_str()) {
+            names.entry(address).or_default().push(name);
+        }
+    }
+    let why = "a kubelet takes the address of the default route, which machines behind a NAT may share";
+    let next = "on each host, add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS in /etc/default/kubelet, and restart the kubelet; \
+                delete a Node whose host is gone";
+    let shared = names.into_iter().filter(|(_, names)| names.len() > 1);
+    shared
+        .map(|(address, names)| refuse(format!("the Nodes {} share the address {address}", names.join(", ")), why, next))
+        .collect()
 }
 
 /// The errors of an imported spec that no edit can fix, because `adopt` would demand the cluster's own value back.

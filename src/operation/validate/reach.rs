@@ -40,10 +40,12 @@ impl Examination<'_> {
             let error = self.nodes.ask(Query::Endpoint(url.clone()), slot, self.fleet.clone()).await.err()?;
             if error.exit.is_some() {
                 let what = format!("api.endpoint {url} does not reach the API from {slot}: {}", error.cause);
-                return Some(
-                    Diagnostic::new(what)
-                        .next("let it pass TCP to port 6443 of the control-plane nodes, without terminating TLS"),
-                );
+                let next = if ["resolve host", "no such host", "lookup "].iter().any(|sign| error.cause.contains(sign)) {
+                    format!("add {} to your DNS, or to /etc/hosts of every host", endpoint.address)
+                } else {
+                    "let it pass TCP to port 6443 of the control-plane nodes, without terminating TLS".into()
+                };
+                return Some(Diagnostic::new(what).next(next));
             }
         }
         None
