@@ -97,6 +97,7 @@ fn env(cloud: &FakeCloud, store: &Arc<Counting>, clock: &Arc<VirtualClock>) -> E
         }),
         accounts: Default::default(),
         make_nodes: Arc::new(move |_, _| Arc::new(nodes.clone())),
+        web: Arc::new(kubewright::run::web::Offline),
         resolver: Arc::new(FakeResolver(Ok(vec!["ns-0.awsdns-fake.example.".into()]))),
         clock: clock.clone(),
         ids: Arc::new(CountingIds::default()),

@@ -22,7 +22,7 @@ mod scaling;
 
 pub use elb::Elb;
 pub use iam::Iam;
-pub use instance::RunInstance;
+pub use instance::{DryLaunch, RunInstance};
 pub use ipv6::Ipv6;
 pub use records::{RecordChange, RecordVerb};
 pub use reference::Ref;
@@ -234,6 +234,9 @@ pub enum Change {
         bucket: String,
         key: String,
         text: Option<Ref>,
+        /// Something else serves the bucket, so the object is not read back without credentials.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_private: bool,
     },
     DeleteLeftover {
         kind: Leftover,

@@ -135,7 +135,7 @@ pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
 pub const UPKEEP: [Upkeep; 16] = [
-    ("security updates are no longer held back", |_| true),
+    ("security updates install unattended", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
     ("new pods may open 1048576 files, and swap stays off at boot", Role::has_kubelet),

@@ -50,6 +50,7 @@ impl Outside for Inside {
             }),
             accounts: Default::default(),
             make_nodes: Arc::new(move |_, _| Arc::new(nodes.clone())),
+            web: Arc::new(kubewright::run::web::Offline),
             resolver: Arc::new(kubewright::run::FakeResolver(Ok(vec!["ns-0.awsdns-fake.example.".into()]))),
             clock: self.clock.clone(),
             ids: self.ids.clone(),

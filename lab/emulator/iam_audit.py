@@ -68,9 +68,16 @@ def create_user(name: str, policy: str) -> Fields:
     if hasattr(user, "lab_stack_user"):
         _update_stack(name, json.loads(policy))
     elif "Resources" in json.loads(policy):
-        before = set(iam.managed_policies)
-        moto("cloudformation.models").cloudformation_backends[ACCOUNT]["us-east-1"].create_stack(name, policy, {})
-        for governed in [user, *(iam.managed_policies[arn] for arn in set(iam.managed_policies) - before)]:
+        resources = json.loads(policy)["Resources"]
+        if "operators" in resources:
+            # An administrator has deployed this stack. From now on the user has only what its role `operators` has.
+            user.policies.clear()
+            for arn in iam.get_role(resources["operators"]["Properties"]["RoleName"]).managed_policies:
+                iam.attach_user_policy(arn, name)
+        else:
+            moto("cloudformation.models").cloudformation_backends[ACCOUNT]["us-east-1"].create_stack(name, policy, {})
+        names = {resource["Properties"].get("ManagedPolicyName") for resource in resources.values()}
+        for governed in [user, *(one for one in iam.managed_policies.values() if one.name in names)]:
             governed.lab_stack_user = name
         # The first answer takes seconds, which would count against a request's timeout.
         _simulator().denials(Policies([]), Question("ec2:DescribeVpcs", {"*": {}}))

@@ -84,7 +84,7 @@ class Check:
 
     def _judge_by_documents(self, question: Question) -> list[str] | None:
         """An administrator's spec needs no boundary. It is judged as if it named the one that the documents require."""
-        if question.action == "iam:GetPolicy":  # only a spec without a boundary looks for one
+        if question.action in ("iam:GetPolicy", "iam:GetPolicyVersion"):  # only exported policies name the boundary to read
             return []
         if question.action == "sts:GetWebIdentityToken":
             return self.simulator.denials(read_login_policy(self.directory / "../docs/login.md"), question)

@@ -53,6 +53,7 @@ ELB_CALLS = ["DescribeAccountAttributes", "DescribeInternetGateways", "ValidateS
 # Ids in these members are data, not resources of the request.
 DATA = {"Tags", "TagSpecifications", "IpPermissions", "LaunchTemplateData"}
 S3_ACTIONS = {"HeadObject": "GetObject", "ListObjectVersions": "ListBucketVersions"}
+S3_ACTIONS["GetPublicAccessBlock"] = "GetBucketPublicAccessBlock"
 S3_ACTIONS |= dict.fromkeys(["HeadBucket", "ListObjects", "ListObjectsV2"], "ListBucket")
 
 # By ARN, the condition keys.

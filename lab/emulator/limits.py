@@ -54,7 +54,7 @@ def check_addresses(subnet, free, count):
         )
 
 
-def set_limits(account="123456789012", region="us-east-1", vcpus=None, free_plan=False):
+def set_limits(account="123456789012", region="us-east-1", vcpus=None, free_plan=False, **_only_reported):
     """`vcpus`: none for as many as one likes."""
     from moto.ec2.models import ec2_backends
 

@@ -38,6 +38,7 @@ import scaling
 import scaling_machines
 import security_groups
 import signatures
+import stacks
 import volumes
 from moto import settings
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, MotoRequestHandler, create_backend_app
@@ -112,6 +113,7 @@ if __name__ == "__main__":
         patch.install()
     for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, fleets, outbound_tokens, pod_roles):
         patch.install()
+    stacks.install()
     ipv6.install()
     own_images.install(listings.ACCOUNT)
     scaling.install(tell_supervisor)

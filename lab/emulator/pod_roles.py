@@ -12,6 +12,8 @@ from typing import Any
 from actions import Fields, Refused, invalid, moto, serve
 
 OBJECT_URL = re.compile(r"https://(?P<bucket>[a-z0-9-]+)\.s3\.(?P<region>[a-z0-9-]+)\.amazonaws\.com/(?P<key>.+)")
+# A stand-in for a CloudFront distribution in front of a private bucket.
+CDN_URL = re.compile(r"https://(?P<bucket>[a-z0-9-]+)\.cdn\.example\.com/(?P<key>.+)")
 ALGORITHMS = ["ES256", "RS256"]
 
 
@@ -91,8 +93,10 @@ def audience_of(fields: Fields, client_ids: list[str], now: float) -> str:
 
 def _fetch(url: str) -> Any:
     """A JSON object, as an anonymous client gets it from S3."""
-    place = OBJECT_URL.fullmatch(url)
+    place, served = OBJECT_URL.fullmatch(url), CDN_URL.fullmatch(url)
     for by_partition in list(moto("s3.models").s3_backends.values()):
+        if served and served["bucket"] in by_partition["aws"].buckets:
+            return json.loads(by_partition["aws"].buckets[served["bucket"]].keys[served["key"]].value)
         bucket = by_partition["aws"].buckets.get(place["bucket"]) if place else None
         if not place or not bucket or bucket.region_name != place["region"] or not bucket.policy:
             continue

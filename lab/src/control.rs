@@ -82,7 +82,7 @@ async fn route(hub: &Hub, request: Request<Incoming>) -> Result<Value> {
             Value::Null
         }
         (&Method::PUT, ["limits"]) => {
-            hub.proxy.free_plan.store(body["free_plan"] == true, Ordering::Relaxed);
+            *hub.proxy.limits.write().await = body.clone();
             emulator::limits(&body).await?
         }
         (&Method::POST, ["iam", "enforce"]) => {

@@ -39,6 +39,7 @@ const FILES: &[(&str, &str)] = &[
     ("launch_templates.py", include_str!("../emulator/launch_templates.py")),
     ("outbound_tokens.py", include_str!("../emulator/outbound_tokens.py")),
     ("own_images.py", include_str!("../emulator/own_images.py")),
+    ("stacks.py", include_str!("../emulator/stacks.py")),
     ("pod_roles.py", include_str!("../emulator/pod_roles.py")),
     ("scaling.py", include_str!("../emulator/scaling.py")),
     ("scaling_group.py", include_str!("../emulator/scaling_group.py")),

@@ -16,6 +16,18 @@ pub struct Limits {
     /// The account is on AWS's free plan, which has few machine types
     #[arg(long)]
     free_plan: bool,
+    /// The quota of Spot vCPUs; it is reported, and not enforced
+    #[arg(long, value_name = "NUMBER")]
+    spot_vcpus: Option<u32>,
+    /// The quota of Elastic IPs; it is reported, and not enforced
+    #[arg(long, value_name = "NUMBER")]
+    elastic_ips: Option<u32>,
+    /// The quota of VPCs; it is reported, and not enforced
+    #[arg(long, value_name = "NUMBER")]
+    vpcs: Option<u32>,
+    /// The mode of VPC Block Public Access; it is reported, and not enforced
+    #[arg(long, value_parser = ["block-ingress", "block-bidirectional"])]
+    block_public_access: Option<String>,
 }
 
 pub fn run(lab: &Lab, limits: &Limits) -> Result<()> {

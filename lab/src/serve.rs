@@ -71,7 +71,7 @@ impl Hub {
         self.proxy.forget()?;
         self.firewall.reconnect_all();
         self.console_delay.store(0, Ordering::Relaxed);
-        self.proxy.free_plan.store(false, Ordering::Relaxed);
+        self.proxy.limits.write().await.take();
         emulator::enforce_iam(false).await?;
         emulator::reset().await?;
         self.follow().await?;

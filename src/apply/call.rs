@@ -212,7 +212,7 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         Change::CreateSecurityGroup { tags, .. } => carrying(&cloud.security_groups(&scope).await?, tags),
         Change::ImportKeyPair { tags, .. } => carrying(&cloud.key_pairs(&scope).await?, tags),
         Change::Iam { name, edit: Iam::CreateRole { tags, .. } } => carrying(cloud.role(name).await?.as_slice(), tags),
-        Change::Iam { name, edit: Iam::CreateProfile { tags } } => carrying(cloud.profile(name).await?.as_slice(), tags),
+        Change::Iam { name, edit: Iam::CreateProfile { tags, .. } } => carrying(cloud.profile(name).await?.as_slice(), tags),
         Change::Iam { name, edit: Iam::CreateProvider { tags, .. } } => carrying(cloud.provider(name).await?.as_slice(), tags),
         Change::Elb { edit: Elb::CreateBalancer { name, tags, .. } } => {
             carrying(cloud.load_balancer(name).await?.as_slice(), tags)

@@ -9,6 +9,8 @@ use crate::plan::Action;
 
 #[derive(Clone, Debug)]
 pub enum Event {
+    /// The actions of a plan that is about to run.
+    Planned(Vec<crate::plan::ActionId>),
     /// A phase of the run begins: `resume`, `apply`, `verify`.
     Phase(&'static str),
     ActionStarted(Action),

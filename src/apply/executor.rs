@@ -10,6 +10,7 @@ use tokio::sync::{RwLock, Semaphore};
 use crate::apply::event::{Event, Failure};
 use crate::apply::fleet::addresses;
 use crate::apply::graph::Graph;
+use crate::apply::launch_check;
 use crate::apply::work::{self, Performed, Shared};
 use crate::apply::world::{NodeInputs, World};
 use crate::desired::ResourceId;
@@ -93,7 +94,10 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
         inputs,
     });
     let mut outcome = Outcome::default();
-    let mut graph = Graph::new(&plan.actions);
+    (world.events)(Event::Planned(plan.actions.iter().map(|action| action.id.clone()).collect()));
+    let actions = launch_check::insert(plan, world.record.state().has_run());
+    let is_check = |action: &Action| action.id == launch_check::id();
+    let mut graph = Graph::new(&actions);
     let begun = world.clock.now();
     let mut running = FuturesUnordered::new();
     let mut fenced = false;
@@ -101,8 +105,10 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
     loop {
         if !world.stop.is_cancelled() && !fenced {
             for action in graph.start() {
-                (world.events)(Event::ActionStarted(action.clone()));
-                running.push(timed(Arc::clone(&shared), action.clone()));
+                if !is_check(action) {
+                    (world.events)(Event::ActionStarted(action.clone()));
+                }
+                running.push(timed(Arc::clone(&shared), plan, action.clone()));
             }
         }
         let finished = tokio::select! {
@@ -117,6 +123,7 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
         };
         let Some((action, result, seconds)) = finished else { break };
         match result {
+            Ok(_) | Err(Failure::Stopped) if is_check(&action) => graph.done(&action.id),
             Ok(Performed::Untouched) | Err(Failure::Stopped) => {
                 (world.events)(Event::ActionUntouched(action.clone()));
                 untouched.push(Skipped { action, because: None });
@@ -150,7 +157,7 @@ pub async fn run(plan: &Plan, world: Arc<World>, inputs: Option<Arc<NodeInputs>>
     let skipped = graph.not_started(&failed);
     let skipped =
         skipped.into_iter().map(|(action, because)| Skipped { action: action.clone(), because: because.map(str::to_owned) });
-    outcome.skipped = untouched.into_iter().chain(skipped).collect();
+    outcome.skipped = untouched.into_iter().chain(skipped).filter(|skipped| !is_check(&skipped.action)).collect();
     let effective = shared.effective.read().await;
     let unfinished = failed.into_iter().chain(outcome.skipped.iter().map(|skipped| skipped.action.id.as_str()));
     outcome.partial = unfinished.filter(|id| effective.contains(*id)).count();
@@ -170,9 +177,13 @@ fn overlapping_joins<'a>(plan: &'a Plan, voter: &str) -> Option<(&'a Action, &'a
     joins.next().zip(joins.next())
 }
 
-async fn timed(shared: Arc<Shared>, action: Action) -> (Action, Result<Performed, Failure>, f64) {
+async fn timed(shared: Arc<Shared>, plan: &Plan, action: Action) -> (Action, Result<Performed, Failure>, f64) {
     let begun = shared.world.clock.now();
-    let result = work::perform(&shared, &action).await;
+    let result = if action.id == launch_check::id() {
+        launch_check::perform(&shared, plan).await.map(|()| Performed::Done(None))
+    } else {
+        work::perform(&shared, &action).await
+    };
     let seconds = shared.world.clock.now().duration_since(begun).as_secs_f64();
     (action, result, seconds)
 }

@@ -6,6 +6,7 @@ mod executor;
 mod fleet;
 mod graph;
 mod issuers;
+mod launch_check;
 mod nature;
 pub mod record;
 pub mod resume;

@@ -123,7 +123,7 @@ pub fn stamp(change: &mut Change, attempt: &str) {
         | Change::AllocateAddress { tags }
         | Change::CreateSecurityGroup { tags, .. }
         | Change::Iam {
-            edit: Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags } | Iam::CreateProvider { tags, .. },
+            edit: Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags, .. } | Iam::CreateProvider { tags, .. },
             ..
         }
         | Change::Elb { edit: Elb::CreateBalancer { tags, .. } | Elb::CreateGroup { tags, .. } }

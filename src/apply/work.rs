@@ -371,7 +371,7 @@ async fn in_sync(world: &World, action: &str, change: Option<&str>) -> Result<()
     }
 }
 
-async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
+pub(super) async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, Failure> {
     let missing = || Failure::Defect(format!("{reference} is not known"));
     match reference {
         Ref::Known(value) => Ok(value.clone()),

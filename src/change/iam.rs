@@ -13,6 +13,8 @@ pub enum Iam {
         trust: Value,
         boundary: Option<String>,
         tags: Tags,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        path: Option<String>,
     },
     DeleteRole,
     SetTrust(Value),
@@ -28,6 +30,8 @@ pub enum Iam {
     UntagRole(Vec<String>),
     CreateProfile {
         tags: Tags,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        path: Option<String>,
     },
     DeleteProfile,
     /// Puts the role into the profile.

@@ -36,3 +36,24 @@ pub struct RunInstance {
     /// Also put on the volumes and the network interface.
     pub tags: Tags,
 }
+
+/// A launch that EC2 only authorizes.
+#[derive(Clone, Debug)]
+pub enum DryLaunch {
+    Instance(Box<RunInstance>),
+    /// What an Auto Scaling group launches. AWS asks the same of whoever creates the group.
+    Template {
+        id: Ref,
+        subnet: Ref,
+        data: Box<super::TemplateRequest>,
+    },
+}
+
+impl DryLaunch {
+    pub fn refs_mut(&mut self) -> Vec<&mut Ref> {
+        match self {
+            Self::Instance(request) => request.security_groups.iter_mut().chain([&mut request.subnet]).collect(),
+            Self::Template { id, subnet, data } => data.security_groups.iter_mut().chain([id, subnet]).collect(),
+        }
+    }
+}

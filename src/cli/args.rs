@@ -15,7 +15,7 @@ pub use change::{ApplyArgs, CreateArgs, UpdateArgs};
 pub use edit::{DiffArgs, EditArgs, HistoryArgs, RollbackArgs, ScaleArgs, SetArgs};
 pub use export::{
     CredentialArgs, ExportCommand, HolderArgs, IamPolicyArgs, ImportCommand, ImportKubeadmArgs, KubeconfigArgs, LoginMethod,
-    TerraformArgs,
+    StackPart, TerraformArgs,
 };
 pub use files::SharedFiles;
 pub use flags::{Dns, SpecFlags, Visibility, find_counterpart, list_spec_flags};

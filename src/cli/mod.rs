@@ -2,7 +2,6 @@
 //!
 //! [`ui`] is the only door to the terminal; [`outside`] is what commands take from the process.
 
-mod access;
 pub mod args;
 pub mod command;
 mod estimate;
@@ -12,6 +11,7 @@ pub mod kubeconfig;
 mod output_file;
 pub mod outside;
 mod own_file;
+mod production;
 pub mod progress;
 pub mod render;
 pub mod session;

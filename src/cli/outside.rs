@@ -1,6 +1,5 @@
 //! What commands take from the process that they run in; tests give another one.
 
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,9 +10,10 @@ use tokio::sync::Mutex;
 use crate::bootstrap::SshNodes;
 use crate::clock::{Clock, Ids, RandomIds, SystemClock};
 use crate::cloud::aws::objects::{Patience, S3Objects};
-use crate::cloud::aws::{AwsCloud, CredentialsCache, checkip, connect};
+use crate::cloud::aws::{AwsCloud, CredentialsCache, connect};
 use crate::cloud::{Cloud, CloudError};
 use crate::cost::Item;
+use crate::run::web::{Internet, Offline, Web};
 use crate::run::{CloudConsoles, Env, Here, LockOptions, OperationError, SystemResolver};
 use crate::secret::Secret;
 use crate::store::{FileObjects, Location, Objects};
@@ -32,10 +32,6 @@ pub trait Outside: Send + Sync {
     fn directory(&self) -> PathBuf {
         // Only the process has a working directory. A stand-in must not write into that of its test.
         self.home().unwrap_or_default()
-    }
-    /// The address from which this machine reaches the internet.
-    async fn public_address(&self) -> Result<Ipv4Addr, String> {
-        Err("nothing reports it".into())
     }
     /// List prices in USD, in the order of the items.
     async fn prices(&self, _region: &str, items: &[Item]) -> Vec<Option<f64>> {
@@ -68,6 +64,20 @@ pub trait Outside: Send + Sync {
 pub struct Process {
     credentials: CredentialsCache,
     signals: Mutex<Option<(Signal, Signal)>>,
+}
+
+impl Process {
+    fn open_web(&self) -> Arc<dyn Web> {
+        if self.variable("KUBEWRIGHT_OFFLINE").is_some() {
+            return Arc::new(Offline);
+        }
+        let checkip = match (self.variable("KUBEWRIGHT_CHECKIP_URL"), self.variable("AWS_ENDPOINT_URL")) {
+            (Some(url), _) => Ok(url),
+            (None, Some(_)) => Err("AWS_ENDPOINT_URL is set, so AWS itself is not asked".into()),
+            (None, None) => Ok("https://checkip.amazonaws.com/".into()),
+        };
+        Arc::new(Internet { checkip })
+    }
 }
 
 #[async_trait]
@@ -111,6 +121,7 @@ impl Outside for Process {
                 Arc::new(nodes.with_permission(permission))
             }),
             resolver: Arc::new(resolver),
+            web: self.open_web(),
             clock,
             ids,
             by: format!("{user}@{host}"),
@@ -137,15 +148,6 @@ impl Outside for Process {
 
     fn home(&self) -> Option<PathBuf> {
         std::env::home_dir().filter(|home| !home.as_os_str().is_empty())
-    }
-
-    async fn public_address(&self) -> Result<Ipv4Addr, String> {
-        let url = match (self.variable("KUBEWRIGHT_CHECKIP_URL"), self.variable("AWS_ENDPOINT_URL")) {
-            (Some(url), _) => url,
-            (None, Some(_)) => return Err("AWS_ENDPOINT_URL is set, so AWS itself is not asked".into()),
-            (None, None) => checkip::URL.into(),
-        };
-        checkip::public_address(&url).await
     }
 
     async fn prices(&self, region: &str, items: &[Item]) -> Vec<Option<f64>> {

@@ -27,6 +27,7 @@ pub struct Found {
 
 /// Refuses flags that have no meaning here, before anything is looked up.
 pub fn check(flags: &SpecFlags) -> Result<(), String> {
+    super::production::check(flags)?;
     let is_private = flags.topology == Some(Visibility::Private);
     if flags.associate_public_ip == Some(is_private) {
         return Err(

@@ -3,8 +3,11 @@
 //! What a policy can limit each EC2 action to is from the Service Authorization Reference ("Actions, resources, and condition
 //! keys for Amazon EC2").
 
-use crate::change::{Asg, Change, Elb, Iam, Ipv6};
-use crate::desired::Leftover;
+pub mod advisory;
+mod changes;
+
+pub use changes::of;
+
 use crate::observed::GuestKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +20,7 @@ pub enum Service {
     Kms,
     Route53,
     S3,
+    ServiceQuotas,
     Sts,
 }
 
@@ -96,6 +100,7 @@ impl Call {
             Service::Kms => "kms",
             Service::Route53 => "route53",
             Service::S3 => "s3",
+            Service::ServiceQuotas => "servicequotas",
             Service::Sts => "sts",
         };
         format!("{service}:{}", self.action)
@@ -297,7 +302,7 @@ calls! {
     S3_DELETE_OBJECT = S3 Change "DeleteObject" Grant::Objects;
 }
 
-/// Only for writing a first spec, which does without it. No plan or apply makes it, so [`CALLS`] does not list it.
+/// For writing a first spec, and for the check of the boundary. Both do without it, so [`CALLS`] does not list it.
 pub static GET_POLICY: Call =
     Call { service: Service::Iam, action: "GetPolicy", kind: Kind::Read, grant: Grant::Apart(Part::ReadRoles) };
 
@@ -330,121 +335,5 @@ pub fn of_guests(kind: GuestKind) -> &'static Call {
         GuestKind::VpnGateway => &DESCRIBE_VPN_GATEWAYS,
         GuestKind::EgressOnlyGateway => &DESCRIBE_EGRESS_ONLY_GATEWAYS,
         GuestKind::NetworkAcl => &DESCRIBE_NETWORK_ACLS,
-    }
-}
-
-/// The call that makes a change.
-#[allow(clippy::too_many_lines, reason = "one line for each change")]
-pub fn of(change: &Change) -> &'static Call {
-    match change {
-        Change::CreateVpc { .. } => &CREATE_VPC,
-        Change::ModifyVpcAttribute { .. } => &MODIFY_VPC_ATTRIBUTE,
-        Change::DeleteVpc { .. } => &DELETE_VPC,
-        Change::CreateSubnet { .. } => &CREATE_SUBNET,
-        Change::DeleteSubnet { .. } => &DELETE_SUBNET,
-        Change::CreateInternetGateway { .. } => &CREATE_INTERNET_GATEWAY,
-        Change::AttachInternetGateway { .. } => &ATTACH_INTERNET_GATEWAY,
-        Change::DetachInternetGateway { .. } => &DETACH_INTERNET_GATEWAY,
-        Change::DeleteInternetGateway { .. } => &DELETE_INTERNET_GATEWAY,
-        Change::AllocateAddress { .. } => &ALLOCATE_ADDRESS,
-        Change::ReleaseAddress { .. } => &RELEASE_ADDRESS,
-        Change::CreateNatGateway { .. } => &CREATE_NAT_GATEWAY,
-        Change::DeleteNatGateway { .. } => &DELETE_NAT_GATEWAY,
-        Change::CreateRouteTable { .. } => &CREATE_ROUTE_TABLE,
-        Change::DeleteRouteTable { .. } => &DELETE_ROUTE_TABLE,
-        Change::CreateRoute { .. } => &CREATE_ROUTE,
-        Change::ReplaceRoute { .. } => &REPLACE_ROUTE,
-        Change::AssociateRouteTable { .. } => &ASSOCIATE_ROUTE_TABLE,
-        Change::DisassociateRouteTable { .. } => &DISASSOCIATE_ROUTE_TABLE,
-        Change::CreateSecurityGroup { .. } => &CREATE_SECURITY_GROUP,
-        Change::DeleteSecurityGroup { .. } => &DELETE_SECURITY_GROUP,
-        Change::AuthorizeRules { egress: false, .. } => &AUTHORIZE_INGRESS,
-        Change::AuthorizeRules { egress: true, .. } => &AUTHORIZE_EGRESS,
-        Change::RevokeRules { egress: false, .. } => &REVOKE_INGRESS,
-        Change::RevokeRules { egress: true, .. } => &REVOKE_EGRESS,
-        Change::ImportKeyPair { .. } => &IMPORT_KEY_PAIR,
-        Change::DeleteKeyPair { .. } => &DELETE_KEY_PAIR,
-        Change::RunInstance { .. } => &RUN_INSTANCES,
-        Change::AttachVolume { .. } => &ATTACH_VOLUME,
-        Change::GrowVolume { .. } => &MODIFY_VOLUME,
-        Change::DetachVolume { .. } => &DETACH_VOLUME,
-        Change::RebootInstance { .. } => &REBOOT_INSTANCES,
-        Change::SetPower { running: true, .. } => &START_INSTANCES,
-        Change::SetPower { running: false, .. } => &STOP_INSTANCES,
-        Change::TerminateInstance { .. } => &TERMINATE_INSTANCES,
-        Change::ModifySourceDestCheck { .. } | Change::SetMachineType { .. } => &MODIFY_INSTANCE_ATTRIBUTE,
-        Change::CreateTags { .. } => &CREATE_TAGS,
-        Change::DeleteTags { .. } => &DELETE_TAGS,
-        Change::ChangeRecords { .. } => &CHANGE_RESOURCE_RECORD_SETS,
-        Change::AssociateZone { .. } => &ASSOCIATE_ZONE,
-        Change::DisassociateZone { .. } => &DISASSOCIATE_ZONE,
-        Change::AssociateProfile { .. } => &ASSOCIATE_IAM_INSTANCE_PROFILE,
-        Change::DeleteLeftover { kind, .. } => match kind {
-            Leftover::ClassicBalancer | Leftover::Balancer => &DELETE_LOAD_BALANCER,
-            Leftover::TargetGroup => &DELETE_TARGET_GROUP,
-            Leftover::BalancerGroup => &DELETE_SECURITY_GROUP,
-            Leftover::Volume => &DELETE_VOLUME,
-            Leftover::VolumeSnapshot => &DELETE_SNAPSHOT,
-        },
-        Change::Asg { edit, .. } => match edit {
-            Asg::CreateTemplate { .. } => &CREATE_LAUNCH_TEMPLATE,
-            Asg::DeleteTemplate(_) => &DELETE_LAUNCH_TEMPLATE,
-            Asg::Create { .. } => &CREATE_AUTO_SCALING_GROUP,
-            Asg::Update(_) | Asg::Limit { .. } => &UPDATE_AUTO_SCALING_GROUP,
-            Asg::SetDesired(_) => &SET_DESIRED_CAPACITY,
-            Asg::Delete => &DELETE_AUTO_SCALING_GROUP,
-            Asg::Suspend(_) => &SUSPEND_PROCESSES,
-            Asg::Resume(_) => &RESUME_PROCESSES,
-            Asg::Detach { .. } => &DETACH_INSTANCES,
-            Asg::Tag(_) => &TAG_SCALING_GROUP,
-            Asg::Untag(_) => &UNTAG_SCALING_GROUP,
-        },
-        Change::Ipv6 { edit } => match edit {
-            Ipv6::CreateGateway { .. } => &CREATE_EGRESS_ONLY_GATEWAY,
-            Ipv6::DeleteGateway(_) => &DELETE_EGRESS_ONLY_GATEWAY,
-            Ipv6::AssignAddresses(_) => &MODIFY_SUBNET_ATTRIBUTE,
-        },
-        Change::Elb { edit } => match edit {
-            Elb::CreateBalancer { .. } => &CREATE_LOAD_BALANCER,
-            Elb::DeleteBalancer(_) => &DELETE_LOAD_BALANCER,
-            Elb::SetSubnets { .. } => &SET_SUBNETS,
-            Elb::SetSecurityGroup { .. } => &SET_SECURITY_GROUPS,
-            Elb::SetDualStack { .. } => &SET_IP_ADDRESS_TYPE,
-            Elb::CreateListener { .. } => &CREATE_LISTENER,
-            Elb::DeleteListener(_) => &DELETE_LISTENER,
-            Elb::CreateGroup { .. } => &CREATE_TARGET_GROUP,
-            Elb::DeleteGroup(_) => &DELETE_TARGET_GROUP,
-            Elb::SetCheck { .. } => &MODIFY_TARGET_GROUP,
-            Elb::SetAttributes { .. } => &MODIFY_TARGET_GROUP_ATTRIBUTES,
-            Elb::Register { .. } => &REGISTER_TARGETS,
-            Elb::Deregister { .. } => &DEREGISTER_TARGETS,
-            Elb::Tag { .. } => &ADD_TAGS,
-            Elb::Untag { .. } => &REMOVE_TAGS,
-        },
-        Change::CreateImage { .. } => &CREATE_IMAGE,
-        Change::PublicObject { text: Some(_), .. } => &S3_PUT_OBJECT,
-        Change::PublicObject { text: None, .. } => &S3_DELETE_OBJECT,
-        Change::Iam { edit, .. } => match edit {
-            Iam::CreateProvider { .. } => &CREATE_PROVIDER,
-            Iam::DeleteProvider => &DELETE_PROVIDER,
-            Iam::TagProvider(_) => &TAG_PROVIDER,
-            Iam::UntagProvider(_) => &UNTAG_PROVIDER,
-            Iam::CreateRole { .. } => &CREATE_ROLE,
-            Iam::DeleteRole => &DELETE_ROLE,
-            Iam::SetTrust(_) => &UPDATE_ASSUME_ROLE_POLICY,
-            Iam::SetBoundary(_) => &PUT_ROLE_PERMISSIONS_BOUNDARY,
-            Iam::PutPolicy(_) => &PUT_ROLE_POLICY,
-            Iam::DeletePolicy(_) => &DELETE_ROLE_POLICY,
-            Iam::Attach(_) => &ATTACH_ROLE_POLICY,
-            Iam::Detach(_) => &DETACH_ROLE_POLICY,
-            Iam::TagRole(_) => &TAG_ROLE,
-            Iam::UntagRole(_) => &UNTAG_ROLE,
-            Iam::CreateProfile { .. } => &CREATE_INSTANCE_PROFILE,
-            Iam::DeleteProfile => &DELETE_INSTANCE_PROFILE,
-            Iam::AddRole => &ADD_ROLE_TO_INSTANCE_PROFILE,
-            Iam::RemoveRole(_) => &REMOVE_ROLE_FROM_INSTANCE_PROFILE,
-            Iam::TagProfile(_) => &TAG_INSTANCE_PROFILE,
-            Iam::UntagProfile(_) => &UNTAG_INSTANCE_PROFILE,
-        },
     }
 }

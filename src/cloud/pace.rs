@@ -38,7 +38,7 @@ pub fn bucket(call: &Call) -> (&'static str, Rate) {
     let unfiltered = [calls::DESCRIBE_AVAILABILITY_ZONES.action, calls::GET_CONSOLE_OUTPUT.action];
     match (call.service, call.kind) {
         (Service::Route53, _) => ("Route 53", ROUTE_53),
-        (Service::Iam | Service::Kms | Service::Elb | Service::AutoScaling, _) => (call.action, SLOW),
+        (Service::Iam | Service::Kms | Service::Elb | Service::AutoScaling | Service::ServiceQuotas, _) => (call.action, SLOW),
         (Service::Sts | Service::S3, _) => (call.action, STS),
         (Service::Ec2, Kind::Change) if call.action == calls::RUN_INSTANCES.action => (call.action, RUN_INSTANCES),
         (Service::Ec2, Kind::Change) => (call.action, CHANGES),

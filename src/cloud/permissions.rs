@@ -4,16 +4,22 @@ pub mod denial;
 mod isolation;
 pub mod packing;
 pub mod reads;
+pub mod stack;
 pub mod tailored;
 
 use serde_json::{Value, json};
 
-use super::calls::{self, CALLS, Grant, Part};
+use super::calls::{self, CALLS, Grant, Part, advisory};
 use crate::desired::roles::{PATH, allow, document, elb_calls};
 use crate::desired::tags;
 
-/// For the cost below a plan, and the default machine type. They only inform and never fail a command, so [`CALLS`] does not list them.
-pub const BILLING: [&str; 2] = ["pricing:GetProducts", "freetier:GetAccountPlanState"];
+/// For the cost and the checks of a plan, and the default machine type. They only inform and never fail a command, so [`CALLS`] does not list them.
+pub const ADVISORY: [&str; 4] = [
+    "pricing:GetProducts",
+    "freetier:GetAccountPlanState",
+    "servicequotas:GetServiceQuota",
+    "ec2:DescribeVpcBlockPublicAccessOptions",
+];
 
 /// The least that kubewright needs: one hosted zone, one state bucket (`None`: the state is in a folder), and EC2 objects that
 /// carry [`tags::CLUSTER_UID`]. A group with an instance profile needs `iam:PassRole` for that profile's role besides; which
@@ -30,7 +36,7 @@ pub fn iam_policy(bucket: Option<&str>, hosted_zone: &str) -> Value {
 
 fn ec2_statements() -> Vec<Value> {
     let mut statements = vec![allow("Everywhere", names(|grant| matches!(grant, Grant::Everywhere(_))), json!("*"), None)];
-    statements.push(allow("Prices", BILLING.map(String::from).into(), json!("*"), None));
+    statements.push(allow("Prices", ADVISORY.map(String::from).into(), json!("*"), None));
     let mut creating = Vec::new();
     for call in CALLS {
         let Grant::Creates { made, from } = call.grant else { continue };
@@ -168,9 +174,11 @@ pub fn scaling_policy(cluster: &str) -> Value {
 /// For clusters with roles for pods, besides [`roles_policy`].
 /// `provider` is the issuer's URL without its scheme, and `keys` a pattern of its objects.
 pub fn issuer_policy(provider: &str, bucket: &str, keys: &str) -> Value {
-    let objects = [&calls::S3_PUT_OBJECT, &calls::S3_DELETE_OBJECT].map(calls::Call::name);
+    let objects = [&calls::S3_GET_OBJECT, &calls::S3_PUT_OBJECT, &calls::S3_DELETE_OBJECT].map(calls::Call::name);
+    let checks = [&advisory::GET_POLICY_STATUS, &advisory::GET_PUBLIC_ACCESS_BLOCK].map(calls::Call::name);
     document(vec![
         allow("Provider", of(Part::Provider), json!(format!("arn:*:iam::*:oidc-provider/{provider}")), None),
+        allow("Check", checks.into(), json!(format!("arn:*:s3:::{bucket}")), None),
         allow("Documents", objects.into(), json!(format!("arn:*:s3:::{bucket}/{keys}")), None),
     ])
 }
@@ -223,7 +231,7 @@ mod tests {
             assert!(sids.insert(sid) && sid.chars().all(|c| c.is_ascii_alphanumeric()), "{sid}");
             let unlimited = statement["Resource"] == "*" && statement.get("Condition").is_none();
             for action in
-                statement["Action"].as_array().unwrap().iter().filter(|action| BILLING.iter().all(|name| *action != name))
+                statement["Action"].as_array().unwrap().iter().filter(|action| ADVISORY.iter().all(|name| *action != name))
             {
                 let action = action.as_str().unwrap().to_owned();
                 let call = CALLS.iter().find(|call| call.name() == action).unwrap();

@@ -101,6 +101,8 @@ pub struct Iam {
     pub pod_roles: Vec<super::pod_roles::PodRole>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub role_annotations: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role_path: Option<String>,
 }
 
 /// Snapshots of etcd that control planes take by themselves.

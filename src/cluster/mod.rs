@@ -5,12 +5,13 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use ipnet::{IpNet, Ipv4Net};
+use ipnet::Ipv4Net;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub mod authentication;
 mod charts;
+mod clients;
 pub mod components;
 pub mod containerd;
 pub mod dns;
@@ -47,6 +48,7 @@ mod stored;
 pub mod trial;
 pub mod version;
 pub use charts::{Chart, ChartSource, Values};
+pub use clients::Clients;
 pub use components::{Component, Components, Fields, HostPath, NodeSettings, Patch, PatchKind, PatchTarget};
 pub use existing::{Existing, Selector};
 pub use features::{
@@ -87,7 +89,7 @@ pub struct Cluster {
     pub api: Api,
     pub ssh: Ssh,
     /// CIDRs that may reach NodePorts (30000-32767) on nodes; empty: nobody.
-    pub node_ports: Vec<IpNet>,
+    pub node_ports: Vec<Clients>,
     /// In the order of the spec; at least one `control-plane` group.
     pub groups: Vec<InstanceGroup>,
     /// Extra tags of every resource; never a reserved one.
@@ -165,7 +167,7 @@ pub struct Api {
     /// More names or addresses in the API server's certificate.
     pub sans: Vec<String>,
     /// CIDRs that may reach the API (tcp 6443).
-    pub access: Vec<IpNet>,
+    pub access: Vec<Clients>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<Endpoint>,
     /// With one, `api.<name>` is its alias.
@@ -204,7 +206,7 @@ pub struct Ssh {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub authorized_keys: Vec<String>,
     /// CIDRs that may reach tcp 22 of machines (private topology with bastion: of the bastion only).
-    pub access: Vec<IpNet>,
+    pub access: Vec<Clients>,
     pub address: SshAddress,
     pub host_keys: HostKeys,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -19,7 +19,9 @@ pub struct PodRole {
     pub statements: Vec<serde_json::Value>,
 }
 
-/// A public place in a bucket, by its URL without the scheme. IAM names the OIDC provider the same way.
+/// A place in a bucket, by its URL without the scheme. If another URL serves the place, that follows after a `@`.
+///
+/// It is one text because the OIDC provider carries it as a tag, from which a delete without a state finds the documents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issuer(pub String);
 
@@ -35,8 +37,23 @@ impl Issuer {
         Self(format!("{bucket}.s3.{region}.{domain}/{prefix}").trim_end_matches('/').to_owned())
     }
 
+    /// `front` is a URL without its scheme.
+    pub fn served_at(self, front: Option<String>) -> Self {
+        front.into_iter().fold(self, |place, front| Self(format!("{}@{front}", place.0)))
+    }
+
+    /// Whether another URL serves the bucket.
+    pub fn is_private(&self) -> bool {
+        self.0.contains('@')
+    }
+
+    /// IAM's name for the OIDC provider.
+    pub fn provider(&self) -> &str {
+        self.0.rsplit('@').next().unwrap_or_default()
+    }
+
     pub fn url(&self) -> String {
-        format!("https://{}", self.0)
+        format!("https://{}", self.provider())
     }
 
     pub fn bucket(&self) -> &str {
@@ -45,7 +62,8 @@ impl Issuer {
 
     /// The key of a document in the bucket.
     pub fn key(&self, document: &str) -> String {
-        self.0.split_once('/').map_or_else(|| document.to_owned(), |(_, prefix)| format!("{prefix}/{document}"))
+        let place = self.0.split('@').next().unwrap_or_default();
+        place.split_once('/').map_or_else(|| document.to_owned(), |(_, prefix)| format!("{prefix}/{document}"))
     }
 }
 

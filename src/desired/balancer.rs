@@ -22,7 +22,7 @@ pub fn name(cluster: &str) -> String {
 
 /// It has IPv6 addresses only if somebody may use them: other clients would try them in vain.
 pub fn is_dual_stack(cluster: &Cluster) -> bool {
-    cluster.api.load_balancer.is_some() && cluster.api.access.iter().any(|range| range.addr().is_ipv6())
+    cluster.api.load_balancer.is_some() && cluster.api.access.iter().any(|clients| clients.is_ipv6())
 }
 
 pub fn audience(cluster: &Cluster) -> Audience {

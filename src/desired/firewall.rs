@@ -65,8 +65,9 @@ pub fn count_inbound(rules: &[Rule]) -> usize {
 fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
     let mut rules = allow_outbound(cluster.network.is_dual_stack(), "outbound: packages, images, AWS, DNS, time");
     match role {
-        Role::ControlPlane => rules
-            .extend(cluster.api.access.iter().map(|cidr| tcp(6443, 6443, Peer::Cidr(*cidr), "API server, api.access".into()))),
+        Role::ControlPlane => {
+            rules.extend(cluster.api.access.iter().map(|cidr| tcp(6443, 6443, cidr.into(), "API server, api.access".into())))
+        }
         Role::Etcd => rules.extend([
             tcp(2379, 2379, Peer::Group(Role::ControlPlane), "clients of etcd, control-plane".into()),
             tcp(2379, 2380, Peer::Group(Role::Etcd), "members of etcd".into()),
@@ -79,7 +80,7 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
     if role == Role::Node || cluster.groups_of(role).any(|group| group.run_workloads) {
         rules.extend(cluster.node_ports.iter().flat_map(|cidr| {
             [Protocol::Tcp, Protocol::Udp]
-                .map(|protocol| Rule { protocol, ..tcp(30000, 32767, Peer::Cidr(*cidr), "NodePorts, node_ports.access".into()) })
+                .map(|protocol| Rule { protocol, ..tcp(30000, 32767, cidr.into(), "NodePorts, node_ports.access".into()) })
         }));
     }
     if role.serves_api() && cluster.api.load_balancer.is_some() {
@@ -91,7 +92,7 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
     if role.has_kubelet() && cluster.has_bastion() {
         rules.push(tcp(port, port, Peer::Group(Role::Bastion), "SSH, bastion".into()));
     } else {
-        rules.extend(cluster.ssh.access.iter().map(|cidr| tcp(port, port, Peer::Cidr(*cidr), "SSH, ssh.access".into())));
+        rules.extend(cluster.ssh.access.iter().map(|cidr| tcp(port, port, cidr.into(), "SSH, ssh.access".into())));
     }
     let outside = count_inbound(&rules);
     let mut between = between_machines(cluster, role, false);

@@ -100,6 +100,18 @@ impl Leftover {
 }
 
 impl ResourceId {
+    /// `None`: AWS does not bill it by the hour.
+    pub fn name_billed_kind(&self) -> Option<&'static str> {
+        match self {
+            Self::Instance(_) => Some("instance"),
+            Self::NatGateway(_) => Some("NAT gateway"),
+            Self::NatAddress(_) => Some("Elastic IP"),
+            Self::LoadBalancer => Some("load balancer"),
+            Self::ScalingGroup(_) => Some("Auto Scaling group"),
+            _ => None,
+        }
+    }
+
     /// Its kind, and which one of that kind it is; nothing where there is only one.
     pub fn parts(&self) -> (&'static str, Option<&str>) {
         match self {

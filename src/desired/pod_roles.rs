@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::cluster::pod_roles::{Issuer, PodRole};
 use crate::desired::addons::{BuiltIn, list_enabled};
 use crate::desired::machines::digest;
-use crate::desired::roles::{PATH, Permissions, document};
+use crate::desired::roles::{self, Permissions, document};
 
 /// At most 64 characters. `account` is `NAMESPACE/NAME`.
 pub fn name(cluster: &str, region: &str, account: &str) -> String {
@@ -21,12 +21,12 @@ pub fn arns(partition: &str, account: &str) -> String {
 }
 
 pub fn provider_arn(arns: &str, issuer: &Issuer) -> String {
-    format!("{arns}oidc-provider/{}", issuer.0)
+    format!("{arns}oidc-provider/{}", issuer.provider())
 }
 
 /// What follows [`arns`] in the ARN of a service account's role.
 pub fn path(cluster: &Cluster, account: &str) -> String {
-    format!("role{PATH}{}", name(&cluster.name, cluster.region(), account))
+    format!("role{}{}", roles::path(cluster), name(&cluster.name, cluster.region(), account))
 }
 
 /// The [`path`] of each of the spec's `[[pod_roles]]`, by service account. An existing role has its whole ARN.
@@ -77,7 +77,7 @@ fn build_trust(issuer: &Issuer, arns: &str, account: &str) -> Value {
     let subject = format!("system:serviceaccount:{}", account.replace('/', ":"));
     json!({
         "Effect": "Allow", "Principal": {"Federated": provider_arn(arns, issuer)}, "Action": "sts:AssumeRoleWithWebIdentity",
-        "Condition": {"StringEquals": {format!("{}:aud", issuer.0): Issuer::AUDIENCE, format!("{}:sub", issuer.0): subject}},
+        "Condition": {"StringEquals": {format!("{}:aud", issuer.provider()): Issuer::AUDIENCE, format!("{}:sub", issuer.provider()): subject}},
     })
 }
 

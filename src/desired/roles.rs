@@ -8,6 +8,11 @@ use crate::desired::machines::digest;
 
 /// The path of roles and instance profiles, to which the operator's policy is limited.
 pub const PATH: &str = "/kubewright/";
+
+pub fn path(cluster: &Cluster) -> &str {
+    cluster.iam.role_path.as_deref().unwrap_or(PATH)
+}
+
 /// The name of a role's inline policy.
 pub const POLICY: &str = "kubewright";
 /// Bastions never have one.

@@ -4,7 +4,7 @@ use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::Role;
+use crate::cluster::{Clients, Role};
 
 /// `IpProtocol` of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -49,8 +49,17 @@ pub enum Peer {
     Cidr(#[schemars(with = "String")] IpNet),
     /// The group of a role of this cluster.
     Group(Role),
-    /// A group by its id, or a peer that is never desired: a prefix list (`pl-...`). Only seen in the account.
+    /// A security group or a prefix list, by its id.
     Foreign(String),
+}
+
+impl From<&Clients> for Peer {
+    fn from(clients: &Clients) -> Self {
+        match clients {
+            Clients::Range(range) => Self::Cidr(*range),
+            Clients::Id(id) => Self::Foreign(id.clone()),
+        }
+    }
 }
 
 /// One ingress or egress rule.

@@ -184,5 +184,9 @@ pub fn statements(cluster: &Cluster, role: Role, uid: &str) -> Vec<Value> {
 
 /// The ARN of the workers' role, as STS writes it into their tokens.
 pub fn role_arn(cluster: &Cluster, partition: &str, account: &str) -> String {
-    format!("arn:{partition}:iam::{account}:role{}{}", roles::PATH, roles::name(&cluster.name, cluster.region(), Role::Node))
+    format!(
+        "arn:{partition}:iam::{account}:role{}{}",
+        roles::path(cluster),
+        roles::name(&cluster.name, cluster.region(), Role::Node)
+    )
 }

@@ -24,6 +24,7 @@ mod node_labels;
 mod old_ca;
 mod patches;
 mod refusals;
+pub mod releases;
 pub mod secrets;
 mod stuck;
 mod vitals;

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use crate::clock::Clock;
 use crate::cloud::optional::if_allowed;
-use crate::cloud::{Cloud, CloudError, SETTLE, Scope};
+use crate::cloud::{CloudError, CloudReader, SETTLE, Scope};
 use crate::cluster::{Platform, Role, Selector, Topology};
 use crate::desired::{ResourceId, Slot, balancer, network, roles, tags};
 use crate::observed::InstanceState;
@@ -23,7 +23,7 @@ const BETWEEN_READS: Duration = Duration::from_secs(3);
 
 /// One listing of everything. `zone` is the hosted zone's name; with a VPC recorded, its default group is read as well.
 pub async fn observe(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     scope: &Scope,
     zone: &str,
     cluster: &str,
@@ -134,7 +134,7 @@ pub async fn observe(
 }
 
 /// The machines of a cluster: one listing of the account, or the hosts that are recorded.
-pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>, CloudError> {
+pub async fn machines(cloud: &dyn CloudReader, state: &State) -> Result<Vec<Instance>, CloudError> {
     match state.model.platform {
         Platform::Ec2(_) => {
             let mut instances = cloud.instances(&Scope::Uid(state.uid.clone())).await?;
@@ -152,7 +152,10 @@ pub async fn machines(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>,
 }
 
 /// Without a state they are looked for by whoever may.
-pub async fn etcd_volumes(cloud: &dyn Cloud, state: Option<&State>) -> Result<Vec<crate::observed::EtcdVolume>, CloudError> {
+pub async fn etcd_volumes(
+    cloud: &dyn CloudReader,
+    state: Option<&State>,
+) -> Result<Vec<crate::observed::EtcdVolume>, CloudError> {
     match state {
         Some(state) if state.may_have_etcd_volumes() => cloud.etcd_volumes(&state.uid).await,
         Some(state) if state.model.is_unknown() => Ok(if_allowed(cloud.etcd_volumes(&state.uid).await)?.unwrap_or_default()),
@@ -180,7 +183,7 @@ pub fn hosts(state: &State) -> Vec<Instance> {
 
 /// The roles that a cluster wants or had. Without a state both are looked for, by whoever may: who may not has made none.
 async fn roles(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     cluster: &str,
     state: Option<&State>,
 ) -> Result<(Vec<IamRole>, Vec<InstanceProfile>), CloudError> {
@@ -202,7 +205,7 @@ async fn roles(
 
 /// The same for the load balancer of the API.
 async fn balancer(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     cluster: &str,
     state: Option<&State>,
 ) -> Result<(Option<LoadBalancer>, Option<TargetGroup>), CloudError> {
@@ -215,7 +218,7 @@ async fn balancer(
     if had || state.model.api.load_balancer.is_some() { both.await } else { Ok((None, None)) }
 }
 
-async fn borrowed(cloud: &dyn Cloud, state: Option<&State>) -> Result<Borrowed, CloudError> {
+async fn borrowed(cloud: &dyn CloudReader, state: Option<&State>) -> Result<Borrowed, CloudError> {
     let scope = match state.and_then(|state| state.model.network.existing.as_ref()).map(|theirs| theirs.vpc.clone()) {
         None => return Ok(Borrowed::default()),
         Some(Selector::Id(id)) => Scope::Vpc(id),
@@ -235,7 +238,7 @@ async fn borrowed(cloud: &dyn Cloud, state: Option<&State>) -> Result<Borrowed, 
 
 /// A listing by tag does not show an object whose identity tag was changed by hand. What is recorded and was not seen is looked
 /// for by the cluster's other tag and in its VPC, so that nothing is made twice; that costs calls only where something is missing.
-async fn look_closer(cloud: &dyn Cloud, observed: &mut Observed, cluster: &str, state: &State) -> Result<(), CloudError> {
+async fn look_closer(cloud: &dyn CloudReader, observed: &mut Observed, cluster: &str, state: &State) -> Result<(), CloudError> {
     let unseen: Vec<(&ResourceId, &str)> = {
         let seen = ids(observed);
         let own = state.resources.iter().filter(|(resource, _)| kind(resource).is_some());
@@ -330,7 +333,7 @@ fn add<T: Tagged>(there: &mut Vec<T>, listed: Vec<T>, wanted: &BTreeSet<&str>) {
 
 /// Observes until every recent record is seen or old enough to be missed for good.
 pub async fn observe_settled(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     clock: &dyn Clock,
     scope: &Scope,
     zone: &str,
@@ -375,7 +378,7 @@ pub fn ids(observed: &Observed) -> BTreeSet<&str> {
 }
 
 /// What the region sells, as far as the plan asks.
-pub async fn catalogue(cloud: &dyn Cloud, query: &CatalogueQuery) -> Result<Catalogue, CloudError> {
+pub async fn catalogue(cloud: &dyn CloudReader, query: &CatalogueQuery) -> Result<Catalogue, CloudError> {
     let types: Vec<String> = query.machine_types.iter().cloned().collect();
     let ids: Vec<String> = query.image_ids.iter().cloned().collect();
     let images = async {

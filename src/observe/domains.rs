@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cloud::{Cloud, CloudError};
+use crate::cloud::{CloudError, CloudReader};
 use crate::desired::dns::is_within;
 
 /// By the id of each hosted zone, its names that are in these domains. None of them is below another.
-pub async fn find_zones(cloud: &dyn Cloud, domains: &BTreeSet<String>) -> Result<BTreeMap<String, Vec<String>>, CloudError> {
+pub async fn find_zones(
+    cloud: &dyn CloudReader,
+    domains: &BTreeSet<String>,
+) -> Result<BTreeMap<String, Vec<String>>, CloudError> {
     if domains.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -22,7 +25,7 @@ pub async fn find_zones(cloud: &dyn Cloud, domains: &BTreeSet<String>) -> Result
 
 /// Asks only about domains that external-dns has not had before.
 pub async fn warn_of_missing_zones(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     wanted: &[String],
     had: &BTreeSet<String>,
 ) -> Result<Vec<String>, CloudError> {

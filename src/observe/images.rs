@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cloud::Cloud;
+use crate::cloud::CloudReader;
 use crate::cluster::{Cluster, InstanceGroup};
 use crate::plan::images::key;
 use crate::recorded::State;
@@ -10,7 +10,7 @@ use crate::suggestion::Suggest;
 
 /// By instance group, a warning about its image. `is_asked` takes a group and its image's id. It makes at most one call.
 pub async fn missing(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     cluster: &Cluster,
     state: &State,
     is_asked: impl Fn(&InstanceGroup, &str) -> bool,

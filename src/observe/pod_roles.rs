@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::cloud::optional::if_allowed;
-use crate::cloud::{Cloud, CloudError};
+use crate::cloud::{CloudError, CloudReader};
 use crate::cluster::pod_roles::Issuer;
 use crate::desired::pod_roles::{arns, list_accounts, name, provider_arn};
 use crate::desired::{ResourceId, tags};
@@ -13,7 +13,7 @@ use crate::observed::{IamRole, OidcProvider};
 use crate::recorded::State;
 
 pub(super) async fn roles_and_providers(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     cluster: &str,
     state: Option<&State>,
 ) -> Result<(Vec<IamRole>, Vec<OidcProvider>), CloudError> {
@@ -34,7 +34,7 @@ pub(super) async fn roles_and_providers(
                 let Some(found) = cloud.provider(&provider_arn(&arns(&state.partition, &state.account), &issuer)).await? else {
                     continue;
                 };
-                let read = async |document| match cloud.public_object(issuer.bucket(), &issuer.key(document)).await {
+                let read = async |document| match cloud.issuer_document(&issuer, document).await {
                     Err(error) if error.is_missing_bucket() => Ok(None),
                     answer => answer,
                 };
@@ -49,7 +49,7 @@ pub(super) async fn roles_and_providers(
 }
 
 /// IAM is global, and another region may have a cluster of this name. The digest in a role's name tells them apart.
-async fn find_roles(cloud: &dyn Cloud, cluster: &str) -> Result<Vec<IamRole>, CloudError> {
+async fn find_roles(cloud: &dyn CloudReader, cluster: &str) -> Result<Vec<IamRole>, CloudError> {
     let mut names = if_allowed(cloud.role_names().await)?.unwrap_or_default();
     names.retain(|name| name.contains(&format!(".{cluster:.20}-")));
     let each = stream::iter(names).map(|name| async move { if_allowed(cloud.role(&name).await) });
@@ -61,12 +61,16 @@ async fn find_roles(cloud: &dyn Cloud, cluster: &str) -> Result<Vec<IamRole>, Cl
     Ok(roles.into_iter().flatten().flatten().filter(is_own).collect())
 }
 
-/// An issuer's URL has the region of its cluster. A policy for one provider shows no other one.
-async fn find_providers(cloud: &dyn Cloud, cluster: &str) -> Result<Vec<OidcProvider>, CloudError> {
+/// The URL of an issuer's bucket has the region of its cluster. A policy for one provider shows no other one.
+async fn find_providers(cloud: &dyn CloudReader, cluster: &str) -> Result<Vec<OidcProvider>, CloudError> {
     let mut arns = if_allowed(cloud.provider_arns().await)?.unwrap_or_default();
-    arns.retain(|arn| arn.contains(&format!(".s3.{}.", cloud.region())));
+    let of_region = format!(".s3.{}.", cloud.region());
+    arns.retain(|arn| arn.contains(&of_region) || !arn.contains(".amazonaws.com"));
     let each = stream::iter(arns).map(|arn| async move { if_allowed(cloud.provider(&arn).await) });
     let providers: Vec<_> = each.buffered(8).try_collect().await?;
-    let is_own = |provider: &OidcProvider| provider.tags.get(tags::CLUSTER).is_some_and(|name| name == cluster);
+    let is_own = |provider: &OidcProvider| {
+        provider.tags.get(tags::CLUSTER).is_some_and(|name| name == cluster)
+            && provider.tags.get(tags::RESOURCE).unwrap_or(&provider.id).contains(&of_region)
+    };
     Ok(providers.into_iter().flatten().flatten().filter(is_own).collect())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cloud::optional::{if_allowed, or_poorer};
-use crate::cloud::{Cloud, CloudError, Scope};
+use crate::cloud::{CloudError, CloudReader, Scope};
 use crate::cluster::Cluster;
 use crate::desired::{ResourceId, tags};
 use crate::observed::{Account, Instance, KeyAccess, LaunchTemplate, SERVICE_ROLE, ScalingGroup, failed_launch};
@@ -17,7 +17,7 @@ fn has_any(state: &State) -> bool {
 
 /// Without a state they are looked for by whoever may: who may not has made none.
 pub(super) async fn groups_and_templates(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     scope: &Scope,
     state: Option<&State>,
 ) -> Result<(Vec<ScalingGroup>, Vec<LaunchTemplate>), CloudError> {
@@ -29,12 +29,12 @@ pub(super) async fn groups_and_templates(
     }
 }
 
-pub async fn groups(cloud: &dyn Cloud, state: &State) -> Result<Vec<ScalingGroup>, CloudError> {
+pub async fn groups(cloud: &dyn CloudReader, state: &State) -> Result<Vec<ScalingGroup>, CloudError> {
     if has_any(state) { cloud.scaling_groups(&Scope::Uid(state.uid.clone())).await } else { Ok(vec![]) }
 }
 
 /// The live instances that such groups have launched, but for those that kubewright has taken over.
-pub async fn instances(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>, CloudError> {
+pub async fn instances(cloud: &dyn CloudReader, state: &State) -> Result<Vec<Instance>, CloudError> {
     if !has_any(state) && !state.model.is_unknown() {
         return Ok(vec![]);
     }
@@ -43,7 +43,7 @@ pub async fn instances(cloud: &dyn Cloud, state: &State) -> Result<Vec<Instance>
 }
 
 /// The launch templates that others have made for such instances.
-pub async fn their_templates(cloud: &dyn Cloud, state: &State) -> Result<Vec<LaunchTemplate>, CloudError> {
+pub async fn their_templates(cloud: &dyn CloudReader, state: &State) -> Result<Vec<LaunchTemplate>, CloudError> {
     let scope = Scope::Tag(tags::SCALED_IN.into(), state.uid.clone());
     if state.model.is_unknown() {
         return Ok(if_allowed(cloud.launch_templates(&scope).await)?.unwrap_or_default());
@@ -52,7 +52,7 @@ pub async fn their_templates(cloud: &dyn Cloud, state: &State) -> Result<Vec<Lau
 }
 
 /// For each group that lacks machines and whose last launch has failed: the instance group, and AWS's words.
-pub async fn failed_launches(cloud: &dyn Cloud, groups: &[ScalingGroup]) -> Result<Vec<(String, String)>, CloudError> {
+pub async fn failed_launches(cloud: &dyn CloudReader, groups: &[ScalingGroup]) -> Result<Vec<(String, String)>, CloudError> {
     let mut failed = vec![];
     for group in groups.iter().filter(|group| group.serving() < group.desired) {
         let why = failed_launch(&cloud.activities(&group.name).await?).map(|failed| failed.explained(&cloud.region()));
@@ -62,7 +62,7 @@ pub async fn failed_launches(cloud: &dyn Cloud, groups: &[ScalingGroup]) -> Resu
 }
 
 /// The role in each instance profile that such a group names.
-pub async fn profile_roles(cloud: &dyn Cloud, cluster: &Cluster) -> Result<BTreeMap<String, Option<String>>, CloudError> {
+pub async fn profile_roles(cloud: &dyn CloudReader, cluster: &Cluster) -> Result<BTreeMap<String, Option<String>>, CloudError> {
     let mut roles = BTreeMap::new();
     for name in cluster.scaled_profiles() {
         roles.insert(name.to_owned(), cloud.profile(name).await?.and_then(|profile| profile.role));
@@ -71,14 +71,14 @@ pub async fn profile_roles(cloud: &dyn Cloud, cluster: &Cluster) -> Result<BTree
 }
 
 /// The account's customer managed default key for EBS, if such a group names no key; and a warning if that may not be asked.
-pub async fn default_key(cloud: &dyn Cloud, cluster: &Cluster) -> Result<(Option<String>, Option<String>), CloudError> {
+pub async fn default_key(cloud: &dyn CloudReader, cluster: &Cluster) -> Result<(Option<String>, Option<String>), CloudError> {
     let is_used = cluster.scaled().any(|(_, launch, _)| launch.volume.tuning.kms_key.is_none());
     if is_used { or_poorer(cloud.default_ebs_key().await) } else { Ok((None, None)) }
 }
 
 /// Whether EC2 Auto Scaling may use each KMS key that the volumes of such groups get.
 pub async fn keys(
-    cloud: &dyn Cloud,
+    cloud: &dyn CloudReader,
     cluster: &Cluster,
     account: &Account,
     default: Option<&String>,

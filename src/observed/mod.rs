@@ -13,6 +13,7 @@ mod catalogue;
 mod etcd_volume;
 mod key;
 mod leftovers;
+pub mod limits;
 mod roles;
 mod scaling;
 pub use around::{Around, Borrowed, Guest, GuestKind, NetworkInterface, VpcDns};

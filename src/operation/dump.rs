@@ -13,6 +13,7 @@ use crate::operation::etcd::LiveCluster;
 use crate::recipe::secrets::hidden;
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
+use crate::store::RunRecord;
 
 /// What an archive holds.
 #[derive(Debug, Serialize)]
@@ -40,8 +41,10 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
         serde_json::json!({"resources": live.state.resources, "intents": live.state.intents, "last_run": live.state.last_run});
     add("state.json", &format!("{recorded:#}\n"))?;
     add("version.txt", concat!(env!("CARGO_PKG_VERSION"), "\n"))?;
-    if let Some(failed) = live.store.failed_run().await {
-        add("last-failure.json", &format!("{:#}\n", serde_json::json!(failed)))?;
+    for file in [RunRecord::FAILED, RunRecord::SUCCEEDED] {
+        if let Some(run) = live.store.read_run_record(file).await {
+            add(file, &format!("{:#}\n", serde_json::json!(run)))?;
+        }
     }
     let cloud = env.cloud_of(&live.state).await?;
     let (nodes, fleet) = (&live.nodes, &live.fleet);

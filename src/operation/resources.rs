@@ -30,7 +30,7 @@ pub struct Resources {
 pub async fn list_resources(env: &Env, name: Option<&str>) -> Result<Resources, OperationError> {
     let (store, held) = env.held(&env.name(name).await?).await?;
     let state = &held.state;
-    let issuer = state.model.iam.issuer.as_ref().map(|issuer| format!("https://{}", issuer.0));
+    let issuer = state.model.iam.issuer.as_ref().map(|issuer| issuer.url());
     let mut found = Resources { cluster: state.cluster.clone(), issuer, ..Resources::default() };
     if let Some(keys) = stored_pki(&store).await? {
         let Server { api, port, instead } = find_server(env, state, &keys).await?;

@@ -255,7 +255,14 @@ async fn spread(run: &LockedRun<'_>, site: &LiveCluster) -> Result<(), Operation
         let text = Some(Ref::Known(site.fleet.pki.key_set().map_err(OperationError::Failed)?));
         let cloud = run.env.cloud_of(&site.state).await?;
         run.lock.check().await?;
-        cloud.change(&Change::PublicObject { bucket: issuer.bucket().to_owned(), key: issuer.key(Issuer::KEYS), text }).await?;
+        cloud
+            .change(&Change::PublicObject {
+                bucket: issuer.bucket().to_owned(),
+                key: issuer.key(Issuer::KEYS),
+                text,
+                is_private: issuer.is_private(),
+            })
+            .await?;
     }
     Ok(())
 }

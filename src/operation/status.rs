@@ -189,8 +189,10 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     status.snapshot_overdue =
         status.snapshot.as_ref().is_ok_and(|newest| is_overdue(&held.state, newest.as_ref(), env.clock.now()));
     if let Some(run) = held.state.last_run.as_ref().filter(|_| status.interrupted) {
-        let failed =
-            store.failed_run().await.filter(|failed| run.started.parse().is_ok_and(|started: Timestamp| started <= failed.ended));
+        let failed = store
+            .read_run_record(crate::store::RunRecord::FAILED)
+            .await
+            .filter(|failed| run.started.parse().is_ok_and(|started: Timestamp| started <= failed.ended));
         status.last_error = failed.and_then(|failed| Some(crate::clean::line(failed.errors.first()?)));
     }
     status.store_warnings = env.objects.describe(&held.state.cluster).warnings;

@@ -293,15 +293,7 @@ async fn finish(recorder: &Recorder, prepared: &Prepared, outcome: &Outcome, rol
 
 fn count_billed(state: &State) -> BTreeMap<&'static str, usize> {
     let mut counts = BTreeMap::new();
-    for resource in state.resources.keys() {
-        let kind = match resource {
-            ResourceId::Instance(_) => "instance",
-            ResourceId::NatGateway(_) => "NAT gateway",
-            ResourceId::NatAddress(_) => "Elastic IP",
-            ResourceId::LoadBalancer => "load balancer",
-            ResourceId::ScalingGroup(_) => "Auto Scaling group",
-            _ => continue,
-        };
+    for kind in state.resources.keys().filter_map(ResourceId::name_billed_kind) {
         *counts.entry(kind).or_default() += 1;
     }
     counts

@@ -46,6 +46,9 @@ pub struct Plan {
     /// Reasons why this plan may not be applied at all.
     pub errors: Vec<Diagnostic>,
     pub warnings: Vec<String>,
+    /// What was asked beforehand, for a plan that adds something. A failed check is also among the warnings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<super::checks::Check>,
     /// Images to be pinned when the plan is applied, as in [`crate::recorded::State::images`].
     pub images: BTreeMap<String, PinnedImage>,
     /// To be recorded when the plan is applied, as in [`crate::recorded::State::federation`].

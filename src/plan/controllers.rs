@@ -31,32 +31,13 @@ fn warn_of_unused_settings(builder: &mut Builder<'_>) {
     }
 }
 
-/// The boundary's content is not read, so this says what it needs.
 fn warn_of_boundary(builder: &mut Builder<'_>) {
-    let (cluster, before) = (builder.input.cluster, builder.input.previous.map(|previous| &previous.features));
+    let cluster = builder.input.cluster;
     if let Some(owner) = boundary::find_other_owner(cluster) {
         builder.plan.warnings.push(format!(
             "iam.permissions_boundary is named after the cluster {owner}; an exported boundary allows only its own cluster's \
              resources, and this cluster's is {}",
             boundary::name(&cluster.name)
-        ));
-    }
-    if !boundary::is_named_by(cluster) {
-        return;
-    }
-    let mut needs = vec![];
-    if cluster.features.load_balancer_controller && before.is_none_or(|before| !before.load_balancer_controller) {
-        needs.push("the statement IngressChanges");
-    }
-    if cluster.features.ecr && before.is_some_and(|before| !before.ecr) {
-        needs.push("the actions of ECR");
-    }
-    let is_new = |domain: &&String| before.is_none_or(|before| !before.external_dns.contains(domain));
-    needs.extend(cluster.features.external_dns.iter().filter(is_new).map(String::as_str));
-    if !needs.is_empty() {
-        let needs = needs.join(" and ");
-        builder.plan.warnings.push(format!(
-            "the permissions boundary is not checked for {needs}; it has them if `export iam-policy` printed it for this spec"
         ));
     }
 }

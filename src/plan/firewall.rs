@@ -188,7 +188,7 @@ fn difference(group: &SecurityGroup, have: &[Rule]) -> (Vec<Rule>, Vec<Rule>) {
     let add = group.rules.iter().filter(|rule| !have.contains(rule)).cloned().collect();
     let controllers = ["kubernetes.io/", "elbv2.k8s.aws/"];
     let ours = |rule: &&Rule| {
-        let group = matches!(&rule.peer, Peer::Foreign(id) if id.starts_with("sg-"));
+        let group = matches!(&rule.peer, Peer::Foreign(id) if id.starts_with("sg-")) && !rule.description.ends_with(".access");
         !group && !controllers.iter().any(|words| rule.description.starts_with(words))
     };
     let remove = have.iter().filter(|rule| !group.rules.contains(rule)).filter(ours).cloned().collect();

@@ -8,6 +8,7 @@ pub mod balancer;
 mod balancer_subnets;
 mod blockers;
 mod builder;
+pub mod checks;
 mod controllers;
 pub mod customization;
 mod dead;

@@ -100,6 +100,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
         None => network::own(builder),
     }
     existing::security_groups(builder);
+    roles::refuse_other_path(builder);
     roles::grant(builder);
     super::pod_roles::follow(builder);
     firewall::groups(builder);

@@ -17,9 +17,13 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         && cluster.iam.issuer.as_ref() != Some(was)
     {
         let what = "iam.issuer cannot be changed or removed in a live cluster: the tokens of running pods would be rejected";
-        return builder.error_at("iam.issuer", what, format!("revert it to \"s3://{}/{}\"", was.bucket(), was.key("")));
+        let url =
+            if was.is_private() { format!("with iam.issuer_url = \"{}\"", was.url()) } else { "without iam.issuer_url".into() };
+        return builder.error_at("iam.issuer", what, format!("revert it to \"s3://{}/{}\", {url}", was.bucket(), was.key("")));
     }
+    let mut unpublished = vec![];
     for action in unpublish(state, builder.input.observed, cluster.iam.issuer.as_ref()) {
+        unpublished.push(action.id.clone());
         builder.add(action);
     }
     let Some(issuer) = &cluster.iam.issuer else { return };
@@ -39,7 +43,10 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
         }
     }
     let arns = arns(&state.partition, &state.account);
-    provider(builder, issuer, &provider_arn(&arns, issuer));
+    // After a change of iam.issuer_url alone, the old documents are where the new ones go.
+    let is_in_the_way = |old: &String| old.split('@').next() == issuer.0.split('@').next();
+    let after = if state.issuers.iter().any(is_in_the_way) { unpublished } else { vec![] };
+    provider(builder, issuer, &provider_arn(&arns, issuer), after);
     check_existing_roles(builder, issuer, &arns);
     for account in list_accounts(cluster) {
         let resource = ResourceId::PodRole(account.clone());
@@ -91,7 +98,7 @@ fn check_existing_roles(builder: &mut Builder<'_>, issuer: &Issuer, arns: &str) 
         .extend(is_new.then(|| format!("your own roles for pods have to trust {provider}; docs/pod-roles.md has the statement")));
 }
 
-fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str) {
+fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str, after: Vec<ActionId>) {
     let (resource, text) = (ResourceId::OidcProvider(issuer.0.clone()), discovery(issuer, builder.input.uid));
     // The discovery document is last: it tells the next plan that both are there.
     let documents =
@@ -115,13 +122,18 @@ fn provider(builder: &mut Builder<'_>, issuer: &Issuer, arn: &str) {
             let edit = Iam::CreateProvider { url: issuer.url(), tags: tags::for_iam(&builder.tags(&resource, &[])) };
             // IAM reads the documents during this call.
             let calls = documents.into_iter().chain([Call::Change(Change::Iam { name: arn.to_owned(), edit })]).collect();
-            builder.add(Action { details, ..create(resource, calls, vec![]) });
+            builder.add(Action { details, ..create(resource, calls, after) });
         }
     }
 }
 
 fn document(issuer: &Issuer, name: &str, text: Option<Ref>) -> Call {
-    Call::Change(Change::PublicObject { bucket: issuer.bucket().to_owned(), key: issuer.key(name), text })
+    Call::Change(Change::PublicObject {
+        bucket: issuer.bucket().to_owned(),
+        key: issuer.key(name),
+        text,
+        is_private: issuer.is_private(),
+    })
 }
 
 /// The actions after which STS can check tokens.

@@ -142,7 +142,8 @@ pub(super) fn new_role(builder: &mut Builder<'_>, resource: ResourceId, after: V
     }
     let (trust, boundary) = (permissions(builder, cluster, &resource).trust, cluster.iam.permissions_boundary.clone());
     let empty = IamRole { trust: trust.clone(), boundary: boundary.clone(), ..IamRole::default() };
-    let mut all = vec![Iam::CreateRole { trust, boundary, tags: tags::for_iam(&builder.tags(&resource, &[])) }];
+    let path = builder.input.cluster.iam.role_path.clone();
+    let mut all = vec![Iam::CreateRole { trust, boundary, path, tags: tags::for_iam(&builder.tags(&resource, &[])) }];
     all.extend(edits(builder, cluster, &resource, &empty));
     let details = [name.clone()].into_iter().chain(all.iter().filter_map(line)).collect();
     builder.add(Action { details, ..create(resource, calls(&name, all), after) });
@@ -234,7 +235,8 @@ fn fill_profile(builder: &mut Builder<'_>, role: Role) {
     let (resource, name) = (ResourceId::InstanceProfile(role), name(builder, role));
     let after = vec![create_id(&ResourceId::IamRole(role))];
     let Some(have) = builder.found.profiles.get(&resource).and_then(|twins| twins.first()) else {
-        let edits = [Iam::CreateProfile { tags: tags::for_iam(&builder.tags(&resource, &[])) }, Iam::AddRole];
+        let path = builder.input.cluster.iam.role_path.clone();
+        let edits = [Iam::CreateProfile { path, tags: tags::for_iam(&builder.tags(&resource, &[])) }, Iam::AddRole];
         return builder.add(create(resource, calls(&name, edits), after));
     };
     if have.role.as_ref() != Some(&name) {
@@ -285,4 +287,14 @@ pub fn deletion(resource: &ResourceId, found: &Found<'_>) -> Vec<Call> {
         calls(&role.name, policies.chain([Iam::DeleteRole]))
     });
     profiles.chain(roles).collect()
+}
+
+/// IAM cannot move a role, and tokens name a role with its path.
+pub(super) fn refuse_other_path(builder: &mut Builder<'_>) {
+    let state = builder.input.recorded;
+    let [was, is] = [&state.model, builder.input.cluster].map(crate::desired::roles::path);
+    if was != is && state.resources.keys().any(|id| matches!(id, ResourceId::IamRole(_) | ResourceId::PodRole(_))) {
+        let what = format!("iam.role_path cannot be changed once the cluster has roles: {was} -> {is}");
+        builder.error_at("iam.role_path", what, "revert it, or create another cluster");
+    }
 }

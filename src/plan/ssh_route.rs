@@ -12,7 +12,11 @@ pub(super) fn check(builder: &mut Builder<'_>) {
     let is_closed = cluster.network.topology != Topology::Public && cluster.network.existing.is_none();
     // The owner of a private API needs such a route anyway.
     let has_private_api = cluster.api.load_balancer != Some(Scheme::Public) && !cluster.has_public_control_plane();
-    let expects_vpn = cluster.ssh.access.iter().any(|range| is_private(range) || (has_private_api && range.prefix_len() == 0));
+    let expects_vpn = cluster
+        .ssh
+        .access
+        .iter()
+        .any(|clients| clients.range().as_ref().is_none_or(is_private) || (has_private_api && clients.is_everybody()));
     let has_way = has_ssh_proxy(cluster) || expects_vpn;
     if cluster.network.topology != Topology::Public && !has_way && builder.input.previous.is_some_and(has_ssh_proxy) {
         let text = "this private cluster is left with neither a bastion nor ssh.proxy_command, so kubewright needs a route into \

@@ -10,10 +10,10 @@ use crate::cluster::{Cluster, KubernetesVersion, Packages, Role};
 
 /// Folder of the per-minor repository below a mirror, as the community lays it out.
 pub(crate) fn repository(cluster: &Cluster, mirror: Option<&str>) -> String {
-    folder(cluster.kubernetes.minor, mirror, "deb")
+    locate_repository(cluster.kubernetes.minor, mirror, "deb")
 }
 
-fn folder(minor: u32, mirror: Option<&str>, family: &str) -> String {
+pub fn locate_repository(minor: u32, mirror: Option<&str>, family: &str) -> String {
     let root = mirror.unwrap_or("https://pkgs.k8s.io").trim_end_matches('/');
     format!("{root}/core:/stable:/v1.{minor}/{family}/")
 }
@@ -52,7 +52,7 @@ pub(super) fn add_repository_values(cluster: &Cluster, programs: &[&str], own: V
         "conntrack": cluster.kubernetes.minor <= LAST_WITH_CONNTRACK,
         "programs": programs,
         "repository": repository(cluster, mirror),
-        "rpm_repository": folder(cluster.kubernetes.minor, mirror, "rpm"),
+        "rpm_repository": locate_repository(cluster.kubernetes.minor, mirror, "rpm"),
         "newest_minor": NEWEST_MINOR,
         "source": apt_source(cluster, mirror),
         "key_file": APT_KEY,

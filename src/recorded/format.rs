@@ -23,7 +23,16 @@ struct Addition {
 }
 
 /// In the order of their formats. `tests/architecture/stored.txt` lists every stored field, and requires a row here for a new one.
-const ADDITIONS: &[Addition] = &[];
+const ADDITIONS: &[Addition] = &[
+    Addition { format: 3, release: "0.3.0", feature: "iam.role_path", is_used: |_, model| model.iam.role_path.is_some() },
+    Addition {
+        format: 3,
+        release: "0.3.0",
+        feature: "iam.issuer_url",
+        is_used: |_, model| model.iam.issuer.as_ref().is_some_and(|issuer| issuer.is_private()),
+    },
+    Addition { format: 3, release: "0.3.0", feature: "an id under `access`", is_used: |_, model| model.names_clients_by_id() },
+];
 
 /// The newest format that this release reads.
 pub const NEWEST_FORMAT: u64 = match ADDITIONS.last() {

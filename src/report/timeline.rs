@@ -99,7 +99,7 @@ impl Timeline {
                 }
             }
             Event::ActionUntouched(action) => self.end(action, Ended::Unfinished, at),
-            Event::Phase(_) | Event::Note(_) => {}
+            Event::Planned(_) | Event::Phase(_) | Event::Note(_) => {}
         }
     }
 

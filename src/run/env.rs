@@ -55,6 +55,7 @@ pub struct Env {
     /// Makes the SSH side of a run; it reads console output through the account.
     pub make_nodes: MakeNodes,
     pub resolver: Arc<dyn Resolver>,
+    pub web: Arc<dyn super::web::Web>,
     pub clock: Arc<dyn Clock>,
     pub ids: Arc<dyn Ids>,
     /// `user@host`

@@ -17,6 +17,7 @@ pub(crate) mod outdated;
 mod resolver;
 mod stamp;
 pub(crate) mod unfinished;
+pub mod web;
 
 pub(crate) use env::same_account;
 pub use env::{CloudConsoles, Connect, Env, LockOptions, MakeNodes};

@@ -24,12 +24,13 @@ use super::public_key;
 use super::read::{List, Map};
 use super::typed::place;
 use super::values::machine::{KeyText, PathText, TagKey, TagValue};
-use super::values::net::{AnyCidr, Zone};
+use super::values::net::Zone;
 use super::values::words::{Reach, Source};
 use crate::cluster::serving::can_sign_kubelets;
 use crate::cluster::{
-    Api, Aws, Cluster, Components, Existing, InstanceGroup, Ipv6Ranges, Launch, Machines, Nat, Network, NodeSettings, Packages,
-    Platform, ProxyCommand, Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy, Volume,
+    Api, Aws, Clients, Cluster, Components, Existing, InstanceGroup, Ipv6Ranges, Launch, Machines, Nat, Network, NodeSettings,
+    Packages, Platform, ProxyCommand, Role, RollingUpdate, Scaling, Ssh, SshAddress, SshAuth, Topology, Tuning, UpgradeBy,
+    Volume,
 };
 
 /// What a spec is read in.
@@ -245,8 +246,8 @@ fn sorted<T, V: Clone + Ord>(list: &Option<At<List<T>>>, inner: impl Fn(&T) -> &
     all.into_iter().cloned().collect()
 }
 
-fn cidrs(list: &Option<At<List<AnyCidr>>>) -> Option<Vec<ipnet::IpNet>> {
-    Some(list.as_ref()?.value.values().map(|cidr| cidr.0).collect())
+fn cidrs(list: &Option<At<List<Clients>>>) -> Option<Vec<Clients>> {
+    Some(list.as_ref()?.value.values().cloned().collect())
 }
 
 fn tags(map: &Option<At<Map<TagKey, TagValue>>>) -> Option<BTreeMap<String, String>> {

@@ -44,11 +44,11 @@ use super::values::images::{FeatureImage, ImageName, ImageRepository};
 use super::values::kube::{Days, LabelKey, LabelValue, Period};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
-use super::values::net::{AnyCidr, Cidr, MirrorUrl, Region, Zone};
+use super::values::net::{Cidr, MirrorUrl, Region, Zone};
 use super::values::words::{Reach, SchemaVersion, Source};
 use crate::cluster::{
-    Amount, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, Scheme, SshAddress,
-    Taint, UpgradeBy,
+    Amount, Clients, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, Scheme,
+    SshAddress, Taint, UpgradeBy,
 };
 use crate::cluster::{Gpu, Runtime};
 
@@ -199,8 +199,8 @@ table! {
         loopback: bool = default(false) on Hosts;
         /// The address of `endpoint` is a virtual IP, which keepalived keeps on a control-plane node that is ready.
         virtual_ip: bool = default(false) on Hosts;
-        /// CIDRs that may reach the API (tcp 6443). Empty: nobody outside the cluster.
-        access: List<AnyCidr> = default([]) on Ec2;
+        /// CIDRs, prefix lists and security groups that may reach the API (tcp 6443). Empty: nobody outside the cluster.
+        access: List<Clients> = default([]) on Ec2;
         /// A Network Load Balancer (NLB) in front of the control-plane nodes, internet-facing or internal.
         load_balancer: Scheme = optional on Ec2;
         /// The load balancer only opens a connection to check a node, instead of calling `/readyz` by HTTPS.
@@ -223,8 +223,8 @@ table! {
         agent: bool = optional;
         /// Extra public keys that may log in as the login user, each as one OpenSSH line.
         authorized_keys: List<AuthorizedKey> = default([]);
-        /// CIDRs that may reach SSH, or the bastion if there is one. Empty: nobody.
-        access: List<AnyCidr> = default([]) on Ec2;
+        /// CIDRs, prefix lists and security groups that may reach SSH, or the bastion if there is one. Empty: nobody.
+        access: List<Clients> = default([]) on Ec2;
         /// Which address of a machine is used. Default: that of the topology.
         address: SshAddress = optional on Ec2;
         /// How host keys are verified: from the instance's console output, or by trusting the first one seen.
@@ -237,8 +237,8 @@ table! {
 table! {
     /// Services of type NodePort.
     NodePortKeys {
-        /// CIDRs that may reach ports 30000 to 32767 of nodes. Empty: nobody.
-        access: List<AnyCidr> = default([]);
+        /// CIDRs, prefix lists and security groups that may reach ports 30000 to 32767 of nodes. Empty: nobody.
+        access: List<Clients> = default([]);
     }
 }
 

@@ -95,11 +95,42 @@ fn the_index_has_every_page() {
     none(missing.collect(), "docs/README.md has a line for each page");
 }
 
-/// The test of the example types the commands of its header.
 #[test]
 fn the_production_guide_has_the_commands_of_its_example() {
     let (guide, spec) = (read("docs/production.md"), read("clusters/production.toml"));
     let commands: Vec<&str> = spec.lines().filter_map(|line| line.strip_prefix("#   ")?.split("  ").next()).collect();
     assert!(!commands.is_empty());
     none(commands.into_iter().filter(|line| !guide.contains(line)).map(Into::into).collect(), "docs/production.md lacks");
+}
+
+/// `KUBEWRIGHT_WRITE=1` writes the rows of the registries.
+#[test]
+fn the_page_for_firewalls_has_every_pinned_registry_and_every_server_of_a_download() {
+    const PAGE: &str = "docs/egress.md";
+    const HEAD: &str = "| registry | images |\n| --- | --- |\n";
+    let (pins, page) = (read("src/cluster/pins.rs"), read(PAGE));
+    let mut registries = std::collections::BTreeMap::<&str, std::collections::BTreeSet<&str>>::new();
+    let parts = Vec::from_iter(pins.split('"'));
+    let texts = parts.chunks_exact(2).filter(|pair| !pair[0].ends_with('(') && !pair[1].contains(' ')).map(|pair| pair[1]);
+    for (host, image) in texts.filter_map(|text| text.split_once('/')) {
+        registries.entry(host).or_default().extend(image.split(['/', ':']).next());
+    }
+    let rows = String::from_iter(
+        registries.into_iter().map(|(host, images)| format!("| `{host}` | {} |\n", Vec::from_iter(images).join(", "))),
+    );
+    let (above, rest) = page.split_once(HEAD).unwrap();
+    let wanted = format!("{above}{HEAD}{rows}\n{}", rest.split_once("\n\n").unwrap().1);
+    if std::env::var_os("KUBEWRIGHT_WRITE").is_some() {
+        std::fs::write(PAGE, &wanted).unwrap();
+    }
+    assert_eq!(read(PAGE), wanted);
+    for source in ["src/recipe/runtime", "src/recipe/packages.rs", "src/cluster/releases.rs", "src/desired/addons"]
+        .into_iter()
+        .flat_map(crate::code::sources)
+    {
+        let shipped = source.text.split("#[cfg(test)]").next().unwrap();
+        for host in shipped.split("\"https://").skip(1).filter_map(|rest| rest.split(['/', '"', '{']).next()) {
+            assert!(page.contains(host), "{PAGE} lacks {host}");
+        }
+    }
 }

@@ -11,7 +11,6 @@ const LONG: &[(&str, &str)] = &[
     ("src/rolling/control.rs", "one decision, whose rules are read in their order"),
     ("src/spec/file.rs", "one list, a line for every key of a spec"),
     ("lab/src/components/catalogue.rs", "one list, an entry for every Go module"),
-    ("src/cloud/calls.rs", "one list, a line for every AWS action"),
     ("src/apply/tests.rs", "one rig, and the faults that it goes through"),
     ("src/bootstrap/hostile.rs", "one list of hostile strings, and every script that they go through"),
     ("src/bootstrap/run.rs", "how each kind of step is carried out"),

@@ -70,7 +70,7 @@ async fn life_of_role(script: &mut Script<'_>, image: &Image) {
         |service: &str| document(json!({"Effect": "Allow", "Principal": {"Service": service}, "Action": "sts:AssumeRole"}));
     let creation = vec![
         Iam::TagRole(team()),
-        Iam::CreateRole { trust: trust("eks.amazonaws.com"), boundary: Some(MANAGED.into()), tags: tags.clone() },
+        Iam::CreateRole { path: None, trust: trust("eks.amazonaws.com"), boundary: Some(MANAGED.into()), tags: tags.clone() },
         Iam::SetTrust(trust("ec2.amazonaws.com")),
         Iam::SetBoundary("arn:aws:iam::aws:policy/ReadOnlyAccess".into()),
         Iam::PutPolicy(document(json!({"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}))),
@@ -78,7 +78,7 @@ async fn life_of_role(script: &mut Script<'_>, image: &Image) {
         Iam::TagRole(team()),
         Iam::UntagRole(vec!["team".into()]),
         Iam::AddRole,
-        Iam::CreateProfile { tags },
+        Iam::CreateProfile { tags, path: None },
         Iam::AddRole,
         Iam::TagProfile(team()),
         Iam::UntagProfile(vec!["team".into()]),

@@ -171,7 +171,7 @@ pub fn deploy_stack(cluster: &mut Cluster<'_>) {
     use_keys(cluster, &keys);
 }
 
-fn use_keys(cluster: &mut Cluster<'_>, keys: &serde_json::Value) {
+pub fn use_keys(cluster: &mut Cluster<'_>, keys: &serde_json::Value) {
     cluster.env = vec![
         ("KUBEWRIGHT_LAB_KEYS".into(), "keep".into()),
         ("AWS_ACCESS_KEY_ID".into(), keys["access_key_id"].as_str().unwrap().into()),

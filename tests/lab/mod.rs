@@ -42,6 +42,7 @@ mod patch;
 mod permissions;
 mod pipelines;
 mod pod_roles;
+mod prepared_account;
 mod private;
 mod probe;
 mod production;
@@ -49,6 +50,7 @@ mod race;
 pub mod rack;
 mod recovery;
 mod repair;
+mod restricted;
 mod rolling;
 mod rpm;
 mod rules;
@@ -105,6 +107,8 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::a_run_that_is_ended_anywhere_is_gone_on_with", crash::ended),
     ("the_policy_is_enough_and_every_action_of_it_is_named", permissions::policy),
     ("iam::the_exported_policies_are_enough_for_the_first_cluster_and_no_more", permissions::first_cluster),
+    ("iam::the_stack_of_the_production_guide_is_valid_and_admits_only_its_people", prepared_account::is_judged),
+    ("iam::the_restricted_example_runs_under_the_rules_of_its_company", restricted::under_its_rules),
     ("iam::a_credential_process_runs_once_for_a_command", credentials::process_runs_once),
     ("iam::a_session_of_aws_login_is_used_or_asked_for", credentials::login_session),
     ("iam::an_untrusted_certificate_names_the_ca_bundle", credentials::untrusted_ca),
@@ -113,7 +117,7 @@ const TESTS: &[(&str, Test)] = &[
 /// Many minutes on real Kubernetes: `./test real`.
 const REAL: &[(&str, Test)] = &[
     ("the_first_cluster_of_the_readme_works_as_typed", defaults::first_cluster),
-    ("the_production_example_works_as_its_header_says", production::live),
+    ("the_production_guide_works_as_typed", production::live),
     ("the_first_cluster_gains_spot_a_login_and_an_ingress_by_edits", defaults::grown_cluster),
     ("an_ingress_gets_an_alb_and_a_name_and_the_delete_leaves_neither", ingress::with_pod_roles),
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),

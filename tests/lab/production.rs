@@ -1,22 +1,20 @@
-//! `clusters/production.toml`, through the steps of its own header, under the exported policies.
+//! `clusters/production.toml`, by the commands of its guide, under the exported policies.
 
 use std::fs;
 use std::time::Duration;
 
-use kubewright::spec::{Assignment, assign};
-
 use crate::lab::account::account;
-use crate::lab::defaults::{add_colleague, deploy_stack, list_differences, provide_default_minor, type_line};
+use crate::lab::defaults::{add_colleague, list_differences, provide_default_minor, type_line};
 use crate::lab::minors::Restored;
-use crate::lab::pod_roles::{buckets, remove_buckets};
+use crate::lab::prepared_account::type_preparation;
 use crate::lab::scaling::{aws, plane};
 use crate::support::cluster::{Cluster, Done};
 use crate::support::lab::{Lab, until};
 
-const SPEC: &str = include_str!("../../clusters/production.toml");
+const DEVELOPER: &str = "[[login.iam]]\narn = 'arn:aws:iam::123456789012:user/bob'\ngroups = ['developers']\n";
 const GUIDE: &str = include_str!("../../docs/production.md");
-const STATE: &str = "--state s3://kubewright-lab";
-/// Besides the lab's mirrors and settings, and the names of two logins.
+const STATE: &str = "--state s3://acme-state";
+/// Besides the lab's mirrors and settings.
 const DIFFERENCES: [&str; 2] = ["features.cluster_autoscaler=false", "instance_group.nodes.scale.min=1"];
 /// The lab has no GitHub, and a file in the machine's bundle takes the place of a download.
 const MIRROR_OF_CRDS: &str = r#"
@@ -34,20 +32,15 @@ pub fn live(lab: &Lab) {
     let _restored = Restored(lab);
     let version = provide_default_minor(lab);
     let mut cluster = Cluster::real(lab, "prod", true);
-    write_spec(&cluster, version);
+    let mut edits = list_differences(lab, version);
+    edits.extend(DIFFERENCES.map(String::from));
+    let create = type_preparation(&mut cluster, &edits);
+    fs::write(cluster.path("prod.toml"), fs::read_to_string(cluster.path("prod.toml")).unwrap() + MIRROR_OF_CRDS + DEVELOPER)
+        .unwrap();
     let list_resources = || account(lab).without("iam-user").without("iam-policy");
     let before = list_resources();
-    buckets(lab);
-
-    assert!(SPEC.contains("#   aws iam enable-outbound-web-identity-federation\n"));
-    // The lab's account begins with it enabled.
-    aws(lab, &["iam", "disable-outbound-web-identity-federation"]);
-    aws(lab, &["iam", "enable-outbound-web-identity-federation"]);
-    fs::write(cluster.path("iam.json"), type_from_header(&cluster, "export iam-policy", &["--user", "alice"]).out).unwrap();
-    deploy_stack(&mut cluster);
-    type_from_header(&cluster, "create cluster", &[]).says(&["Nothing was changed"]);
-    type_from_header(&cluster, "create cluster", &["--yes"]).says(&["4 of 4 nodes joined"]);
-    type_from_header(&cluster, "export kubeconfig", &[]);
+    type_line(&cluster, create, &[]).expect(0).says(&["4 of 4 nodes joined"]);
+    type_line(&cluster, GUIDE.lines().find(|line| line.starts_with("kubewright export kubeconfig")).unwrap(), &[]).expect(0);
     fs::copy(cluster.path("team.yaml"), cluster.path("kubeconfig")).unwrap();
     run(&cluster, "validate --wait 15m");
 
@@ -59,7 +52,7 @@ pub fn live(lab: &Lab) {
     assert_developer_may_only_edit_apps(&cluster);
     plane(lab).sh("systemctl start kubewright-snapshot || { journalctl -u kubewright-snapshot >&2; false; }");
     run(&cluster, "etcd list").says(&["on schedule"]);
-    run(&cluster, "update -f clusters/production.toml --detailed-exitcode");
+    run(&cluster, "update -f prod.toml --detailed-exitcode");
 
     let delete = format!("delete cluster {} --volumes --purge --yes", cluster.name);
     type_line(&cluster, &format!("kubewright {delete} {STATE}"), &[]).expect(6).says(&["prevent_destroy"]);
@@ -67,23 +60,8 @@ pub fn live(lab: &Lab) {
     let deleted = run(&cluster, &delete);
     deleted.says(&["of PVC apps/data", "of external-dns", "0 remain"]);
     assert!(!deleted.out.contains("in the way"), "{}", deleted.out);
-    remove_buckets(lab);
     list_resources().assert_same_as(&before);
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
-}
-
-fn write_spec(cluster: &Cluster<'_>, version: &str) {
-    let text = SPEC.replace("role/platform", "user/alice").replace("role/developers", "user/bob") + MIRROR_OF_CRDS;
-    let differences = list_differences(cluster.lab, version);
-    let edits = differences.iter().map(String::as_str).chain(DIFFERENCES).map(|edit| Assignment::set(edit).unwrap());
-    fs::create_dir(cluster.path("clusters")).unwrap();
-    fs::write(cluster.path("clusters/production.toml"), assign(text.as_bytes(), &Vec::from_iter(edits)).unwrap().0).unwrap();
-}
-
-fn type_from_header(cluster: &Cluster<'_>, command: &str, more: &[&str]) -> Done {
-    let mut lines = SPEC.lines().filter_map(|line| line.strip_prefix("#   ")?.split("  ").next());
-    let line = lines.find(|line| line.starts_with(&format!("kubewright {command}"))).expect("a line of the header");
-    type_line(cluster, &line.replace("--state s3://BUCKET", STATE), more).expect(0)
 }
 
 fn run(cluster: &Cluster<'_>, command: &str) -> Done {
@@ -100,7 +78,7 @@ fn try_restore(cluster: &Cluster<'_>) {
     let block = GUIDE.split_once("Try a restore").unwrap().1.split("```").nth(1).unwrap();
     let mut id = String::new();
     for line in block.trim().lines() {
-        let command = line.split('#').next().unwrap().replace("--state s3://BUCKET", STATE).replace("ID", &id);
+        let command = line.split('#').next().unwrap().replace("ID", &id);
         let done = type_line(cluster, &command, &[]);
         if line.ends_with("# NotFound") {
             done.expect(1).says(&["NotFound"]);
@@ -140,12 +118,13 @@ fn assert_controllers_cannot_reach_the_control_plane(cluster: &Cluster<'_>) {
 /// The page is a key of an etcd whose data are on a PVC.
 fn assert_page_is_served(cluster: &Cluster<'_>, version: &str) {
     let etcd = kubewright::cluster::policy(version.parse().unwrap()).etcd;
-    fs::write(cluster.path("page.yaml"), include_str!("page.yaml").replace("3.6.5-0", etcd)).unwrap();
+    fs::write(cluster.path("page.yaml"), include_str!("page.yaml").replace("3.6.5-0", etcd).replace("apps.k8s", "apps.prod.k8s"))
+        .unwrap();
     kubectl(cluster, "apply --namespace apps -f page.yaml");
     for (verb, request, answer) in
         [("put", r#"{"key": "b3JkZXI=", "value": "cGFpZA=="}"#, "revision"), ("range", r#"{"key": "b3JkZXI="}"#, "cGFpZA==")]
     {
-        let url = format!("http://web.apps.k8s.example.com/v3/kv/{verb}");
+        let url = format!("http://web.apps.prod.k8s.example.com/v3/kv/{verb}");
         until("the Ingress answers under its name", Duration::from_secs(900), || {
             std::thread::sleep(Duration::from_secs(5));
             Done::of(cluster.lab.exec(&["curl", "-sm5", "--noproxy", "*", "-d", request, &url])).out.contains(answer)

@@ -12,6 +12,7 @@ use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::cloud::CloudError;
 use kubewright::cost::Item;
+use kubewright::run::web::Web;
 use kubewright::run::{Env, OperationError};
 use kubewright::secret::Secret;
 use kubewright::store::Location;
@@ -22,9 +23,29 @@ pub struct Desk {
     pub world: World,
     pub variables: BTreeMap<&'static str, &'static str>,
     pub address: Option<Ipv4Addr>,
+    /// Files on the web, by URL. Without any, the web does not answer.
+    pub published: BTreeMap<String, String>,
     pub may_read_prices: bool,
     /// How often prices were asked for.
     pub price_calls: AtomicUsize,
+}
+
+struct Published(Option<Ipv4Addr>, BTreeMap<String, String>);
+
+#[async_trait]
+impl Web for Published {
+    async fn get(&self, url: &str) -> Result<Option<String>, String> {
+        if self.1.is_empty() { Err("no answer".into()) } else { Ok(self.1.get(url).cloned()) }
+    }
+
+    async fn find_public_address(&self) -> Result<Ipv4Addr, String> {
+        self.0.ok_or("no answer".into())
+    }
+
+    /// Tests publish gpg's listing in place of a key, because time does not wait for a process.
+    async fn describe_key(&self, listing: &str) -> Result<String, String> {
+        Ok(listing.into())
+    }
 }
 
 impl Desk {
@@ -34,6 +55,7 @@ impl Desk {
             world: World::new(),
             variables,
             address: "198.51.100.7".parse().ok(),
+            published: BTreeMap::new(),
             may_read_prices: true,
             price_calls: 0.into(),
         }
@@ -54,7 +76,7 @@ impl Desk {
 #[async_trait]
 impl Outside for Desk {
     async fn env(&self, state: &Location, command: &str) -> Result<Env, OperationError> {
-        self.world.env(state, command).await
+        Ok(Env { web: Arc::new(Published(self.address, self.published.clone())), ..self.world.env(state, command).await? })
     }
 
     fn clock(&self) -> Arc<dyn Clock> {
@@ -67,10 +89,6 @@ impl Outside for Desk {
 
     fn variable(&self, name: &str) -> Option<String> {
         self.variables.get(name).map(ToString::to_string)
-    }
-
-    async fn public_address(&self) -> Result<Ipv4Addr, String> {
-        self.address.ok_or("no answer".into())
     }
 
     async fn request_login_token(&self, region: Option<&str>, audience: &str) -> Result<Option<Secret>, CloudError> {

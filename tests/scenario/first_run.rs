@@ -18,7 +18,7 @@ async fn a_failed_create_names_its_bill_is_reported_and_is_deleted_although_prot
     let (file, mut packed) = (world.home.path().join("a.tar.zst"), String::new());
     let _ = world.enter(&format!("dump --out {}", file.display())).await;
     zstd::Decoder::new(std::fs::File::open(file).unwrap()).unwrap().read_to_string(&mut packed).unwrap();
-    for text in ["InvalidBlockDeviceMapping", env!("CARGO_PKG_VERSION"), "finished create vpc"] {
+    for text in ["InvalidBlockDeviceMapping", env!("CARGO_PKG_VERSION"), "finished create vpc", "\"create vpc\""] {
         assert!(packed.contains(text), "{text}");
     }
     let _ = world.enter("delete cluster demo.k8s.example.com --purge --yes").await.expect(0);
@@ -30,7 +30,7 @@ async fn the_dry_run_warns_if_ssh_access_lacks_this_machine() {
     let desk = Desk::new();
     for (access, warns) in [("192.0.2.0/28", true), ("128.0.0.0/1", false)] {
         let ran = desk.run(&format!("create cluster -f {} --set ssh.access={access}", desk.world.spec(SMALL))).await.expect(0);
-        assert_eq!(flat(&ran.err).contains("ssh.access lacks"), warns, "{ran}");
+        assert_eq!(flat(&ran.out).contains("ssh.access lacks"), warns, "{ran}");
     }
 }
 

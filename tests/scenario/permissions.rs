@@ -129,7 +129,7 @@ async fn policies_that_would_not_be_enough_are_refused() {
 async fn a_first_spec_names_the_boundary_if_the_account_has_it() {
     let desk = Desk::new();
     let _ = desk.run(CREATE).await.expect(0).silent_about("Permissions boundary");
-    desk.world.cloud.add_policy("kubewright-dev-boundary");
+    desk.world.cloud.add_policy("kubewright-dev-boundary", "{}");
     let _ = desk.run(&format!("{CREATE} --yes")).await.expect(0).says(&["+ boundary kubewright-dev-boundary"]);
     assert!(desk.file("dev.toml").unwrap().contains(":policy/kubewright-dev-boundary"));
     let wider = "edit cluster --set iam.node_policies=[\"arn:aws:iam::aws:policy/ReadOnlyAccess\"]";

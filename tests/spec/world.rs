@@ -11,7 +11,7 @@ pub const ED25519: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKC
 pub const MINIMAL: &str = include_str!("../../clusters/minimal.toml");
 pub const PRIVATE: &str = include_str!("../../clusters/private-bastion.toml");
 /// The specs that are shipped.
-pub const EXAMPLES: [(&str, &str); 11] = [
+pub const EXAMPLES: [(&str, &str); 12] = [
     ("company", include_str!("../../clusters/company.toml")),
     ("minimal", MINIMAL),
     ("ha", include_str!("../../clusters/ha.toml")),
@@ -22,6 +22,7 @@ pub const EXAMPLES: [(&str, &str); 11] = [
     ("one-machine", include_str!("../../clusters/one-machine.toml")),
     ("external-etcd", include_str!("../../clusters/external-etcd.toml")),
     ("auto-scaling", include_str!("../../clusters/auto-scaling.toml")),
+    ("restricted", include_str!("../../clusters/restricted.toml")),
     ("production", include_str!("../../clusters/production.toml")),
 ];
 /// One of them with a bundle besides, to make mistakes in.

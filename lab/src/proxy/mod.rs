@@ -12,7 +12,6 @@ mod tokens;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -38,7 +37,7 @@ use tokens::{Match, Tokens};
 pub struct Proxy {
     pub log: Log,
     pub faults: Faults,
-    pub free_plan: AtomicBool,
+    pub limits: tokio::sync::RwLock<serde_json::Value>,
     tokens: Tokens,
     /// moto checks If-Match and writes in two steps: two writers of one key could both win, as never on S3.
     /// A write also closes the old object under its readers.
@@ -62,7 +61,7 @@ impl Proxy {
         Ok(Self {
             log: Log::new(&lab.calls())?,
             faults: Faults::default(),
-            free_plan: AtomicBool::default(),
+            limits: Default::default(),
             tokens: Tokens::default(),
             s3: Default::default(),
         })
@@ -99,12 +98,18 @@ async fn handle(hub: &Arc<Hub>, peer: SocketAddr, request: Request<Incoming>) ->
     let start = Instant::now();
     let (parts, body) = request.into_parts();
     let body = body.collect().await.map_err(|_| Cut)?.to_bytes();
-    if let Some(answer) = outside::answer(&parts, &body, hub.proxy.free_plan.load(Ordering::Relaxed)) {
+    if let Some(answer) = outside::answer(&parts, &body, &*hub.proxy.limits.read().await) {
         return Ok(answer);
     }
     let name = name::name(&parts, &body);
     let mut call = Call { seq: hub.proxy.log.number(), ..Call::new(&name) };
-    let fault = hub.proxy.faults.hit(&name);
+    // Faults and counts of launches mean real ones.
+    let fault = if name.action == "RunInstances" && !name.change {
+        call.action = "DryRun".into();
+        None
+    } else {
+        hub.proxy.faults.hit(&name)
+    };
     call.fault = fault.as_ref().map(Fault::label);
     if fault.as_ref().is_some_and(|fault| fault.mode == Mode::Hang) {
         hub.proxy.log.write(call.clone());

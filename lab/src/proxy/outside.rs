@@ -1,4 +1,5 @@
-//! Stand-ins for services that moto lacks: checkip.amazonaws.com, the account's plan, and the Price List Query API with a few prices of us-east-1.
+//! Stand-ins for services that moto lacks: checkip.amazonaws.com, the account's plan, Service Quotas, VPC Block Public Access,
+//! and the Price List Query API with a few prices of us-east-1.
 //!
 //! They are not calls to the account, so they are neither logged nor given faults.
 
@@ -12,7 +13,8 @@ use crate::hub::OPERATOR;
 pub const CHECKIP: &str = "/-/checkip";
 
 /// Service, a filter that the product needs, usage type, USD.
-const PRICES: [(&str, &str, &str, &str); 9] = [
+const PRICES: [(&str, &str, &str, &str); 10] = [
+    ("AmazonEC2", "m5.large", "BoxUsage:m5.large", "0.096"),
     ("AmazonEC2", "t3.micro", "BoxUsage:t3.micro", "0.0104"),
     ("AmazonEC2", "t3.small", "BoxUsage:t3.small", "0.0208"),
     ("AmazonEC2", "t3.medium", "BoxUsage:t3.medium", "0.0416"),
@@ -24,13 +26,34 @@ const PRICES: [(&str, &str, &str, &str); 9] = [
     ("AWSELB", "Load Balancer-Network", "LoadBalancerUsage", "0.0225"),
 ];
 
-pub fn answer(parts: &Parts, body: &[u8], free_plan: bool) -> Option<Answer> {
+pub fn answer(parts: &Parts, body: &[u8], limits: &Value) -> Option<Answer> {
     if parts.uri.path() == CHECKIP {
         return Some(http::answer(StatusCode::OK, "text/plain", format!("{OPERATOR}\n")));
     }
+    const BLOCK: &str = "DescribeVpcBlockPublicAccessOptions";
+    if body.starts_with(format!("Action={BLOCK}").as_bytes()) {
+        let mode = format!(
+            "<internetGatewayBlockMode>{}</internetGatewayBlockMode>",
+            limits["block_public_access"].as_str().unwrap_or("off")
+        );
+        let text =
+            format!("<{BLOCK}Response><vpcBlockPublicAccessOptions>{mode}</vpcBlockPublicAccessOptions></{BLOCK}Response>");
+        return Some(http::answer(StatusCode::OK, "text/xml", text));
+    }
     let target = parts.headers.get("x-amz-target")?;
+    if target == "ServiceQuotasV20190624.GetServiceQuota" {
+        let key = match serde_json::from_slice::<Value>(body).ok()?["QuotaCode"].as_str()? {
+            "L-1216C47A" => "vcpus",
+            "L-34B43A08" => "spot_vcpus",
+            "L-0263D0A3" => "elastic_ips",
+            "L-F678F1CE" => "vpcs",
+            _ => "",
+        };
+        let quota = json!({"Quota": {"Value": limits[key].as_f64().unwrap_or(100_000.0)}});
+        return Some(http::answer(StatusCode::OK, "application/x-amz-json-1.1", quota.to_string()));
+    }
     if target == "AWSFreeTierService.GetAccountPlanState" {
-        let plan = if free_plan { "FREE" } else { "PAID" };
+        let plan = if limits["free_plan"] == true { "FREE" } else { "PAID" };
         let state = json!({"accountId": "123456789012", "accountPlanType": plan, "accountPlanStatus": "ACTIVE"});
         return Some(http::answer(StatusCode::OK, "application/x-amz-json-1.0", state.to_string()));
     }

@@ -23,6 +23,12 @@ pub enum ImportCommand {
         /// Let SSH go through Session Manager, instead of a bastion
         #[arg(long, conflicts_with = "bastion")]
         tunnel: bool,
+        /// A public bucket for the issuer of IAM roles for pods
+        #[arg(long, value_name = "S3_URL")]
+        discovery_store: Option<String>,
+        /// Give this service account an IAM role with the workers' policies; may be repeated
+        #[arg(long, value_name = "NAMESPACE/NAME", requires = "discovery_store", value_parser = parse_service_account)]
+        service_account: Vec<String>,
     },
     Kubeadm(ImportKubeadmArgs),
 }
@@ -195,6 +201,21 @@ pub struct IamPolicyArgs {
     /// Allow only that, and what `repair --yes` needs
     #[arg(long, conflicts_with = "read_only")]
     pub repair: bool,
+    /// With --read-only: deny the cluster's keys and snapshots, for the plan of a pull request
+    #[arg(long, requires = "read_only")]
+    pub without_keys: bool,
+    /// Also create the buckets of state and issuer, and roles for operators and `repair`
+    #[arg(long, conflicts_with_all = ["read_only", "repair", "out"])]
+    pub prepare_account: bool,
+    /// Also create the roles with which this repository's GitHub Actions plan and apply
+    #[arg(long, value_name = "OWNER/REPO", requires = "prepare_account", value_parser = parse_repository)]
+    pub github: Option<String>,
+    /// What the account has already, so that the stack leaves it alone
+    #[arg(long, value_enum, value_name = "WHAT", value_delimiter = ',', requires = "prepare_account")]
+    pub existing: Vec<StackPart>,
+    /// Print instead what the role of your own instance_profile needs, for each kind of machine
+    #[arg(long, conflicts_with_all = ["read_only", "repair", "out", "prepare_account", "user", "role"])]
+    pub machines: bool,
     /// Pack the policies into as few as IAM's size limit allows; --user and --role imply it
     #[arg(long)]
     pub pack: bool,
@@ -218,6 +239,19 @@ fn hide_spec_flag(arg: Arg) -> Arg {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum StackPart {
+    StateBucket,
+    IssuerBucket,
+    GithubProvider,
+}
+
+fn parse_repository(text: &str) -> Result<String, &'static str> {
+    let is_name = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c));
+    let is_valid = text.split_once('/').is_some_and(|(owner, name)| is_name(owner) && is_name(name));
+    is_valid.then(|| text.to_owned()).ok_or("give one repository, such as acme/clusters")
+}
+
 fn iam_name(text: &str) -> Result<String, &'static str> {
     let is_valid = (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "+=,.@_-".contains(c));
     is_valid.then(|| text.to_owned()).ok_or("give the name, not the ARN: up to 64 letters, digits and +=,.@_-")
@@ -226,4 +260,8 @@ fn iam_name(text: &str) -> Result<String, &'static str> {
 fn role_arn(text: &str) -> Result<String, &'static str> {
     let is_valid = text.starts_with("arn:") && text.contains(":role/") && !text.contains(['*', '?']);
     is_valid.then(|| text.to_owned()).ok_or("give the ARN of one role, such as arn:aws:iam::111122223333:role/nodes")
+}
+
+fn parse_service_account(text: &str) -> Result<String, &'static str> {
+    text.contains('/').then(|| text.to_owned()).ok_or("give it with its namespace, such as default/app")
 }

@@ -5,6 +5,9 @@ use clap::{ArgMatches, Args, ValueEnum};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Instead of a spec file")]
 pub struct SpecFlags {
+    /// Write the recommended production spec, for your account, hosted zone and address
+    #[arg(long)]
+    pub production: bool,
     /// Availability zones, which also give the region. Default: the first of the configured region
     #[arg(long, value_name = "ZONE", value_delimiter = ',')]
     pub zones: Vec<String>,
@@ -150,6 +153,8 @@ const OF_OTHER_TOOLS: &[(&str, &str)] = &[
         "--api-ssl-certificate --api-public-name --master-public-name",
         "--set api.sans=NAME adds a name to the API's own certificate",
     ),
+    ("--tags", "use --cloud-labels KEY=VALUE"),
+    ("doctor preflight", "a dry run checks the account, and `kubewright validate` checks a cluster"),
     ("--channel", "there are no channels; use --kubernetes-version and --image"),
     ("--ipv6", "there are no IPv6-only clusters; for dual-stack use --set network.ipv6.pods=CIDR"),
     ("--node-tenancy --control-plane-tenancy --master-tenancy --instance-manager", "instances have no such option"),

@@ -204,11 +204,6 @@ async fn dry_run(
         session.say("Nothing was changed.");
         return Ok(exit::REFUSED);
     }
-    if prepared.is_new
-        && let Some(warning) = crate::cli::access::warn_if_shut_out(session, &prepared.cluster).await
-    {
-        session.say(&format!("warning: {warning}"));
-    }
     let pipe = request.spec.as_ref().filter(|spec| is_pipe(&spec.file)).map(|_| Path::new("-"));
     let remark = pipe.map(|_| "with the same spec on standard input");
     if let Some(file) = &args.plan_out {
@@ -247,6 +242,9 @@ pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
         whole: session.is_verbose(),
     };
     let mut page = view.page(session.ui.width());
+    for line in crate::plan::checks::summarize(&prepared.plan.checks, session.is_verbose()) {
+        page.flow(0, 2, vec![line.into()]);
+    }
     if prepared.plan.is_empty() && prepared.new_revision && !prepared.is_new {
         let keys = if prepared.changed.is_empty() { "its text".to_owned() } else { prepared.changed.join(", ") };
         let text = format!("The spec differs from the stored one in {keys}; it becomes revision {}.", prepared.plan.revision);

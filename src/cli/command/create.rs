@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::args::{ApplyArgs, CreateArgs, Dns, Output, SpecFlags};
 use crate::cli::command::change;
 use crate::cli::output_file::OutputFile;
+use crate::cli::production;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::{self, OwnFiles, WithAnyKey};
 use crate::cli::ssh_key::{self, GENERATED, Key};
@@ -47,7 +48,14 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     mean_spec("ZONE");
     let found = find(session, &env, &name, &args.flags, key).await?;
     mean_spec(&found.zones.join(","));
-    let bytes = write_spec(session, &name, &args, found).map_err(Refusal::Usage)?;
+    let bytes = if args.flags.production {
+        let region = found.zones.first().map(|zone| starter::region(zone).to_owned());
+        let (_, account) = env.account_in(region).await.map_err(crate::run::OperationError::from)?;
+        production::write_spec(&name, &args.flags, found, &account).and_then(|spec| Ok(assign(&spec, &args.set.edits())?.0))
+    } else {
+        write_spec(session, &name, &args, found)
+    };
+    let bytes = bytes.map_err(Refusal::Usage)?;
     let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
     let ca_dir = args.ca_dir.as_deref().map(std::path::Path::display);
@@ -56,7 +64,11 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
             Output::Json => session.show(&serde_json::json!({ "cluster": name, "spec": text }), || session.ui.page())?,
             _ => session.ui.data(&text),
         }
-        let command = Suggest::CreateCluster.unnamed().option("-f", "FILE").each("--ca-dir", ca_dir);
+        let command = if args.flags.production {
+            Suggest::ExportIamPolicy.unnamed().option("-f", "FILE").flag("--prepare-account")
+        } else {
+            Suggest::CreateCluster.unnamed().option("-f", "FILE").each("--ca-dir", ca_dir)
+        };
         session.next("Save this TOML to a file. Then:", &command, None);
         return Ok(exit::DONE);
     }
@@ -133,12 +145,18 @@ async fn key(session: &Session<'_>, args: &CreateArgs, scratch: &Path) -> Result
 async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, key: Key) -> Result<Found, Refusal> {
     let mut zones = if flags.zones.is_empty() { flags.control_plane_zones.clone() } else { flags.zones.clone() };
     let account_plan = discover::account_plan(env, zones.first().map(|zone| starter::region(zone))).await;
-    let machine_type = account_plan.machine_type();
-    if account_plan == AccountPlan::Free {
+    let machine_type = if flags.production { production::MACHINE_TYPE } else { account_plan.machine_type() };
+    if account_plan == AccountPlan::Free && !flags.production {
         session.say(&format!("Default machine type: {machine_type}, since the account is on AWS's free plan."));
     }
     if zones.is_empty() {
-        zones = discover::zones(env, if flags.control_plane_count > Some(1) { 3 } else { 1 }, machine_type).await?;
+        zones = discover::zones(env, if flags.production || flags.control_plane_count > Some(1) { 3 } else { 1 }, machine_type)
+            .await?;
+        if zones.is_empty() {
+            return Err(Refusal::Usage(format!(
+                "no zone of the configured region offers {machine_type}; name your zones with --zones"
+            )));
+        }
         session.say(&format!("Zones: {}", zones.join(", ")));
     }
     let region = zones.first().map_or("", |zone| starter::region(zone));
@@ -160,7 +178,7 @@ async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, k
     }
     let mut access = flags.admin_access.clone();
     if access.is_empty() {
-        let address = session.outside.public_address().await.map_err(|why| {
+        let address = env.web.find_public_address().await.map_err(|why| {
             Diagnostic::new("the public address of this machine is unknown")
                 .row("why", why)
                 .next("name your network with --admin-access CIDR")
@@ -204,8 +222,10 @@ fn write(path: &Path, text: &str) -> Result<(), Diagnostic> {
     let shown = path.file_name().unwrap_or_default().display();
     match std::fs::read(path) {
         Ok(there) if there == text.as_bytes() => Ok(()),
-        Ok(_) => Err(Diagnostic::new(format!("{shown} exists and says something else; nothing was changed"))
-            .next(format!("move it away, or use it:  {}", Suggest::CreateCluster.unnamed().option("-f", &shown)))),
+        Ok(_) => Err(Diagnostic::new(format!("{shown} exists and says something else; nothing was changed")).next(format!(
+            "move it away, or use it, with --set KEY=VALUE for each change:  {}",
+            Suggest::CreateCluster.unnamed().option("-f", &shown)
+        ))),
         Err(_) => OutputFile::reserve(path, 0o644).and_then(|file| file.write(text)).map_err(|error| {
             let diagnostic =
                 Diagnostic::new(format!("{shown} cannot be written; nothing was changed")).row("why", error.to_string());

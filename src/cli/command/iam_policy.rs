@@ -1,5 +1,7 @@
 //! `export iam-policy`. For flags and files it calls no AWS API, since its user has no permissions yet.
 
+mod template;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -13,10 +15,10 @@ use crate::cli::ssh_key::Key;
 use crate::cli::starter::{self, Found};
 use crate::cloud::aws::partition;
 use crate::cloud::permissions::packing::{PER_ROLE, PER_USER, pack};
-use crate::cloud::permissions::reads::{keep_reads, keep_repairs};
+use crate::cloud::permissions::reads::{deny_keys, keep_reads, keep_repairs};
 use crate::cloud::permissions::tailored::{MAX_SIZE, Needs};
 use crate::cluster::{Bucket, Cluster};
-use crate::desired::boundary;
+use crate::desired::{boundary, roles};
 use crate::diagnostic::Diagnostic;
 use crate::kops;
 use crate::operation::registered;
@@ -34,6 +36,9 @@ const OWN_BOUNDARY: &str = "set iam.permissions_boundary to a policy of your own
 pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refusal> {
     let (cluster, state) = load_cluster(session, args).await?;
     let bucket = state_bucket(session);
+    if args.machines {
+        return Ok(show_machine_policies(session, cluster, bucket, state.as_ref()));
+    }
     let existing = state.iter().flat_map(|state| &state.resources).map(|(id, record)| (id.clone(), record.id.clone())).collect();
     let had_etcd_volumes = state.as_ref().is_some_and(|state| state.may_have_etcd_volumes());
     let mut domains = state.as_ref().map(|state| state.domains.clone()).unwrap_or_default();
@@ -58,12 +63,15 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     }
     if args.read_only {
         policies = keep_reads(policies);
+        if args.without_keys {
+            policies.extend(bucket.iter().map(|bucket| deny_keys(bucket, &cluster.name)));
+        }
     } else if args.repair {
         policies = keep_repairs(policies);
     }
     let purpose = args.read_only.then_some("read").or(args.repair.then_some("repair"));
     // Policies that people attach by hand keep their names, unless they ask.
-    let is_packed = args.pack || purpose.is_some() || !args.user.is_empty() || !args.role.is_empty();
+    let is_packed = args.pack || args.prepare_account || purpose.is_some() || !args.user.is_empty() || !args.role.is_empty();
     if is_packed {
         policies = pack(policies);
     }
@@ -72,26 +80,42 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     check(&needs, &policies)?;
     // They stand beside the operator's policies, in a stack of their own.
     let owner = purpose.map_or_else(|| cluster.name.clone(), |purpose| format!("{}-{purpose}", cluster.name));
+    let template = template::build(session, &needs, &owner, &policies, args)?;
     match &args.out {
         Some(directory) => write_documents(session, directory, &cluster.name, &owner, &policies)?,
-        None if session.global.output == Output::Yaml => {
-            session.show(&template(&owner, &policies, args), || session.ui.page())?
-        }
-        None => session.ui.data(&format_template(&template(&owner, &policies, args))),
+        None if session.global.output == Output::Yaml => session.show(&template, || session.ui.page())?,
+        None => session.ui.data(&format_template(&template)),
     }
     let fewer = if is_packed || attached == 1 { "" } else { " --pack makes fewer." };
     session.say(&format!(
         "Managed policies to attach: {attached}. IAM's default quota is {PER_USER} for a user and {PER_ROLE} for a role.{fewer}"
     ));
-    if purpose.is_some() {
+    if args.without_keys {
+        session.say("These policies read the state and the stored specs, but neither the cluster's keys nor its snapshots.");
+    } else if purpose.is_some() {
         session.say("A plan reads the cluster's keys, so whoever has these policies can log in as its administrator.");
     } else {
         warn_of_reach(session, &needs, state.as_ref(), args);
     }
     if args.out.is_none() {
-        advise_deploy(session, &owner, args);
+        advise_deploy(session, &owner, &cluster, format_template(&template).len(), args);
     }
     Ok(exit::DONE)
+}
+
+fn show_machine_policies(session: &Session<'_>, mut cluster: Cluster, bucket: Option<Bucket>, state: Option<&State>) -> u8 {
+    const UID: &str = "CLUSTER-UID";
+    if let Some(schedule) = &mut cluster.schedule {
+        schedule.bucket = schedule.bucket.take().or(bucket);
+    }
+    let (uid, partition) = (state.map_or(UID, |state| &state.uid), partition(cluster.region()));
+    let of_role = |role| Some((crate::cluster::Role::as_str(role), roles::policy(&cluster, role, uid, partition)?));
+    let text = format!("{:#}\n", Value::from_iter(roles::ROLES.into_iter().filter_map(of_role)));
+    session.ui.data(&text);
+    if text.contains(UID) {
+        session.say(&format!("{UID} is known once the cluster exists. Export again then, without -f."));
+    }
+    exit::DONE
 }
 
 fn warn_of_reach(session: &Session<'_>, needs: &Needs<'_>, state: Option<&State>, args: &IamPolicyArgs) {
@@ -163,6 +187,9 @@ fn draft_spec(
         .filter(|_| !zones.is_empty())
         .ok_or("a new cluster needs a name and a zone:  export iam-policy NAME --zones ZONE")?;
     starter::check(flags)?;
+    if flags.production {
+        return Err("save the spec that `create cluster --production --dry-run` prints, and name it with -f FILE".into());
+    }
     let named_zone = flags.dns_zone.as_ref().map(|zone| zone.trim_end_matches('.').to_owned());
     let dns_zone = named_zone.or_else(|| starter::may_have_zone(&name).then(|| name.clone()));
     let found = Found {
@@ -213,21 +240,6 @@ fn check(needs: &Needs<'_>, policies: &[(&str, Value)]) -> Result<(), Diagnostic
     Ok(())
 }
 
-fn template(cluster: &str, policies: &[(&str, Value)], args: &IamPolicyArgs) -> Value {
-    let mut resources = Map::new();
-    for (kind, policy) in policies {
-        let mut properties = Map::from_iter([("ManagedPolicyName".into(), json!(format!("kubewright-{cluster}-{kind}")))]);
-        for (key, names) in [("Users", &args.user), ("Roles", &args.role)] {
-            if *kind != BOUNDARY && !names.is_empty() {
-                properties.insert(key.into(), json!(names));
-            }
-        }
-        properties.insert("PolicyDocument".into(), policy.clone());
-        resources.insert((*kind).into(), json!({"Type": "AWS::IAM::ManagedPolicy", "Properties": properties}));
-    }
-    json!({"AWSTemplateFormatVersion": "2010-09-09", "Description": format!("kubewright for {cluster}"), "Resources": resources})
-}
-
 fn format_template(template: &Value) -> String {
     let indented = format!("{template:#}\n");
     if indented.len() <= MAX_TEMPLATE { indented } else { format!("{template}\n") }
@@ -271,15 +283,24 @@ fn warn_of_wider_boundary(session: &Session<'_>, needs: &Needs<'_>) {
     session.say(&format!("Review {wider}: through a role, whoever has these policies can do all that is allowed there."));
 }
 
-fn advise_deploy(session: &Session<'_>, cluster: &str, args: &IamPolicyArgs) {
-    if args.user.is_empty() && args.role.is_empty() {
+fn advise_deploy(session: &Session<'_>, owner: &str, cluster: &Cluster, size: usize, args: &IamPolicyArgs) {
+    if size > MAX_TEMPLATE {
+        session.say(&format!(
+            "The template has more than {MAX_TEMPLATE} bytes, so its deployment also needs --s3-bucket with any bucket."
+        ));
+    }
+    if args.user.is_empty() && args.role.is_empty() && !args.prepare_account {
         session.say("The template attaches the policies to nobody. Add --user or --role for that.");
     }
     for name in args.user.iter().chain(&args.role).filter(|name| name.contains(',')) {
         session.say(&format!("{name} is one name, since IAM allows commas in it. Repeat the flag for several."));
     }
-    let stack = format!("kubewright-{}", cluster.replace('.', "--"));
-    let command =
+    let stack = format!("kubewright-{}", owner.replace('.', "--"));
+    let mut command =
         format!("aws cloudformation deploy --stack-name {stack} --template-file iam.json --capabilities CAPABILITY_NAMED_IAM");
+    // Buckets are created in the stack's region.
+    if args.prepare_account && !cluster.region().is_empty() {
+        command += &format!(" --region {}", cluster.region());
+    }
     session.next("With this in iam.json, an administrator runs:", &command, None);
 }

@@ -97,7 +97,7 @@ fn show_update(session: &Session<'_>, update: &Prepared) {
         session.ui.result(&change::page(session, update));
     }
     let Cluster { name, ssh, .. } = &update.cluster;
-    if !ssh.access.is_empty() && ssh.access.iter().all(|range| range.prefix_len() > 0 || range.addr().is_ipv6()) {
+    if !ssh.access.is_empty() && ssh.access.iter().all(|clients| !clients.is_everybody() || clients.is_ipv6()) {
         let ranges = Vec::from_iter(ssh.access.iter().map(ToString::to_string)).join(", ");
         session
             .say(&format!("ssh.access allows {ranges}. If your address is not in it, add it with `{}`.", Suggest::Edit.of(name)));

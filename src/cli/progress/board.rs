@@ -50,6 +50,7 @@ impl Board {
     /// Takes one event in and says what there is to tell of it.
     pub fn take(&mut self, event: &Event, now: Timestamp) -> Vec<Fact> {
         match event {
+            Event::Planned(_) => vec![],
             Event::Phase(phase) => phase_words(phase).map(|text| fact(vec![(ink(Ink::Faint, text), 0)])).into_iter().collect(),
             Event::ActionStarted(action) => {
                 self.start(action, now);

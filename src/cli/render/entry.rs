@@ -79,7 +79,9 @@ impl Entry<'_> {
             None => request.image.clone(),
         };
         let spot = if request.spot { " Spot" } else { "" };
-        Some(format!("{}{spot}, {image}, {} GiB {}", request.machine_type, request.volume_gib, request.volume_kind))
+        let etcd = request.etcd_volume.as_ref().map(|volume| format!(", etcd volume {} GiB {}", volume.size_gib, volume.kind));
+        let etcd = etcd.unwrap_or_default();
+        Some(format!("{}{spot}, {image}, {} GiB {}{etcd}", request.machine_type, request.volume_gib, request.volume_kind))
     }
 
     fn request(&self) -> Option<&crate::change::RunInstance> {
@@ -172,7 +174,7 @@ impl Entry<'_> {
             })
             .flatten()
             .collect();
-        let from_outside = |rule: &&&Rule| whole || (!rule.egress && matches!(rule.peer, Peer::Cidr(_)));
+        let from_outside = |rule: &&&Rule| whole || (!rule.egress && !matches!(rule.peer, Peer::Group(_)));
         let mut lines: Vec<String> =
             rules.iter().filter(from_outside).map(|rule| format!("+ {}", crate::plan::rule_words(rule))).collect();
         match rules.len() - lines.len() {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
+use aws_sdk_ec2::operation::run_instances::builders::RunInstancesFluentBuilder;
 use aws_sdk_ec2::primitives::DateTimeFormat;
 use aws_sdk_ec2::types::{
     self as sdk, AttributeBooleanValue, BlockDeviceMapping, EbsBlockDevice, HttpTokensState, IamInstanceProfileSpecification,
@@ -17,8 +18,7 @@ use super::classify::neutral;
 use super::pages::{PAGE, filter, pages, scoped, seen_tags, tagged, within};
 use super::send::{Repeat, send};
 use super::{AwsCloud, Result, hole, hollow};
-use crate::change::RunInstance;
-use crate::change::{Changed, Ref};
+use crate::change::{Changed, DryLaunch, Ref, RunInstance};
 use crate::cloud::resolve::known;
 use crate::cloud::{NetworkInterface, Scope, calls};
 use crate::cluster::Volume;
@@ -39,6 +39,23 @@ impl Posted {
     fn add(&self, instance: &str) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(instance.to_owned());
     }
+}
+
+fn build_interface(
+    subnet: &Ref,
+    groups: &[Ref],
+    is_public: bool,
+    has_ipv6: bool,
+) -> Result<InstanceNetworkInterfaceSpecification> {
+    let read_id = |reference| known(reference).map(str::to_owned).map_err(hole(&calls::RUN_INSTANCES));
+    let interface = InstanceNetworkInterfaceSpecification::builder()
+        .device_index(0)
+        .subnet_id(read_id(subnet)?)
+        .set_groups(Some(groups.iter().map(read_id).collect::<Result<_>>()?))
+        .associate_public_ip_address(is_public)
+        .set_ipv6_address_count(has_ipv6.then_some(1))
+        .delete_on_termination(true);
+    Ok(interface.build())
 }
 
 impl AwsCloud {
@@ -97,22 +114,8 @@ impl AwsCloud {
 
     /// One machine, with its interface, volumes and tags in one request. IMDSv2 only; the volumes are encrypted.
     /// `source_dest_check` is a change of its own: the request has no place for it.
-    pub(super) async fn run_instance(&self, token: &str, wanted: &RunInstance) -> Result<Changed> {
-        let call = &calls::RUN_INSTANCES;
-        let groups = wanted
-            .security_groups
-            .iter()
-            .map(|group| known(group).map(str::to_owned))
-            .collect::<std::result::Result<Vec<_>, _>>()
-            .map_err(hole(call))?;
-        let interface = InstanceNetworkInterfaceSpecification::builder()
-            .device_index(0)
-            .subnet_id(known(&wanted.subnet).map_err(hole(call))?)
-            .set_groups(Some(groups))
-            .associate_public_ip_address(wanted.public_address)
-            .set_ipv6_address_count(wanted.ipv6_address.then_some(1))
-            .delete_on_termination(true)
-            .build();
+    fn build_launch(&self, wanted: &RunInstance) -> Result<RunInstancesFluentBuilder> {
+        let interface = build_interface(&wanted.subnet, &wanted.security_groups, wanted.public_address, wanted.ipv6_address)?;
         let metadata = InstanceMetadataOptionsRequest::builder()
             .http_endpoint(InstanceMetadataEndpointState::Enabled)
             .http_tokens(HttpTokensState::Required)
@@ -127,7 +130,6 @@ impl AwsCloud {
         let request = self
             .ec2
             .run_instances()
-            .client_token(token)
             .min_count(1)
             .max_count(1)
             .image_id(&wanted.image)
@@ -140,6 +142,29 @@ impl AwsCloud {
             .set_iam_instance_profile(profile)
             .set_user_data(user_data)
             .set_tag_specifications((!tags.is_empty()).then_some(tags));
+        Ok(request)
+    }
+
+    pub(super) async fn send_dry_run(&self, launch: &DryLaunch) -> Result<()> {
+        let call = &calls::RUN_INSTANCES;
+        let request = match launch {
+            DryLaunch::Instance(wanted) => self.build_launch(wanted)?,
+            DryLaunch::Template { id, subnet, data } => {
+                let template = sdk::LaunchTemplateSpecification::builder().launch_template_id(known(id).map_err(hole(call))?);
+                let interface = build_interface(subnet, &data.security_groups, data.public_address, data.ipv6_address)?;
+                self.ec2.run_instances().min_count(1).max_count(1).launch_template(template.build()).network_interfaces(interface)
+            }
+        };
+        // It counts as a read, since it changes nothing.
+        let call = calls::Call { kind: calls::Kind::Read, ..*call };
+        match send(&self.pace, &call, Repeat::Harmless, || request.clone().dry_run(true).send()).await {
+            Err(error) if error.code != "DryRunOperation" => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) async fn run_instance(&self, token: &str, wanted: &RunInstance) -> Result<Changed> {
+        let (call, request) = (&calls::RUN_INSTANCES, self.build_launch(wanted)?.client_token(token));
         let answer = send(&self.pace, call, Repeat::Harmless, || request.clone().send()).await?;
         let instance = answer.instances().first().ok_or_else(|| hollow(call, "instance"))?;
         let some = |text: Option<&str>| text.filter(|text| !text.is_empty()).map(str::to_owned);

@@ -8,7 +8,7 @@ use aws_sdk_ec2::config::retry::RetryConfig;
 mod account_plan;
 mod balancer;
 mod catalogue;
-pub mod checkip;
+mod change;
 pub mod classify;
 pub mod connect;
 mod credentials;
@@ -16,9 +16,11 @@ mod dns;
 mod ending;
 mod etcd_volumes;
 mod guests;
+pub mod http;
 mod ipv6;
 mod keys;
 mod leftovers;
+mod limits;
 pub mod login;
 mod machines;
 mod network;
@@ -42,11 +44,13 @@ pub use connect::{Connection, connect};
 pub use credentials::CredentialsCache;
 pub use publishers::partition;
 
-use crate::change::{Change, Changed};
+use crate::change::{Changed, DryLaunch};
 use crate::cloud::optional::if_there;
 use crate::cloud::pace::Pace;
 use crate::cloud::resolve::Unresolved;
-use crate::cloud::{Calls, Cloud, CloudError, ErrorClass, NetworkInterface, Scope, calls};
+use crate::cloud::{Calls, CloudError, CloudReader, ErrorClass, NetworkInterface, Scope, calls};
+use crate::cluster::pod_roles::Issuer;
+use crate::observed::limits::{InternetBlock, Quota, QuotaUse};
 use crate::observed::{
     Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
     InternetGateway, KeyPair, LaunchTemplate, LoadBalancer, MachineType, NatGateway, OidcProvider, RecordSet, RouteTable,
@@ -126,7 +130,7 @@ fn hole(call: &'static calls::Call) -> impl Fn(Unresolved) -> CloudError {
 }
 
 #[async_trait]
-impl Cloud for AwsCloud {
+impl CloudReader for AwsCloud {
     async fn account(&self) -> Result<Account> {
         let call = &calls::GET_CALLER_IDENTITY;
         let answer = send(&self.pace, call, Repeat::Harmless, || self.sts.get_caller_identity().send()).await?;
@@ -302,8 +306,8 @@ impl Cloud for AwsCloud {
         self.get_provider(arn).await
     }
 
-    async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
-        self.get_public(bucket, key).await
+    async fn issuer_document(&self, issuer: &Issuer, name: &str) -> Result<Option<String>> {
+        self.get_document(issuer.bucket(), &issuer.key(name), issuer.is_private()).await
     }
 
     async fn kms_key(&self, name: &str) -> Result<Option<crate::observed::KmsKey>> {
@@ -322,68 +326,28 @@ impl Cloud for AwsCloud {
         self.get_token_issuer().await
     }
 
-    fn region(&self) -> String {
-        self.region.clone()
+    async fn quota(&self, quota: Quota) -> Result<QuotaUse> {
+        self.read_quota(quota).await
     }
 
-    async fn change(&self, change: &Change) -> Result<Changed> {
-        match change {
-            Change::CreateVpc { cidr, ipv6, tags } => self.create_vpc(*cidr, *ipv6, tags).await,
-            Change::ModifyVpcAttribute { vpc, attribute, value } => self.modify_vpc_attribute(vpc, attribute, *value).await,
-            Change::DeleteVpc { vpc } => self.delete_vpc(vpc).await,
-            Change::CreateSubnet { vpc, cidr, ipv6, zone, tags } => {
-                self.create_subnet(vpc, *cidr, ipv6.as_ref(), zone, tags).await
-            }
-            Change::DeleteSubnet { subnet } => self.delete_subnet(subnet).await,
-            Change::CreateInternetGateway { tags } => self.create_internet_gateway(tags).await,
-            Change::AttachInternetGateway { gateway, vpc } => self.attach_internet_gateway(gateway, vpc).await,
-            Change::DetachInternetGateway { gateway, vpc } => self.detach_internet_gateway(gateway, vpc).await,
-            Change::DeleteInternetGateway { gateway } => self.delete_internet_gateway(gateway).await,
-            Change::AllocateAddress { tags } => self.allocate_address(tags).await,
-            Change::ReleaseAddress { allocation } => self.release_address(allocation).await,
-            Change::CreateNatGateway { subnet, allocation, token, tags } => {
-                self.create_nat_gateway(subnet, allocation, token, tags).await
-            }
-            Change::DeleteNatGateway { gateway } => self.delete_nat_gateway(gateway).await,
-            Change::CreateRouteTable { vpc, token, tags } => self.create_route_table(vpc, token, tags).await,
-            Change::DeleteRouteTable { table } => self.delete_route_table(table).await,
-            Change::CreateRoute { table, destination, target, nat } => self.create_route(table, *destination, target, *nat).await,
-            Change::ReplaceRoute { table, destination, target, nat } => {
-                self.replace_route(table, *destination, target, *nat).await
-            }
-            Change::AssociateRouteTable { table, subnet } => self.associate_route_table(table, subnet).await,
-            Change::DisassociateRouteTable { association } => self.disassociate_route_table(association).await,
-            Change::CreateSecurityGroup { vpc, name, description, tags } => {
-                self.create_security_group(vpc, name, description, tags).await
-            }
-            Change::DeleteSecurityGroup { group } => self.delete_security_group(group).await,
-            Change::AuthorizeRules { group, egress, rules, groups } => self.authorize(group, *egress, rules, groups).await,
-            Change::RevokeRules { group, egress, rules, groups } => self.revoke(group, *egress, rules, groups).await,
-            Change::ImportKeyPair { name, public_key, tags } => self.import_key_pair(name, public_key, tags).await,
-            Change::DeleteKeyPair { name } => self.delete_key_pair(name).await,
-            Change::RunInstance { token, request } => self.run_instance(token, request).await,
-            Change::CreateImage { instance, name, tags } => self.create_image(instance, name, tags).await,
-            Change::SetMachineType { instance, machine_type } => self.set_machine_type(instance, machine_type).await,
-            Change::AttachVolume { volume, instance, device } => self.attach_volume(volume, instance, device).await,
-            Change::GrowVolume { volume, size_gib } => self.grow_volume(volume, *size_gib).await,
-            Change::DetachVolume { volume, instance } => self.detach_volume(volume, instance).await,
-            Change::RebootInstance { instance } => self.reboot_instance(instance).await,
-            Change::SetPower { instance, running } => self.set_power(instance, *running).await,
-            Change::TerminateInstance { instance } => self.terminate_instance(instance).await,
-            Change::ModifySourceDestCheck { instance, value } => self.modify_source_dest_check(instance, *value).await,
-            Change::CreateTags { resource, tags } => self.create_tags(resource, tags).await,
-            Change::DeleteTags { resource, keys } => self.delete_tags(resource, keys).await,
-            Change::ChangeRecords { zone, changes } => self.change_records(zone, changes).await,
-            Change::AssociateZone { zone, vpc } => self.associate_zone(zone, vpc).await,
-            Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc).await,
-            Change::Iam { name, edit } => Box::pin(self.edit_iam(calls::of(change), name, edit)).await,
-            Change::Ipv6 { edit } => Box::pin(self.edit_ipv6(calls::of(change), edit)).await,
-            Change::Elb { edit } => Box::pin(self.edit_balancer(calls::of(change), edit)).await,
-            Change::Asg { name, edit } => Box::pin(self.edit_scaling(calls::of(change), name, edit)).await,
-            Change::PublicObject { bucket, key, text } => Box::pin(self.set_public(bucket, key, text.as_ref())).await,
-            Change::AssociateProfile { instance, profile } => self.associate_profile(instance, profile).await,
-            Change::DeleteLeftover { kind, id } => Box::pin(self.delete_leftover(calls::of(change), *kind, id)).await,
-        }
+    async fn internet_block(&self) -> Result<InternetBlock> {
+        self.read_internet_block().await
+    }
+
+    async fn is_public_bucket(&self, bucket: &str) -> Result<bool> {
+        self.read_bucket_access(bucket).await
+    }
+
+    async fn policy_text(&self, arn: &str) -> Result<Option<String>> {
+        self.read_policy(arn).await
+    }
+
+    async fn try_launch(&self, launch: &DryLaunch) -> Result<()> {
+        self.send_dry_run(launch).await
+    }
+
+    fn region(&self) -> String {
+        self.region.clone()
     }
 
     fn calls(&self) -> Calls {

@@ -60,7 +60,7 @@ impl AwsCloud {
     }
 
     pub(super) async fn list_role_names(&self) -> Result<Vec<String>> {
-        let request = Client::new(&self.sdk).list_roles().path_prefix(PATH).max_items(1000);
+        let request = Client::new(&self.sdk).list_roles().max_items(1000);
         let fetch = |marker| request.clone().set_marker(marker).send();
         let pages = pages(&self.pace, &calls::LIST_ROLES, fetch, |page| page.marker()).await?;
         Ok(pages.iter().flat_map(|page| page.roles()).map(|role| role.role_name().to_owned()).collect())
@@ -89,14 +89,22 @@ impl AwsCloud {
     pub(super) async fn edit_iam(&self, call: &Call, name: &str, edit: &Iam) -> Result<Changed> {
         let iam = Client::new(&self.sdk);
         match edit {
-            Iam::CreateRole { trust, boundary, tags } => {
-                let request = iam.create_role().path(PATH).role_name(name).assume_role_policy_document(trust.to_string());
+            Iam::CreateRole { trust, boundary, tags, path } => {
+                let request = iam
+                    .create_role()
+                    .path(path.as_deref().unwrap_or(PATH))
+                    .role_name(name)
+                    .assume_role_policy_document(trust.to_string());
                 let request = request.set_permissions_boundary(boundary.clone()).set_tags(sdk_tags(tags));
                 let answer = send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
                 made(call, answer.role().map(|role| role.role_id()))
             }
-            Iam::CreateProfile { tags } => {
-                let request = iam.create_instance_profile().path(PATH).instance_profile_name(name).set_tags(sdk_tags(tags));
+            Iam::CreateProfile { tags, path } => {
+                let request = iam
+                    .create_instance_profile()
+                    .path(path.as_deref().unwrap_or(PATH))
+                    .instance_profile_name(name)
+                    .set_tags(sdk_tags(tags));
                 let answer = send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
                 made(call, answer.instance_profile().map(|profile| profile.instance_profile_id()))
             }

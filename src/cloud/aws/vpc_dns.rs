@@ -6,7 +6,7 @@ use aws_sdk_route53::types::VpcRegion;
 use super::send::{Repeat, send};
 use super::{AwsCloud, Result};
 use crate::cloud::optional::or_poorer;
-use crate::cloud::{Cloud, calls};
+use crate::cloud::{CloudReader, calls};
 use crate::observed::VpcDns;
 
 impl AwsCloud {

@@ -52,7 +52,9 @@ impl World {
             Change::AssociateZone { zone, vpc } => self.associate_zone(zone, vpc),
             Change::DisassociateZone { zone, vpc } => self.disassociate_zone(zone, vpc),
             Change::Iam { name, edit } => self.edit_iam(name, edit),
-            Change::PublicObject { bucket, key, text } => self.set_public(format!("{bucket}/{key}"), text.as_ref()),
+            Change::PublicObject { bucket, key, text, is_private } => {
+                self.set_public(format!("{bucket}/{key}"), text.as_ref(), *is_private)
+            }
             Change::Ipv6 { edit } => self.edit_ipv6(edit),
             Change::Elb { edit } => self.edit_balancer(edit),
             Change::Asg { name, edit } => self.edit_scaling(name, edit),

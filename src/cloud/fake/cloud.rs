@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 
 use super::{FakeCloud, World, qualified};
-use crate::change::{Change, Changed};
+use crate::change::{Change, Changed, DryLaunch};
+use crate::cloud::calls::advisory;
 use crate::cloud::optional::{if_allowed, or_poorer};
-use crate::cloud::{Calls, Cloud, CloudError, NetworkInterface, Scope, calls};
+use crate::cloud::{Calls, Cloud, CloudError, CloudReader, NetworkInterface, Scope, calls};
+use crate::cluster::pod_roles::Issuer;
 use crate::desired::dns::is_zone_id;
+use crate::observed::limits::{InternetBlock, Quota, QuotaUse};
 use crate::observed::{
     Account, Activity, Address, Balancer, Claimed, Guest, GuestKind, HostedZone, IamRole, Image, Instance, InstanceProfile,
     InternetGateway, KeyPair, KmsKey, LaunchTemplate, LoadBalancer, MachineType, NatGateway, RecordSet, RouteTable, ScalingGroup,
@@ -18,7 +21,7 @@ use crate::observed::{
 type Result<T> = std::result::Result<T, CloudError>;
 
 #[async_trait]
-impl Cloud for FakeCloud {
+impl CloudReader for FakeCloud {
     async fn account(&self) -> Result<Account> {
         self.perform("sts:GetCallerIdentity", None, |world| {
             Ok(Account {
@@ -166,7 +169,7 @@ impl Cloud for FakeCloud {
     }
 
     async fn has_policy(&self, arn: &str) -> Result<bool> {
-        self.perform("iam:GetPolicy", None, |world| Ok(world.policies.iter().any(|name| arn.ends_with(&format!("/{name}")))))
+        self.perform("iam:GetPolicy", None, |world| Ok(world.policies.keys().any(|name| arn.ends_with(&format!("/{name}")))))
             .await
     }
 
@@ -242,12 +245,16 @@ impl Cloud for FakeCloud {
         self.perform(&calls::GET_PROVIDER.name(), None, |world| Ok(world.providers.get(arn).cloned())).await
     }
 
-    async fn public_object(&self, bucket: &str, key: &str) -> Result<Option<String>> {
+    async fn issuer_document(&self, issuer: &Issuer, name: &str) -> Result<Option<String>> {
+        let (bucket, key) = (issuer.bucket(), issuer.key(name));
         let read = |world: &mut World| {
             if world.options.missing_bucket.as_deref() == Some(bucket) {
                 return Err(super::world::Refusal::new("NoSuchBucket", "The specified bucket does not exist"));
             }
-            Ok(world.public_objects.get(&format!("{bucket}/{key}")).filter(|_| !world.options.blocks_public_access).cloned())
+            if world.options.blocks_public_access && !issuer.is_private() {
+                return Ok(None);
+            }
+            Ok(world.public_objects.get(&format!("{bucket}/{key}")).cloned())
         };
         self.perform(&calls::S3_GET_OBJECT.name(), None, read).await
     }
@@ -283,16 +290,46 @@ impl Cloud for FakeCloud {
         self.perform(&calls::GET_FEDERATION_INFO.name(), None, issuer).await
     }
 
+    async fn quota(&self, quota: Quota) -> Result<QuotaUse> {
+        self.advise(&advisory::GET_QUOTA, |world| world.measure_quota(quota)).await
+    }
+
+    async fn internet_block(&self) -> Result<InternetBlock> {
+        self.advise(&advisory::DESCRIBE_INTERNET_BLOCK, |world| world.options.internet_block).await
+    }
+
+    async fn is_public_bucket(&self, bucket: &str) -> Result<bool> {
+        self.advise(&advisory::GET_POLICY_STATUS, |world| {
+            !world.options.blocks_public_access && world.options.missing_bucket.as_deref() != Some(bucket)
+        })
+        .await
+    }
+
+    async fn policy_text(&self, arn: &str) -> Result<Option<String>> {
+        self.advise(&advisory::GET_POLICY_VERSION, |world| world.policies.get(arn.rsplit('/').next()?).cloned()).await
+    }
+
+    async fn try_launch(&self, launch: &DryLaunch) -> Result<()> {
+        self.edit(|world| world.try_launch(launch))
+    }
+
     fn region(&self) -> String {
         self.lock().world.region.clone()
     }
 
-    async fn change(&self, change: &Change) -> Result<Changed> {
-        self.perform(&qualified(change), Some(change), |world| world.change(change)).await
-    }
-
     fn calls(&self) -> Calls {
         self.lock().calls
+    }
+}
+
+#[async_trait]
+impl Cloud for FakeCloud {
+    fn reader(&self) -> &(dyn CloudReader + 'static) {
+        self
+    }
+
+    async fn change(&self, change: &Change) -> Result<Changed> {
+        self.perform(&qualified(change), Some(change), |world| world.change(change)).await
     }
 }
 

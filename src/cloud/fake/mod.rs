@@ -23,6 +23,7 @@ mod faults;
 mod fill;
 mod ipv6;
 mod leftovers;
+mod limits;
 mod listings;
 mod machines;
 mod network;
@@ -223,8 +224,8 @@ impl FakeCloud {
     }
 
     /// Creates a customer managed policy, as an administrator would.
-    pub fn add_policy(&self, name: &str) {
-        Arc::make_mut(&mut self.lock().world).policies.push(name.to_owned());
+    pub fn add_policy(&self, name: &str, text: &str) {
+        Arc::make_mut(&mut self.lock().world).policies.insert(name.to_owned(), text.to_owned());
     }
 
     pub fn clear_faults(&self) {

@@ -44,6 +44,13 @@ pub struct Options {
     pub hides_plan: bool,
     /// No object of a bucket can be read without credentials.
     pub blocks_public_access: bool,
+    pub internet_block: crate::observed::limits::InternetBlock,
+    /// vCPUs of Spot Instances. It is only reported.
+    pub spot_quota: u32,
+    /// A service control policy denies the dry run of a launch without this tag.
+    pub required_tag: Option<&'static str>,
+    /// Advisory reads are denied after this time.
+    pub denies_advice_after: Option<Duration>,
     /// Every other bucket exists.
     pub missing_bucket: Option<String>,
     /// How long a new image is pending.
@@ -77,6 +84,10 @@ impl Default for Options {
             free_plan: false,
             hides_plan: false,
             blocks_public_access: false,
+            internet_block: Default::default(),
+            spot_quota: u32::MAX,
+            required_tag: None,
+            denies_advice_after: None,
             missing_bucket: None,
             imaging: Duration::from_secs(120),
             image_failure: None,

@@ -36,12 +36,12 @@ impl World {
         self.providers.get_mut(arn).ok_or_else(|| no_such(arn))
     }
 
-    pub(super) fn set_public(&mut self, key: String, text: Option<&Ref>) -> Answer<Changed> {
+    pub(super) fn set_public(&mut self, key: String, text: Option<&Ref>, is_private: bool) -> Answer<Changed> {
         match text {
             Some(text) => self.public_objects.insert(key, known(text)?.to_owned()),
             None => self.public_objects.remove(&key),
         };
-        if text.is_some() && self.options.blocks_public_access {
+        if text.is_some() && !is_private && self.options.blocks_public_access {
             return Err(Refusal::new(NOT_PUBLIC, "the object is written but not public"));
         }
         Ok(Changed::default())
@@ -49,6 +49,10 @@ impl World {
 
     /// IAM contacts the issuer while it creates a provider without a thumbprint.
     fn reaches_issuer(&self, url: &str) -> bool {
+        // As in the lab, this name stands for a CDN in front of a private bucket.
+        if let Some((bucket, prefix)) = url.trim_start_matches("https://").split_once(".cdn.example.com") {
+            return self.public_objects.contains_key(&format!("{bucket}{prefix}/{}", Issuer::DISCOVERY));
+        }
         let issuer = Issuer(url.trim_start_matches("https://").to_owned());
         let exists = |document: &&str| self.public_objects.contains_key(&format!("{}/{}", issuer.bucket(), issuer.key(document)));
         !self.options.blocks_public_access && [Issuer::DISCOVERY, Issuer::KEYS].iter().all(exists)
@@ -58,7 +62,7 @@ impl World {
         let exists = Err(Refusal::new("EntityAlreadyExists", format!("{name} already exists.")));
         let in_use = Err(Refusal::new("DeleteConflict", "Cannot delete entity, must remove what belongs to it first."));
         let mut made = None;
-        if let Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags } | Iam::TagRole(tags) | Iam::TagProfile(tags) = edit
+        if let Iam::CreateRole { tags, .. } | Iam::CreateProfile { tags, .. } | Iam::TagRole(tags) | Iam::TagProfile(tags) = edit
             && tags.keys().any(|key| tags.keys().any(|other| other != key && other.eq_ignore_ascii_case(key)))
         {
             return Err(Refusal::new(
@@ -69,11 +73,11 @@ impl World {
         match edit.clone() {
             Iam::CreateRole { .. } if self.roles.contains_key(name) => return exists,
             Iam::CreateProfile { .. } if self.profiles.contains_key(name) => return exists,
-            Iam::CreateRole { trust, boundary, tags } => {
+            Iam::CreateRole { trust, boundary, tags, .. } => {
                 let id = made.insert(self.id("role")).clone();
                 self.roles.insert(name.into(), IamRole { id, name: name.into(), trust, boundary, tags, ..IamRole::default() });
             }
-            Iam::CreateProfile { tags } => {
+            Iam::CreateProfile { tags, .. } => {
                 let id = made.insert(self.id("profile")).clone();
                 self.profiles.insert(name.into(), InstanceProfile { id, name: name.into(), role: None, tags });
             }

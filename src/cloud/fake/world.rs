@@ -118,8 +118,10 @@ pub struct World {
     /// By name.
     pub roles: BTreeMap<String, IamRole>,
     pub profiles: BTreeMap<String, InstanceProfile>,
-    /// Names of customer managed policies.
-    pub policies: Vec<String>,
+    /// The texts of managed policies, by name.
+    pub policies: BTreeMap<String, String>,
+    /// The advisory reads and dry runs so far. They are not among the calls that tests make fail.
+    pub advisory_calls: Vec<String>,
     pub providers: BTreeMap<String, crate::observed::OidcProvider>,
     /// By `BUCKET/KEY`.
     pub public_objects: BTreeMap<String, String>,
@@ -177,7 +179,8 @@ impl World {
             guests: Vec::new(),
             roles: BTreeMap::new(),
             profiles: BTreeMap::new(),
-            policies: vec![],
+            policies: BTreeMap::new(),
+            advisory_calls: vec![],
             providers: BTreeMap::new(),
             public_objects: BTreeMap::new(),
             load_balancers: BTreeMap::new(),

@@ -16,6 +16,10 @@ pub fn overrides_allow(message: &str) -> bool {
 
 /// Adds the policy that allows the call, and what to do.
 pub fn explain(diagnostic: Diagnostic, error: &CloudError) -> Diagnostic {
+    let diagnostic = match error.action.as_str() {
+        "iam:CreateRole" | "iam:CreateInstanceProfile" => diagnostic.row("path", "if roles must have a path, set iam.role_path"),
+        _ => diagnostic,
+    };
     if overrides_allow(&error.message) {
         let next = format!("no further policy overrides that; ask the account's administrator to permit {}", error.action);
         let is_of_organization = error.message.contains("service control policy");

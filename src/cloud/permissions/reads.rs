@@ -1,6 +1,9 @@
 //! The parts of the operator's policies that a dry run needs, and that `repair` needs.
 
-use serde_json::Value;
+use serde_json::{Value, json};
+
+use crate::cluster::Bucket;
+use crate::desired::roles::document;
 
 fn is_read(action: &Value) -> bool {
     let name = action.as_str().and_then(|action| action.split_once(':')).map_or("", |(_, name)| name);
@@ -54,4 +57,15 @@ fn keep(mut policies: Policies, is_kept: fn(&Value) -> bool) -> Policies {
         !statements.is_empty()
     });
     policies
+}
+
+/// A denial of the CAs' keys, and of the snapshots, which hold every Secret.
+pub fn deny_keys(bucket: &Bucket, cluster: &str) -> (&'static str, Value) {
+    let objects =
+        ["secrets", "etcd"].map(|directory| format!("arn:*:s3:::{}/{}{cluster}/{directory}/*", bucket.name, bucket.prefix));
+    let statements = vec![
+        json!({"Sid": "Keys", "Effect": "Deny", "Action": ["s3:GetObject*"], "Resource": objects}),
+        json!({"Sid": "Login", "Effect": "Deny", "Action": ["sts:GetWebIdentityToken"], "Resource": "*"}),
+    ];
+    ("deny", document(statements))
 }

@@ -12,7 +12,7 @@ use crate::cluster::{Bucket, Cluster, Platform};
 use crate::desired::addons::external_dns;
 pub use crate::desired::boundary::MAX_SIZE;
 use crate::desired::dns::{is_zone_id, owned_names};
-use crate::desired::roles::{self, PATH, ROLES, actions, allow, document};
+use crate::desired::roles::{self, ROLES, actions, allow, document};
 use crate::desired::{ResourceId, boundary, pod_roles};
 
 /// What the policies depend on.
@@ -72,7 +72,11 @@ impl Needs<'_> {
         all.extend((cluster.scales() || had_groups).then(|| ("scaling", scaling_policy(&cluster.name))));
         all.extend((cluster.api.load_balancer.is_some() || had_balancer).then(|| ("api", balancer_policy())));
         all.extend(
-            cluster.iam.issuer.as_ref().map(|issuer| ("issuer", issuer_policy(&issuer.0, issuer.bucket(), &issuer.key("*")))),
+            cluster
+                .iam
+                .issuer
+                .as_ref()
+                .map(|issuer| ("issuer", issuer_policy(issuer.provider(), issuer.bucket(), &issuer.key("*")))),
         );
         all.extend(cluster.network.is_dual_stack().then(|| ("ipv6", super::ipv6_policy())));
         all.extend((cluster.etcd_volume.is_some() || self.had_etcd_volumes).then(|| ("etcd", super::etcd_volume_policy())));
@@ -120,10 +124,11 @@ impl Needs<'_> {
             let of_profiles = of_machines.iter().map(|name| format!("arn:*:iam::*:instance-profile{path}{name}"));
             of_roles.chain(of_profiles).collect::<Value>()
         };
-        let passed = of_machines.iter().map(|name| format!("arn:*:iam::*:role{PATH}{name}")).collect();
+        let path = roles::path(cluster);
+        let passed = of_machines.iter().map(|name| format!("arn:*:iam::*:role{path}{name}")).collect();
         let generated = boundary::arn(&cluster.name, "*", "*");
         let required = cluster.iam.permissions_boundary.as_ref().unwrap_or(&generated);
-        let mut statements = role_statements(&arns(PATH), passed, json!({"ArnLike": {"iam:PermissionsBoundary": required}}));
+        let mut statements = role_statements(&arns(path), passed, json!({"ArnLike": {"iam:PermissionsBoundary": required}}));
         // A delete whose answer was lost is repeated, and by then IAM no longer knows the path.
         statements.push(allow(
             "DeleteAgain",
@@ -131,7 +136,8 @@ impl Needs<'_> {
             arns("/"),
             None,
         ));
-        statements.push(allow("FindBoundary", vec![calls::GET_POLICY.name()], json!(generated), None));
+        let reads = vec![calls::GET_POLICY.name(), calls::advisory::GET_POLICY_VERSION.name()];
+        statements.push(allow("FindBoundary", reads, json!(BTreeSet::from([&generated, required])), None));
         document(statements)
     }
 

@@ -102,7 +102,7 @@ pub(super) async fn suggest_hosted_zone(opened: &Opened) -> Option<String> {
 async fn lacks_issuer_bucket(opened: &Opened, observed: &Observed) -> bool {
     let is_published = observed.providers.iter().any(|provider| provider.has_keys);
     let Some(issuer) = opened.cluster.iam.issuer.as_ref().filter(|_| !is_published) else { return false };
-    opened.cloud.public_object(issuer.bucket(), &issuer.key(Issuer::KEYS)).await.is_err_and(|error| error.is_missing_bucket())
+    opened.cloud.issuer_document(issuer, Issuer::KEYS).await.is_err_and(|error| error.is_missing_bucket())
 }
 
 /// Reads the CAs only for a plan that creates a launch template. Whoever cannot read them cannot apply it either.

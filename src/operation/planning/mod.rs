@@ -1,27 +1,24 @@
 //! The making of a plan: the account is read, compared with spec and state, and what the plan stands on is kept with it.
 
+mod account;
+mod checks;
 mod findings;
 mod images;
 
 use std::collections::BTreeMap;
 
-use crate::cloud::optional::or_poorer;
-use crate::cloud::{Calls, Scope};
+use crate::cloud::Calls;
 use crate::cluster::{Cluster, Platform};
-use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
-use crate::observe::account::{catalogue, mark_unreachable, observe, observe_settled};
 use crate::observe::api;
 use crate::observe::hosts::{HostReport, gather_facts};
-use crate::observed::{Account, Catalogue, Observed};
+use crate::observed::{Account, Observed};
 use crate::operation::request::UpdateRequest;
 use crate::operation::saved::settled;
 use crate::operation::volumes;
 use crate::operation::{changed, history, login};
 use crate::plan::document::{self, Basis, Command, Cost, Document, FORMAT, SpecBasis};
-use crate::plan::found::objects;
-use crate::plan::images::needs_catalogue;
 use crate::plan::images::newer::Images;
 use crate::plan::{Findings, Input, Options, Plan, plan};
 use crate::recipe::user_data;
@@ -29,11 +26,11 @@ use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
 use crate::run::keys::{KEYS, NewCluster, require_pki};
 use crate::run::opened::Opened;
-use crate::run::outdated::{Evidence, read_tag};
 use crate::run::{Env, OperationError, SpecFile};
 use crate::spec::line_of;
 use crate::store::Held;
 use crate::suggestion::Suggest;
+use account::{Read, read};
 
 /// A plan with all that it was made from.
 pub struct Prepared {
@@ -137,67 +134,6 @@ pub(super) fn refuse_early(opened: &Opened, request: &UpdateRequest) -> Result<(
     let Some(saved) = &request.saved else { return Ok(()) };
     settled(&saved.document)?;
     saved.refuse(saved.document.basis.state_moved(&basis(opened, request)).into_iter().collect())
-}
-
-/// What the account, or the hosts, have told.
-struct Read {
-    observed: Observed,
-    catalogue: Option<Catalogue>,
-    errors: Vec<Diagnostic>,
-    warnings: Vec<String>,
-    /// Sentences about images that are gone, and newer ones.
-    newer: Vec<String>,
-}
-
-async fn read(
-    env: &Env,
-    opened: &Opened,
-    request: &UpdateRequest,
-    state: &State,
-    purpose: Purpose,
-) -> Result<Read, OperationError> {
-    let Opened { cloud, cluster, .. } = opened;
-    let is_new = opened.held.is_none();
-    let scope = if is_new { Scope::Name(cluster.name.clone()) } else { Scope::Uid(state.uid.clone()) };
-    let zone = &cluster.api.dns_zone;
-    let query = needs_catalogue(cluster, state);
-    // What is read beside the cluster's own objects follows from the spec that is planned.
-    let asked = (state.model != *cluster).then(|| State { model: cluster.clone(), ..state.clone() });
-    let reading = async {
-        let state = asked.as_ref().unwrap_or(state);
-        if is_new {
-            observe(cloud.as_ref(), &scope, zone, &cluster.name, Some(state)).await
-        } else {
-            observe_settled(cloud.as_ref(), env.clock.as_ref(), &scope, zone, state).await
-        }
-    };
-    let selling = async {
-        match &query {
-            Some(query) => catalogue(cloud.as_ref(), query).await.map(Some),
-            None => Ok(None),
-        }
-    };
-    let silent = async { if is_new { Ok((BTreeMap::new(), None)) } else { or_poorer(cloud.unreachable().await) } };
-    let newer = async { Ok(images::warnings(request.images, cloud.as_ref(), cluster, state).await) };
-    let (mut observed, catalogue, (silent, unasked), newer) = futures::try_join!(reading, selling, silent, newer)?;
-    mark_unreachable(&mut observed.instances, &silent, state, env.clock.now());
-    if let Some(vpc) = observed.borrowed.vpc().filter(|_| !state.has_run()) {
-        observed.borrowed.dns = Some(cloud.vpc_dns(&vpc.id).await?);
-    }
-    if is_new {
-        refuse_other_cluster(env, &observed, cluster, &opened.account)?;
-    }
-    if let Some(held) = opened.held.as_ref().filter(|_| env.hold.is_none() && purpose != Purpose::Recovery) {
-        // A listing by uid does not show a later cluster of the same name.
-        let evidence = if observed.security_groups.is_empty() {
-            env.read_evidence(state).await?
-        } else {
-            Evidence::of_account(&observed, state)
-        };
-        env.refuse_contradicted(held, &evidence).await?;
-    }
-    let unchecked = Box::pin(api::spare_marked(env, state, &mut observed)).await;
-    Ok(Read { observed, catalogue, errors: vec![], warnings: unasked.into_iter().chain(unchecked).collect(), newer })
 }
 
 /// What a plan is made for.
@@ -321,7 +257,7 @@ pub(super) async fn make_plan(
         if purpose == Purpose::Roll { None } else { login::check(env, opened, &first, purpose == Purpose::Apply).await };
     let without_uid = (is_new && request.saved.is_some() && state.uid != NO_UID).then(|| plan(Input { uid: NO_UID, ..input }));
     let oversized_user_data = findings::measure_user_data(env, opened, request.own_cas.as_ref(), &first).await?;
-    let plan = match obstacle {
+    let mut plan = match obstacle {
         _ if !oversized_user_data.is_empty() => {
             plan(Input { findings: &Findings { oversized_user_data, ..findings.clone() }, ..input })
         }
@@ -337,6 +273,10 @@ pub(super) async fn make_plan(
     // A refused plan may refer to what its errors say is missing.
     if let Some(defect) = defects.first().filter(|_| plan.errors.is_empty()) {
         return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
+    }
+    // A saved plan was checked when it was made, and a recovery must not wait.
+    if matches!(purpose, Purpose::DryRun | Purpose::Apply) && request.saved.is_none() && plan.etcd_source.is_none() {
+        Box::pin(checks::add_results(env, opened, &mut plan)).await;
     }
     let new_images = images::moved(&pinned, &plan.images);
     let prepared = Prepared {
@@ -377,23 +317,6 @@ pub(super) fn user_data_of(cluster: &Cluster) -> Result<BTreeMap<String, String>
             Ok((group.name.clone(), text))
         })
         .collect()
-}
-
-/// The name alone is no identity: whatever carries it with another uid belongs to somebody.
-/// Roles, balancers and OIDC providers are read by their own names. The plan refuses those that have another owner.
-fn refuse_other_cluster(env: &Env, observed: &Observed, cluster: &Cluster, account: &Account) -> Result<(), OperationError> {
-    let found =
-        objects(observed).into_iter().find(|object| object.live() && object.tags().get(tags::CLUSTER) == Some(&cluster.name));
-    let Some(object) = found else { return Ok(()) };
-    let state = observed.security_groups.iter().find_map(read_tag).map(|stamp| stamp.location);
-    Err(OperationError::OtherCluster {
-        state: state.filter(|location| !location.is_empty() && *location != env.objects.location()).map(Into::into),
-        has_machines: observed.instances.iter().any(|instance| instance.is_live()),
-        name: cluster.name.clone(),
-        account: account.id.clone(),
-        uid: object.tags().get(tags::CLUSTER_UID).cloned().unwrap_or_else(|| "unknown".into()),
-        example: object.id().to_owned(),
-    })
 }
 
 pub(super) const NO_UID: &str = "00000000000000000000000000000000";

@@ -26,11 +26,6 @@ const NAMED: [(&str, &str); 13] = [
 /// The account that publishes Amazon Linux (`aws ec2 describe-images --owners amazon`).
 const AMAZON: &str = "137112412989";
 
-/// vCPUs of the standard families that a new account may run at once (Service Quotas, L-1216C47A, default).
-const NEW_ACCOUNT: u32 = 5;
-/// Families that begin with a letter of the standard ones (A, C, D, H, I, M, R, T, Z), and have quotas of their own.
-const APART: [&str; 5] = ["dl", "hpc", "inf", "mac", "trn"];
-
 pub(super) fn machine_type(builder: &mut Builder<'_>, group: &InstanceGroup, machine_type: &MachineType) {
     // 0 is what AWS did not say.
     let known = |number: u64| if number == 0 { u64::MAX } else { number };
@@ -119,39 +114,24 @@ pub(super) fn new_account(builder: &mut Builder<'_>, catalogue: &Catalogue) {
     let of = |launch: &Launch| catalogue.machine_types.iter().find(|known| known.name == launch.machine_type);
     let types =
         || cluster.launches().filter(|(group, _)| group.least() > 0).filter_map(|(group, launch)| Some((group, of(launch)?)));
-    let (mut all, mut standard) = (0_u64, 0_u64);
-    for (group, known) in types() {
-        all += u64::from(known.vcpus) * u64::from(group.least());
-        // Spot Instances have a quota of their own.
-        if is_standard(&known.name) {
-            standard += u64::from(known.vcpus) * u64::from(group.least_on_demand());
-        }
-    }
     let mut left_out: Vec<&str> =
         types().filter(|(_, known)| known.free_plan == Some(false)).map(|(_, known)| known.name.as_str()).collect();
     left_out.sort_unstable();
     left_out.dedup();
-    let mut said = vec![];
-    if standard > u64::from(NEW_ACCOUNT) {
-        said.push(format!("a new account may run {NEW_ACCOUNT} (quota L-1216C47A)"));
-    }
     let who = match catalogue.account_plan {
         AccountPlan::Unknown => Some("an account on AWS's free plan"),
         AccountPlan::Free => Some("this account is on AWS's free plan, and"),
         AccountPlan::Paid => None,
     };
-    if let Some(who) = who.filter(|_| !left_out.is_empty()) {
-        said.push(format!("{who} cannot run {}, but can run {}", left_out.join(", "), AccountPlan::Free.machine_type()));
+    if let Some(who) = who
+        && !left_out.is_empty()
+    {
+        builder.plan.warnings.push(format!(
+            "{who} cannot run {}, but can run {}",
+            left_out.join(", "),
+            AccountPlan::Free.machine_type()
+        ));
     }
-    if !said.is_empty() {
-        builder.plan.warnings.push(format!("this takes {all} vCPUs; {}", said.join("; ")));
-    }
-}
-
-/// Whether a machine type counts for the quota L-1216C47A.
-fn is_standard(machine_type: &str) -> bool {
-    let family: String = machine_type.chars().take_while(char::is_ascii_lowercase).collect();
-    family.starts_with(['a', 'c', 'd', 'h', 'i', 'm', 'r', 't', 'z']) && !APART.contains(&family.as_str())
 }
 
 #[cfg(test)]

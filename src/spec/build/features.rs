@@ -78,7 +78,10 @@ pub(super) fn iam(spec: &SpecFile) -> Option<Iam> {
     let mut pod_roles = spec.pod_roles.iter().flat_map(|list| list.value.values()).map(role).collect::<Option<Vec<_>>>()?;
     pod_roles.sort_by(|one, other| one.account.cmp(&other.account));
     Some(Iam {
-        issuer: value(&keys.issuer).zip(region).map(|(place, region)| Issuer::new(&place.0.name, &place.0.prefix, &region.0)),
+        issuer: value(&keys.issuer).zip(region).map(|(place, region)| {
+            Issuer::new(&place.0.name, &place.0.prefix, &region.0).served_at(value(&keys.issuer_url).map(|url| url.0))
+        }),
+        role_path: value(&keys.role_path).map(|path| path.0),
         pod_roles,
         role_annotations: value(&keys.role_annotations)?,
         permissions_boundary: value(&keys.permissions_boundary).map(|arn| arn.0),

@@ -2,7 +2,7 @@
 
 use crate::spec::read::List;
 use crate::spec::table::table;
-use crate::spec::values::account::{AccountName, IssuerPlace, PolicyArn, RoleArn};
+use crate::spec::values::account::{AccountName, IssuerPlace, IssuerUrl, PolicyArn, RoleArn, RolePath};
 use crate::spec::values::charts::Namespace;
 use crate::spec::values::components::FreeFields;
 
@@ -11,6 +11,8 @@ table! {
     IamKeys {
         /// ARN of the permissions boundary for every role of the cluster.
         permissions_boundary: PolicyArn = optional;
+        /// The IAM path of roles and instance profiles, instead of `/kubewright/`. It cannot change once the cluster has roles.
+        role_path: RolePath = optional;
         /// ARNs of extra managed policies for control-plane nodes.
         control_plane_policies: List<PolicyArn> = default([]);
         /// ARNs of managed policies for workers.
@@ -23,6 +25,8 @@ table! {
         /// Where the public keys of service-account tokens are published for STS: `s3://BUCKET/PREFIX`, in a public bucket of the
         /// cluster's region. It can be added to a live cluster, but not changed or removed.
         issuer: IssuerPlace = optional;
+        /// A public URL of yours that serves `issuer`, such as a CloudFront distribution. The bucket can then be private.
+        issuer_url: IssuerUrl = optional;
         /// With `issuer`, from Kubernetes 1.34 on: pods get the role in their service account's annotation `eks.amazonaws.com/role-arn`.
         role_annotations: bool = default(false);
     }

@@ -1,11 +1,10 @@
 //! Who may reach what: what locks the user out, and what lets the whole internet in.
 
-use crate::cluster::{Image, ProxyCommand, Role, SshAddress};
+use crate::cluster::{Clients, Image, ProxyCommand, Role, SshAddress};
 use crate::spec::file::SpecFile;
 use crate::spec::place::{At, value};
 use crate::spec::problem::{Code, Fault, Findings};
 use crate::spec::read::List;
-use crate::spec::values::net::AnyCidr;
 use crate::spec::values::words::Reach;
 
 pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
@@ -25,8 +24,8 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     ];
     for (key, words, list, locked_out) in lists {
         let Some(list) = list else { continue };
-        repeated(list, |cidr| cidr.0.to_string(), findings);
-        for cidr in list.value.items.iter().filter(|cidr| cidr.value.0.prefix_len() == 0) {
+        repeated(list, ToString::to_string, findings);
+        for cidr in list.value.items.iter().filter(|cidr| cidr.value.is_everybody()) {
             let message = format!("the whole internet may reach {words}");
             findings.warning(&cidr.span, Fault::new(Code::OpenToAll, message).help("name the networks that need it"));
         }
@@ -56,7 +55,7 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     check_ssm_agent(spec, findings);
 }
 
-type Networks = At<List<AnyCidr>>;
+type Networks = At<List<Clients>>;
 
 fn refuse_ipv6(list: &Networks, findings: &mut Findings) {
     for cidr in list.value.items.iter().filter(|cidr| cidr.value.is_ipv6()) {
@@ -128,6 +127,9 @@ fn route(spec: &SpecFile, findings: &mut Findings) {
     let address = ssh.value.address.as_ref();
     let private = address.map_or(topology.value == Reach::Private, |address| address.value == SshAddress::Private);
     let no_bastion = bastions().next().is_none() && groups.value.items.len() == groups.value.written;
+    // Whoever admits a prefix list or a security group to an existing VPC has a network that leads there.
+    let mut clients = ssh.value.access.iter().flat_map(|list| list.value.values());
+    let has_route = network.value.vpc.is_some() && clients.any(|clients| clients.range().is_none());
     match (topology.value, private) {
         (Reach::Private, false) if no_bastion => {
             let span = address.map(|address| address.span.clone()).unwrap_or_default();
@@ -143,7 +145,7 @@ fn route(spec: &SpecFile, findings: &mut Findings) {
                 findings.error(&role.span, fault.help("remove the group, or set ssh.address = \"private\""));
             }
         }
-        (_, true) if no_bastion && ssh.value.proxy_command.is_none() => {
+        (_, true) if no_bastion && !has_route && ssh.value.proxy_command.is_none() => {
             let span = address.map_or(&topology.span, |address| &address.span);
             let fault = Fault::new(
                 Code::NoRoute,

@@ -77,6 +77,9 @@ fn pod_roles(spec: &SpecFile, findings: &mut Findings) {
     if let Some(key) = spec.iam.iter().flat_map(|iam| &iam.value.role_annotations).find(|key| key.value && lacks_issuer) {
         findings.error(&key.span, Fault::new(Code::PodRole, "`role_annotations` needs `issuer = \"s3://BUCKET\"` in [iam]"));
     }
+    if lacks_issuer && let Some(key) = spec.iam.as_ref().and_then(|iam| iam.value.issuer_url.as_ref()) {
+        findings.error(&key.span, Fault::new(Code::PodRole, "`issuer_url` needs `issuer = \"s3://BUCKET\"` in [iam]"));
+    }
     for role in spec.pod_roles.iter().flat_map(|list| &list.value.items) {
         let has_permissions = role.value.policies.iter().any(|list| list.value.written > 0)
             || role.value.statements.iter().any(|list| list.value.written > 0);

@@ -139,3 +139,36 @@ impl Text for IssuerPlace {
         }
     }
 }
+
+fn is_path_segment(segment: &str) -> bool {
+    !segment.trim_matches('.').is_empty() && segment.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+}
+
+/// Without its scheme and its last slash.
+#[derive(Clone, Debug)]
+pub(crate) struct IssuerUrl(pub String);
+
+impl Text for IssuerUrl {
+    // One tag of 256 characters holds it together with the bucket's URL.
+    const WHAT: &'static str = "https://HOST/PATH of at most 70 characters, without a port";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        let rest = text.strip_prefix("https://").unwrap_or_default().trim_end_matches('/');
+        let mut parts = rest.split('/');
+        let is_valid = parts.next().is_some_and(|host| host.split('.').all(is_label)) && parts.all(is_path_segment);
+        if is_valid && text.len() <= 70 { Ok(Self(rest.into())) } else { Err(not::<Self>(Code::PodRole, text)) }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct RolePath(pub String);
+
+impl Text for RolePath {
+    const WHAT: &'static str = "an IAM path of at most 64 characters that begins and ends with a slash, such as \"/platform/\"";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        let is_valid =
+            text.ends_with('/') && text.strip_prefix('/').is_some_and(|rest| rest.split_terminator('/').all(is_path_segment));
+        if is_valid && text.len() <= 64 { Ok(Self(text.into())) } else { Err(not::<Self>(Code::PodRole, text)) }
+    }
+}

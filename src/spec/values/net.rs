@@ -3,6 +3,7 @@
 use ipnet::{Ipv4Net, Ipv6Net};
 
 use super::names::is_dns_name;
+use crate::cluster::Clients;
 use crate::spec::problem::{Code, Fault, quoted};
 use crate::spec::read::Text;
 
@@ -59,26 +60,20 @@ impl Text for Cidr6 {
     }
 }
 
-/// A network of either family.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AnyCidr(pub ipnet::IpNet);
-
-impl AnyCidr {
-    pub fn is_ipv6(self) -> bool {
-        self.0.addr().is_ipv6()
-    }
-}
-
-impl Text for AnyCidr {
+impl Text for Clients {
     const WHAT: &'static str = Cidr::WHAT;
 
     fn parse(text: &str) -> Result<Self, Fault> {
+        if text.starts_with("pl-") || text.starts_with("sg-") {
+            let message = format!("{} is not the id of a prefix list or a security group", quoted(text));
+            return text.parse().map_err(|_| Fault::new(Code::Cidr, message));
+        }
         if text.parse::<std::net::Ipv6Addr>().is_ok() {
             return Err(Fault::new(Code::Cidr, format!("{} has no prefix length; /128 is one address", quoted(text))));
         }
         match text.contains(':') {
-            true => Cidr6::parse(text).map(|cidr| Self(cidr.0.into())),
-            false => Cidr::parse(text).map(|cidr| Self(cidr.0.into())),
+            true => Cidr6::parse(text).map(|cidr| Self::Range(cidr.0.into())),
+            false => Cidr::parse(text).map(|cidr| Self::Range(cidr.0.into())),
         }
     }
 }

@@ -1,0 +1,79 @@
+//! The CloudFormation template of `export iam-policy`.
+
+use serde_json::{Map, Value, json};
+
+use super::BOUNDARY;
+use crate::cli::args::{IamPolicyArgs, StackPart};
+use crate::cli::session::{Refusal, Session};
+use crate::cloud::permissions::packing::pack;
+use crate::cloud::permissions::reads::{deny_keys, keep_reads, keep_repairs};
+use crate::cloud::permissions::stack::{Stack, list_administrators, name_role};
+use crate::cloud::permissions::tailored::Needs;
+
+pub(super) fn build(
+    session: &Session<'_>,
+    needs: &Needs<'_>,
+    owner: &str,
+    policies: &[(&str, Value)],
+    args: &IamPolicyArgs,
+) -> Result<Value, Refusal> {
+    let mut resources = if args.prepare_account { prepare_account(session, needs, args)? } else { Map::new() };
+    let created =
+        ["operators", "apply"].into_iter().filter(|role| resources.contains_key(*role)).map(|role| json!({"Ref": role}));
+    let roles = Vec::from_iter(args.role.iter().map(|name| json!(name)).chain(created));
+    for (kind, policy) in policies {
+        let (users, roles) = if *kind == BOUNDARY { Default::default() } else { (args.user.as_slice(), roles.as_slice()) };
+        resources.insert((*kind).into(), build_policy(&format!("{owner}-{kind}"), policy, users, roles));
+    }
+    Ok(
+        json!({"AWSTemplateFormatVersion": "2010-09-09", "Description": format!("kubewright for {owner}"), "Resources": resources}),
+    )
+}
+
+fn build_policy(name: &str, document: &Value, users: &[String], roles: &[Value]) -> Value {
+    let properties = [
+        ("ManagedPolicyName", json!(format!("kubewright-{name}"))),
+        ("Users", json!(users)),
+        ("Roles", json!(roles)),
+        ("PolicyDocument", document.clone()),
+    ];
+    let properties = Value::from_iter(properties.into_iter().filter(|(_, value)| *value != json!([])));
+    json!({"Type": "AWS::IAM::ManagedPolicy", "Properties": properties})
+}
+
+fn prepare_account(session: &Session<'_>, needs: &Needs<'_>, args: &IamPolicyArgs) -> Result<Map<String, Value>, Refusal> {
+    let cluster = needs.cluster;
+    let bucket = needs.state.ok_or_else(|| Refusal::Usage("--prepare-account needs --state s3://BUCKET".into()))?;
+    let mut people = list_administrators(cluster);
+    people.extend(args.user.iter().map(|name| format!("user/{name}")).chain(args.role.iter().map(|name| format!("role/{name}"))));
+    if people.is_empty() {
+        return Err(Refusal::Usage(
+            "--prepare-account needs somebody who may read the cluster's keys; add --user or --role".into(),
+        ));
+    }
+    let mut stack = Stack::new(cluster, &people);
+    let mut limited = vec![("repair", keep_repairs(needs.policies()))];
+    if let Some(repository) = &args.github {
+        stack.add_pipeline(repository, args.existing.contains(&StackPart::GithubProvider));
+        limited.push(("plan", [keep_reads(needs.policies()), vec![deny_keys(bucket, &cluster.name)]].concat()));
+    }
+    for (role, policies) in limited {
+        for (number, (_, policy)) in (1..).zip(pack(policies)) {
+            let policy = build_policy(&format!("{}-{role}-{number}", cluster.name), &policy, &[], &[json!({"Ref": role})]);
+            stack.resources.insert(format!("{role}{number}"), policy);
+        }
+    }
+    if !args.existing.contains(&StackPart::StateBucket) {
+        stack.add_state_bucket(bucket);
+    }
+    // A private bucket belongs to whatever serves it.
+    if let Some(issuer) = &cluster.iam.issuer
+        && !issuer.is_private()
+        && !args.existing.contains(&StackPart::IssuerBucket)
+    {
+        stack.add_issuer_bucket(issuer);
+    }
+    let operators = name_role(&cluster.name, "operators");
+    session.say(&format!("These may assume the role {operators}, and read the cluster's keys: {}.", people.join(", ")));
+    Ok(stack.resources)
+}

@@ -1,0 +1,40 @@
+//! Small downloads by the SDK's HTTP client, which follows the user's proxy and CAs.
+
+use aws_smithy_runtime_api::client::http::HttpConnector;
+use aws_smithy_runtime_api::client::orchestrator::HttpRequest;
+use aws_smithy_types::byte_stream::ByteStream;
+use url::Url;
+
+use super::classify::causes;
+
+const LONGEST: usize = 4 << 20;
+const REDIRECTS: usize = 5;
+
+/// `None`: the server has no such file. The caller limits the time.
+pub async fn get(url: &str) -> Result<Option<String>, String> {
+    let connector = super::connect::connector(super::trust::context(None).map_err(|error| error.message)?, None, None);
+    let mut url = Url::parse(url).map_err(|error| causes(&error))?;
+    for _ in 0..REDIRECTS {
+        let request = HttpRequest::get(url.as_str()).map_err(|error| causes(&error))?;
+        let answer = connector.call(request).await.map_err(|error| causes(&error))?;
+        match (answer.status().as_u16(), answer.headers().get("location").and_then(|next| url.join(next).ok())) {
+            (200, _) => return read_body(ByteStream::new(answer.into_body())).await.map(Some),
+            (404 | 410, _) => return Ok(None),
+            // A checksum must not come over plain HTTP.
+            (300..400, Some(next)) if [url.scheme(), "https"].contains(&next.scheme()) => url = next,
+            (status, _) => return Err(format!("it answers with HTTP status {status}")),
+        }
+    }
+    Err("it redirects too often".into())
+}
+
+async fn read_body(mut body: ByteStream) -> Result<String, String> {
+    let mut bytes = vec![];
+    while let Some(part) = body.try_next().await.map_err(|error| causes(&error))? {
+        bytes.extend_from_slice(&part);
+        if bytes.len() > LONGEST {
+            return Err("its answer is longer than 4 MiB".into());
+        }
+    }
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}

@@ -1,0 +1,71 @@
+//! Asks whether the account and the package repository can deliver what a plan adds.
+//!
+//! The checks only warn, because they have not met real AWS. A read that fails or is slow gives "not checked".
+
+mod packages;
+mod quotas;
+mod rules;
+
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+
+use crate::cloud::CloudReader;
+use crate::cluster::Cluster;
+use crate::desired::ResourceId;
+use crate::plan::checks::{Check, CheckResult};
+use crate::plan::{Plan, Verb};
+use crate::recorded::State;
+use crate::run::Env;
+use crate::run::opened::Opened;
+
+/// For each check. They all run at once.
+const LIMIT: Duration = Duration::from_secs(8);
+
+/// What is wrong, if anything. An error says why that is unknown.
+type Finding = Result<Option<String>, Box<dyn std::error::Error + Send + Sync>>;
+type Pending<'a> = Vec<(&'static str, BoxFuture<'a, Finding>)>;
+
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    env: &'a Env,
+    cloud: &'a dyn CloudReader,
+    cluster: &'a Cluster,
+    state: &'a State,
+    plan: &'a Plan,
+}
+
+impl Subject<'_> {
+    fn count_created(self, is_meant: fn(&ResourceId) -> bool) -> u64 {
+        self.plan.actions.iter().filter(|action| action.verb == Verb::Create && is_meant(&action.resource)).count() as u64
+    }
+
+    fn adds_machines(self) -> bool {
+        !self.plan.is_empty() && self.plan.groups.iter().any(|group| group.want > group.have)
+    }
+}
+
+pub(super) async fn add_results(env: &Env, opened: &Opened, plan: &mut Plan) {
+    if plan.on_hosts || !plan.errors.is_empty() {
+        return;
+    }
+    let subject = Subject { env, cloud: opened.cloud.reader(), cluster: &opened.cluster, state: &opened.state, plan };
+    let pending = [quotas::list_checks, rules::list_checks, packages::list_checks].map(|list| list(subject));
+    let mut running = vec![];
+    for (name, check) in pending.into_iter().flatten() {
+        running.push(async move {
+            let result = match tokio::time::timeout(LIMIT, check).await {
+                Ok(Ok(fault)) => fault.map_or(CheckResult::Passed, CheckResult::Failed),
+                Ok(Err(why)) => CheckResult::NotChecked(why.to_string()),
+                Err(_) => CheckResult::NotChecked(format!("no answer within {} s", LIMIT.as_secs())),
+            };
+            Check { name: name.into(), result }
+        });
+    }
+    plan.checks = join_all(running).await;
+    for check in &plan.checks {
+        if let CheckResult::Failed(warning) = &check.result {
+            plan.warnings.push(warning.clone());
+        }
+    }
+}

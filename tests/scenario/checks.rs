@@ -1,0 +1,143 @@
+//! What must fail is told by the dry run, or fails before anything is billed.
+
+use std::time::Duration;
+
+use kubewright::cloud::fake::Options;
+use kubewright::cluster::policy::REPOSITORY_KEY;
+use kubewright::observed::limits::InternetBlock;
+
+use super::desk::Desk;
+use crate::support::world::{SMALL, World};
+
+const CREATE: &str = "create cluster prod.k8s.example.com --production --state s3://acme --set instance_group.spot.scale.min=2";
+const BOUNDARY: &str = "kubewright-prod.k8s.example.com-boundary";
+type Rule = fn(&mut Options);
+
+/// An administrator has deployed the stack.
+async fn prepare() -> (Desk, String) {
+    let desk = Desk::new();
+    let file = desk.world.spec(&desk.run(&format!("{CREATE} --dry-run")).await.expect(0).out);
+    let stack = desk.run(&format!("export iam-policy -f {file} --state s3://acme --prepare-account -o json")).await.expect(0).out;
+    let stack: serde_json::Value = serde_json::from_str(&stack).unwrap();
+    desk.world.cloud.add_policy(BOUNDARY, &stack["Resources"]["boundary"].to_string());
+    (desk, format!("create cluster -f {file}"))
+}
+
+fn take_advisory_calls(world: &World) -> Vec<String> {
+    world.cloud.edit(|account| std::mem::take(&mut account.advisory_calls))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_right_production_plan_has_no_warning_and_each_obstacle_has_one() {
+    let (desk, create) = prepare().await;
+    let fit: Rule =
+        |options| *options = Options { vcpu_quota: 18, spot_quota: 6, address_quota: 3, vpc_quota: 1, ..Options::default() };
+    desk.world.cloud.set_options(fit);
+    let _ = desk.run(&create).await.expect(0).silent_about("warning").says(&["etcd volume 20 GiB", "Checks passed: On-Demand"]);
+    let obstacles: [(Rule, &str); 7] = [
+        (|options| options.vcpu_quota = 17, "vCPUs is 17, with 0 in use; this plan needs 16, and a rolling update 2 more"),
+        (|options| options.spot_quota = 5, "Spot vCPUs is 5"),
+        (|options| options.address_quota = 2, "network.nat = \"one\""),
+        (|options| options.vpc_quota = 0, "L-F678F1CE"),
+        (|options| options.internet_block = InternetBlock::Ingress, "VPC Block Public Access is on"),
+        (|options| options.internet_block = InternetBlock::Bidirectional, "in both directions"),
+        (|options| options.blocks_public_access = true, "iam.issuer_url"),
+    ];
+    for (obstacle, warning) in obstacles {
+        desk.world.cloud.set_options(obstacle);
+        let ran = desk.run(&create).await.expect(0).says(&[warning, "Checks failed"]);
+        assert_eq!(ran.out.matches("warning:").count(), 1, "{ran}");
+        for (seconds, reason) in [(0, "no identity-based policy"), (3600, "no answer within")] {
+            desk.world.cloud.set_options(|options| options.denies_advice_after = Some(Duration::from_secs(seconds)));
+            let _ = desk
+                .run(&format!("{create} -v"))
+                .await
+                .expect(0)
+                .says(&["Not checked: On-Demand", reason])
+                .silent_about("warning");
+        }
+        desk.world.cloud.set_options(fit);
+    }
+    desk.world.cloud.add_policy(BOUNDARY, "{}");
+    let _ = desk.run(&create).await.expect(0).says(&["boundary lacks IngressChanges and apps.prod.k8s.example.com"]);
+    desk.world.cloud.edit(|account| account.policies.clear());
+    let _ = desk.run(&create).await.expect(0).says(&["does not exist; deploy"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_billed_after_a_denied_launch_or_a_refused_issuer_and_the_fix_continues() {
+    let rules: [(Rule, &str, &str); 2] = [
+        (|options| options.required_tag = Some("CostCentre"), "service control policy", "--set tags.CostCentre=a"),
+        (|options| options.blocks_public_access = true, "not public", "--set iam.issuer_url=https://issuers.cdn.example.com"),
+    ];
+    for (rule, error, fix) in rules {
+        let (desk, create) = prepare().await;
+        let create = format!("{create} --set iam.issuer=s3://issuers --yes");
+        desk.world.cloud.set_options(rule);
+        assert_ne!(desk.run(&create).await.says(&[error]).silent_about("Billed").code, 0);
+        assert!(
+            desk.world.cloud.edit(|account| account.instances.is_empty()
+                && account.addresses.is_empty()
+                && account.load_balancers.is_empty())
+        );
+        take_advisory_calls(&desk.world);
+        let _ = desk.run(&format!("{create} {fix}")).await.expect(0);
+        assert_eq!(take_advisory_calls(&desk.world).iter().filter(|call| *call == "ec2:RunInstances").count(), 4);
+        let _ = desk.run("update --detailed-exitcode").await.expect(0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_plan_that_adds_something_asks_for_a_quota() {
+    let world = World::of(SMALL).await;
+    world.cloud.set_options(|options| options.vcpu_quota = 6);
+    take_advisory_calls(&world);
+    for edit in ["", " --set tags.a=b", " --set instance_group.nodes.count=0"] {
+        let _ = world.enter(&format!("update{edit}")).await.expect(0).silent_about("Checks");
+    }
+    assert!(take_advisory_calls(&world).is_empty());
+    for (edit, surge) in [("count=2", 2), ("machine_type=t3.xlarge", 4)] {
+        let numbers = format!("is 6, with 4 in use; this plan needs 2, and a rolling update {surge} more");
+        let _ = world.enter(&format!("update --set instance_group.nodes.{edit}")).await.expect(0).says(&[&numbers]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_version_and_a_key_that_machines_would_refuse_are_named() {
+    let key = |expiry: &str, fingerprint: &str| format!("pub:e:2048:1:0:1:{expiry}::-:\nfpr:::::::::{fingerprint}:\n");
+    let [valid, expired] = ["4000000000", "86400"].map(|expiry| key(expiry, REPOSITORY_KEY));
+    for (version, own_key, later_key, text) in [
+        ("1.34.2", &expired, &valid, "packages, their signing key."),
+        ("1.34.20", &valid, &valid, "has no kubeadm 1.34.2, so"),
+        ("1.34.2", &expired, &expired, "expired on 1970-01-02"),
+        ("1.34.2", &key("", "AB"), &key("", "AB"), "the repository's key is AB"),
+    ] {
+        let index = format!("Package: kubectl\nVersion: 1.34.2-1.1\n\nPackage: kubeadm\nVersion: {version}-1.1\n");
+        let files = [("34/deb/Packages", &index), ("34/deb/Release.key", own_key), ("38/deb/Release.key", later_key)];
+        let published = files.map(|(path, text)| (format!("https://pkgs.k8s.io/core:/stable:/v1.{path}"), text.clone())).into();
+        let desk = Desk { published, ..Desk::new() };
+        let _ = desk
+            .run(&format!("create cluster -f {}", desk.world.spec(SMALL)))
+            .await
+            .expect(0)
+            .says(&[text])
+            .silent_about("Not checked");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_production_flag_leaves_no_value_of_the_example_and_ignores_no_flag() {
+    let desk = Desk::new();
+    let spec = desk.run(&format!("{} --dry-run --cloud-labels a.b/c=1", CREATE.replace("prod.", "shop."))).await.expect(0).out;
+    for example in ["prod.k8s", "203.0.113", "example-issuers", "role/platform", "role/developers"] {
+        assert!(!spec.contains(example), "{example}:\n{spec}");
+    }
+    assert_eq!(kubewright::spec::tree(spec.as_bytes()).unwrap()["tags"]["a.b/c"], "1");
+    for (line, error) in [
+        (format!("{CREATE} --node-count 3"), "--set KEY=VALUE"),
+        (CREATE.replace("example.com", "example.org"), "needs a public hosted zone"),
+        (CREATE.replace("s3://acme", "here"), "--state s3://BUCKET"),
+    ] {
+        let _ = desk.run(&line).await.expect(kubewright::report::exit::USAGE).says(&[error]);
+    }
+}
