@@ -26,9 +26,13 @@ pub(super) fn carry_over<'a>(
     let (mut groups, named): (Vec<Value>, Vec<Named<'a>>) =
         objects.iter().filter_map(|object| group(import, cluster, *object, layout)).unzip();
     if !named.iter().any(|group| group.role == "control-plane") {
-        import.differs("control-plane", "the files hold no such group, so one was added; `kops get ig -o yaml` prints yours");
+        let stores = cluster.spec.get("etcdClusters").into_iter().flat_map(Node::items);
+        let count = stores.filter_map(|store| Some(store.get("etcdMembers")?.items().len())).fold(1, usize::max);
+        let text =
+            "the files hold no such group, so one was added with a node for each etcd member; `kops get ig -o yaml` prints yours";
+        import.differs("control-plane", text);
         groups.push(json!({
-            "name": "control-plane", "role": "control-plane", "count": 1, "zones": [layout.zones.first()],
+            "name": "control-plane", "role": "control-plane", "count": count, "zones": Vec::from_iter(layout.zones.iter().take(count)),
             "machine_type": "t3.medium", "image": DEFAULT_IMAGE.as_str(),
         }));
     }
@@ -121,13 +125,7 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
         "machine_type": machine_type(object),
         "image": image,
         "ssh_user": ssh_user,
-        "volume": {
-            "size_gib": spec.take("rootVolumeSize", Node::number).unwrap_or(default_gib),
-            "kind": spec.take("rootVolumeType", Node::text),
-            "iops": spec.take("rootVolumeIops", Node::number),
-            "throughput": spec.take("rootVolumeThroughput", Node::number),
-            "kms_key": spec.take("rootVolumeEncryptionKey", Node::text),
-        },
+        "volume": take_root_volume(spec, default_gib),
         "labels": Some(take_labels(spec)).filter(|_| is_node),
         "taints": spec.take("taints", Node::texts).filter(|_| is_node),
         "tags": cluster::tags(spec),
@@ -163,7 +161,7 @@ fn is_internal_bastion(cluster: Object<'_>, group: Object<'_>) -> bool {
 fn note_lost_permissions(import: &mut Import, cluster: Object<'_>, object: Object<'_>, role: &str) {
     let has_profile = object.spec.get("iam.profile").is_some();
     if role == "control-plane" && has_profile {
-        let text = "its role was made for kops, and may not write etcd's backups; remove instance_profile to get one that does";
+        let text = "its role was made for kops, and may not write etcd's backups; add what `export iam-policy --machines` prints, or remove instance_profile";
         import.note(Kind::Missing, object, "iam.profile", text);
     }
     let has_policies = has_profile || ["iam.node_policies", "iam.node_statements"].iter().any(|key| !import.list(key).is_empty());
@@ -265,4 +263,18 @@ fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str, i
     let has_own =
         role != "bastion" && !is_elsewhere && !layout.shared.is_empty() && ids.iter().any(|id| !layout.shared.contains(id));
     (if zones.len() == layout.zones.len() { vec![] } else { zones.into_iter().collect() }, if has_own { ids } else { vec![] })
+}
+
+/// v1alpha3 has these fields in a table.
+fn take_root_volume(spec: &Node, default_gib: u64) -> Value {
+    let number = |flat, nested| spec.take(flat, Node::number).or_else(|| spec.take(nested, Node::number));
+    let text = |flat, nested| spec.take(flat, Node::text).or_else(|| spec.take(nested, Node::text));
+    spec.take("rootVolume.encryption", |node| node.flag().filter(|is_on| *is_on));
+    json!({
+        "size_gib": number("rootVolumeSize", "rootVolume.size").unwrap_or(default_gib),
+        "kind": text("rootVolumeType", "rootVolume.type"),
+        "iops": number("rootVolumeIops", "rootVolume.iops"),
+        "throughput": number("rootVolumeThroughput", "rootVolume.throughput"),
+        "kms_key": text("rootVolumeEncryptionKey", "rootVolume.encryptionKey"),
+    })
 }

@@ -78,11 +78,19 @@ impl Hooks {
                     continue;
                 }
                 let groups = json!((is_group || !roles.is_empty()).then_some(names));
+                let earlier = self.scripts.len();
                 let added = match field {
                     "additionalUserData" => self.user_data(item, &groups),
                     "fileAssets" => self.asset(item, &groups),
                     _ => self.unit(item, &groups),
                 };
+                if let Some(name) = self.scripts.get(earlier).and_then(|script| script["name"].as_str()) {
+                    let text = format!(
+                        "read the script {name}: a machine does not join if it fails, the image may be another one, \
+                        and kubewright needs its key in authorized_keys"
+                    );
+                    import.note_at(Kind::Differs, object.file, item.line, field, &text);
+                }
                 if let Err(why) = added {
                     item.mark();
                     import.note_at(Kind::Missing, object.file, item.line, field, why);

@@ -44,6 +44,10 @@ pub struct Options {
     pub private_key: Option<String>,
     pub state_is_bucket: bool,
     pub ssh_route: Option<SshRoute>,
+    /// `s3://BUCKET/PREFIX` for the issuer of pod roles.
+    pub discovery_store: Option<String>,
+    /// `NAMESPACE/NAME` of service accounts whose pods used the workers' role.
+    pub service_accounts: Vec<String>,
 }
 
 /// One YAML document.
@@ -65,6 +69,10 @@ struct Import {
     is_from_flags: bool,
     /// Pods could use their machine's role in the kops cluster, and cannot here.
     has_pods_without_role: bool,
+    needs_pod_roles: bool,
+    /// As in [`Options`].
+    discovery_store: Option<String>,
+    service_accounts: Vec<String>,
     notes: Vec<Note>,
 }
 
@@ -146,6 +154,10 @@ pub fn is_yaml(bytes: &[u8]) -> bool {
 
 /// `files` are names with their texts. Together they hold one Cluster.
 pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported, Diagnostic> {
+    translate(files, options, !options.service_accounts.is_empty())
+}
+
+fn translate(files: &[(String, String)], options: &Options, needs_pod_roles: bool) -> Result<Imported, Diagnostic> {
     let read = files.iter().map(|(file, text)| {
         let refusal = |(line, why): (Option<u64>, String)| {
             let place = line.map(|line| format!(":{line}")).unwrap_or_default();
@@ -154,7 +166,8 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
         yaml::documents(text).map(|documents| (file.as_str(), documents)).map_err(refusal)
     });
     let read = read.collect::<Result<Vec<_>, _>>()?;
-    let mut import = Import::default();
+    let (discovery_store, service_accounts) = (options.discovery_store.clone(), options.service_accounts.clone());
+    let mut import = Import { needs_pod_roles, discovery_store, service_accounts, ..Import::default() };
     let (mut clusters, mut groups, mut keys) = (vec![], vec![], vec![]);
     for (file, root) in read.iter().flat_map(|(file, documents)| documents.iter().map(move |root| (*file, root))) {
         let object = Object { file, root, spec: root.get("spec").unwrap_or(root) };
@@ -183,12 +196,27 @@ pub fn import(files: &[(String, String)], options: &Options) -> Result<Imported,
     scaling::carry_over(&mut import, *cluster, &named);
     ssh::choose_route(&mut import, options.ssh_route, layout.is_private);
     carry_over_settings(&mut import, *cluster);
+    // Only the groups show that pods need roles, and by then other fields have followed the minor.
+    if !needs_pod_roles && (import.has_pods_without_role || !import.list("pod_roles").is_empty()) {
+        return translate(files, options, true);
+    }
+    note_untested(&mut import);
     unread::report(&mut import, *cluster, &groups);
     import.draft.header = vec!["Imported from kops. This is a second cluster: kops's machines cannot be taken over.".into()];
     let example = import.has_pods_without_role.then(|| pod_roles::write_example(&import));
     let mut imported = Imported::check(&import.draft, import.notes);
     imported.spec.extend(example);
+    pod_roles::explain_placeholder(&mut imported.notes);
     Ok(imported)
+}
+
+fn note_untested(import: &mut Import) {
+    if import.draft.get("network.cni").is_some_and(|cni| cni == "calico") {
+        import.differs("Calico", "it has not run in kubewright's tests; cni = \"cilium\" has, and enforces NetworkPolicies too");
+    }
+    if import.draft.get("features.cluster_autoscaler").is_some_and(|is_on| is_on == true) {
+        import.differs("cluster-autoscaler", "it has not run in kubewright's tests; check that it scales before you rely on it");
+    }
 }
 
 /// What runs on the machines. The draft has its network, groups and files by now.

@@ -61,7 +61,11 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
     let nodes = Vec::from_iter(groups.iter().map(|group| group.spec).filter(|group| !is_bastion(group)));
     let has_private_subnets = uses_private_subnets(spec, &subnets, &nodes);
     let topologies = ["topology.masters", "topology.nodes"].map(|field| spec.take(field, Node::text));
-    let asks_for_private = topologies.iter().flatten().any(|topology| !topology.eq_ignore_ascii_case("public"));
+    // kops goes by the types of the subnets, and no longer reads these fields.
+    let is_public = |subnet: &Node| subnet.get("type").and_then(Node::text).is_some_and(|kind| kind == "Public");
+    let has_only_public = spec.get("subnets").is_some_and(|list| !list.items().is_empty() && list.items().iter().all(is_public));
+    let asks_for_private =
+        !has_only_public && topologies.iter().flatten().any(|topology| !topology.eq_ignore_ascii_case("public"));
     let is_private = has_private_subnets || asks_for_private || nodes.iter().any(|group| refuses_public_address(group));
     let zones = Vec::from_iter(subnets.values().map(|subnet| subnet.zone.clone()).collect::<BTreeSet<_>>());
     let draft = &mut import.draft;

@@ -72,7 +72,12 @@ pub(super) const CLUSTER: &[Rule] = &[
         "useServiceAccountExternalPermissions",
         missing("without iam.issuer, controllers use the control-plane nodes' role"),
     ),
-    ("", "serviceAccountIssuerDiscovery serviceOIDCProvider", missing("the issuer is in a bucket, and its only audience is STS")),
+    (
+        "",
+        "serviceAccountIssuerDiscovery.additionalAudiences serviceAccountIssuerDiscovery.discoveryService \
+         serviceAccountIssuerDiscovery.enableAWSOIDCProvider serviceOIDCProvider",
+        missing("the issuer is in a bucket, and its only audience is STS"),
+    ),
     ("", "authentication", missing("list users and roles in [[login.iam]], which needs Kubernetes 1.30")),
     ("authentication.aws.", "identityMappings.username", differs("users are named iam:role/NAME or iam:user/NAME")),
     ("authentication.aws.", "image cpuRequest cpuLimit memoryRequest memoryLimit", NO_POD),
@@ -88,7 +93,11 @@ pub(super) const CLUSTER: &[Rule] = &[
         "backupInterval backupRetentionDays",
         missing("backups are 5m to 24h apart, and kept 1 to 3650 days"),
     ),
-    ("etcdClusters.", "manager.* heartbeatInterval leaderElectionTimeout", missing("not carried over: use the keys of [etcd]")),
+    (
+        "etcdClusters.",
+        "manager.env manager.listenMetricsURLs manager.listenClientHTTPURLs heartbeatInterval leaderElectionTimeout",
+        missing("not carried over: use the keys of [etcd]"),
+    ),
     ("etcdClusters.etcdMembers.", "encryptedVolume", differs("etcd's volume is always encrypted")),
     (
         "etcdClusters.etcdMembers.",
@@ -130,7 +139,11 @@ pub(super) const CLUSTER: &[Rule] = &[
         missing("traffic between pods is not encrypted; Cilium does that with `encryption` in the values of [cilium]"),
     ),
     ("networking.", "cilium.*", missing("not carried over: write the value of Cilium's chart into [cilium]")),
-    ("networking.", "* calico.*", missing("the pod network has fixed settings; with cni = \"none\" you install your own")),
+    (
+        "networking.",
+        "calico.* amazonvpc canal classic cni external flannel gce gcp kindnet kopeio kubenet kuberouter lyftvpc romana weave",
+        missing("the pod network has fixed settings; with cni = \"none\" you install your own"),
+    ),
     // Components
     (
         "kubeAPIServer.",

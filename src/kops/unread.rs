@@ -100,7 +100,8 @@ impl Walk<'_> {
             return None;
         }
         let place = self.places.iter().find(|(_, fields)| fields.contains(name));
-        Some(match (place, nearest(name, known.iter().map(String::as_str))) {
+        let longer = known.iter().map(String::as_str).find(|field| field.eq_ignore_ascii_case(&format!("root{name}")));
+        Some(match (place, longer.or_else(|| nearest(name, known.iter().map(String::as_str)))) {
             (Some((object, _)), _) => format!("it belongs directly below `spec` of {object}"),
             (None, Some(meant)) => format!("did you mean {meant}?"),
             (None, None) => "no such field of kops is known".into(),

@@ -8,6 +8,7 @@ mod examples;
 mod hosts;
 mod kops;
 mod kops_fields;
+mod kops_published;
 mod kops_safety;
 mod login;
 mod mistakes;

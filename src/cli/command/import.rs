@@ -18,14 +18,15 @@ const LINES: usize = 3;
 
 pub async fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal> {
     match command {
-        ImportCommand::Kops { files, bastion, tunnel } => {
-            import_kops(session, &files, bastion.then_some(SshRoute::Bastion).or(tunnel.then_some(SshRoute::Tunnel)))
+        ImportCommand::Kops { files, bastion, tunnel, discovery_store, service_account: service_accounts } => {
+            let ssh_route = bastion.then_some(SshRoute::Bastion).or(tunnel.then_some(SshRoute::Tunnel));
+            import_kops(session, &files, Options { ssh_route, discovery_store, service_accounts, ..Options::default() })
         }
         ImportCommand::Kubeadm(args) => super::import_kubeadm::run(session, args).await,
     }
 }
 
-fn import_kops(session: &Session<'_>, files: &[PathBuf], ssh_route: Option<SshRoute>) -> Result<u8, Refusal> {
+fn import_kops(session: &Session<'_>, files: &[PathBuf], of_flags: Options) -> Result<u8, Refusal> {
     let read =
         files.iter().map(|path| Ok((path.display().to_string(), String::from_utf8_lossy(&spec_files::read(path)?).into_owned())));
     let files = read.collect::<Result<Vec<_>, _>>().map_err(Refusal::Spec)?;
@@ -33,8 +34,8 @@ fn import_kops(session: &Session<'_>, files: &[PathBuf], ssh_route: Option<SshRo
     let options = Options {
         public_key: public,
         private_key: private,
-        ssh_route,
         state_is_bucket: matches!(session.global.state, Location::S3 { .. }),
+        ..of_flags
     };
     let imported = match kops::import(&files, &options) {
         Ok(imported) => imported,
