@@ -104,9 +104,10 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
     ] {
         let imported = with(of_cluster, of_group);
         let spec: Value = toml::from_str(&imported.spec).unwrap();
+        let script = ["hooks", "additionalUserData"].into_iter().find(|field| of_group.starts_with(field));
         assert_eq!(
             (spec.pointer(pointer), placed(&imported)),
-            (Some(&value), vec![]),
+            (Some(&value), Vec::from_iter(script.map(|field| (Kind::Differs, 32, field)))),
             "{of_cluster}{of_group}\n{:?}",
             imported.notes
         );
@@ -200,7 +201,10 @@ fn roles_of_service_accounts_get_an_issuer_of_their_own() {
     let spec: Value = toml::from_str(&imported.spec).unwrap();
     assert!(spec["iam"]["issuer"].as_str().unwrap().starts_with("s3://keys/kubewright/"));
     assert_eq!(spec["pod_roles"], json!([{"namespace": "a", "service_account": "b", "policies": ["arn:aws:iam::aws:policy/c"]}]));
-    assert_eq!(placed(&imported), [(Kind::Differs, 15, "serviceAccountIssuerDiscovery.discoveryStore")]);
+    assert_eq!(
+        placed(&imported),
+        [(Kind::Differs, 6, "kubernetesVersion"), (Kind::Differs, 15, "serviceAccountIssuerDiscovery.discoveryStore")]
+    );
 }
 
 #[test]

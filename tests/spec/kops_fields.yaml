@@ -107,7 +107,7 @@ meaningless: >
   channel configBase configStore secretStore masterInternalName compressUserData fileAssets.name metricsServer.insecure
   authentication.aws.clusterID networking.calico.majorVersion etcdClusters.provider etcdClusters.etcdMembers.name
   etcdClusters.etcdMembers.instanceGroup etcdClusters.manager.image etcdClusters.manager.logLevel
-  etcdClusters.manager.discoveryPollInterval
+  etcdClusters.manager.discoveryPollInterval topology.masters topology.nodes
 
 # What kops has or writes by default, and the new cluster has anyway.
 defaults: >

@@ -160,16 +160,16 @@ fn only_workers_with_nvidia_gpus_get_the_key_and_their_driver_is_called_missing(
 }
 
 #[test]
-fn the_release_is_the_nearest_that_has_what_the_spec_needs() {
+fn a_release_that_has_to_change_becomes_the_newest_that_has_what_the_spec_needs() {
     let certificates = "certManager: {enabled: true}";
     for (given, field, chosen, kind) in [
         ("1.31.4", "", "1.31.4", None),
-        ("1.29.8", "", "1.30.", DIFFERS),
+        ("1.29.8", "", "1.37.", DIFFERS),
         ("1.28.8", "", "1.37.", DIFFERS),
         ("1.28.8", certificates, "1.36.", DIFFERS),
-        ("1.31.4", certificates, "1.33.", DIFFERS),
+        ("1.31.4", certificates, "1.36.", DIFFERS),
         ("1.37.1", certificates, "1.37.1", None),
-        ("1.31.4", "podIdentityWebhook: {enabled: true}", "1.34.", DIFFERS),
+        ("1.31.4", "podIdentityWebhook: {enabled: true}", "1.37.", DIFFERS),
         ("https://builds.example.com/kubernetes/v1.34.2/", "", "1.34.2", MISSING),
     ] {
         let imported = imported(&format!("{}  {field}\n", CLUSTER.replace("v1.33.2", given))).unwrap();
