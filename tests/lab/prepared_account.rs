@@ -83,6 +83,8 @@ fn list_simulations(resources: &Value) -> Vec<(Value, bool)> {
         ("acme/clusters:environment:production", "apply", true),
         ("acme/clusters:pull_request", "apply", false),
         ("acme/clusters:pull_request", "plan", true),
+        ("acme@1/clusters@2:environment:production", "apply", true),
+        ("acme@1/other@3:environment:production", "apply", false),
         ("acme/clusters-fork:pull_request", "plan", false),
     ] {
         let host = "token.actions.githubusercontent.com";
@@ -104,7 +106,7 @@ fn list_simulations(resources: &Value) -> Vec<(Value, bool)> {
 pub fn is_judged(lab: &Lab) {
     let mut cluster = Cluster::new(lab, "prod", true);
     type_preparation(&mut cluster, &[]);
-    let export = "kubewright export iam-policy -f prod.toml --state s3://acme-state --prepare-account --github acme/clusters";
+    let export = "kubewright export iam-policy -f prod.toml --state s3://acme-state --prepare-account --github acme/clusters --role-boundary arn:aws:iam::aws:policy/AdministratorAccess";
     let template = type_line(&cluster, export, &[]).expect(0).out;
     assert!(template.len() <= 51_200, "{}", template.len());
     fs::write(cluster.path("github.json"), &template).unwrap();
@@ -112,7 +114,10 @@ pub fn is_judged(lab: &Lab) {
     Done::of(lab.exec(&[linter.to_str().unwrap(), &cluster.path("iam.json"), &cluster.path("github.json")])).expect(0);
 
     let simulations = list_simulations(&resolve(&serde_json::from_str(&template).unwrap())["Resources"]);
-    fs::write(cluster.path("questions"), String::from_iter(simulations.iter().map(|(one, _)| format!("{one}\n")))).unwrap();
+    let questions = String::from_iter(simulations.iter().map(|(one, _)| format!("{one}\n")));
+    // The simulator drops the condition keys of providers that it does not know.
+    fs::write(cluster.path("questions"), questions.replace("token.actions.githubusercontent.com", "accounts.google.com"))
+        .unwrap();
     let mut node = Command::new("node");
     node.arg(lab.folder.join("cache/iam-simulate/simulate.mjs")).stdin(File::open(cluster.path("questions")).unwrap());
     let verdicts = Done::of(node.output().unwrap()).expect(0).out;

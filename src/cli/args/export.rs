@@ -210,6 +210,9 @@ pub struct IamPolicyArgs {
     /// Also create the roles with which this repository's GitHub Actions plan and apply
     #[arg(long, value_name = "OWNER/REPO", requires = "prepare_account", value_parser = parse_repository)]
     pub github: Option<String>,
+    /// A permissions boundary for the stack's own roles
+    #[arg(long, value_name = "ARN", requires = "prepare_account")]
+    pub role_boundary: Option<String>,
     /// What the account has already, so that the stack leaves it alone
     #[arg(long, value_enum, value_name = "WHAT", value_delimiter = ',', requires = "prepare_account")]
     pub existing: Vec<StackPart>,
@@ -248,7 +251,8 @@ pub enum StackPart {
 
 fn parse_repository(text: &str) -> Result<String, &'static str> {
     let is_name = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c));
-    let is_valid = text.split_once('/').is_some_and(|(owner, name)| is_name(owner) && is_name(name));
+    let is_valid =
+        text.split_once('/').is_some_and(|(owner, name)| is_name(owner) && is_name(name) && name.strip_suffix(".git").is_none());
     is_valid.then(|| text.to_owned()).ok_or("give one repository, such as acme/clusters")
 }
 

@@ -291,11 +291,13 @@ fn advise_deploy(session: &Session<'_>, owner: &str, cluster: &Cluster, size: us
     }
     if args.user.is_empty() && args.role.is_empty() && !args.prepare_account {
         session.say("The template attaches the policies to nobody. Add --user or --role for that.");
+        session.say("If a stack of --prepare-account holds the policies, repeat that export instead.");
     }
     for name in args.user.iter().chain(&args.role).filter(|name| name.contains(',')) {
         session.say(&format!("{name} is one name, since IAM allows commas in it. Repeat the flag for several."));
     }
-    let stack = format!("kubewright-{}", owner.replace('.', "--"));
+    // Under one name, a plain export would delete the roles of a prepared account.
+    let stack = format!("kubewright-{}{}", owner.replace('.', "--"), if args.prepare_account { "-account" } else { "" });
     let mut command =
         format!("aws cloudformation deploy --stack-name {stack} --template-file iam.json --capabilities CAPABILITY_NAMED_IAM");
     // Buckets are created in the stack's region.

@@ -97,10 +97,15 @@ impl<'a> Stack<'a> {
             self.resources.insert("github".into(), retain("AWS::IAM::OIDCProvider", properties));
             json!({"Ref": "github"})
         };
+        // The subject of a newer repository has ids after both names.
+        let mut names = vec![repository.to_owned()];
+        names.extend((!repository.contains('@')).then(|| repository.replace('/', "@*/") + "@*"));
         let trust = |subjects: &[&str]| {
-            let subjects = Vec::from_iter(subjects.iter().map(|subject| format!("repo:{repository}:{subject}")));
+            let subjects = Vec::from_iter(
+                names.iter().flat_map(|name| subjects.iter().map(move |subject| format!("repo:{name}:{subject}"))),
+            );
             vec![json!({"Effect": "Allow", "Action": "sts:AssumeRoleWithWebIdentity", "Principal": {"Federated": provider},
-                "Condition": {"StringEquals": {format!("{GITHUB}:aud"): Issuer::AUDIENCE, format!("{GITHUB}:sub"): subjects}}})]
+                "Condition": {"StringEquals": {format!("{GITHUB}:aud"): Issuer::AUDIENCE}, "StringLike": {format!("{GITHUB}:sub"): subjects}}})]
         };
         let apply = self.add_role("apply", trust(&["environment:production"]));
         self.trusted.push(apply);
@@ -143,6 +148,20 @@ impl<'a> Stack<'a> {
         let documents = [Issuer::DISCOVERY, Issuer::KEYS].map(|name| build_bucket_arn(&format!("{}/*{name}", issuer.bucket())));
         let statement = json!({"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": documents});
         self.add_bucket("issuerBucket", issuer.bucket(), true, vec![statement]);
+    }
+
+    /// The resources with the spec's tags, and the roles with this boundary. An SCP may demand either.
+    pub fn finish(mut self, boundary: Option<&str>) -> Map<String, Value> {
+        let tags = Vec::from_iter(self.cluster.tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})));
+        for resource in self.resources.values_mut() {
+            let kind = resource.get("Type").and_then(Value::as_str);
+            let is_role = kind == Some("AWS::IAM::Role");
+            let has_tags = !tags.is_empty() && (is_role || matches!(kind, Some("AWS::S3::Bucket" | "AWS::IAM::OIDCProvider")));
+            let Some(properties) = resource.get_mut("Properties").and_then(Value::as_object_mut) else { continue };
+            properties.extend(has_tags.then(|| ("Tags".into(), json!(tags))));
+            properties.extend(boundary.filter(|_| is_role).map(|arn| ("PermissionsBoundary".into(), json!(arn))));
+        }
+        self.resources
     }
 
     fn add_bucket(&mut self, id: &str, name: &str, is_public: bool, statements: Vec<Value>) {

@@ -20,7 +20,9 @@ pub(super) fn build(
     let mut resources = if args.prepare_account { prepare_account(session, needs, args)? } else { Map::new() };
     let created =
         ["operators", "apply"].into_iter().filter(|role| resources.contains_key(*role)).map(|role| json!({"Ref": role}));
-    let roles = Vec::from_iter(args.role.iter().map(|name| json!(name)).chain(created));
+    // IAM lets nobody change the role of a permission set, which assumes that of the operators instead.
+    let named = args.role.iter().filter(|name| !(args.prepare_account && name.starts_with("AWSReservedSSO_")));
+    let roles = Vec::from_iter(named.map(|name| json!(name)).chain(created));
     for (kind, policy) in policies {
         let (users, roles) = if *kind == BOUNDARY { Default::default() } else { (args.user.as_slice(), roles.as_slice()) };
         resources.insert((*kind).into(), build_policy(&format!("{owner}-{kind}"), policy, users, roles));
@@ -65,6 +67,10 @@ fn prepare_account(session: &Session<'_>, needs: &Needs<'_>, args: &IamPolicyArg
     }
     if !args.existing.contains(&StackPart::StateBucket) {
         stack.add_state_bucket(bucket);
+        session.say(&format!(
+            "The stack creates the bucket {}. If something else has created it, add --existing state-bucket.",
+            bucket.name
+        ));
     }
     // A private bucket belongs to whatever serves it.
     if let Some(issuer) = &cluster.iam.issuer
@@ -75,5 +81,5 @@ fn prepare_account(session: &Session<'_>, needs: &Needs<'_>, args: &IamPolicyArg
     }
     let operators = name_role(&cluster.name, "operators");
     session.say(&format!("These may assume the role {operators}, and read the cluster's keys: {}.", people.join(", ")));
-    Ok(stack.resources)
+    Ok(stack.finish(args.role_boundary.as_deref()))
 }
