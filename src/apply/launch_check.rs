@@ -69,7 +69,7 @@ pub(super) fn insert(plan: &Plan, has_run: bool) -> Cow<'_, [Action]> {
     }
     // No launch needs the OIDC provider. It goes first because many accounts refuse its public bucket.
     let needed = free.iter().filter(|action| {
-        action.verb == Verb::Create
+        (action.verb == Verb::Create || !has_run)
             && matches!(
                 action.resource,
                 Subnet(..) | SecurityGroup(_) | KeyPair | InstanceProfile(_) | LaunchTemplate(_) | OidcProvider(_)

@@ -35,7 +35,7 @@ pub(super) fn follow(builder: &mut Builder<'_>) {
     }
     if builder.input.findings.lacks_issuer_bucket {
         let what = format!("iam.issuer names the bucket {}, which does not exist in {}", issuer.bucket(), cluster.region());
-        let next = "create it; docs/pod-roles.md has the commands";
+        let next = "deploy the stack of docs/production.md, or create it; docs/pod-roles.md has the commands";
         // A bucket that was deleted later must not hold up other changes.
         match is_new {
             true => builder.error_at("iam.issuer", what, next),

@@ -1,7 +1,7 @@
 //! What a person can do about refusals of AWS of which the class of the code says too little.
 
 use crate::cloud::CloudError;
-use crate::cloud::codes::WANTS_MFA;
+use crate::cloud::codes::{ISSUER_UNREACHABLE, WANTS_MFA};
 
 /// Code, words that the message must have (case ignored), what to do.
 const REMEDIES: &[(&str, &str, &str)] = &[
@@ -39,6 +39,18 @@ const REMEDIES: &[(&str, &str, &str)] = &[
         "",
         "log in by `eval \"$(aws configure export-credentials --format env)\"`, which asks for the code, then run the same command again",
     ),
+    (
+        ISSUER_UNREACHABLE,
+        "",
+        "that URL must serve .well-known/openid-configuration from the whole prefix of iam.issuer to the internet; \
+            check it with curl, and correct the CDN or iam.issuer_url",
+    ),
+    (
+        "RulesPerSecurityGroupLimitExceeded",
+        "",
+        "request a quota increase in Service Quotas, or shorten the access lists; a prefix list counts as many rules as its maximum of entries",
+    ),
+    ("InvalidPrefixListID.NotFound", "", "correct the id in the spec; the prefix list must be in the cluster's region"),
     ("Blocked", "", "AWS has blocked the account: contact AWS Support"),
 ];
 

@@ -222,7 +222,7 @@ impl S3Objects {
             (403, "InvalidAccessKeyId" | "SignatureDoesNotMatch" | "RequestTimeTooSkewed" | "ExpiredToken" | "InvalidToken") => {
                 ObjectError::Denied { key, message: format!("{code}: {text}") }
             }
-            (403, _) => {
+            (403, _) | (_, "AccessDenied") => {
                 let path = if key.is_empty() { String::new() } else { format!("/{}", self.name(&key)) };
                 let partition = partition(client.config().region().map_or("", |region| region.as_ref()));
                 let advice = if crate::cloud::permissions::denial::overrides_allow(&text) { OVERRULED } else { POLICY };
