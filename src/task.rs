@@ -134,7 +134,7 @@ pub enum NodeTask {
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
 /// A machine's record counts these, so new ones go at the end. The next update maintains machines that have fewer.
-pub const UPKEEP: [Upkeep; 16] = [
+pub const UPKEEP: [Upkeep; 17] = [
     ("security updates install unattended", |_| true),
     ("control-plane nodes renew their certificates by themselves", Role::serves_api),
     ("machines annotate their Nodes when they need a reboot", Role::joins),
@@ -154,6 +154,7 @@ pub const UPKEEP: [Upkeep; 16] = [
     ("scheduled snapshots work in a bucket with Object Lock", Role::serves_api),
     ("etcd's file system grows with its volume", Role::has_static_pods),
     ("scheduled snapshots get the bucket's default encryption", Role::serves_api),
+    ("on Ubuntu 26.04, processes of new containers may signal each other", Role::has_kubelet),
 ];
 
 /// How far a machine can be maintained.

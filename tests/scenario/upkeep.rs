@@ -23,7 +23,7 @@ async fn every_machine_of_an_earlier_version_lets_security_updates_in_once_the_b
         let world = released(of).await;
         let all: BTreeSet<String> = world.state().nodes.into_keys().collect();
         assert_eq!(of.ends_with("private"), all.iter().any(|slot| slot.starts_with("bastion")), "{all:?}");
-        let _ = world.run(&["update"]).await.expect(0).says(&["maintain", "security updates are no longer held back"]);
+        let _ = world.run(&["update"]).await.expect(0).says(&["maintain", "security updates install unattended"]);
         let _ = world.run(&["update", "--yes"]).await.expect(0);
         let done = maintained(&world, 0);
         assert_eq!((done.len(), done.into_iter().collect()), (all.len(), all), "{of}");
