@@ -89,3 +89,21 @@ groups:
     annotations:
       summary: "The metrics of kubewright are missing, or more than an hour old."
       runbook: docs/alerts.md#kubewrighttimerstopped
+  - alert: KubewrightPatchAvailable
+    expr: kubewright_patch_available == 1
+    labels: {severity: info}
+    annotations:
+      summary: "{{ $labels.cluster }} lacks the newest patch of {{ $labels.component }}."
+      runbook: docs/alerts.md#kubewrightpatchavailable
+  - alert: KubewrightEndOfLife
+    expr: kubewright_end_of_life_timestamp_seconds - time() < 90 * 86400
+    labels: {severity: info}
+    annotations:
+      summary: "The Kubernetes of {{ $labels.cluster }} gets security fixes for less than 90 more days."
+      runbook: docs/alerts.md#kubewrightendoflife
+  - alert: KubewrightPinsOld
+    expr: time() - kubewright_pins_timestamp_seconds > 90 * 86400
+    labels: {severity: info}
+    annotations:
+      summary: "The kubewright of {{ $labels.cluster }} has pins that are older than 90 days."
+      runbook: docs/alerts.md#kubewrightpinsold

@@ -65,6 +65,7 @@ verbs! {
     LockBreak "lock break",
     LockStatus "lock status",
     Proxy "proxy",
+    Reconcile "reconcile",
     Recover "recover",
     Rollback "rollback",
     RollingUpdate "rolling-update",

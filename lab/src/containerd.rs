@@ -46,6 +46,12 @@ pub fn publish(lab: &Lab, servers: &Servers) -> Result<()> {
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(name), &bytes)?;
         let sum = digest::of(&bytes);
+        for file in ["amd64", "arm64"].map(|arch| name.replace("amd64", arch)) {
+            match program {
+                "runc" => fs::write(directory.join("runc.sha256sum"), format!("{sum}  runc.amd64\n{sum}  runc.arm64\n"))?,
+                _ => fs::write(directory.join(format!("{file}.sha256sum")), format!("{sum}  {file}\n"))?,
+            }
+        }
         println!("releases.{program}={{version='{version}', sha256_amd64='{sum}', sha256_arm64='{sum}'}}");
     }
     Ok(())

@@ -15,7 +15,7 @@ use crate::bootstrap::{Events, NodeError, Nodes};
 use crate::change::{Change, Ref, Tags};
 use crate::clock::{CountingIds, VirtualClock};
 use crate::cloud::fake::{FakeCloud, Fault, When};
-use crate::cloud::{Cloud, Scope};
+use crate::cloud::{CloudReader, Scope};
 use crate::cluster::{Cluster, Nat, Role, Topology};
 use crate::desired::{ResourceId, fixture};
 use crate::observe::account::{catalogue, observe, observe_settled};

@@ -302,7 +302,9 @@ impl Nodes for FakeNodes {
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
             // Every image lacks one update.
             Query::Patches => last(&instance, &[NodeTask::Patch]).map_or("package openssl\n", |_| "").into(),
-            Query::EventsEtcd { .. } | Query::NewService | Query::Stuck => String::new(),
+            Query::EventsEtcd { .. } | Query::NewService | Query::Stuck | Query::Charts | Query::DrainCheck { .. } => {
+                String::new()
+            }
             Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
             Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),
             Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),

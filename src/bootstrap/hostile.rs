@@ -251,6 +251,11 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;
     scripts += &render("queries/new-service.sh.j2", json!({"address": address}))?;
+    scripts += &render("queries/chart-ranges.sh.j2", json!({}))?;
+    scripts += &render(
+        "queries/drain-check.sh.j2",
+        json!({"text": node, "has_interpreter": false, "variables": [format!("A={node}")]}),
+    )?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;

@@ -21,6 +21,7 @@ pub use files::SharedFiles;
 pub use flags::{Dns, SpecFlags, Visibility, find_counterpart, list_spec_flags};
 pub use machines::{BakeArgs, DumpArgs, LogsArgs, PowerArgs, ProxyArgs, SshArgs};
 pub use own::OwnArgs;
+pub use reconcile::{OutdatedArgs, ReconcileArgs};
 pub use rolling::{RepairArgs, RollingArgs, UpgradeArgs};
 pub use state::StateCommand;
 pub use validate::ValidateArgs;
@@ -37,6 +38,7 @@ mod files;
 mod flags;
 mod machines;
 mod own;
+mod reconcile;
 mod rolling;
 mod state;
 mod validate;
@@ -126,6 +128,8 @@ pub enum Command {
         after_help = "Examples:\n  kubewright apply -f clusters/ha.toml --plan-out plan.json\n  kubewright apply --plan plan.json --yes"
     )]
     Apply(UpdateArgs),
+    Reconcile(ReconcileArgs),
+    Outdated(OutdatedArgs),
     RollingUpdate(RollingArgs),
     Upgrade(UpgradeArgs),
     Repair(RepairArgs),

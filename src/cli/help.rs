@@ -6,8 +6,8 @@ use crate::cli::args::Cli;
 
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Create and delete", &["create", "import", "adopt", "export", "unmanage", "delete"]),
-    ("Change", &["apply", "update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
-    ("Inspect", &["get", "status", "validate", "history", "diff", "render"]),
+    ("Change", &["reconcile", "apply", "update", "edit", "scale", "rollback", "rolling-update", "upgrade", "stop", "start"]),
+    ("Inspect", &["get", "status", "validate", "outdated", "history", "diff", "render"]),
     ("Troubleshoot", &["ssh", "logs", "proxy", "dump", "lock", "recover"]),
     ("Maintain", &["repair", "etcd", "certs", "state", "bake", "bundle"]),
     ("Other", &["schema", "completion", "version"]),
@@ -24,12 +24,28 @@ pub(super) fn group_commands() -> Command {
         let listed = group.max_term_width(80).help_template("{subcommands}").render_help();
         template.push_str(&format!("{heading}:\n{}\n", listed.ansi()));
     }
-    root.help_template(template + "Global options:\n{options}{after-help}")
+    root.mut_subcommand("create", shorten).help_template(template + "Global options:\n{options}{after-help}")
+}
+
+/// `-h` shows the common flags, and `--help` all.
+fn shorten(create: Command) -> Command {
+    const COMMON: &str = "words file yes set production zones node_count node_size dry_run";
+    create.mut_args(|arg| {
+        let is_common = COMMON.split(' ').any(|id| arg.get_id() == id);
+        arg.hide_short_help(!is_common)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_short_help_of_create_fits_on_a_screen() {
+        let [short, long] = ["-h", "--help"]
+            .map(|flag| group_commands().try_get_matches_from(["kubewright", "create", flag]).unwrap_err().to_string());
+        assert!(short.lines().count() <= 55 && short.contains("--zones") && long.contains("--node-image"), "{short}");
+    }
 
     #[test]
     fn the_help_lists_every_command_once() {

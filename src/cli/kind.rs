@@ -8,6 +8,7 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Create(_)
         | Command::Update(_)
         | Command::Apply(_)
+        | Command::Reconcile(_)
         | Command::Edit(_)
         | Command::Scale(_)
         | Command::Rollback(_) => CommandKind::Update,
@@ -39,6 +40,8 @@ pub(super) fn classify(command: &Command) -> CommandKind {
         Command::Etcd(EtcdCommand::Status(_)) | Command::Certs(CertsCommand::Status(_)) => CommandKind::Inspect,
         Command::Get(_) | Command::Status(_) | Command::History(_) | Command::Diff(_) | Command::Export(_) => CommandKind::Read,
         Command::Etcd(EtcdCommand::List(_)) | Command::Lock(_) | Command::Render(_) | Command::Import(_) => CommandKind::Read,
-        Command::Bundle(_) | Command::Schema { .. } | Command::Completion { .. } | Command::Version => CommandKind::Read,
+        Command::Outdated(_) | Command::Bundle(_) | Command::Schema { .. } | Command::Completion { .. } | Command::Version => {
+            CommandKind::Read
+        }
     }
 }

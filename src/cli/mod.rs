@@ -174,6 +174,8 @@ async fn dispatch(session: &Session<'_>, command: Command) -> Result<u8, Refusal
         Command::Update(args) => boxed(|| command::change::update(session, args, Suggest::Update)).await,
         Command::Apply(args) => boxed(|| command::change::update(session, args, Suggest::Apply)).await,
         Command::RollingUpdate(args) => boxed(|| command::rolling::run(session, args)).await,
+        Command::Reconcile(args) => boxed(|| command::reconcile::run(session, args)).await,
+        Command::Outdated(args) => boxed(|| command::outdated::run(session, args)).await,
         Command::Upgrade(args) => boxed(|| command::upgrade::run(session, args)).await,
         Command::Repair(args) => boxed(|| command::repair::run(session, args)).await,
         Command::Delete(args) => boxed(|| command::delete::run(session, args)).await,

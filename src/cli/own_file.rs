@@ -54,7 +54,7 @@ fn merge(file: &Path, before: &Registered, after: &Registered) -> Result<(), Ref
     Ok(replace(file, &merged.to_string().replace('\n', line_end)).map_err(|error| failed(error.to_string()))?)
 }
 
-fn replace(file: &Path, text: &str) -> io::Result<()> {
+pub(super) fn replace(file: &Path, text: &str) -> io::Result<()> {
     let file = file.canonicalize()?;
     OutputFile::reserve(&file, file.metadata()?.permissions().mode() & 0o777)?.write(text)
 }

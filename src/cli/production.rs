@@ -76,7 +76,7 @@ pub fn write_spec(name: &str, flags: &SpecFlags, found: Found, account: &Account
         set("iam.issuer", &json!(issuer)),
     ]);
     let mut text = format!(
-        "# Written by `kubewright create cluster --production`. docs/production.md explains it.\n\nschema{}",
+        "# kubewright's production spec. docs/production.md explains it.\n\nschema{}",
         EXAMPLE.split_once("\nschema").map_or("", |(_, rest)| rest)
     );
     let caller = find_principal(account)?;

@@ -6,8 +6,6 @@ use std::str::FromStr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::Cluster;
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Clients {
@@ -52,11 +50,5 @@ impl fmt::Display for Clients {
             Self::Range(range) => range.fmt(f),
             Self::Id(id) => id.fmt(f),
         }
-    }
-}
-
-impl Cluster {
-    pub fn names_clients_by_id(&self) -> bool {
-        [&self.api.access, &self.ssh.access, &self.node_ports].into_iter().flatten().any(|clients| clients.range().is_none())
     }
 }

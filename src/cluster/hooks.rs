@@ -27,6 +27,8 @@ pub enum When {
     BeforePackages,
     BeforeJoin,
     AfterJoin,
+    /// A check that runs on a control-plane node. It is not installed on the machines of its groups.
+    BeforeDrain,
     BeforeLeave,
 }
 
@@ -71,8 +73,18 @@ impl When {
             Self::BeforePackages => "before-packages",
             Self::BeforeJoin => "before-join",
             Self::AfterJoin => "after-join",
+            Self::BeforeDrain => "before-drain",
             Self::BeforeLeave => "before-leave",
         }
+    }
+}
+
+impl super::Cluster {
+    pub fn list_drain_checks(&self, group: &str) -> impl Iterator<Item = (&Hook, &Script)> {
+        self.hooks.iter().filter_map(move |hook| match &hook.action {
+            HookAction::Script(script) if hook.when == When::BeforeDrain && hook.is_for(group) => Some((hook, script)),
+            _ => None,
+        })
     }
 }
 

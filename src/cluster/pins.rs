@@ -86,6 +86,9 @@ use Upstream::{GitTags, GoModule};
 /// The minor of a spec from flags, of an import and of the examples: the newest that has run with the default add-ons.
 pub const DEFAULT_MINOR: u32 = 37;
 
+/// When `lab pins` was last followed.
+pub const REFRESHED: Date = date(2026, 12, 30);
+
 const SIDECAR: &str = "the sidecar that has run with the pinned EBS CSI driver";
 const SNAPSHOTTER: Upstream = GoModule("github.com/kubernetes-csi/external-snapshotter/v8");
 

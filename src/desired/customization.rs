@@ -30,7 +30,7 @@ pub fn hooks(cluster: &Cluster, group: &InstanceGroup) -> Vec<Hook> {
     let place = locate_snapshots(cluster).filter(|_| group.role.serves_api()).map(|settings| {
         file(SNAPSHOT_DESTINATION, "0600", Content::Text(format!("{}\n", settings.into_iter().collect::<Value>())))
     });
-    let own = cluster.hooks.iter().filter(|hook| hook.is_for(&group.name)).cloned();
+    let own = cluster.hooks.iter().filter(|hook| hook.is_for(&group.name) && hook.when != When::BeforeDrain).cloned();
     ca.into_iter().chain(keys).chain(place).chain(own).filter(|_| group.role.has_kubelet()).collect()
 }
 

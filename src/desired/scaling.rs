@@ -117,6 +117,11 @@ fn setup(cluster: &Cluster, group: &InstanceGroup) -> Value {
     if cluster.has_zone() { setup } else { json!([setup, "without a hosted zone"]) }
 }
 
+/// A tag of an exported EC2NodeClass. Karpenter replaces its machines when it changes, which only the spec can cause.
+pub fn build_drift_tag(cluster: &Cluster, group: &InstanceGroup) -> (String, String) {
+    ("kubewright.io/node-settings".into(), format!("{}-{:.10}", cluster.kubernetes, digest(&setup(cluster, group).to_string())))
+}
+
 /// What the spec says about the bootstrap data of its groups; `None`: it has no such group.
 pub fn bootstrap_digest(cluster: &Cluster) -> Option<String> {
     let source = match &cluster.packages {

@@ -9,6 +9,7 @@ mod applied;
 mod budgets;
 pub mod cause;
 mod certificates;
+pub mod charts;
 mod deprecated;
 mod differences;
 mod etcd;
@@ -75,6 +76,13 @@ pub enum Query {
     Kubeadm,
     /// Asks a machine's repositories for updates: [`Patches`].
     Patches,
+    /// One attempt of a script of `before-drain`, about the machine in this slot.
+    DrainCheck {
+        script: String,
+        slot: String,
+    },
+    /// Helm releases, with the `kubeVersion` of their charts: [`charts`].
+    Charts,
     /// Pods of all namespaces.
     Pods,
     /// What a control plane sees beside those: [`Vitals`].

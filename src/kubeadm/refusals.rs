@@ -73,7 +73,7 @@ fn refuse_shared_addresses(cluster: &KubeadmCluster) -> Vec<Diagnostic> {
             names.entry(address).or_default().push(name);
         }
     }
-    let why = "a kubelet takes the address of the default route, which machines behind a NAT may share";
+    let why = "a kubelet takes the address of the default route, which hosts with NAT may share";
     let next = "on each host, add --node-ip=ADDRESS to KUBELET_EXTRA_ARGS in /etc/default/kubelet, and restart the kubelet; \
                 delete a Node whose host is gone";
     let shared = names.into_iter().filter(|(_, names)| names.len() > 1);

@@ -70,3 +70,43 @@ impl Quota {
             .sum()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_standard(name: &str) -> bool {
+        Quota::of_machine(name, false) == Some(Quota::Vcpus { families: Families::Standard, spot: false })
+    }
+
+    #[test]
+    fn families_with_quotas_of_their_own_are_not_standard() {
+        for standard in [
+            "a1.large",
+            "c7i-flex.large",
+            "d3.xlarge",
+            "h1.2xlarge",
+            "im4gn.large",
+            "m6i.large",
+            "r7g.large",
+            "t3.medium",
+            "z1d.large",
+        ] {
+            assert!(is_standard(standard), "{standard}");
+        }
+        for other in [
+            "dl1.24xlarge",
+            "f1.2xlarge",
+            "g5.xlarge",
+            "hpc7a.12xlarge",
+            "inf2.xlarge",
+            "mac2.metal",
+            "p5.48xlarge",
+            "trn1.2xlarge",
+            "u-6tb1.metal",
+            "x2gd.large",
+        ] {
+            assert!(!is_standard(other), "{other}");
+        }
+    }
+}

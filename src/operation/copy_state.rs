@@ -137,7 +137,9 @@ impl Transfer {
             }
             let (fault, next) = match read {
                 Ok(keys) => {
-                    backup.verified_keys.extend(keys.list_decrypted().into_iter().filter(|_| age == 0));
+                    if age == 0 {
+                        backup.verified_keys.extend(keys.list_decrypted());
+                    }
                     let recover = format!("read the keys back from the cluster:  {}", Suggest::Recover.of(&self.name));
                     (describe_missing_keys(snapshot, &keys), keys.lacks_newest().then_some(recover))
                 }

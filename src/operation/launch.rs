@@ -86,7 +86,8 @@ pub(super) fn oversized_user_data(cluster: &Cluster, pki: &Pki) -> Result<Vec<Di
 
 /// Karpenter's EC2NodeClass for machines that join as those of a group do.
 pub async fn node_class(env: &Env, name: &str, group: &str) -> Result<Value, OperationError> {
-    let Launched { template: mut of, subnets, .. } = launched(env, name, group, Launcher::Karpenter).await?;
+    let Launched { template: mut of, subnets, cluster, group, .. } = launched(env, name, group, Launcher::Karpenter).await?;
+    of.tags.extend([crate::desired::scaling::build_drift_tag(&cluster, &group)]);
     let ids = |all: &[Ref]| all.iter().map(|one| json!({"id": one.known()})).collect::<Value>();
     // Karpenter sets this one itself, and refuses it here.
     of.tags.remove(&tags::of_kubernetes(name));
@@ -97,7 +98,7 @@ pub async fn node_class(env: &Env, name: &str, group: &str) -> Result<Value, Ope
     });
     volume.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| !value.is_null()));
     Ok(json!({
-        "apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": {"name": group},
+        "apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": {"name": group.name, "labels": {tags::GROUP: group.name}},
         "spec": {
             "amiFamily": "Custom", "amiSelectorTerms": [{"id": of.image}], "instanceProfile": of.instance_profile,
             "subnetSelectorTerms": ids(&subnets), "securityGroupSelectorTerms": ids(&of.security_groups),

@@ -20,6 +20,8 @@ pub struct UpdateRequest {
     pub create: bool,
     /// The plan must come out as this one.
     pub saved: Option<Arc<SavedPlan>>,
+    /// The plan must stay within this one.
+    pub reviewed: Option<Arc<super::reconcile::Review>>,
     /// What aliases such as `debian-12` stand for.
     pub images: Images,
     /// Launch instances again that AWS terminated before they ran: the cause is fixed.

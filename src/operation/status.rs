@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
-use crate::cluster::policy::support::warn_of_end_of_life;
+use crate::cluster::policy::support::{list_ageing, warn_of_end_of_life};
 use crate::cluster::{Platform, Role};
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
@@ -15,6 +15,7 @@ use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::observed::{Observed, ScalingGroup};
 use crate::operation::etcd::newest;
+use crate::operation::outdated::{BRIEFLY, Lookup, look_up_patches};
 use crate::operation::validate::CertificateEnd;
 use crate::operation::validate::certificates::ends;
 use crate::operation::{Prepared, UpdateRequest, prepare_update};
@@ -35,6 +36,10 @@ pub struct Status {
     /// A warning, if that minor is past its end of life.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end_of_life: Option<String>,
+    /// That warning, or that of a near end of life; and that of old pins.
+    pub ageing: Vec<String>,
+    pub supported_until: Option<jiff::civil::Date>,
+    pub patches: Vec<Lookup>,
     pub account: String,
     /// Where the state is.
     pub location: String,
@@ -174,6 +179,8 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
         status.machines.iter_mut().for_each(|phases| phases.count_absent(&held.state, prepared));
     }
     status.end_of_life = warn_of_end_of_life(&held.state.model, false, env.clock.now());
+    status.ageing = list_ageing(&held.state.model, env.clock.now());
+    status.patches = look_up_patches(env, &held.state.model, BRIEFLY).await;
     if prepared.is_some() && !held.state.images.is_empty() {
         let cloud = env.cloud_of(&held.state).await?;
         let mut missing = images::missing(cloud.as_ref(), &held.state.model, &held.state, |_, _| true).await;
@@ -188,7 +195,9 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     status.snapshot = snapshots.map(|listed| newest(listed, &held.state.uid).map(short)).map_err(|error| summarize(error.into()));
     status.snapshot_overdue =
         status.snapshot.as_ref().is_ok_and(|newest| is_overdue(&held.state, newest.as_ref(), env.clock.now()));
-    if let Some(run) = held.state.last_run.as_ref().filter(|_| status.interrupted) {
+    if let Some(run) = held.state.last_run.as_ref()
+        && status.interrupted
+    {
         let failed = store
             .read_run_record(crate::store::RunRecord::FAILED)
             .await
@@ -245,6 +254,9 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         region: state.region.clone(),
         kubernetes: state.model.kubernetes.to_string(),
         end_of_life: None,
+        ageing: vec![],
+        supported_until: crate::cluster::pins::KUBERNETES.for_minor(state.model.kubernetes.minor).end_of_life,
+        patches: vec![],
         last_error: None,
         store_warnings: vec![],
         account: state.account.clone(),

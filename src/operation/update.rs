@@ -114,6 +114,9 @@ async fn locked(
     }
     let state = recorder.as_ref().map_or_else(|| opened.state.clone(), |recorder| Arc::unwrap_or_clone(recorder.state()));
     let prepared = make_plan(env, &opened, request, state, Purpose::Apply).await?;
+    if let Some(review) = &request.reviewed {
+        review.admit_update(&prepared)?;
+    }
     on_plan(&prepared);
     if !prepared.plan.errors.is_empty() {
         return Err(OperationError::Refused(prepared.plan.errors));

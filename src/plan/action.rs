@@ -60,6 +60,9 @@ pub struct Plan {
     /// By instance group, what an Auto Scaling group launches and into which subnets.
     #[serde(skip)]
     pub launches: BTreeMap<String, (crate::change::TemplateRequest, Vec<Ref>)>,
+    /// The one of `errors` that is gone once an unfinished operation ends.
+    #[serde(skip)]
+    pub blocked_by: Option<Diagnostic>,
     /// Subnets of others that give an IPv6 address only to an instance that asks for one.
     #[serde(skip)]
     pub ipv6_on_request: Vec<Ref>,

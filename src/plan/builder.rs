@@ -202,7 +202,13 @@ impl<'a> Builder<'a> {
         self.plan.errors.push(Diagnostic::new(what).next(next));
     }
 
-    /// The same about one key of the spec.
+    /// An error that lasts only until an unfinished operation ends.
+    pub fn block(&mut self, error: Diagnostic) {
+        self.plan.errors.push(error.clone());
+        self.plan.blocked_by = Some(error);
+    }
+
+    /// An error about one key of the spec.
     pub fn error_at(&mut self, key: &str, what: impl Into<String>, next: impl Into<String>) {
         let place = self.input.options.locate_key.and_then(|locate| locate(key));
         self.error(what.into() + &place.map(|place| format!(" ({place})")).unwrap_or_default(), next);

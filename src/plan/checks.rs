@@ -3,6 +3,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::builder::Builder;
+use crate::cluster::policy::support::UNKNOWN_PATCH;
+
+/// The check that the repository has the spec's version.
+pub const PACKAGES: &str = "packages";
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Check {
     pub name: String,
@@ -18,6 +24,18 @@ pub enum CheckResult {
     Failed(String),
     /// With the reason.
     NotChecked(String),
+}
+
+pub(super) fn add_results(builder: &mut Builder<'_>) {
+    let plan = &mut builder.plan;
+    plan.checks.clone_from(&builder.input.findings.checks);
+    for Check { name, result } in &plan.checks {
+        match result {
+            CheckResult::Failed(warning) => plan.warnings.push(warning.clone()),
+            CheckResult::Passed if name == PACKAGES => plan.warnings.retain(|warning| !warning.starts_with(UNKNOWN_PATCH)),
+            CheckResult::Passed | CheckResult::NotChecked(_) => {}
+        }
+    }
 }
 
 /// One line for each kind of result.

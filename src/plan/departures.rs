@@ -10,6 +10,7 @@ use crate::cluster::Role;
 use crate::cluster::rolling::resolve;
 use crate::desired::dns::{DEREGISTERING, TTL};
 use crate::desired::{ResourceId, Slot};
+use crate::diagnostic::Diagnostic;
 use crate::plan::builder::{Builder, update};
 use crate::plan::nodes::{forced_drain, task};
 use crate::plan::{Action, ActionId, ActionKind, Call, Dead, Work, dead};
@@ -161,7 +162,7 @@ fn refuse(builder: &mut Builder<'_>, leaving: &[Departure]) -> bool {
             Suggest::RollingUpdate.of(name).yes(),
             Suggest::RollingUpdate.of(name).flag("--abort").yes()
         );
-        builder.error(what, next);
+        builder.block(Diagnostic::new(what).next(next));
     } else if let Some(dead) = builder.plan.dead.first() {
         let what = format!("no control-plane node can leave while {} {}", dead.slot, dead.why);
         builder.error(what, format!("replace it with the stored spec first:  {}", Suggest::Update.of(name).yes()));

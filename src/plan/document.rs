@@ -82,6 +82,9 @@ pub struct Basis {
     pub lineage: Option<String>,
     /// The state's serial; 0: there was none.
     pub serial: u64,
+    /// SHA-256 of what the state holds, without its note of the last run. A write that keeps it does not outdate the plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<String>,
     /// Digest of each object of the cluster in the account, by kind and AWS id.
     pub objects: BTreeMap<String, String>,
     /// The images of aliases were looked up again.
@@ -203,7 +206,7 @@ impl Basis {
             (None, Some(_)) => "the cluster was registered meanwhile".to_owned(),
             (Some(_), None) => "it no longer exists".to_owned(),
             (Some(was), Some(is)) if was != is => "it belongs to another cluster with this name".to_owned(),
-            _ if self.serial != now.serial => {
+            _ if self.serial != now.serial && (self.content.is_none() || self.content != now.content) => {
                 format!("it was written meanwhile: serial {}, now {}", self.serial, now.serial)
             }
             _ => return None,

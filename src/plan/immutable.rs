@@ -132,7 +132,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         _ if has_nodes && *kubernetes != cluster.kubernetes => builder.error(
             format!("kubernetes {kubernetes} -> {} is an upgrade, which `update` does not do", cluster.kubernetes),
             format!(
-                "revert it to {kubernetes}; afterwards:  {}",
+                "`reconcile` applies such a file; or revert it to {kubernetes}; afterwards:  {}",
                 Suggest::Upgrade.of(&cluster.name).option("--to", cluster.kubernetes)
             ),
         ),

@@ -80,11 +80,11 @@ pub fn with_permitted(base: &Cluster, edited: &Cluster) -> Cluster {
 pub(super) fn plan(builder: &mut Builder<'_>, Limit { refusal, .. }: &Limit) {
     match builder.input.cluster.platform {
         Platform::Ec2(_) => {}
-        Platform::Hosts => return builder.plan.errors.push(refusal.clone()),
+        Platform::Hosts => return builder.block(refusal.clone()),
     }
     let what = format!("{}; meanwhile only access rules and machine types can change", refusal.what);
     if !is_permitted(builder) {
-        return builder.error(what, refusal.advice());
+        return builder.block(Diagnostic::new(what).next(refusal.advice()));
     }
     builder.plan.warnings.push(what);
     builder.plan.federation.clone_from(&builder.input.recorded.federation);

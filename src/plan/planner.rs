@@ -54,6 +54,7 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     failed_launches::refuse(&mut builder);
     super::etcd_recovery::warn_if_unfinished(&mut builder);
     request::add_findings(&mut builder);
+    super::checks::add_results(&mut builder);
     builder.plan
 }
 

@@ -36,6 +36,8 @@ pub type Locate<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
 /// Results of checks that need I/O. The planner decides which of them matter for this plan.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
+    /// They are asked about a first plan, and only inform.
+    pub checks: Vec<super::checks::Check>,
     /// Problems of hosts. They come first, because they often cause the planner's own errors.
     pub host_errors: Vec<Diagnostic>,
     /// Why the bundle cannot be read. It matters if a machine joins.

@@ -77,6 +77,17 @@ pub(super) fn at(list: &mut List, place: Place<'_>, when: When) -> Result<(), St
     Ok(())
 }
 
+/// A script of `before-drain`, about the machine in this slot.
+pub(crate) fn render_drain_check(fleet: &super::Fleet, name: &str, slot: &str) -> Result<String, String> {
+    let found = fleet.machines.get(slot).and_then(|machine| Some((machine, fleet.group_of(machine)?)));
+    let ((machine, group), cluster) = (found.ok_or("the machine is not recorded")?, &fleet.cluster);
+    let (hook, script) =
+        cluster.list_drain_checks(&group.name).find(|(_, script)| script.name == name).ok_or("no such script")?;
+    let variables = variables(hook, Place { cluster, group, machine })?;
+    let values = json!({"text": script.text, "has_interpreter": script.text.starts_with("#!"), "variables": variables});
+    super::template::render("queries/drain-check.sh.j2", values)
+}
+
 /// `templates/steps/cleanup.sh.j2` reads these names.
 fn step_name(hook: &Hook) -> String {
     hook.to_string().replacen(' ', ":", 1)

@@ -20,14 +20,15 @@ const PATHS: &str = "/etc/kubernetes /etc/cni /etc/crictl.yaml /etc/containerd/c
     /etc/systemd/system/kubelet.service.d /etc/systemd/system/containerd.service.d/20-kubewright.conf \
     /etc/apt/sources.list.d/kubernetes.list /etc/apt/keyrings/kubernetes.gpg /opt/cni /opt/containerd /usr/local/lib/kubewright /usr/libexec/kubernetes \
     /var/lib/kubelet /var/lib/etcd /var/lib/cni /var/lib/calico /var/log/pods /var/log/containers /var/log/kubernetes /var/log/calico \
-    /run/flannel /run/calico /run/nodeagent /run/cilium /.kube /etc/sysctl.d/99-kubewright-ipv6.conf";
+    /run/flannel /run/calico /run/nodeagent /run/cilium /.kube /etc/sysctl.d/99-kubewright-ipv6.conf \
+    /etc/sysctl.d/99-kubewright-apparmor.conf";
 
 /// What steps, the kubelet, kube-proxy, Calico and Cilium set.
 const SYSCTLS: &str = "net.ipv4.ip_forward net.ipv4.conf.all.route_localnet net.bridge.bridge-nf-call-iptables \
     net.bridge.bridge-nf-call-ip6tables fs.inotify.max_user_instances fs.inotify.max_user_watches vm.overcommit_memory vm.panic_on_oom \
     kernel.panic kernel.panic_on_oops net.netfilter.nf_conntrack_max net.netfilter.nf_conntrack_tcp_timeout_established \
     net.netfilter.nf_conntrack_tcp_timeout_close_wait net.ipv4.conf.all.rp_filter net.ipv4.fib_multipath_use_neigh \
-    kernel.timer_migration net.netfilter.nf_conntrack_acct";
+    kernel.timer_migration net.netfilter.nf_conntrack_acct kernel.apparmor_restrict_unprivileged_unconfined";
 
 fn reset_program(cluster: &Cluster) -> Result<String, String> {
     Ok(super::steps::program(cluster, "/dev/null")? + &render("reset.sh.j2", json!({}))?)

@@ -56,6 +56,7 @@ mod virtual_ip;
 
 pub(crate) use archive::copy_summed;
 pub use bundle::Bundle;
+pub(crate) use customization::render_drain_check;
 pub use packages::locate_repository;
 pub use render::{render, render_fleet};
 pub use scaling::programs::{Launcher, pack_cas};

@@ -282,3 +282,36 @@ fn a_new_service_is_awaited_while_clients_back_off_from_a_restarted_api_server()
         assert_eq!(run(&[], 1, &script), (answers, String::new()), "age {age}, delay {delay}");
     }
 }
+
+#[test]
+fn only_a_deleted_library_in_a_process_of_the_host_asks_for_a_reboot() {
+    for (file, cgroup, reboots) in [
+        ("/usr/lib/x86_64-linux-gnu/libssl.so.3 (deleted)", "/system.slice/ssh.service", true),
+        ("/usr/lib64/libc.so.6;65a1b2c3 (deleted)", "/system.slice/docker.service", true),
+        ("/usr/lib/libssl.so.3", "/init.scope", false),
+        ("/tmp/lib/jni.so (deleted)", "/init.scope", false),
+        ("/usr/lib/libssl.so.3 (deleted)", "/kubepods.slice/pod", false),
+    ] {
+        let script =
+            format!("mkdir 7; echo '7f-8f r-xp 0 fe:01 9   {file}' >7/maps; echo 0::{cgroup} >7/cgroup; uses_deleted_library .");
+        assert_eq!(run(&[], 1, &(body("stale-libraries", json!({})).unwrap() + &script)), (reboots, String::new()), "{file}");
+    }
+}
+
+#[test]
+fn only_the_metadata_of_a_chart_gives_its_range() {
+    let kubectl = r#"pack() { echo "$1 $(printf '{"chart":{"metadata":{%s},"lock":null,"values":{"kubeVersion":"x"}}}' "$2" | gzip | base64 -w0 | base64 -w0)"; }
+        pack one '"kubeVersion":"1.x"'; pack two ''"#;
+    let script = super::template::render("queries/chart-ranges.sh.j2", json!({})).unwrap();
+    assert_eq!(run(&[("kubectl", kubectl)], 1, &script), (true, "one \"1.x\"\ntwo \n".into()));
+}
+
+#[test]
+fn classes_of_karpenter_are_patched_only_where_it_is_installed() {
+    let script =
+        body("bootstrap-data", json!({"objects": "", "outdated": "a", "classes": [{"selector": "b", "patch": "{}"}]})).unwrap();
+    for (found, calls) in [("class/one", "patch class/one --type=merge --patch={}\n"), ("", "")] {
+        let kube = format!("kube() {{ case $1 in get) echo {found} ;; patch) echo \"$@\" ;; esac; }}\nmain");
+        assert_eq!(run(&[], 1, &format!("{script}{kube}")), (true, calls.into()));
+    }
+}

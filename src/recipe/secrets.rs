@@ -73,7 +73,7 @@ fn all(cluster: &Cluster) -> Vec<(Needs, &str, Result<Secret, String>)> {
         ));
     }
     for hook in &cluster.hooks {
-        let needs = if hook.when == When::BeforeLeave { Needs::Leaving } else { Needs::Customization };
+        let needs = if hook.when >= When::BeforeDrain { Needs::Leaving } else { Needs::Customization };
         all.extend(hook.variables().iter().map(|name| (needs, name.as_str(), Secrets::Read.variable(name, hook))));
     }
     let mut charts: Vec<(Needs, &Values, String)> = vec![(Needs::Cilium, &cluster.cilium, "Cilium".into())];

@@ -3,7 +3,7 @@
 //! Releases are mixed, for example by a pinned runner of `repair`. So a state needs a newer release only while it uses one of its features.
 
 use super::State;
-use crate::cluster::Cluster;
+use crate::cluster::{Clients, Cluster, When};
 
 /// Release 0.2.0 works with this format. It drops `starting` and `blocked` of a repair, which only guide the next run of 0.3.0.
 /// Later releases refuse an unknown field, so no further one can join this format.
@@ -31,7 +31,29 @@ const ADDITIONS: &[Addition] = &[
         feature: "iam.issuer_url",
         is_used: |_, model| model.iam.issuer.as_ref().is_some_and(|issuer| issuer.is_private()),
     },
-    Addition { format: 3, release: "0.3.0", feature: "an id under `access`", is_used: |_, model| model.names_clients_by_id() },
+    Addition {
+        format: 3,
+        release: "0.3.0",
+        feature: "an id under `access`",
+        is_used: |_, model| {
+            [&model.api.access, &model.ssh.access, &model.node_ports]
+                .into_iter()
+                .flatten()
+                .any(|one| matches!(one, Clients::Id(_)))
+        },
+    },
+    Addition {
+        format: 3,
+        release: "0.3.0",
+        feature: "a script of before-drain",
+        is_used: |_, model| model.hooks.iter().any(|hook| hook.when == When::BeforeDrain),
+    },
+    Addition {
+        format: 3,
+        release: "0.3.0",
+        feature: "an upgrade by `reconcile`",
+        is_used: |state, _| !state.replaced_by_upgrade.is_empty(),
+    },
 ];
 
 /// The newest format that this release reads.

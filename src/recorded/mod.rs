@@ -114,6 +114,9 @@ pub struct State {
     /// The newest version that a machine may have, while an upgrade to an older patch is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub downgrading_from: Option<crate::cluster::KubernetesVersion>,
+    /// Groups that the upgrade under way replaces, although the spec has them upgraded in place.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub replaced_by_upgrade: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<crate::cluster::trial::Trial>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -177,6 +180,7 @@ impl State {
             stopped: None,
             delete_begun: false,
             downgrading_from: None,
+            replaced_by_upgrade: BTreeSet::new(),
             trial: None,
             repairs: Repairs::default(),
             etcd_recovery: None,

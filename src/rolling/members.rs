@@ -23,7 +23,9 @@ pub(super) fn next(view: &View) -> Decision {
     if let Some(lost) = all().find(is_lost).filter(|_| view.force && !view.is_in_place()) {
         return step(lost, Work::Replace);
     }
-    let is_due = |machine: &&Machine| view.to.map_or_else(|| view.is_asked(machine), |to| view.must_change(machine.kubelet, to));
+    let is_due = |machine: &&Machine| {
+        view.to.map_or_else(|| view.is_asked(machine), |to| !view.abort && view.must_change(machine.kubelet, to))
+    };
     let lacks_patch = |machine: &Machine| {
         view.etcd.zip(member(view, machine).and_then(|member| member.version)).is_some_and(|(least, has)| is_short(has, least))
     };

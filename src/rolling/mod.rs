@@ -75,7 +75,7 @@ fn of_nodes(view: &View) -> Decision {
         stop @ Decision::Blocked(_) => return last(view, stop),
         other => return other,
     }
-    beside(node_groups(view).map(|(number, group)| nodes::next(view, number, group)))
+    beside(view, |number, group| nodes::next(view, number, group))
 }
 
 fn node_groups(view: &View) -> impl Iterator<Item = (usize, &Group)> {
@@ -83,7 +83,12 @@ fn node_groups(view: &View) -> impl Iterator<Item = (usize, &Group)> {
 }
 
 /// Groups beside each other: the first that can begin something, else the wait that is over first, else what blocks.
-fn beside(decisions: impl Iterator<Item = Decision>) -> Decision {
+fn beside(view: &View, decide: impl Fn(usize, &Group) -> Decision) -> Decision {
+    // A check says that one machine may go, so groups with checks take turns. One that has a machine out goes first.
+    let (mut checked, free): (Vec<_>, Vec<_>) = node_groups(view).partition(|(_, group)| group.has_checks);
+    checked.sort_by_key(|(number, _)| !view.has_machine_out(*number));
+    let in_turn = checked.into_iter().map(|(number, group)| decide(number, group)).find(|decision| *decision != Decision::Done);
+    let decisions = free.into_iter().map(|(number, group)| decide(number, group)).chain(in_turn);
     let mut waiting: Option<(String, Time)> = None;
     let mut blocked = None;
     for decision in decisions {

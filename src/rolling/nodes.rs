@@ -190,7 +190,7 @@ impl<'a> Crew<'a> {
 
     /// The next machine to take away, if that leaves enough.
     fn begin(&self) -> Option<Decision> {
-        if self.is_stuck() {
+        if self.is_stuck() || (self.group.has_checks && self.view.has_machine_out(self.number)) {
             return None;
         }
         let floor = floor(self.view, self.number, self.group);

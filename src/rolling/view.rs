@@ -44,7 +44,7 @@ pub struct View {
     pub refreshes: bool,
     /// The API has a load balancer.
     pub balanced: bool,
-    /// The cluster's name, where the roll is part of an `update`: that has neither --force nor --abort.
+    /// The cluster's name, if the roll is part of `update` or `reconcile`, which have neither --force nor --abort.
     pub in_update: Option<String>,
 }
 
@@ -63,6 +63,8 @@ pub struct Group {
     pub drain_timeout: Time,
     /// Pods that are left then are deleted, whatever budgets say.
     pub force_drain: bool,
+    /// The scripts of `before-drain` must pass before each of its machines is taken out.
+    pub has_checks: bool,
     /// An upgrade makes new machines instead of upgrading them where they stand; never of control planes.
     pub replace: bool,
     /// In the order of the spec.
@@ -187,6 +189,14 @@ impl View {
     /// Whether control-plane nodes are changed in place and come back, instead of being replaced.
     pub fn is_in_place(&self) -> bool {
         self.to.is_some() || self.refreshes
+    }
+
+    /// Whether a roll is taking a machine of this group out of service.
+    pub(super) fn has_machine_out(&self, group: usize) -> bool {
+        let is_out = |machine: &Machine| {
+            machine.is_leaving() || matches!(machine.work, Some(Work::Cordon | Work::Drain { .. } | Work::Terminate))
+        };
+        self.machines.iter().any(|machine| machine.group == group && is_out(machine))
     }
 
     pub fn has_etcd_apart(&self) -> bool {

@@ -46,7 +46,9 @@ impl Env {
             if S::TRUSTS_STATE {
                 Box::pin(stamper.refuse_outdated()).await?;
             }
-            if let Some(state) = seen.state().filter(|_| env.kind.sends_keys()) {
+            if let Some(state) = seen.state()
+                && env.kind.sends_keys()
+            {
                 refuse_unknown_keys(env, state).await?;
             }
             // After the look: whoever takes the lock over from here on writes the state, and what was seen cannot be saved any more.

@@ -171,7 +171,9 @@ impl Document {
         if let Some(to) = moved_to {
             return Unreadable::Moved(marked(&to));
         }
-        if let Some(of) = copy_of.filter(|_| format == POINTER_FORMAT) {
+        if let Some(of) = copy_of
+            && format == POINTER_FORMAT
+        {
             return Unreadable::Copy(marked(&of));
         }
         if format > FORMAT { Unreadable::Newer(format) } else { Unreadable::Checksum }

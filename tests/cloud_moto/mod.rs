@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use aws_config::{BehaviorVersion, Region};
 use aws_credential_types::Credentials;
-use kubewright::cloud::Cloud;
+use kubewright::cloud::CloudReader;
 use kubewright::cloud::aws::{AwsCloud, Connection};
 use kubewright::cloud::fake::FakeCloud;
 use kubewright::cluster::ImageAlias;

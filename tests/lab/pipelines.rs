@@ -16,7 +16,7 @@ fn create_role(cluster: &mut Cluster<'_>, role: &str) -> Vec<(String, String)> {
     let export = GUIDES.lines().find(|line| line.contains(&format!("--role {role} "))).unwrap();
     let (export, file) = export.trim_start_matches("kubewright ").split_once(" > ").unwrap();
     // The lab has users, and a bucket of its own.
-    let export = export.replace("--role", "--user").replace(" --state s3://acme-state", "");
+    let export = export.replace(" --role operators", "").replace("--role", "--user").replace(" --state s3://acme-state", "");
     std::fs::write(cluster.path(file), cluster.ok(&Vec::from_iter(export.split(' '))).out).unwrap();
     log_in(cluster, &[role, "--stack", &cluster.path(file)]);
     std::mem::take(&mut cluster.env)
@@ -32,7 +32,7 @@ fn run_job(cluster: &mut Cluster<'_>, roles: &Credentials, job: &str) -> Option<
         } else if let Some((_, command)) = line.split_once("- run: kubewright ") {
             assert_eq!(code, Some(0), "before {command}");
             let done = cluster.run(&Vec::from_iter(command.split(' ')));
-            assert!(matches!(done.code, Some(0 | 2)), "{done:?}");
+            println!("{}", done.err);
             code = done.code;
         }
     }
@@ -44,14 +44,31 @@ pub fn workflow(lab: &Lab) {
     let spec = cluster.spec(MINIMAL);
     cluster.write("cluster.toml", &spec);
     let roles = Credentials::from(["plan", "apply"].map(|role| (role, create_role(&mut cluster, role))));
-    for job in ["plan", "apply", "drift"] {
+    assert_eq!(run_job(&mut cluster, &roles, "plan"), Some(0));
+    lab.ask(&[
+        "fault",
+        "add",
+        "--action",
+        "RunInstances",
+        "--mode",
+        "error",
+        "--status",
+        "400",
+        "--code",
+        "Blocked",
+        "--times",
+        "1",
+    ]);
+    assert_eq!(run_job(&mut cluster, &roles, "apply"), Some(1));
+    for job in ["apply", "drift"] {
         assert_eq!(run_job(&mut cluster, &roles, job), Some(0), "{job}");
     }
     cluster.write("cluster.toml", &spec.set("[api]", "access", "[\"198.51.100.0/24\", \"203.0.113.0/24\"]"));
     for (job, code) in [("drift", 2), ("plan", 0), ("apply", 0), ("drift", 0)] {
         assert_eq!(run_job(&mut cluster, &roles, job), Some(code), "{job}");
     }
-    println!("{}", lab.ask(&["iam", "check", "--user", "plan"]));
+    cluster.ok(&["reconcile", "-f", "cluster.toml"]).says(&["may not read the cluster's keys"]);
+    println!("{}", lab.ask(&["iam", "check", "--user", "apply"]));
     cluster.env = roles["apply"].clone();
     cluster.ok(&["delete", "cluster", "-f", "cluster.toml", "--purge", "--yes"]);
 }

@@ -37,6 +37,11 @@ pub fn live(lab: &Lab) {
     let create = type_preparation(&mut cluster, &edits);
     fs::write(cluster.path("prod.toml"), fs::read_to_string(cluster.path("prod.toml")).unwrap() + MIRROR_OF_CRDS + DEVELOPER)
         .unwrap();
+    let look_up = |line| {
+        type_line(&cluster, &format!("env SSL_CERT_FILE={}/run/ca.crt kubewright {line} {STATE}", lab.folder.display()), &[])
+    };
+    look_up("outdated -f prod.toml --detailed-exitcode").expect(0);
+    look_up("create cluster -f prod.toml").expect(0).says(&["boundary, packages, their signing key."]);
     let list_resources = || account(lab).without("iam-user").without("iam-policy");
     let before = list_resources();
     type_line(&cluster, create, &[]).expect(0).says(&["4 of 4 nodes joined"]);

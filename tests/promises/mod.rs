@@ -104,7 +104,7 @@ pub fn run() -> ExitCode {
     for scale in [1.0, 0.5] {
         trials.push(trial(P8, &format!("p8 {scale}"), move || seeds::p8(scale)));
     }
-    for (life, account, store) in [(Life::named("create-3+3"), 100, 32), (lives::DELETE_LARGE, 60, 23)] {
+    for (life, account, store) in [(Life::named("create-3+3"), 100, 37), (lives::DELETE_LARGE, 60, 26)] {
         trials.push(trial(FEW, &format!("calls {}", life.name), move || budget::few(life, account, store)));
     }
     for name in ["create-1+1", "change", "delete-private"] {

@@ -123,6 +123,7 @@ fn of_a_run(one: &Shown) -> Result<(), String> {
         .args(one.command.split_whitespace().skip(1))
         .current_dir(place.path())
         .env_clear()
+        .env("KUBEWRIGHT_OFFLINE", "1")
         .env("HOME", place.path())
         .output()
         .map_err(|error| error.to_string())?;

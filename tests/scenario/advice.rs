@@ -172,7 +172,7 @@ fn every_verb_names_every_cluster() {
     for name in NAMES {
         for verb in Suggest::ALL {
             let suggestion = match verb {
-                Suggest::Adopt | Suggest::BundleCreate | Suggest::GetClusters => continue,
+                Suggest::Adopt | Suggest::BundleCreate | Suggest::GetClusters | Suggest::Reconcile => continue,
                 Suggest::Bake | Suggest::CreateGroup | Suggest::DeleteGroup | Suggest::DeleteInstance => {
                     verb.of(name).operand("nodes")
                 }

@@ -117,17 +117,14 @@ async fn a_subnet_has_an_address_for_each_machine_or_the_plan_says_so() {
 #[tokio::test(start_paused = true)]
 async fn what_a_new_account_may_lack_is_told_once_and_a_refusal_says_what_to_do() {
     let world = World::new();
-    let _ = planned(&world, SMALL).await.silent_about("vCPUs");
+    let _ = planned(&world, SMALL).await.silent_about("free plan");
     world.cloud.set_options(|options| options.hides_plan = true);
-    let says = [
-        "this takes 12 vCPUs; a new account may run 5 (quota L-1216C47A); an account on AWS's free plan cannot run t3.large, t3.medium",
-        "but can run c7i-flex.large",
-    ];
+    let says = ["an account on AWS's free plan cannot run t3.large, t3.medium", "but can run c7i-flex.large"];
     let _ = planned(&world, LARGE).await.says(&says);
-    let _ = planned(&world, SMALL).await.says(&["this takes 4 vCPUs; an account on AWS's free plan"]).silent_about("L-1216C47A");
+    let _ = planned(&world, SMALL).await.says(&["an account on AWS's free plan"]).silent_about("L-1216C47A");
     world.create(SMALL).await;
     let more = world.spec(&edit(SMALL, NODE, "count = 9\nmachine_type = \"t3.xlarge\""));
-    let _ = world.run(&["update", "-f", &more]).await.expect(0).silent_about("vCPUs");
+    let _ = world.run(&["update", "-f", &more]).await.expect(0).silent_about("free plan");
 
     for (set, says) in [
         ((|options| options.vcpu_quota = 3) as fn(&mut kubewright::cloud::fake::Options), "Service Quotas (L-1216C47A"),

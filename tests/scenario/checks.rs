@@ -136,8 +136,34 @@ async fn the_production_flag_leaves_no_value_of_the_example_and_ignores_no_flag(
     for (line, error) in [
         (format!("{CREATE} --node-count 3"), "--set KEY=VALUE"),
         (CREATE.replace("example.com", "example.org"), "needs a public hosted zone"),
-        (CREATE.replace("s3://acme", "here"), "--state s3://BUCKET"),
+        (CREATE.replace("s3://acme", "file://here"), "--state s3://BUCKET"),
     ] {
         let _ = desk.run(&line).await.expect(kubewright::report::exit::USAGE).says(&[error]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_firewall_rules_cost_nothing_and_a_hidden_proxy_is_named() {
+    use kubewright::cloud::fake::{Fault, When};
+    let (desk, create) = prepare().await;
+    let proxy = "--set network.pods=192.168.0.0/16 --set proxy.url=http://192.168.1.5:3128";
+    let _ = desk.run(&format!("{create} {proxy}")).await.says(&["is inside network.pods"]);
+    desk.world
+        .cloud
+        .fail(When::Every("AuthorizeSecurityGroupIngress".into()), Fault::refused("RulesPerSecurityGroupLimitExceeded", "full"));
+    let _ = desk.run(&format!("{create} --yes")).await.expect(1).says(&["a prefix list counts"]).silent_about("Billed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_stack_follows_a_company_and_no_plain_export_replaces_it() {
+    let (desk, create) = prepare().await;
+    let export = create.replace("create cluster", "export iam-policy") + " --state s3://acme";
+    let flags = "--prepare-account --github acme/infra --role AWSReservedSSO_Admin_1 --role-boundary arn:b --set tags.cost=7";
+    let ran = desk.run(&format!("{export} {flags}")).await.expect(0).says(&["com-account", "repo:acme@*/infra@*:pull_request"]);
+    let template: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+    for role in ["operators", "repair", "plan", "apply"].map(|id| &template["Resources"][id]["Properties"]) {
+        assert!(role["PermissionsBoundary"] == "arn:b" && role["Tags"].to_string().contains("cost"), "{role}");
+    }
+    let _ = ran.silent_about("\"AWSReservedSSO_");
+    let _ = desk.run(&export).await.expect(0).silent_about("com-account");
 }

@@ -11,7 +11,8 @@ fn specs(workers: u32) -> [String; 2] {
 async fn the_quota_warning_counts_every_worker() {
     for text in specs(20) {
         let world = World::new();
-        let _ = world.run(&["create", "cluster", "-f", &world.spec(&text)]).await.says(&["takes 42 vCPUs", "L-1216C47A"]);
+        world.cloud.set_options(|options| options.vcpu_quota = 5);
+        let _ = world.run(&["create", "cluster", "-f", &world.spec(&text)]).await.says(&["this plan needs 42", "L-1216C47A"]);
     }
 }
 

@@ -6,7 +6,7 @@ use kubewright::bootstrap::Consoles;
 use kubewright::change::{Change, Ref};
 use kubewright::cloud::calls::{self, CALLS, Grant, OPTIONAL, Service};
 use kubewright::cloud::fake::{Fault, When};
-use kubewright::cloud::{Cloud, ErrorClass};
+use kubewright::cloud::{CloudReader, ErrorClass};
 use kubewright::run::CloudConsoles;
 
 mod blockers;

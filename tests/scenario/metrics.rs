@@ -4,6 +4,7 @@ use kubewright::clock::Clock;
 use kubewright::inspect::Query;
 use serde_json::json;
 
+use super::desk::Desk;
 use crate::support::world::*;
 
 const PLANE: &str = "control-plane-us-east-1a-1";
@@ -17,11 +18,11 @@ async fn with_snapshot() -> World {
 
 /// Returns the samples of all commands. Exactly these alerts fire if they stay so for 50 minutes, this many days later.
 async fn export(world: &World, case: &str, days: i64, alerts: &[&str]) -> String {
-    let outputs = [
-        world.enter("status -o prometheus").await.out,
-        world.enter("validate -o prometheus").await.out,
-        world.enter("repair -o prometheus").await.out,
-    ];
+    let status = match case {
+        "patch" => Desk { world: world.fork(), ..super::newer_patches::publish() }.run("status -o prometheus").await,
+        _ => world.enter("status -o prometheus").await,
+    };
+    let outputs = [status.out, world.enter("validate -o prometheus").await.out, world.enter("repair -o prometheus").await.out];
     let samples = Vec::from_iter(outputs.iter().flat_map(|text| text.lines()).filter(|line| !line.starts_with('#')));
     // promtool's clock starts at 0.
     let shift = (world.clock.now().as_second() + days * 86_400) as f64;
@@ -60,7 +61,14 @@ async fn a_healthy_cluster_alerts_only_when_its_metrics_age() {
         "{samples}"
     );
     export(&world, "days-later", 3, &["TimerStopped", "SnapshotOld"]).await;
-    export(&world, "years-later", 200 * 365, &["TimerStopped", "SnapshotOld", "CaExpires", "CertificateExpires"]).await;
+    export(
+        &world,
+        "years-later",
+        200 * 365,
+        &["TimerStopped", "SnapshotOld", "CaExpires", "CertificateExpires", "EndOfLife", "PinsOld"],
+    )
+    .await;
+    export(&with_snapshot().await, "patch", 0, &["PatchAvailable"]).await;
     let _ = world.enter("update -o prometheus").await.expect(64);
 }
 

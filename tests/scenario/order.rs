@@ -73,8 +73,7 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
         let (base, words) = interrupt(operation).await;
         for row in &rows[2..] {
             for command in row[0].split(", ").map(|command| complete(command.trim_matches('`'))) {
-                let world = base.fork();
-                world.restore(&base.dump().await).await;
+                let world = base.duplicate().await;
                 let before = (world.everything().await, world.nodes.calls());
                 let ran = world.enter(&command).await;
                 let is_refused = ran.code == 5 && crate::support::world::flat(&ran.err).contains(words);

@@ -23,7 +23,7 @@ async fn the_plan_and_status_warn_from_the_day_after_the_end_of_life_with_an_upg
         let end = pin.end_of_life.unwrap();
         wait_until(&world, end).await;
         for command in ["update", "status"] {
-            let _ = world.run(&[command]).await.expect(0).silent_about("end of life");
+            let _ = world.run(&[command]).await.expect(0).silent_about("reached its end of life");
         }
         wait_until(&world, end.tomorrow().unwrap()).await;
         let next = KUBERNETES.for_minor(pin.from_minor + 1).version;

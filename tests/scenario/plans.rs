@@ -53,7 +53,15 @@ async fn an_untouched_plan_is_applied_with_exactly_the_actions_that_were_shown()
         // Shown again, in the same words as the dry run.
         let show = [verb, &["--plan", &plan]].concat();
         let (first, again) = (world.run(&[verb, &["-f", &spec]].concat()).await, world.run(&show).await.expect(0));
-        let lines = |ran: &Ran| ran.out.lines().filter(|line| !line.contains("reads")).map(str::to_owned).collect::<Vec<_>>();
+        // A saved plan is not checked again.
+        let lines = |ran: &Ran| {
+            ran.out
+                .lines()
+                .take_while(|line| !line.starts_with("Checks passed"))
+                .filter(|line| !line.contains("reads"))
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+        };
         assert_eq!(lines(&first), lines(&again), "{what}");
         assert_eq!(world.everything().await, untouched, "{what}: to show it wrote");
 
@@ -65,7 +73,10 @@ async fn an_untouched_plan_is_applied_with_exactly_the_actions_that_were_shown()
         assert_eq!(done, shown, "{what}");
         let _ = world.settled().await;
 
-        // Once: the state has moved by it.
+        // A plan that has changed something is applied only once.
+        if what == "nothing" {
+            continue;
+        }
         let after = world.everything().await;
         let _ = world.run(&[verb, &["--plan", &plan, "--yes"]].concat()).await.expect(if what == "create" { 1 } else { 5 });
         assert_eq!(world.everything().await, after, "{what}");
@@ -228,12 +239,11 @@ async fn any_change_of_the_account_is_refused_whatever_its_kind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn any_write_of_the_state_is_refused() {
+async fn any_change_of_the_state_is_refused() {
     let base = World::of(SMALL).await;
     let stored = base.dump().await;
     let tagged = edit(SMALL, "schema = 1\n", "schema = 1\ntags = { a = \"b\" }\n");
     for (what, commands, says) in [
-        ("a run that found nothing to do", vec![vec!["update", "--yes"]], "state: it was written meanwhile"),
         ("another revision", vec![vec!["update", "-f", "TAGGED", "--yes"]], "state: it was written meanwhile"),
         ("a delete", vec![vec!["delete", "cluster", NAME, "--yes"], vec!["create", "-f", "SPEC", "--yes"]], "to another cluster"),
     ] {

@@ -107,6 +107,7 @@ const COMMANDS: &[(&[&str], u8)] = &[
     (&["etcd", "status"], 0),
     (&["update"], 0),
     (&["apply"], 0),
+    (&["outdated", "-f", "OTHER"], 0),
     (&["update", "--yes"], 0),
     (&["rolling-update"], 0),
     (&["rolling-update", "--yes"], 0),
@@ -166,10 +167,25 @@ fn every_command_is_among_those_that_are_tried() {
     all.remove("export terraform");
     // It prints a key; `plugin` tries it on these clusters.
     all.remove("export credential");
-    // Their exit codes depend on the platform; `power` and the next test try them on these clusters.
+    // It needs each cluster's own file, which the next test gives it.
+    all.remove("reconcile");
+    // Their exit codes depend on the platform; `power` and a test below try them on these clusters.
     all.retain(|name| !["stop", "start", "unmanage"].contains(&name.as_str()));
     all.retain(|name| !COMMANDS.iter().any(|(args, _)| format!("{} ", args.join(" ")).starts_with(&format!("{name} "))));
     assert!(all.is_empty(), "not tried on clusters of released versions: {all:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn reconcile_drains_no_machine_of_a_released_cluster() {
+    for of in CLUSTERS {
+        let world = released(of).await;
+        let (model, home) = (world.state().model, world.home.path());
+        write(&home.join(".ssh/id_ed25519.pub"), model.ssh.public_key.as_bytes());
+        write(&home.join(".lab/bundle/VERSION"), format!("v{}\n", model.kubernetes).as_bytes());
+        let file = world.spec(&world.enter("get spec").await.out);
+        let ran = world.enter(&format!("reconcile -f {file} --yes --wait 1s -o json")).await;
+        let _ = ran.expect(0).says(&["\"drains\": []"]).silent_about("stage: rolling-update");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -219,7 +235,7 @@ async fn nothing_is_behind_and_nothing_is_planned_but_what_was_put_right() {
             .collect();
         assert!(made.is_empty(), "{of}: {made:?}");
         let rest = |stored: &BTreeMap<String, Vec<u8>>| {
-            let kept = stored.iter().filter(|(key, _)| !key.contains("/state.json"));
+            let kept = stored.iter().filter(|(key, _)| !key.contains("/state.json") && !key.ends_with("/last-run.json"));
             kept.map(|(key, bytes)| (key.clone(), bytes.clone())).collect::<BTreeMap<_, _>>()
         };
         assert!(rest(&world.dump().await) == rest(&stored), "{of}: revisions, keys or snapshots changed");

@@ -24,7 +24,7 @@ async fn the_example_settles_under_all_rules_and_leaves_nothing_behind() {
 async fn an_id_under_access_raises_the_format_until_its_rule_is_revoked() {
     let world = World::new();
     their_network(&world.cloud);
-    let group = world.cloud.edit(|account| account.groups.keys().next().unwrap().clone());
+    let group = world.cloud.edit(|account| account.security_groups.keys().next().unwrap().clone());
     world.create(&crate::support::beside::own_subnets(SMALL)).await;
     for id in ["pl-0123456789abcdef0", &group] {
         assert_eq!(world.state().compute_format(), 1);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kubewright::change::{Asg, Change, Ref};
-use kubewright::cloud::Cloud as _;
+use kubewright::cloud::CloudReader as _;
 use kubewright::cloud::fake::console_text;
 use kubewright::observed::KmsKey;
 

@@ -58,7 +58,7 @@ async fn a_state_that_is_damaged_newer_or_of_another_cluster_is_refused_by_every
     let text = String::from_utf8(good.clone()).unwrap();
     let half = &good[..good.len() / 2];
     let edited = text.replacen("\"joined\"", "\"created\"", 1);
-    let newer = text.replacen("\"format\": 1", "\"format\": 2", 1);
+    let newer = text.replacen("\"format\": 1", "\"format\": 99", 1);
     let other = std::fs::read(folder.join("prod.k8s.example.com/state.json")).unwrap();
     assert!(edited != text && newer != text);
     let cases: [(&str, &[u8], &str); 6] = [

@@ -234,7 +234,7 @@ async fn sweep(first: &str, second: &str) {
         assert!(ran.code == 0 || nothing_there, "{what}\n{ran}");
         assert!(over == held || nothing_there, "{what}: lock held: {held}\n{ran}");
         taken += u64::from(over);
-        let (stored, calls) = (world.dump().await, world.cloud.log().len());
+        let (mut stored, calls) = (world.dump().await, world.cloud.log().len());
         gate.open.send_replace(true);
         let woken = tokio::time::timeout(Duration::from_secs(3 * 3600), run).await.unwrap_or_else(|_| panic!("{what}: it hangs"));
         if over {
@@ -244,6 +244,11 @@ async fn sweep(first: &str, second: &str) {
             let makes = ["/revisions/", "/secrets/", "/spec.toml", "/state.json"].iter().any(|name| stands.contains(name));
             if makes && !stored.contains_key(&stands) {
                 after.remove(&stands);
+            }
+            // The run's own record is only shown, and never replaces a newer one.
+            if stands.ends_with("/last-run.json") {
+                after.remove(&stands);
+                stored.remove(&stands);
             }
             assert_eq!(after, stored, "{what}: the old holder wrote to the store: {stands}\n{woken}");
             let late = changes(&world.cloud.log()[calls..]);

@@ -20,7 +20,8 @@ const NOT_RUN: [(&[&str], &str); 3] = [
 ];
 
 /// A failure with one of these phrases may suggest only commands that meet it again.
-const MAY_PERSIST: [(&str, &str); 6] = [
+const MAY_PERSIST: [(&str, &str); 7] = [
+    ("get valid credentials", "a login comes first"),
     ("after you have fixed the cause", "the cause is outside of the cluster, such as a KMS key"),
     ("delete that first", "kubewright deletes nothing that others own"),
     ("--wait 10m", "validate knows no fix, and the cluster may still be starting"),

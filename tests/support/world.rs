@@ -188,6 +188,13 @@ impl World {
         Self { cloud: self.cloud.fork(), ids: self.ids.clone(), nodes: self.nodes.fork(), ..Self::new() }
     }
 
+    /// A copy with the store as well.
+    pub async fn duplicate(&self) -> Self {
+        let world = self.fork();
+        world.restore(&self.dump().await).await;
+        world
+    }
+
     /// Its advice is not followed.
     pub async fn run_alone(&self, args: &[&str]) -> Ran {
         let (streams, captured) = Streams::captured();

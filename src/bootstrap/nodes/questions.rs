@@ -111,6 +111,8 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
         Query::Patches => return render("queries/patches.sh.j2", serde_json::json!({})),
+        Query::DrainCheck { script, slot } => return crate::recipe::render_drain_check(fleet, &script, &slot),
+        Query::Charts => return render("queries/chart-ranges.sh.j2", serde_json::json!({})),
         Query::Stuck => return render("queries/stuck.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),

@@ -165,7 +165,7 @@ const OF_OTHER_TOOLS: &[(&str, &str)] = &[
         "`kubewright export kubeconfig` issues an administrator's certificate; --valid sets its lifetime",
     ),
     ("--cloudonly", "nodes are always drained; --force proceeds in an unhealthy cluster"),
-    ("replace reconcile", "use `kubewright update -f FILE`, then `kubewright rolling-update`"),
+    ("replace", "use `kubewright update -f FILE`, then `kubewright rolling-update`"),
     ("promote distrust", "`kubewright certs rotate ca` adds and promotes new CAs, and its --finish retires the old ones"),
     ("toolbox", "`kubewright dump` writes a support archive"),
     ("--dry-run", "a command without --yes is a dry run"),

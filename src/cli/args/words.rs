@@ -24,6 +24,7 @@ impl Command {
             Self::Status(args) => &args.words,
             Self::Validate(args) => &args.words,
             Self::Recover(args) => &args.words,
+            Self::Reconcile(_) | Self::Outdated(_) => return None,
             Self::Repair(args) => &args.words,
             Self::Delete(args) if args.words.first().is_some_and(|noun| noun == "instance") => return third(&args.words),
             Self::Create(args) if names_group(&args.words) => return third(&args.words),

@@ -229,7 +229,12 @@ fn pending(plan: &Plan, args: &ApplyArgs) -> u8 {
 }
 
 pub(super) fn page(session: &Session<'_>, prepared: &Prepared) -> Page {
+    page_before(session, prepared, false)
+}
+
+pub(super) fn page_before(session: &Session<'_>, prepared: &Prepared, upgrade_follows: bool) -> Page {
     let view = PlanView {
+        upgrade_follows,
         plan: &prepared.plan,
         location: &prepared.location,
         account: if prepared.is_new { &prepared.account.id } else { "" },

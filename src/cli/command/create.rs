@@ -55,7 +55,10 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     } else {
         write_spec(session, &name, &args, found)
     };
-    let bytes = bytes.map_err(Refusal::Usage)?;
+    let mut bytes = bytes.map_err(Refusal::Usage)?;
+    if let Some(cluster) = load(session, &bytes) {
+        bytes = super::outdated::refresh_pins(session, &env, &cluster, bytes).await?;
+    }
     let bytes = add_boundary(session, &env, bytes, args.flags.dry_run).await?;
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
     let ca_dir = args.ca_dir.as_deref().map(std::path::Path::display);

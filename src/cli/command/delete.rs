@@ -100,6 +100,7 @@ fn page(session: &Session<'_>, prepared: &DeletePrepared) -> Page {
     }
     let view = PlanView {
         plan: &prepared.plan,
+        upgrade_follows: false,
         location: &prepared.location,
         account: &prepared.account.id,
         reads: prepared.calls.reads,

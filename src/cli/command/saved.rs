@@ -30,7 +30,7 @@ pub async fn request(
     file: Option<&Path>,
     edits: &[Assignment],
 ) -> Result<UpdateRequest, Refusal> {
-    let saved = SavedPlan { edits: super::set::flags(edits), ..read(path)? };
+    let saved = SavedPlan { edits: super::set::flags(edits), ..SavedPlan::read(&path.display().to_string(), &read(path)?)? };
     if command.is_some_and(|command| command != saved.document.command) {
         let right = match saved.document.command {
             Command::Create => "create cluster",
@@ -49,7 +49,7 @@ pub async fn request(
     Ok(UpdateRequest { name, spec, create, saved: Some(Arc::new(saved)), images, ..UpdateRequest::default() })
 }
 
-fn read(path: &Path) -> Result<SavedPlan, Refusal> {
+pub(super) fn read(path: &Path) -> Result<Vec<u8>, Refusal> {
     let failed =
         |why: String| Refusal::Diagnostic(Diagnostic::new(format!("the plan {} cannot be read", path.display())).row("why", why));
     let mut bytes = vec![];
@@ -58,7 +58,7 @@ fn read(path: &Path) -> Result<SavedPlan, Refusal> {
     if bytes.len() as u64 > MAX_BYTES {
         return Err(failed("it is larger than 512 MiB".into()));
     }
-    Ok(SavedPlan::read(&path.display().to_string(), &bytes)?)
+    Ok(bytes)
 }
 
 /// The spec that the plan was made of, where it is still the same file. Its bytes are looked at first: one that is broken by now
@@ -98,6 +98,7 @@ pub fn page(session: &Session<'_>, saved: &SavedPlan) -> Page {
     let is_new = document.basis.lineage.is_none();
     let view = PlanView {
         plan: &document.plan,
+        upgrade_follows: false,
         location: &document.state,
         account: if is_new { &document.basis.account } else { "" },
         reads: 0,

@@ -7,6 +7,7 @@ use crate::cli::render::etcd::age;
 use crate::cli::render::plan::interrupted;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
+use crate::operation::outdated::Freshness;
 use crate::operation::{GroupPhases, Pending, Status, status};
 use crate::recorded::Run;
 use crate::report::exit;
@@ -128,7 +129,16 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
     for warning in &status.store_warnings {
         page.labelled(2, LABEL, "warning", vec![ink(Ink::Warn, warning)]);
     }
-    if let Some(warning) = &status.end_of_life {
+    let (unknown, known): (Vec<_>, Vec<_>) =
+        status.patches.iter().partition(|lookup| matches!(lookup.result, Freshness::Unknown { .. }));
+    if !unknown.is_empty() {
+        let names = Vec::from_iter(unknown.iter().map(|lookup| lookup.component.as_str())).join(", ");
+        page.labelled(2, LABEL, "patch", vec![format!("unknown for {names}; `outdated` says why").into()]);
+    }
+    for lookup in known {
+        page.labelled(2, LABEL, "patch", vec![lookup.to_string().into()]);
+    }
+    for warning in &status.ageing {
         page.labelled(2, LABEL, "version", vec![ink(Ink::Warn, warning)]);
     }
     let (text, soon) = authorities(status, now);

@@ -9,11 +9,22 @@ use crate::cli::text::{Ink, Page, count, ink};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Validation, validate};
 use crate::report::exit;
+use crate::run::{CommandKind, Env};
 use crate::suggestion::Suggest;
 
 pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusal> {
     let name = session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?);
-    let env = session.env().await?;
+    let validation = wait_until_valid(session, name.as_deref(), &args).await?;
+    session.show_or_export(&validation, || page(&validation))?;
+    Ok(conclude(session, &validation, &args))
+}
+
+pub(super) async fn wait_until_valid(
+    session: &Session<'_>,
+    name: Option<&str>,
+    args: &ValidateArgs,
+) -> Result<Validation, Refusal> {
+    let env = Env { kind: CommandKind::Inspect, ..session.env().await? };
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let sink = progress.sink();
     let looked = |validation: &Validation| {
@@ -21,14 +32,17 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
             sink(Event::Waiting { action: validation.cluster.clone(), what: first.what.clone() });
         }
     };
-    let result = validate(&env, name.as_deref(), args.wait, args.network, &looked).await;
+    let result = validate(&env, name, args.wait, args.network, &looked).await;
     progress.end();
-    let validation = result?;
-    session.show_or_export(&validation, || page(&validation))?;
+    Ok(result?)
+}
+
+/// Prints the warnings and the problems, and returns the exit code.
+pub(super) fn conclude(session: &Session<'_>, validation: &Validation, args: &ValidateArgs) -> u8 {
     validation.warnings.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
     let Some((first, others)) = validation.problems.split_first() else {
         session.next("Next:", "kubectl get nodes", Some(&format!("after {}", Suggest::ExportKubeconfig.of_this_cluster())));
-        return Ok(exit::DONE);
+        return exit::DONE;
     };
     let is = if validation.is_unknown { "could not be checked" } else { "does not work" };
     let mut diagnostic = Diagnostic::new(format!("{} {is}: {}", validation.cluster, first.what));
@@ -37,10 +51,10 @@ pub async fn run(session: &Session<'_>, args: ValidateArgs) -> Result<u8, Refusa
     let again = || args.wait.is_none().then(|| waiting.into());
     diagnostic.next = first.next.clone().or_else(again);
     session.complain(&Refusal::Diagnostic(diagnostic));
-    Ok(exit::ERROR)
+    exit::ERROR
 }
 
-fn page(validation: &Validation) -> Page {
+pub(super) fn page(validation: &Validation) -> Page {
     let mut table = Table::new(&["NODE", "INSTANCE", "ROLE", "READY", "VERSION"]);
     for row in &validation.nodes {
         let ready = match row.ready {

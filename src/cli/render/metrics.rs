@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use prometheus::{GaugeVec, Opts, Registry, Result, TextEncoder};
 
+use crate::operation::outdated::Freshness;
 use crate::operation::repair::{RepairReport, Verdict};
 use crate::operation::{NodeRow, Status, Validation};
 
@@ -89,6 +90,24 @@ impl Measured for Status {
         let unfinished = operations.iter().filter_map(|name| Some(([name.as_str()?], 1.0)));
         gauges.add(("operation_unfinished", "An operation that has begun."), ["operation"], unfinished)?;
         gauges.add_one("repairs_given_up", "Machines that repair has given up on.", Some(self.repairs_given_up.len() as f64))?;
+
+        let patches = self.patches.iter().filter_map(|lookup| match lookup.result {
+            Freshness::Current => Some(([lookup.component.as_str()], 0.0)),
+            Freshness::Outdated { .. } => Some(([lookup.component.as_str()], 1.0)),
+            Freshness::Unknown { .. } => None,
+        });
+        gauges.add(("patch_available", "Whether the publisher has a newer patch than the spec."), ["component"], patches)?;
+        let midnight = |day: jiff::civil::Date| jiff::tz::Offset::UTC.to_timestamp(day.into()).ok().map(seconds);
+        gauges.add_one(
+            "end_of_life_timestamp_seconds",
+            "When the minor of Kubernetes gets its last fix.",
+            self.supported_until.and_then(midnight),
+        )?;
+        gauges.add_one(
+            "pins_timestamp_seconds",
+            "When this release's pins were refreshed.",
+            midnight(crate::cluster::pins::REFRESHED),
+        )?;
 
         let snapshot = self.snapshot.as_ref().ok();
         let taken = snapshot.map(|newest| newest.as_ref().map_or(0.0, |newest| seconds(newest.taken)));

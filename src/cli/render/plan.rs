@@ -38,6 +38,7 @@ pub struct PlanView<'a> {
     pub is_new: bool,
     /// The spec differs from the stored one.
     pub new_revision: bool,
+    pub upgrade_follows: bool,
     /// Every entry and every rule, however many, and the number of reads.
     pub whole: bool,
 }
@@ -281,6 +282,7 @@ impl PlanView<'_> {
                 (n @ 1.., 0) if self.new_revision => {
                     format!("Only the spec changes; {} {}.", count(n, "machine"), need_update(n))
                 }
+                (0, 0) if self.upgrade_follows => "No changes before the upgrade.".to_owned(),
                 (0, 0) if self.plan.on_hosts => "No changes.".to_owned(),
                 (0, 0) => "No changes: the account matches the spec.".to_owned(),
                 (0, by_hand) => format!("No changes; {} by hand left alone.", count(by_hand, "change")),

@@ -76,6 +76,7 @@ pub fn first_plan(cluster: &crate::cluster::Cluster) -> Plan {
 fn view(plan: &Plan) -> PlanView<'_> {
     PlanView {
         plan,
+        upgrade_follows: false,
         location: "s3://acme-clusters",
         account: "",
         reads: 12,

@@ -67,6 +67,10 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     for warning in prepared.volumes.iter().chain(prepared.patches.iter().flat_map(|patches| &patches.warnings)) {
         page.flow(0, 2, vec![ink(Ink::Warn, "Warning: "), format!("{warning}.").into()]);
     }
+    if prepared.patches.is_some() {
+        let text = "Skipped: Kubernetes' own packages, and the programs of containerd-upstream. `outdated` lists their patches.";
+        page.flow(0, 2, vec![text.into()]);
+    }
     if !prepared.bastions.is_empty() {
         let list = prepared.bastions.join(", ");
         let text =

@@ -15,6 +15,7 @@ use super::classify::sort;
 use super::{AwsCloud, Connection};
 use crate::change::RunInstance;
 use crate::change::{Change, Ref, Tags};
+use crate::cloud::CloudReader;
 use crate::cloud::{Cloud as _, CloudError, ErrorClass, Scope, calls};
 
 /// How the server treats one request.

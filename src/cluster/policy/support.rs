@@ -4,9 +4,12 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 
-use crate::cluster::pins::{DEFAULT_MINOR, KUBERNETES, Pin};
+use crate::cluster::pins::{DEFAULT_MINOR, KUBERNETES, Pin, REFRESHED};
 use crate::cluster::{Cluster, KubernetesVersion};
 use crate::suggestion::Suggest;
+
+pub const UNKNOWN_PATCH: &str = "kubewright knows no patch after";
+const NOTICE_DAYS: i32 = 90;
 
 fn find_past_end(pin: &Pin, now: Timestamp) -> Option<Date> {
     pin.end_of_life.filter(|end| *end < Offset::UTC.to_datetime(now).date())
@@ -35,5 +38,19 @@ pub fn warn_of_untested_version(version: KubernetesVersion) -> Option<String> {
         return Some(format!("Kubernetes {minor} has not run in kubewright's tests; 1.{DEFAULT_MINOR} has"));
     }
     let known = super::newest(version.minor).filter(|known| version > *known)?;
-    Some(format!("kubewright knows no patch after {known}; check that {version} is released"))
+    Some(format!("{UNKNOWN_PATCH} {known}; check that {version} is released"))
+}
+
+/// Warnings that come with time alone: of an end of life that is near or past, and of old pins.
+pub fn list_ageing(cluster: &Cluster, now: Timestamp) -> Vec<String> {
+    let (today, mut warnings) = (Offset::UTC.to_datetime(now).date(), Vec::from_iter(warn_of_end_of_life(cluster, false, now)));
+    if let Some(end) = KUBERNETES.for_minor(cluster.kubernetes.minor).end_of_life
+        && (0..NOTICE_DAYS).contains(&(end - today).get_days())
+    {
+        warnings.push(format!("Kubernetes {} reaches its end of life on {end}", cluster.kubernetes.minor_line()));
+    }
+    if (today - REFRESHED).get_days() > NOTICE_DAYS {
+        warnings.push(format!("this kubewright pins the add-ons of {REFRESHED}; a newer release may have security fixes"));
+    }
+    warnings
 }

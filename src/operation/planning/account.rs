@@ -61,13 +61,18 @@ pub(super) async fn read(
     let newer = async { Ok(images::warnings(request.images, cloud.as_ref(), cluster, state).await) };
     let (mut observed, catalogue, (silent, unasked), newer) = futures::try_join!(reading, selling, silent, newer)?;
     mark_unreachable(&mut observed.instances, &silent, state, env.clock.now());
-    if let Some(vpc) = observed.borrowed.vpc().filter(|_| !state.has_run()) {
+    if let Some(vpc) = observed.borrowed.vpc()
+        && !state.has_run()
+    {
         observed.borrowed.dns = Some(cloud.vpc_dns(&vpc.id).await?);
     }
     if is_new {
         refuse_other_cluster(env, &observed, cluster, &opened.account)?;
     }
-    if let Some(held) = opened.held.as_ref().filter(|_| env.hold.is_none() && purpose != Purpose::Recovery) {
+    if let Some(held) = opened.held.as_ref()
+        && env.hold.is_none()
+        && purpose != Purpose::Recovery
+    {
         // A listing by uid does not show a later cluster of the same name.
         let evidence = if observed.security_groups.is_empty() {
             env.read_evidence(state).await?

@@ -60,6 +60,7 @@ pub(super) async fn gather(
         keys,
         default_key,
         bootstrap_data: bootstrap_revision(cluster),
+        checks: vec![],
         node_labels: None,
         lost_volumes: None,
         newest_snapshot: None,

@@ -24,13 +24,16 @@ use crate::plan::{Findings, Input, Options, Plan, plan};
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
 use crate::run::here::anywhere;
-use crate::run::keys::{KEYS, NewCluster, require_pki};
+use crate::run::keys::{KEYS, NewCluster, explain_missing_keys, require_pki};
 use crate::run::opened::Opened;
 use crate::run::{Env, OperationError, SpecFile};
 use crate::spec::line_of;
-use crate::store::Held;
+use crate::store::{Held, StoreError};
 use crate::suggestion::Suggest;
 use account::{Read, read};
+
+const WITHOUT_KEYS: &str = "these credentials may not read the cluster's keys, so no machine was asked; labels of Nodes, local PVs, \
+                            PodDisruptionBudgets, removed APIs and Helm charts are not checked";
 
 /// A plan with all that it was made from.
 pub struct Prepared {
@@ -38,6 +41,7 @@ pub struct Prepared {
     pub cluster: Cluster,
     pub account: Account,
     pub is_new: bool,
+    pub is_without_keys: bool,
     /// The last run, where it did not finish.
     pub interrupted: Option<Run>,
     /// Resources and joined nodes that are recorded.
@@ -120,9 +124,15 @@ pub(super) fn basis(opened: &Opened, request: &UpdateRequest) -> Basis {
         account: opened.account.id.clone(),
         lineage: opened.held.as_ref().map(|held| held.lineage().to_owned()),
         serial: opened.held.as_ref().map_or(0, Held::serial),
+        content: opened.held.is_some().then(|| digest_content(&opened.state)),
         objects: Default::default(),
         new_images: request.images == Images::Newest,
     }
+}
+
+fn digest_content(state: &State) -> String {
+    let (model, applied_model) = (anywhere(&state.model), state.applied_model.as_ref().map(anywhere));
+    sha256(serde_json::to_string(&State { model, applied_model, last_run: None, ..state.clone() }).unwrap_or_default())
 }
 
 /// Refuses an outdated edit or saved plan for what is known before the account is read, so that not even a lock is left behind.
@@ -163,8 +173,14 @@ pub(super) async fn make_plan(
     // Before anything is planned or registered. A recovery brings the keys itself.
     let needs_keys = matches!(purpose, Purpose::DryRun | Purpose::Apply) && NewCluster::of(&state).is_none();
     // `status` reports damaged keys itself, beside the result of a dry run.
-    if needs_keys && (purpose == Purpose::Apply || opened.store.secret(KEYS).await?.is_none()) {
+    let mut is_without_keys = false;
+    if needs_keys && purpose == Purpose::Apply {
         require_pki(&opened.store, &state).await?;
+    } else if needs_keys {
+        match opened.store.secret(KEYS).await {
+            Err(StoreError::Denied { .. }) => is_without_keys = true,
+            keys => drop(keys?.ok_or_else(|| explain_missing_keys(&opened.store, &state))?),
+        }
     }
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
@@ -195,9 +211,14 @@ pub(super) async fn make_plan(
     let user_data = user_data_of(cluster)?;
     let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
+    if is_without_keys {
+        findings.warnings.push(WITHOUT_KEYS.into());
+    }
     findings.warnings.extend(opened.state.describe_format_raise(cluster));
     // A run with the lock has printed these already.
-    findings.warnings.extend(env.objects.describe(&cluster.name).warnings.into_iter().filter(|_| env.hold.is_none()));
+    if env.hold.is_none() {
+        findings.warnings.extend(env.objects.describe(&cluster.name).warnings);
+    }
     // Only in the first dry run: a cluster without a zone needs no access to Route 53.
     if purpose == Purpose::DryRun && opened.held.is_none() {
         findings.warnings.extend(Box::pin(findings::suggest_hosted_zone(opened)).await);
@@ -249,15 +270,22 @@ pub(super) async fn make_plan(
     }
     let leaving = if purpose == Purpose::Roll { Default::default() } else { volumes::leaving_by(&first, &state, &observed) };
     let losses = Box::pin(volumes::find_losses(env, &state, &observed, &leaving)).await;
-    let findings = losses.added_to(&findings);
+    let mut findings = losses.added_to(&findings);
+    // A saved plan was checked when it was made.
+    if matches!(purpose, Purpose::DryRun | Purpose::Apply) && request.saved.is_none() {
+        findings.checks = Box::pin(checks::run_all(env, opened, &first, catalogue.as_ref())).await;
+    }
     let input = Input { findings: &findings, ..input };
-    let first = if losses.is_empty() { first } else { plan(input) };
+    let first = if losses.is_empty() && findings.checks.is_empty() { first } else { plan(input) };
     // Keys are read only for a plan that needs a login, so an obstacle means planning again.
-    let obstacle =
-        if purpose == Purpose::Roll { None } else { login::check(env, opened, &first, purpose == Purpose::Apply).await };
+    let obstacle = if purpose == Purpose::Roll || is_without_keys {
+        None
+    } else {
+        login::check(env, opened, &first, purpose == Purpose::Apply).await
+    };
     let without_uid = (is_new && request.saved.is_some() && state.uid != NO_UID).then(|| plan(Input { uid: NO_UID, ..input }));
     let oversized_user_data = findings::measure_user_data(env, opened, request.own_cas.as_ref(), &first).await?;
-    let mut plan = match obstacle {
+    let plan = match obstacle {
         _ if !oversized_user_data.is_empty() => {
             plan(Input { findings: &Findings { oversized_user_data, ..findings.clone() }, ..input })
         }
@@ -271,16 +299,15 @@ pub(super) async fn make_plan(
         defects.extend(env.refuses_lost_dependencies.then_some(defect));
     }
     // A refused plan may refer to what its errors say is missing.
-    if let Some(defect) = defects.first().filter(|_| plan.errors.is_empty()) {
+    if let Some(defect) = defects.first()
+        && plan.errors.is_empty()
+    {
         return Err(OperationError::Failed(format!("the planner produced an invalid plan, nothing was changed: {defect}")));
-    }
-    // A saved plan was checked when it was made, and a recovery must not wait.
-    if matches!(purpose, Purpose::DryRun | Purpose::Apply) && request.saved.is_none() && plan.etcd_source.is_none() {
-        Box::pin(checks::add_results(env, opened, &mut plan)).await;
     }
     let new_images = images::moved(&pinned, &plan.images);
     let prepared = Prepared {
         cost: None,
+        is_without_keys,
         plan,
         basis: basis(opened, request),
         command: if request.create { Command::Create } else { Command::Update },

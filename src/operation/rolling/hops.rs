@@ -21,7 +21,8 @@ use crate::store::Recorder;
 
 use super::fetch::{end_emulation, end_of, fetch, preinstall};
 use super::observer::Observer;
-use super::upgrade::{UpgradeRequest, Way, arrive, look_around, replaces, rollout};
+use super::upgrade::{UpgradeRequest, arrive, look_around, replaces, rollout};
+use super::way::Way;
 use super::{End, run, scaled};
 
 /// One run on its way.
@@ -57,7 +58,7 @@ impl UpgradeRun<'_> {
         if let Some(stop) = way.patches.iter().find_map(|patch| patch.stop.clone()) {
             return Ok((reached, all, End::Blocked(stop)));
         }
-        let replaces = replaces(&self.recorder.state().model);
+        let replaces = replaces(&self.request.adapt(&registered));
         for (number, &to) in way.hops.iter().enumerate() {
             if self.run.stop.is_cancelled() {
                 all.stopped = true;
@@ -98,6 +99,7 @@ impl UpgradeRun<'_> {
             self.recorder
                 .update(move |state| {
                     (state.applied, state.downgrading_from, state.trial) = (state.revision, None, None);
+                    state.replaced_by_upgrade.clear();
                     state.applied_model = Some(state.model.clone());
                 })
                 .await?;
@@ -116,11 +118,12 @@ impl UpgradeRun<'_> {
                 OperationError::Failed(format!("{what}: {why}"))
             })?;
             let (revision, model) = (self.run.env.origin(store.add_revision(&bytes).await?), cluster.clone());
+            let replaced = self.request.replaced.clone();
             self.recorder
                 .update(move |state| {
                     state.revise(revision);
                     state.downgrading_from = state.downgrading_from_with(model.kubernetes);
-                    state.model = model;
+                    (state.model, state.replaced_by_upgrade) = (model, replaced);
                     // Each hop saves etcd again.
                     state.nodes.values_mut().for_each(|node| node.snapshot = None);
                 })

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::observer::is_selected;
 use super::rollout::Rollout;
-use super::upgrade::Way;
-use crate::cluster::{Cluster, InstanceGroup, Role, UpgradeBy};
+use super::way::Way;
+use crate::cluster::{Cluster, InstanceGroup, Role};
 use crate::desired::tags;
 use crate::observed::Observed;
 use crate::operation::volumes::{Losses, find_losses};
@@ -32,7 +32,9 @@ pub(super) async fn of_roll(env: &Env, state: &State, rollout: &Rollout) -> Loss
 
 pub(super) async fn of_upgrade(env: &Env, state: &State, observed: &Observed, way: &Way) -> Losses {
     let Some(to) = way.hops.last() else { return Losses::default() };
-    let is_replaced = |group: &InstanceGroup| group.role == Role::Node && group.rolling_update.upgrade == UpgradeBy::Replace;
+    let is_replaced = |group: &InstanceGroup| {
+        group.role == Role::Node && way.view.groups.iter().any(|one| one.name == group.name && one.replace)
+    };
     let mut leaving = list_instances(&state.model, observed, is_replaced);
     for upgraded in way.view.machines.iter().filter(|machine| machine.kubelet == Some(*to)) {
         leaving.remove(&upgraded.instance);

@@ -3,8 +3,10 @@
 //! Nothing but what the cluster needs to be found again is recorded: cordons, withdrawn addresses, snapshots, phases of nodes. Each
 //! decision is made from a fresh look, so the next run continues one that was killed.
 
+mod addon_ranges;
 mod apis;
 mod asked;
+mod drain_checks;
 mod etcd;
 mod fetch;
 mod hops;
@@ -22,11 +24,13 @@ mod scaled;
 mod steps;
 mod upgrade;
 mod view;
+mod way;
 
 pub use apis::{ApiUse, ApiUses};
 pub(super) use fetch::list_bundles;
 pub use scaled::ScaledRoll;
 pub(super) use scaled::is_about_templates;
+pub(super) use upgrade::preview_upgrade;
 pub use upgrade::{Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,6 +83,10 @@ pub struct RollRequest {
     pub patch: bool,
     /// No machine is begun after this time.
     pub window: Option<std::time::Duration>,
+    /// From this time on the roll only finishes what it has begun, and then ends as [`End::Stopped`].
+    pub until: Option<jiff::Timestamp>,
+    /// It is part of `reconcile`, which has neither --force nor --abort.
+    pub is_stage: bool,
     /// This machine alone, as it was typed.
     pub instance: Option<String>,
     /// Nobody watches the roll, and it leaves the cordons of an unfinished patch as they are.
@@ -119,7 +127,7 @@ impl RollPrepared {
 pub enum End {
     Done,
     Blocked(Diagnostic),
-    /// By an interrupt.
+    /// By an interrupt, or by [`RollRequest::until`].
     Stopped,
 }
 

@@ -2,7 +2,8 @@
 
 use super::RollRequest;
 use super::rollout::Rollout;
-use crate::cluster::{Cluster, InstanceGroup, Packages};
+use crate::cluster::{Cluster, InstanceGroup, Packages, Role, UpgradeBy};
+use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::plan::{Plan, unset_variable};
 use crate::recipe::Bundle;
@@ -41,7 +42,11 @@ pub(super) fn refuse_runtime_change(cluster: &Cluster) -> Result<(), OperationEr
 /// An upgrade in place sets a machine up for the runtime of its group.
 pub(super) fn refuse_other_runtimes(rollout: &Rollout, state: &State) -> Result<(), OperationError> {
     let serving = state.nodes.iter().filter(|(_, node)| node.phase.serves());
-    let other = serving.map(|(slot, _)| slot).find(|slot| rollout.changes_runtime(state, slot));
+    let is_replaced = |slot: &str| {
+        let group = Slot::read(slot, &state.region).and_then(|slot| rollout.cluster.group(&slot.group));
+        group.is_some_and(|group| group.role == Role::Node && group.rolling_update.upgrade == UpgradeBy::Replace)
+    };
+    let other = serving.map(|(slot, _)| slot).find(|slot| !is_replaced(slot) && rollout.changes_runtime(state, slot));
     refuse(Vec::from_iter(other.map(|slot| {
         Diagnostic::new(format!("{slot} does not have the container runtime of its group yet"))
             .next(format!("first:  {}", Suggest::RollingUpdate.of(&state.cluster).yes()))

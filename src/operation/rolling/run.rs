@@ -18,7 +18,7 @@ use crate::suggestion::Suggest;
 
 use super::observer::{Memory, Observer};
 use super::progress::Watchdog;
-use super::{End, Rollout, steps, view};
+use super::{End, Rollout, drain_checks, steps, view};
 
 /// How often a step is tried whose connection was lost.
 const ATTEMPTS: u32 = 3;
@@ -65,13 +65,15 @@ pub(super) async fn roll(
         rollout.observed.records.clone_from(&seen.records);
         rollout.observed.instances.clone_from(&seen.instances);
         let mut view = view::view(rollout, &state, &seen, &mut memory, super::observer::now(observer.env));
+        let is_late = rollout.request.until.is_some_and(|until| world.clock.now() >= until);
+        view.abort |= is_late;
         let decision = begin(rollout, &world, &inputs, &mut view, &mut memory, &mut watchdog);
         let (begun, decision) = decision;
         for work in begun {
             works.push(work);
         }
         let until = match decision {
-            Decision::Done if works.is_empty() => return Ok((all, End::Done)),
+            Decision::Done if works.is_empty() => return Ok((all, if is_late { End::Stopped } else { End::Done })),
             Decision::Blocked(stop) if works.is_empty() => return Ok((all, End::Blocked(stop))),
             Decision::Wait { what, until } => {
                 if what != told {
@@ -130,6 +132,7 @@ fn begin(
         if let Err(stop) = watchdog.count(format!("{} {}", step.work.as_str(), step.slot), view.now) {
             return (begun, Decision::Blocked(stop));
         }
+        let is_checked = drain_checks::precede(view, &step);
         if step.work == Work::Create {
             view.machines.push(Machine { stage: Stage::Requested, ..Machine::new(step.slot.clone(), "", step.group) });
         }
@@ -141,7 +144,9 @@ fn begin(
         let plan = steps::plan_of(rollout, &world.record.state(), &observed, &step);
         let (world, inputs) = (Arc::clone(world), Arc::clone(inputs));
         begun.push(Box::pin(async move {
-            let ended = match plan {
+            let checked =
+                if is_checked { drain_checks::wait_for_all(&world, &inputs, &observed, &step.slot).await } else { Ok(()) };
+            let ended = match checked.and(plan) {
                 Ok(plan) => Ok(carry_out(&world, inputs, &observed, &step, plan).await),
                 Err(why) => Err(why),
             };

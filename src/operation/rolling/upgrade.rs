@@ -10,36 +10,30 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use crate::apply::resume::{Settled, adopt};
-use crate::apply::{Event, NodeInputs, Outcome, Sink};
+use crate::apply::{Event, Outcome, Sink};
 use crate::cloud::{Calls, Scope};
 use crate::cluster::policy::etcd_version;
-use crate::cluster::trial::TrialPhase;
 use crate::cluster::{Cluster, KubernetesVersion, Packages, Role, UpgradeBy, policy};
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::observe_settled;
 use crate::observed::Observed;
 use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
-use crate::pki::Pki;
 use crate::recipe::upgrade::restarts_once;
 use crate::recorded::State;
-use crate::rolling::upgrade::{blocks, changes, course, images};
+use crate::rolling::upgrade::{blocks, changes, images};
 use crate::rolling::{Address, Cordon, Decision, Line, Outline, Time, View, outlined};
 use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::{Opened, open};
-use crate::run::unfinished::refuse_during;
-use crate::run::{Env, Operation, OperationError};
+use crate::run::{Env, OperationError};
 use crate::store::Recorder;
 use crate::suggestion::Suggest;
 
-use super::apis::{self, ApiUse, ApiUses};
-use super::etcd::{Patch, patches};
-use super::fetch::list_bundles;
+use super::apis::{ApiUse, ApiUses};
 use super::hops::UpgradeRun;
-use super::observer::{Memory, Observer};
-use super::runtimes::{RuntimeSupport, ask_runtimes};
-use super::{End, RollRequest, Rollout, record_end, view, with_images};
+use super::way::way;
+use super::{End, RollRequest, Rollout, record_end, with_images};
 
 /// What is asked for.
 #[derive(Clone, Debug)]
@@ -52,6 +46,28 @@ pub struct UpgradeRequest {
     pub bundles: Vec<PathBuf>,
     /// Begin although the cluster is not well.
     pub force: bool,
+    /// Groups of workers that get new machines whatever the spec says, because they need a rolling update too.
+    pub replaced: BTreeSet<String>,
+    /// As [`RollRequest::until`].
+    pub until: Option<jiff::Timestamp>,
+    /// It is part of `reconcile`, which has neither --force nor --abort.
+    pub is_stage: bool,
+}
+
+impl UpgradeRequest {
+    /// A group that an earlier run has begun to replace cannot be upgraded in place any more.
+    fn continue_from(&self, state: &State) -> Self {
+        Self { replaced: &self.replaced | &state.replaced_by_upgrade, ..self.clone() }
+    }
+
+    /// The cluster as this upgrade rolls it.
+    pub(super) fn adapt(&self, cluster: &Cluster) -> Cluster {
+        let mut cluster = cluster.clone();
+        for group in cluster.groups.iter_mut().filter(|group| self.replaced.contains(&group.name)) {
+            group.rolling_update.upgrade = UpgradeBy::Replace;
+        }
+        cluster
+    }
 }
 
 /// One minor, or one patch.
@@ -98,49 +114,31 @@ pub struct UpgradeReport {
     pub seconds: f64,
 }
 
-/// The way, and what it was found from.
-pub(super) struct Way {
-    pub hops: Vec<KubernetesVersion>,
-    applied: KubernetesVersion,
-    pub bundles: BTreeMap<KubernetesVersion, PathBuf>,
-    pub apis: ApiUses,
-    pub runtimes: RuntimeSupport,
-    /// The release of the pod network that runs.
-    network: Option<String>,
-    /// One for each hop.
-    pub patches: Vec<Patch>,
-    pub view: View,
-}
-
-impl Way {
-    /// What runs on the machines and may not suit that version.
-    pub fn warn(&self, cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
-        let network = self.network.as_ref().and_then(|runs| crate::plan::pod_network::warn_of_untested_hop(cluster, runs, to));
-        self.runtimes.warn(to).into_iter().chain(network).collect()
-    }
-
-    /// Why the hop of this number is not begun, for the sake of clients or of kubelets. One that was begun is finished.
-    pub(super) fn lacks(&self, number: usize, registered: &Cluster, force: bool) -> Option<Diagnostic> {
-        let to = *self.hops.get(number)?;
-        if force || to == registered.kubernetes {
-            return None;
-        }
-        apis::stop(&self.apis.gone(&self.hops, number), to).or_else(|| self.runtimes.refuse(&registered.name, to))
-    }
-
-    /// What the hop of this number asks of etcd.
-    pub(super) fn patch(&self, number: usize) -> Patch {
-        self.patches.get(number).cloned().unwrap_or_default()
-    }
-}
-
 fn of(request: &UpgradeRequest) -> UpdateRequest {
     UpdateRequest { name: request.name.clone(), ..UpdateRequest::default() }
 }
 
 /// The dry run: looks, and asks what would be done if all went well.
 pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<UpgradePrepared, OperationError> {
-    let opened = open(env, of(request).target()).await?;
+    outline_hops(env, request, open(env, of(request).target()).await?).await
+}
+
+/// The same, as if this spec were applied already and every machine had its runtime.
+pub(in crate::operation) async fn preview_upgrade(
+    env: &Env,
+    request: &UpgradeRequest,
+    spec: &Cluster,
+) -> Result<UpgradePrepared, OperationError> {
+    let mut opened = open(env, of(request).target()).await?;
+    if !opened.state.is_upgrading() {
+        opened.state.nodes.values_mut().for_each(|node| node.settings = None);
+        (opened.cluster, opened.state.model, opened.state.applied_model) = (spec.clone(), spec.clone(), Some(spec.clone()));
+    }
+    outline_hops(env, request, opened).await
+}
+
+async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Result<UpgradePrepared, OperationError> {
+    let request = &request.continue_from(&opened.state);
     let keys = require_pki(&opened.store, &opened.state).await?;
     let observed = look_around(env, &opened, &opened.state).await?;
     let way = way(env, &opened, request, keys, &observed, &opened.state).await?;
@@ -233,13 +231,20 @@ pub(super) fn rollout(
     (to, then): (KubernetesVersion, Option<KubernetesVersion>),
     observed: Observed,
 ) -> Result<Rollout, OperationError> {
+    let cluster = &request.adapt(cluster);
     if replaces(cluster) {
         super::refusals::refuse_new_instances(cluster)?;
     }
     Ok(Rollout {
         held: Default::default(),
         cluster: cluster.clone(),
-        request: RollRequest { name: request.name.clone(), force: request.force, ..RollRequest::default() },
+        request: RollRequest {
+            name: request.name.clone(),
+            force: request.force,
+            until: request.until,
+            is_stage: request.is_stage,
+            ..RollRequest::default()
+        },
         to: Some(to),
         then,
         etcd: None,
@@ -257,53 +262,6 @@ pub(super) fn rollout(
 /// Whether machines of some group are replaced instead of upgraded where they stand.
 pub(super) fn replaces(cluster: &Cluster) -> bool {
     cluster.groups.iter().any(|group| group.rolling_update.upgrade == UpgradeBy::Replace && group.role == Role::Node)
-}
-
-/// Finds the way, or says why there is none. Everything that is refused is refused here, before anything is touched.
-async fn way(
-    env: &Env,
-    opened: &Opened,
-    request: &UpgradeRequest,
-    pki: Pki,
-    observed: &Observed,
-    state: &State,
-) -> Result<Way, OperationError> {
-    let cluster = &state.model;
-    let Some(applied) = &state.applied_model else {
-        return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
-    };
-    // An upgrade moves these two, and what it has begun it finishes.
-    let same = Cluster { kubernetes: cluster.kubernetes, packages: cluster.packages.clone(), ..applied.clone() };
-    let same = if state.is_upgrading() { crate::plan::limited::with_permitted(&same, cluster) } else { same };
-    if same != *cluster {
-        return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
-    }
-    let no_way = |why| OperationError::NoWay { cluster: cluster.name.clone(), to: request.to, why };
-    if state.open_trial().is_some_and(|trial| trial.phase != TrialPhase::Running || trial.kubernetes != request.to) {
-        refuse_during(Operation::Trial, &opened.store, state).await?;
-    }
-    let bundles = list_bundles(state, &request.bundles).map_err(OperationError::Failed)?;
-    let known: Vec<KubernetesVersion> = bundles.keys().copied().collect();
-    // Before anybody is asked: what is refused anyway is refused at once.
-    let from = state.downgrading_from.unwrap_or(applied.kubernetes);
-    course(cluster, from, None, request.to, &request.via, &known).map_err(no_way)?;
-    let rollout = rollout(cluster, request, (cluster.kubernetes, None), observed.clone())?;
-    super::refusals::refuse_other_runtimes(&rollout, state)?;
-    let inputs = Arc::new(NodeInputs { cluster: cluster.clone(), pki, in_place: true });
-    let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
-    let mut memory = Memory::default();
-    let seen = observer.look(&rollout, state, &mut memory).await?;
-    let mut view = view::view(&rollout, state, &seen, &mut memory, super::observer::now(env));
-    view.downgrading_from = state.downgrading_from_with(request.to);
-    let oldest = view.machines.iter().flat_map(|machine| machine.kubelet.into_iter().chain(machine.api)).min();
-    let mut hops = course(cluster, from, oldest, request.to, &request.via, &known).map_err(no_way)?;
-    // A way back that was itself turned round has to end too, although its versions are equal.
-    hops.extend((hops.is_empty() && state.is_upgrading()).then_some(cluster.kubernetes));
-    let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&observer, state, &seen).await };
-    let runtimes = ask_runtimes(&observer, state, &seen, &hops).await;
-    let patches = patches(&view, cluster, &hops, &bundles, request.force);
-    let network = crate::observe::updates::ask_network_release(env, state).await;
-    Ok(Way { hops, applied: view.downgrading_from.unwrap_or(from), bundles, apis, runtimes, network, patches, view })
 }
 
 /// Locks, settles what an earlier run left, and goes hop by hop until all is done, something blocks, or `stop` is cancelled.
@@ -325,6 +283,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     let recorder = Arc::new(Recorder::new(opened.store.clone(), held));
     let (world, settled) = run.settled(&mut opened, &recorder).await?;
     let state = recorder.state();
+    let request = &request.continue_from(&state);
     let observed = look_around(env, &opened, &state).await?;
     let pki = require_pki(&opened.store, &opened.state).await?;
     let way = way(env, &opened, request, pki, &observed, &state).await?;
@@ -337,7 +296,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     super::losses::of_upgrade(env, &state, &observed, &way).await.accept(run.events)?;
     adopt(&world, &observed).await.map_err(OperationError::Unsettled)?;
     let mut images = state.images.clone();
-    if replaces(&state.model) {
+    if replaces(&request.adapt(&state.model)) {
         // For the images of new machines; what it says of the version is what an upgrade is for.
         let now = Arc::unwrap_or_clone(recorder.state());
         let plan = make_plan(env, &opened, &of(request), now.clone(), Purpose::Roll).await?.plan;

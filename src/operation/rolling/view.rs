@@ -33,6 +33,9 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
             max_unavailable,
             drain_timeout: Time::from(group.rolling_update.drain_timeout),
             force_drain: group.rolling_update.on_drain_timeout == DrainEnd::Force,
+            has_checks: !rollout.request.force
+                && !rollout.request.is_repair
+                && rollout.cluster.list_drain_checks(&group.name).next().is_some(),
             replace: group.rolling_update.upgrade == UpgradeBy::Replace,
             zones: group.zones().to_vec(),
             selected: is_selected(rollout, group),
@@ -53,7 +56,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         restarts_once: rollout.restarts_once,
         refreshes: rollout.refreshes(),
         balanced: rollout.observed.behind_balancer().is_some(),
-        in_update: rollout.request.dead.then(|| rollout.cluster.name.clone()),
+        in_update: (rollout.request.dead || rollout.request.is_stage).then(|| rollout.cluster.name.clone()),
         ..View::default()
     };
     for (slot, instance, node) in machines(rollout, state) {

@@ -53,16 +53,24 @@ pub(crate) fn is_used(cluster: &Cluster) -> bool {
     cluster.groups.iter().any(|group| group.settings.runtime == Runtime::UpstreamContainerd)
 }
 
+pub(crate) fn locate_server(cluster: &Cluster) -> &str {
+    cluster.runtime_sources.containerd_mirror.as_deref().unwrap_or("https://github.com")
+}
+
+pub(crate) fn name_archive(version: &str, arch: &str) -> String {
+    format!("containerd-static-{version}-linux-{arch}.tar.gz")
+}
+
 /// containerd's archive and runc. The archive is the static one, because the other needs a newer glibc than Rocky Linux 9 has.
 pub(crate) fn list_downloads(cluster: &Cluster, arch: &str) -> [Download; 2] {
-    let server = cluster.runtime_sources.containerd_mirror.as_deref().unwrap_or("https://github.com");
+    let server = locate_server(cluster);
     let download = |project: &str, release: &RuntimeRelease, name: String, bundled: &str| Download {
         url: format!("{server}/{project}/releases/download/v{}/{name}", release.version),
         sha256: Some(release.sha256(arch).into()),
         install: Install::File(bundled.into()),
     };
     let (containerd, runc) = (cluster.containerd_release(), cluster.runc_release());
-    let archive = format!("containerd-static-{}-linux-{arch}.tar.gz", containerd.version);
+    let archive = name_archive(&containerd.version, arch);
     [
         download("containerd/containerd", &containerd, archive, BUNDLED_CONTAINERD),
         download("opencontainers/runc", &runc, format!("runc.{arch}"), BUNDLED_RUNC),

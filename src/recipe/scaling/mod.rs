@@ -34,7 +34,14 @@ pub(super) fn steps(fleet: &Fleet) -> Result<Vec<Step>, String> {
         true => json!({"apiVersion": "v1", "kind": "List", "items": objects(fleet, &wanted, sign)?}).to_string(),
         false => String::new(),
     };
-    let script = body("bootstrap-data", json!({"objects": objects, "outdated": format!("{LABEL},{LABEL}!={wanted}")}))?;
+    let classes = Vec::from_iter(fleet.cluster.scaled().map(|(group, ..)| {
+        let (key, value) = crate::desired::scaling::build_drift_tag(&fleet.cluster, group);
+        json!({"selector": format!("{}={}", tags::GROUP, group.name), "patch": json!({"spec": {"tags": {key: value}}}).to_string()})
+    }));
+    let script = body(
+        "bootstrap-data",
+        json!({"objects": objects, "classes": classes, "outdated": format!("{LABEL},{LABEL}!={wanted}")}),
+    )?;
     let mut list = List(vec![]);
     list.named("bootstrap-data", 5 * MINUTE, "kubectl apply --server-side", Work::Unit(script));
     list.known_by(&wanted);

@@ -25,7 +25,7 @@ use crate::cluster::KubernetesVersion;
 use crate::rolling::gate::{self, member_of};
 use crate::rolling::{
     Address, Cordon, Decision, Group, Health, Machine, Member, PATIENCE, READY, Stage, Step, Time, View, Work, beside, in_work,
-    node_groups, nodes, stuck,
+    nodes, stuck,
 };
 use crate::suggestion::Suggest;
 
@@ -40,10 +40,7 @@ pub(super) fn next(view: &View) -> Decision {
         Some(stop @ Decision::Blocked(_)) => super::last(view, stop),
         Some(other) => other,
         // Node groups beside each other.
-        None => beside(node_groups(view).map(|(number, group)| match group.replace {
-            true => hop.replace(number, group),
-            false => hop.group(number, group),
-        })),
+        None => beside(view, |number, group| if group.replace { hop.replace(number, group) } else { hop.group(number, group) }),
     }
 }
 
@@ -151,6 +148,10 @@ impl<'a> Hop<'a> {
         let open = |machine: &&Machine| !self.is_there(machine) || machine.cordon == Cordon::Ours || is_away(machine);
         if !self.planes().any(|machine| open(&machine)) {
             return self.planes().find_map(|machine| gate::node_is_ready(self.view, machine, PATIENCE));
+        }
+        let is_untouched = |machine: &Machine| !machine.is_leaving() && !machine.upgrade_begun && !self.has_new_api(machine);
+        if self.view.abort && self.to.is_some() && self.planes().filter(open).all(is_untouched) {
+            return Some(Decision::Done);
         }
         let Some(members) = &self.view.members else { return Some(self.without_member_list()) };
         let leads = |machine: &Machine| member_of(members, machine).is_some_and(|member| member.leader);
@@ -266,7 +267,9 @@ impl<'a> Hop<'a> {
         let cordoned = idle().filter(|machine| machine.cordon == Cordon::Foreign && machine.is_ready()).count();
         let may_drain = out.saturating_sub(cordoned) < room(group);
         let room = out < room(group);
-        let mut left = idle().filter(|machine| !self.is_there(machine) && machine.cordon != Cordon::Ours).collect::<Vec<_>>();
+        let mut left = idle()
+            .filter(|machine| !self.view.abort && !self.is_there(machine) && machine.cordon != Cordon::Ours)
+            .collect::<Vec<_>>();
         // What is out already costs nothing.
         left.sort_by_key(|machine| (machine.is_available(), &machine.slot));
         if let Some(machine) = left.first()
@@ -315,5 +318,5 @@ fn out_of(machines: &[&Machine]) -> usize {
 
 /// Machines of a group that may be away at the same time: where it stands a machine cannot be upgraded without being away.
 pub fn room(group: &Group) -> usize {
-    (group.max_unavailable as usize).max(1)
+    if group.has_checks { 1 } else { (group.max_unavailable as usize).max(1) }
 }

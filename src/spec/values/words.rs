@@ -47,7 +47,7 @@ words! {
     HostKeys, "\"console\" or \"trust-on-first-use\"": "console" = HostKeys::Console, "trust-on-first-use" = HostKeys::TrustOnFirstUse;
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
-    When, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-leave" = When::BeforeLeave;
+    When, "\"before-packages\", \"before-join\", \"after-join\", \"before-drain\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-drain" = When::BeforeDrain, "before-leave" = When::BeforeLeave;
     Runtime, "\"containerd\", \"containerd-upstream\", \"cri-o\" or \"docker\"": "containerd" = Runtime::Containerd, "containerd-upstream" = Runtime::UpstreamContainerd, "cri-o" = Runtime::CriO, "docker" = Runtime::Docker;
     Gpu, "\"nvidia\"": "nvidia" = Gpu::Nvidia;
     Source, "\"apt\" or \"bundle\"": "apt" = Source::Apt, "bundle" = Source::Bundle;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kubewright::change::Ref;
 use kubewright::cloud::fake::World as Account;
-use kubewright::cloud::{Cloud, Scope};
+use kubewright::cloud::{CloudReader, Scope};
 use kubewright::cluster::pod_roles::Issuer;
 use kubewright::observed::{Member, Observed, ScalingGroup};
 use kubewright::pki::Pki;

@@ -87,7 +87,12 @@ async fn a_copy_that_is_killed_at_any_write_is_continued() {
         }
         team.apply("one", COPY).await;
         let copy = team.bucket("two").dump();
-        assert!(team.bucket("one").dump().iter().all(|(key, bytes)| key.ends_with("state.json") || copy[key] == *bytes));
+        assert!(
+            team.bucket("one")
+                .dump()
+                .iter()
+                .all(|(key, bytes)| key.ends_with("state.json") || key.contains("/journal/") || copy[key] == *bytes)
+        );
     }
 }
 
@@ -119,7 +124,7 @@ async fn a_timer_carries_no_loss_into_the_copy() {
             team.fill("one", original.clone()).await;
         }
     }
-    for key in original.keys() {
+    for key in original.keys().filter(|key| !key.contains("/journal/")) {
         team.fill("two", [(key.clone(), vec![])].into()).await;
         team.apply("one", COPY).await;
         assert!(!team.bucket("two").dump()[key].is_empty(), "{key} stays damaged in the copy");

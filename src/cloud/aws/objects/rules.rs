@@ -63,7 +63,9 @@ impl Rules {
             let encryption = Encryption { algorithm: found.server_side_encryption.clone(), key: found.ssekms_key_id.clone() };
             self.keys.insert(object.to_owned(), encryption);
         }
-        if let Some(expiry) = found.expiration().filter(|_| is_state || object.ends_with("/secrets/pki.json")) {
+        if let Some(expiry) = found.expiration()
+            && (is_state || object.ends_with("/secrets/pki.json"))
+        {
             self.expiries.insert(object.to_owned(), marked(expiry));
         }
         if is_state {

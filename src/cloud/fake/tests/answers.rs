@@ -6,7 +6,7 @@ use super::{KEY, known, machine, make, owned, record, rule, settle, uid};
 use crate::change::{Change, Changed, Ref, Tags};
 use crate::change::{RecordChange, RecordVerb, RunInstance};
 use crate::cloud::fake::{FakeCloud, Fault, Options, When, host_key};
-use crate::cloud::{Cloud, CloudError, ErrorClass};
+use crate::cloud::{Cloud, CloudError, CloudReader, ErrorClass};
 use crate::cluster::ImageAlias;
 use crate::desired::Peer;
 use crate::observed::InstanceState;

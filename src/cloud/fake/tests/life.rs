@@ -7,7 +7,7 @@ use crate::change::RecordVerb;
 use crate::change::{Change, Ref, Tags};
 use crate::cloud::calls::{CALLS, Call, Grant, Service};
 use crate::cloud::fake::FakeCloud;
-use crate::cloud::{Cloud, ErrorClass, NetworkInterface};
+use crate::cloud::{Cloud, CloudReader, ErrorClass, NetworkInterface};
 use crate::cluster::Role;
 use crate::desired::Peer;
 

@@ -2,6 +2,7 @@
 
 use crate::change::{Change, Ref, Tags};
 use crate::change::{RecordChange, RecordVerb, RunInstance};
+use crate::cloud::CloudReader;
 use crate::cloud::fake::FakeCloud;
 use crate::cloud::{Cloud, Scope};
 use crate::desired::{Peer, Protocol, Rule, tags};

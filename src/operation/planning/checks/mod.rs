@@ -13,6 +13,7 @@ use futures::future::{BoxFuture, join_all};
 use crate::cloud::CloudReader;
 use crate::cluster::Cluster;
 use crate::desired::ResourceId;
+use crate::observed::{Catalogue, MachineType};
 use crate::plan::checks::{Check, CheckResult};
 use crate::plan::{Plan, Verb};
 use crate::recorded::State;
@@ -33,6 +34,8 @@ struct Subject<'a> {
     cluster: &'a Cluster,
     state: &'a State,
     plan: &'a Plan,
+    /// Those that the plan has read.
+    machine_types: &'a [MachineType],
 }
 
 impl Subject<'_> {
@@ -45,11 +48,14 @@ impl Subject<'_> {
     }
 }
 
-pub(super) async fn add_results(env: &Env, opened: &Opened, plan: &mut Plan) {
-    if plan.on_hosts || !plan.errors.is_empty() {
-        return;
+pub(super) async fn run_all(env: &Env, opened: &Opened, plan: &Plan, catalogue: Option<&Catalogue>) -> Vec<Check> {
+    // A recovery of etcd must not wait.
+    if plan.on_hosts || !plan.errors.is_empty() || plan.etcd_source.is_some() {
+        return vec![];
     }
-    let subject = Subject { env, cloud: opened.cloud.reader(), cluster: &opened.cluster, state: &opened.state, plan };
+    let machine_types = catalogue.map_or(&[][..], |catalogue| &catalogue.machine_types);
+    let subject =
+        Subject { env, cloud: opened.cloud.reader(), cluster: &opened.cluster, state: &opened.state, plan, machine_types };
     let pending = [quotas::list_checks, rules::list_checks, packages::list_checks].map(|list| list(subject));
     let mut running = vec![];
     for (name, check) in pending.into_iter().flatten() {
@@ -62,10 +68,5 @@ pub(super) async fn add_results(env: &Env, opened: &Opened, plan: &mut Plan) {
             Check { name: name.into(), result }
         });
     }
-    plan.checks = join_all(running).await;
-    for check in &plan.checks {
-        if let CheckResult::Failed(warning) = &check.result {
-            plan.warnings.push(warning.clone());
-        }
-    }
+    join_all(running).await
 }

@@ -13,7 +13,7 @@ pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
     if let Packages::Apt { mirror, signing_key, key_text } = &subject.cluster.packages
         && subject.adds_machines()
     {
-        pending.push(("packages", Box::pin(check_version(subject, mirror.as_deref()))));
+        pending.push((crate::plan::checks::PACKAGES, Box::pin(check_version(subject, mirror.as_deref()))));
         if key_text.is_none() {
             let pinned = signing_key.as_deref().unwrap_or(REPOSITORY_KEY);
             pending.push(("their signing key", Box::pin(check_key(subject, mirror.as_deref(), pinned))));

@@ -15,6 +15,7 @@ struct Demand<'a> {
     /// How many get this type in a roll, and the type that they have.
     retyped: Option<(u32, &'a str)>,
     surge: u32,
+    role: Role,
 }
 
 pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
@@ -60,6 +61,7 @@ fn list_demands(subject: Subject<'_>) -> BTreeMap<Option<Quota>, Vec<Demand<'_>>
                     added: want.saturating_sub(have),
                     retyped: before.map(|(_, was)| (have.min(want), was.machine_type.as_str())),
                     surge: count_surge(group, want),
+                    role: group.role,
                 });
             }
         }
@@ -73,17 +75,23 @@ async fn check_vcpus(subject: Subject<'_>, quota: Quota, demands: Vec<Demand<'_>
         names.extend(demand.retyped.map(|(_, old)| old.to_owned()));
         names.insert(demand.machine_type.to_owned());
     }
-    let types = subject.cloud.machine_types(&Vec::from_iter(names)).await?;
+    let mut types = subject.machine_types.to_vec();
+    names.retain(|name| types.iter().all(|known| known.name != *name));
+    if !names.is_empty() {
+        types.extend(subject.cloud.machine_types(&Vec::from_iter(names)).await?);
+    }
     let count = |number: u32, name: &str| {
         let is_counted = [false, true].map(|spot| Quota::of_machine(name, spot)).contains(&Some(quota));
         types.iter().find(|known| is_counted && known.name == name).map_or(0, |known| u64::from(known.vcpus) * u64::from(number))
     };
-    let (mut added, mut surge) = (0, 0);
+    let (mut added, mut surge, mut of_workers) = (0, 0, 0);
     for demand in demands {
         added += count(demand.added, demand.machine_type);
         added += demand.retyped.map_or(0, |(number, old)| count(number, demand.machine_type).saturating_sub(count(number, old)));
-        // Groups roll one after the other.
-        surge = surge.max(count(demand.surge, demand.machine_type));
+        // Only groups of workers roll at the same time.
+        let extra = count(demand.surge, demand.machine_type);
+        of_workers += if demand.role == Role::Node { extra } else { 0 };
+        surge = surge.max(extra).max(of_workers);
     }
     compare(subject, quota, added, surge).await
 }

@@ -1,6 +1,6 @@
 //! What would shut a new cluster off: Block Public Access, its permissions boundary, and its own firewall.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use super::{Finding, Pending, Subject};
 use crate::cluster::{Cluster, Scheme, SshAddress, Topology};
@@ -11,6 +11,9 @@ pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
     let (cluster, mut pending): (_, Pending<'_>) = (subject.cluster, vec![]);
     if !subject.state.has_run() && subject.adds_machines() {
         pending.push(("VPC Block Public Access", Box::pin(check_internet_block(subject))));
+        if let Some(address) = cluster.proxy.as_ref().and_then(|proxy| proxy.host.parse().ok()) {
+            pending.push(("the proxy's address", Box::pin(async move { Ok(describe_hidden_proxy(cluster, address)) })));
+        }
         if has_public_ssh(cluster) {
             pending.push(("ssh.access", Box::pin(check_own_address(subject))));
         }
@@ -29,6 +32,14 @@ pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
         pending.push(("the permissions boundary", Box::pin(check_boundary(subject, arn, needs))));
     }
     pending
+}
+
+fn describe_hidden_proxy(cluster: &Cluster, address: Ipv4Addr) -> Option<String> {
+    let ranges = [("pods", cluster.network.pods), ("services", cluster.network.services)];
+    let (key, range) = ranges.into_iter().find(|(_, range)| range.contains(&address))?;
+    Some(format!(
+        "the proxy {address} is inside network.{key} {range}, so machines may lose their route to it; choose another range"
+    ))
 }
 
 fn has_public_ssh(cluster: &Cluster) -> bool {

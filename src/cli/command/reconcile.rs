@@ -1,0 +1,163 @@
+//! `reconcile`.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+
+use super::interrupt::stopped_at_once;
+use super::{change, rolling, saved, validate};
+use crate::cli::args::{ReconcileArgs, ValidateArgs};
+use crate::cli::estimate::{describe_cost, estimate};
+use crate::cli::progress::Progress;
+use crate::cli::render::outcome;
+use crate::cli::session::{Refusal, Session};
+use crate::cli::text::{Ink, Page, count, ink};
+use crate::clock::in_words;
+use crate::diagnostic::Diagnostic;
+use crate::operation::End;
+use crate::operation::reconcile::{ReconcilePlan, ReconcileRequest, Reconciled, Review, apply_reconcile, prepare_reconcile};
+use crate::report::exit;
+use crate::run::Operation;
+use crate::suggestion::{Suggest, Suggestion, unmarked};
+
+/// Credentials in the environment cannot be renewed, and a machine may take this long.
+const MARGIN: Duration = Duration::from_secs(20 * 60);
+const EXPIRATION: &str = "AWS_CREDENTIAL_EXPIRATION";
+
+pub async fn run(session: &Session<'_>, args: ReconcileArgs) -> Result<u8, Refusal> {
+    let (spec, env) = (session.next_spec(&args.file).await?, session.env().await?);
+    let name = spec.cluster.name.clone();
+    session.ui.mean(|meant| meant.cluster = Some(name.clone()));
+    let reviewed = args.plan.as_deref().map(read_review).transpose()?;
+    let new_images = reviewed.as_ref().map_or(args.new_images, |review| review.new_images);
+    let deadline = find_deadline(session, args.window)?;
+    let request = ReconcileRequest { spec, new_images, reviewed, until: deadline.map(|(time, _)| time) };
+    let command = Suggest::Reconcile
+        .unnamed()
+        .option("-f", args.file.display())
+        .each("--plan", args.plan.iter().chain(&args.plan_out).map(|file| file.display()))
+        .flag_if(args.new_images && args.plan_out.is_none(), "--new-images")
+        .each("--for", args.window.map(|window| format!("{}s", window.as_secs())));
+    let plan = Box::pin(prepare_reconcile(&env, &request)).await?;
+    let review = Review::new(&request, &plan);
+    if !args.yes || !plan.update.plan.errors.is_empty() {
+        return end_dry_run(session, &args, &plan, &review, &command).await;
+    }
+    if session.is_for_people() {
+        session.ui.result(&render_plan(session, &plan));
+    }
+    let (progress, stop, again) =
+        (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new(), command.yes());
+    let work = Box::pin(apply_reconcile(&env, &request, plan, progress.sink(), stop.clone()));
+    let done = session.interruptible(&progress, &stop, work).await;
+    progress.end();
+    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
+    let Reconciled { stages, outcome, end, moved_api } = done?;
+    if moved_api {
+        session.next("The API has another address. To update your kubeconfig:", Suggest::ExportKubeconfig.of(&name), None);
+    }
+    if end == End::Done {
+        let args = ValidateArgs { words: vec![], wait: Some(args.wait), network: false };
+        let validation = tokio::select! {
+            validation = Box::pin(validate::wait_until_valid(session, Some(&name), &args)) => validation?,
+            () = session.outside.interrupted() => return Ok(rolling::ended(session, &name, &End::Stopped, &outcome, &again, "")),
+        };
+        session.show(&json!({"plan": review, "stages": stages, "finished": true, "validation": validation}), || {
+            validate::page(&validation)
+        })?;
+        return Ok(validate::conclude(session, &validation, &args));
+    }
+    session.ui.status(&outcome::failures(&outcome, session.ui.width()));
+    session.show(&json!({"plan": review, "stages": stages, "finished": false}), || session.ui.page())?;
+    match (&end, deadline) {
+        (End::Blocked(stop), _) => session.say(&format!("Stopped: {}.", stop.what.trim_end_matches('.'))),
+        (End::Stopped, Some((_, why))) if !stop.is_cancelled() => {
+            session.say(&format!("Nothing more is begun, because {why}."));
+            session.next("Next:", &again, Some("continues where this run stopped"));
+            return Ok(exit::CHANGES_PENDING);
+        }
+        _ => {}
+    }
+    Ok(rolling::ended(session, &name, &end, &outcome, &again, ""))
+}
+
+fn read_review(path: &Path) -> Result<Arc<Review>, Refusal> {
+    let refuse = |error: serde_json::Error| {
+        let what = format!("{} is no plan of `reconcile` in this release", path.display());
+        Diagnostic::new(what).row("why", crate::clean::line(&error.to_string())).next("save a new one with --plan-out")
+    };
+    Ok(Arc::new(serde_json::from_slice(&saved::read(path)?).map_err(refuse)?))
+}
+
+/// The time from which nothing is begun, and the reason.
+fn find_deadline(session: &Session<'_>, window: Option<Duration>) -> Result<Option<(Timestamp, &'static str)>, Refusal> {
+    // GitHub's action gives the time as a JSON string.
+    let expiry = session.outside.variable(EXPIRATION).map(|text| text.trim_matches('"').parse::<Timestamp>()).transpose();
+    let expiry = expiry.map_err(|_| Refusal::Usage(format!("{EXPIRATION} must be a time such as 2027-01-31T12:00:00Z")))?;
+    let by_expiry = expiry
+        .and_then(|expiry| expiry.checked_sub(MARGIN).ok())
+        .map(|time| (time, "the credentials expire too soon or have expired; renew them"));
+    let by_window = window
+        .and_then(|window| session.outside.clock().now().checked_add(window).ok())
+        .map(|time| (time, "the time of --for is over"));
+    Ok(by_expiry.into_iter().chain(by_window).min())
+}
+
+async fn end_dry_run(
+    session: &Session<'_>,
+    args: &ReconcileArgs,
+    plan: &ReconcilePlan,
+    review: &Review,
+    command: &Suggestion,
+) -> Result<u8, Refusal> {
+    let (update, mut page) = (&plan.update, render_plan(session, plan));
+    let is_refused = !update.plan.errors.is_empty();
+    if !is_refused && let Some(cost) = estimate(session, &update.cluster, update.applied(), !plan.is_empty()).await {
+        page.flow(0, 2, vec![describe_cost(&cost).into()]);
+    }
+    session.show(review, || page)?;
+    if is_refused {
+        session.say("Nothing was changed.");
+        return Ok(exit::REFUSED);
+    }
+    if let Some(file) = &args.plan_out {
+        saved::write(file, &unmarked(&format!("{:#}\n", json!(review))))?;
+    }
+    Ok(rolling::planned(session, &update.cluster.name, None, plan.is_empty(), ("To apply", command), args.detailed_exitcode))
+}
+
+fn render_plan(session: &Session<'_>, plan: &ReconcilePlan) -> Page {
+    let mut page = change::page_before(session, &plan.update, !plan.hops.is_empty());
+    for unfinished in &plan.unfinished {
+        let label = match unfinished.operation {
+            Operation::Trial | Operation::CaRotation | Operation::KeyRotation => "Left to you: ",
+            _ => "Continued: ",
+        };
+        page.flow(0, 2, vec![ink(Ink::Warn, label), format!("{}.", unfinished.what).into()]);
+    }
+    if !plan.hops.is_empty() {
+        let versions = Vec::from_iter(plan.hops.iter().map(ToString::to_string)).join(", then to ");
+        page.blank();
+        page.flow(0, 2, vec![ink(Ink::Strong, format!("Then Kubernetes goes to {versions}."))]);
+        plan.notes.iter().for_each(|note| page.flow(2, 4, vec![note.into()]));
+    }
+    if !plan.drains.is_empty() {
+        page.blank();
+        page.flow(0, 2, vec![ink(Ink::Strong, format!("Drains, about {} if all goes well:", in_words(plan.seconds as f64)))]);
+    }
+    for drain in &plan.drains {
+        let how = if drain.is_replaced { "replaced" } else { "changed in place" };
+        let reasons = Vec::from_iter(drain.reasons.iter().cloned()).join("; ");
+        let text =
+            format!(": {} {how}, {} each ({reasons})", count(drain.machines as usize, "machine"), count(drain.times, "drain"));
+        page.flow(2, 4, vec![ink(Ink::Strong, &drain.group), text.into()]);
+        for (hook, _) in plan.update.cluster.list_drain_checks(&drain.group) {
+            page.flow(4, 6, vec![format!("one at a time, each after {hook} has passed").into()]);
+        }
+    }
+    page
+}

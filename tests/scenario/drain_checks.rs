@@ -1,0 +1,72 @@
+//! Scripts of `before-drain`.
+
+use kubewright::inspect::Query;
+use kubewright::task::NodeTask;
+
+use crate::support::world::*;
+
+const CHECK: &str = "\n[[scripts]]\nname = 'ceph'\nwhen = 'before-drain'\nrun = 'true'\ngroups = ['nodes', 'more']\n";
+const COMMANDS: [&str; 3] =
+    ["rolling-update --all --instance-group-roles node --yes", "rolling-update --patch --yes", "upgrade --to 1.35.4 --yes"];
+const WORKERS: [&str; 3] = ["nodes-us-east-1a-1", "more-us-east-1a-1", "more-us-east-1a-2"];
+
+async fn create() -> World {
+    let more = "[[instance_group]]\nname = 'more'\nrole = 'node'\ncount = 2\nmachine_type = 't3.large'\nrolling_update.max_unavailable = 2\n";
+    let world = World::of(&format!("{SMALL}{more}")).await;
+    let tasks = world.nodes.inner.tasks();
+    let _ = world
+        .enter(&format!("update -f {} --yes", world.spec(&format!("{SMALL}{more}{CHECK}"))))
+        .await
+        .expect(0)
+        .says(&["from 1 to 3"]);
+    assert_eq!(world.nodes.inner.tasks(), tasks);
+    world
+}
+
+fn answer(world: &World, said: Result<&str, &str>) {
+    for slot in WORKERS {
+        world.nodes.inner.answer(
+            Query::DrainCheck { script: "ceph".into(), slot: slot.into() },
+            "control-plane-us-east-1a-1",
+            said,
+        );
+    }
+}
+
+/// The most workers that were cordoned at the same time.
+fn count_cordoned(world: &World) -> usize {
+    let (mut out, mut most) = (std::collections::BTreeSet::new(), 0);
+    for (task, slot) in world.nodes.inner.tasks().into_iter().filter(|(_, slot)| !slot.starts_with("control")) {
+        match task {
+            NodeTask::Cordon => out.insert(slot),
+            NodeTask::Uncordon | NodeTask::Forget => out.remove(&slot),
+            _ => continue,
+        };
+        most = most.max(out.len());
+    }
+    most
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_machine_is_cordoned_before_the_check_passes_and_then_one_at_a_time() {
+    let start = create().await;
+    for command in COMMANDS {
+        let world = start.duplicate().await;
+        answer(&world, Err("rebuilding"));
+        let _ = world.enter(command).await.expect(1).says(&["script ceph (before-drain) has not passed", "rebuilding"]);
+        assert_eq!(count_cordoned(&world), 0, "{command}");
+        let _ = world.duplicate().await.enter(&format!("{command} --force")).await.expect(0);
+        answer(&world, Ok(""));
+        let _ = world.enter(command).await.expect(0);
+        assert_eq!(count_cordoned(&world), 1, "{command}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_check_that_never_passes_does_not_block_a_repair() {
+    let world = create().await;
+    answer(&world, Err("rebuilding"));
+    let _ = world.enter(COMMANDS[0]).await.expect(1);
+    world.lose(WORKERS[1], Loss::Terminated);
+    let _ = world.enter("repair --yes").await.expect(0).says(&["Replaced"]).silent_about("rebuilding");
+}
