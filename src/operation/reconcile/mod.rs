@@ -211,10 +211,15 @@ fn add_drains(upgrade: &UpgradeRequest, plan: &mut ReconcilePlan) {
     for group in plan.update.cluster.groups.iter().filter(|group| group.role.has_kubelet()) {
         // A blocked update has counted nothing.
         let size = update.groups.iter().find(|size| size.name == group.name);
-        let (want, outdated) = size.map_or((group.slot_count(), 0), |size| (size.want, size.behind));
+        let (want, mut outdated) = size.map_or((group.slot_count(), 0), |size| (size.want, size.behind));
         let behind = update.behind.iter().filter(|behind| behind.group == group.name);
         let mut reasons = BTreeSet::from_iter(behind.flat_map(|behind| behind.reasons.clone()));
         reasons.extend(plan.hops.last().map(|to| format!("Kubernetes {to}")));
+        // The update has compared the old node with the file, but only etcd can tell whether that node stays.
+        if group.role.serves_api() && has_surplus(&plan.update) && plan.update.new_revision && outdated == 0 {
+            outdated = 1;
+            reasons.insert("the new node of the interrupted roll, if it stays and differs from the file".into());
+        }
         let by_new_machines = upgrade.replaced.contains(&group.name) || group.rolling_update.upgrade == UpgradeBy::Replace;
         let (rolled, hops) = if by_new_machines && !plan.hops.is_empty() { (want, 0) } else { (outdated, plan.hops.len()) };
         let pace = Pace::new(want, &group.rolling_update);
