@@ -24,12 +24,15 @@ pub(super) fn group_commands() -> Command {
         let listed = group.max_term_width(80).help_template("{subcommands}").render_help();
         template.push_str(&format!("{heading}:\n{}\n", listed.ansi()));
     }
-    root.mut_subcommand("create", shorten).help_template(template + "Global options:\n{options}{after-help}")
+    // A subcommand's own copy of a global option takes its place.
+    let globals = Vec::from_iter(root.get_arguments().filter(|arg| arg.is_global_set()).cloned());
+    root.mut_subcommand("create", |create| shorten(create.args(globals)))
+        .help_template(template + "Global options:\n{options}{after-help}")
 }
 
 /// `-h` shows the common flags, and `--help` all.
 fn shorten(create: Command) -> Command {
-    const COMMON: &str = "words file yes set production zones node_count node_size dry_run";
+    const COMMON: &str = "words file yes set production zones node_count node_size dry_run state";
     create.mut_args(|arg| {
         let is_common = COMMON.split(' ').any(|id| arg.get_id() == id);
         arg.hide_short_help(!is_common)
@@ -44,7 +47,7 @@ mod tests {
     fn the_short_help_of_create_fits_on_a_screen() {
         let [short, long] = ["-h", "--help"]
             .map(|flag| group_commands().try_get_matches_from(["kubewright", "create", flag]).unwrap_err().to_string());
-        assert!(short.lines().count() <= 55 && short.contains("--zones") && long.contains("--node-image"), "{short}");
+        assert!(short.lines().count() <= 36 && short.contains("--zones") && long.contains("--node-image"), "{short}");
     }
 
     #[test]
