@@ -116,7 +116,7 @@ fn a_drain_waits_for_the_volumes_of_its_node_unless_the_kubelet_is_away() {
 
 /// The only API server started at second 970, and it is second 1000. Its clients are back at `BACK`.
 const RESTARTED: &str = r#"
-STARTED=9.7e+02 JOINED=@500 NEWEST=@600 RECORDED=960 BACK=1020 OWNER=ReplicaSet GROUP= DNS=a now=1000
+STARTED=9.7e+02 JOINED=@500 NEWEST=@600 RECORDED=960 BACK=1020 OWNER=ReplicaSet GROUP=cilium.io AGENT=0 DNS=a now=1000
 sleep() { now=$((now + 10)); }
 date() { case $* in +%s) echo $now ;; *) command date "$@" ;; esac; }
 watches() { echo "apiserver_longrunning_requests{group=\"$1\",resource=\"$2\",subresource=\"\",verb=\"WATCH\"} $3"; }
@@ -125,7 +125,7 @@ kube() {
   *metrics)
     echo process_start_time_seconds $STARTED
     watches '' pods 5
-    watches "$GROUP" other 1
+    watches "$GROUP" ciliumnodes $((1 + (now >= AGENT)))
     watches discovery.k8s.io endpointslices $((5 + (now >= BACK))) ;;
   *control-plane*) echo $JOINED ;;
   *creationTimestamp*) echo $NEWEST ;;
@@ -136,11 +136,14 @@ kube() {
 }
 "#;
 
+const RECORD: &str = "ciliumnodes 2\nendpoints 6\npods 5\n";
+
 fn run_after_restart(step: &str, but: &str, commands: &str) -> String {
     let values = json!({"node": "i-2", "timeout": 9, "forced": 9, "force": "false", "excluded": "", "detached": 0});
     let step = crate::recipe::steps::body(step, values).unwrap();
-    let script =
-        format!("{step}{RESTARTED}{but}\nmkdir run; WATCHES=record; echo 5 6 >record; touch -d @$RECORDED record\n{commands}");
+    let script = format!(
+        "{step}{RESTARTED}{but}\nmkdir run; WATCHES=record; printf '{RECORD}' >record; touch -d @$RECORDED record\n{commands}"
+    );
     let (passed, output) = super::scripts_tests::run(&[], 1, &script);
     assert!(passed, "{but}: {output}");
     output
@@ -148,8 +151,8 @@ fn run_after_restart(step: &str, but: &str, commands: &str) -> String {
 
 #[test]
 fn no_pod_is_evicted_until_clients_have_reconnected_to_the_only_api_server() {
-    let by_evidence = ["", "OWNER="].map(|but| (but, 1020));
-    let whole_time = ["BACK=9999", "RECORDED=800", "NEWEST=@990", "GROUP=cilium.io", "GROUP=crd.projectcalico.org", "DNS='a b'"];
+    let by_evidence = [("", 1020), ("OWNER=", 1020), ("AGENT=1050", 1050)];
+    let whole_time = ["BACK=9999", "RECORDED=800", "NEWEST=@990", "AGENT=9999", "GROUP=crd.projectcalico.org", "DNS='a b'"];
     let at_once = ["STARTED=870", "STARTED=9000", "JOINED=@980", "JOINED='@500 @500'", "JOINED=", "OWNER=DaemonSet", "BACK=0"];
     for (but, second) in by_evidence.into_iter().chain(whole_time.map(|but| (but, 1100))).chain(at_once.map(|but| (but, 1000))) {
         for step in ["evict", "drain"] {
@@ -161,7 +164,7 @@ fn no_pod_is_evicted_until_clients_have_reconnected_to_the_only_api_server() {
 
 #[test]
 fn a_second_restart_does_not_forget_clients_that_are_still_away() {
-    for (but, record) in [("", "5 6\n"), ("STARTED=800", "5 5\n"), ("RECORDED=800", "")] {
+    for (but, record) in [("", RECORD), ("STARTED=800", "ciliumnodes 2\nendpoints 5\npods 5\n"), ("RECORDED=800", "")] {
         assert_eq!(run_after_restart("evict", but, "record_watches; [ ! -e record ] || cat record"), record, "{but}");
     }
 }
