@@ -17,7 +17,7 @@ use crate::observe::unreachable::refuse_blind;
 use crate::observed::{Instance, RecordSet};
 use crate::recipe::Fleet;
 use crate::recorded::State;
-use crate::rolling::{LOOK, Time, Work};
+use crate::rolling::{LOOK, Step, Time, Work};
 use crate::run::{Env, OperationError};
 
 use super::Rollout;
@@ -34,6 +34,20 @@ pub(super) struct Seen {
     pub kept: Vec<Kept>,
     /// By slot, of each API server that answers; asked only for upgrades.
     pub versions: BTreeMap<String, KubernetesVersion>,
+}
+
+impl Seen {
+    /// This look with the effect of a step that has just succeeded. `None`: the step may have changed health, versions or records.
+    pub fn with_effect(mut self, step: &Step, state: &State) -> Option<Self> {
+        let name = node_name(&state.nodes.get(&step.slot.to_string())?.instance);
+        let node = self.nodes.as_mut()?.iter_mut().find(|node| node.name == name)?;
+        match step.work {
+            Work::Cordon => node.unschedulable = true,
+            Work::Uncordon => node.unschedulable = false,
+            _ => return None,
+        }
+        Some(self)
+    }
 }
 
 /// What a run knows beside what it sees: its own doing, and since when things are as they are.

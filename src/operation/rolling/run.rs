@@ -12,11 +12,11 @@ use crate::cloud::{CloudError, ErrorClass};
 use crate::cluster::DrainEnd;
 use crate::diagnostic::Diagnostic;
 use crate::recorded::{Node, State};
-use crate::rolling::{Decision, LOOK, Machine, Stage, Step, View, Work, next_step};
+use crate::rolling::{Decision, LOOK, Machine, Stage, Step, Time, View, Work, next_step};
 use crate::run::OperationError;
 use crate::suggestion::Suggest;
 
-use super::observer::{Memory, Observer};
+use super::observer::{Memory, Observer, now};
 use super::progress::Watchdog;
 use super::{End, Rollout, drain_checks, steps, view};
 
@@ -24,6 +24,8 @@ use super::{End, Rollout, drain_checks, steps, view};
 const ATTEMPTS: u32 = 3;
 /// Looks in a row that AWS may refuse for the moment.
 const PATIENCE: u32 = 20;
+/// Seconds for which a look is recent enough to decide on.
+const RECENT: Time = 2;
 
 type Ended = (Step, Result<Outcome, String>);
 
@@ -40,13 +42,18 @@ pub(super) async fn roll(
     let mut refused = 0;
     let mut watchdog = Watchdog::default();
     let mut told = String::new();
+    let (mut reused, mut looked_at, mut stepped_at) = (None, 0, 0);
     loop {
         if world.stop.is_cancelled() && works.is_empty() {
             all.stopped = true;
             return Ok((all, End::Stopped));
         }
         let state = world.record.state();
-        let seen = match observer.look(rollout, &state, &mut memory).await {
+        let looked = match reused.take() {
+            Some(seen) => Ok(seen),
+            None => observer.look(rollout, &state, &mut memory).await.inspect(|_| looked_at = now(observer.env)),
+        };
+        let seen = match looked {
             Ok(seen) => seen,
             Err(OperationError::Cloud(error)) if error.class.is_transient() && refused < PATIENCE => {
                 refused += 1;
@@ -64,14 +71,11 @@ pub(super) async fn roll(
         refused = 0;
         rollout.observed.records.clone_from(&seen.records);
         rollout.observed.instances.clone_from(&seen.instances);
-        let mut view = view::view(rollout, &state, &seen, &mut memory, super::observer::now(observer.env));
+        let mut view = view::view(rollout, &state, &seen, &mut memory, now(observer.env));
         let is_late = rollout.request.until.is_some_and(|until| world.clock.now() >= until);
         view.abort |= is_late;
-        let decision = begin(rollout, &world, &inputs, &mut view, &mut memory, &mut watchdog);
-        let (begun, decision) = decision;
-        for work in begun {
-            works.push(work);
-        }
+        let (begun, decision) = begin(rollout, &world, &inputs, &mut view, &mut memory, &mut watchdog);
+        works.extend(begun);
         let until = match decision {
             Decision::Done if works.is_empty() => return Ok((all, if is_late { End::Stopped } else { End::Done })),
             Decision::Blocked(stop) if works.is_empty() => return Ok((all, End::Blocked(stop))),
@@ -90,12 +94,18 @@ pub(super) async fn roll(
         // While nothing of ours is in work only looking again can tell what has changed.
         let drains = memory.works.values().any(|(_, work, _)| matches!(work, Work::Drain { .. }));
         let pause = match (works.is_empty(), drains) {
-            (true, _) => until.saturating_sub(view.now).clamp(1, LOOK),
+            // A step's effect mostly shows at once, so the pause grows with the time since the step.
+            (true, _) => until.saturating_sub(view.now).min(view.now.saturating_sub(stepped_at)).clamp(1, LOOK),
             (false, true) => 3 * LOOK,
             (false, false) => until.saturating_sub(view.now).max(1),
         };
         tokio::select! {
             Some((step, ended)) = works.next(), if !works.is_empty() => {
+                stepped_at = now(observer.env);
+                // A step that runs beside this one may have changed anything.
+                if works.is_empty() && stepped_at <= looked_at + RECENT && ended.as_ref().is_ok_and(Outcome::is_complete) {
+                    reused = seen.with_effect(&step, &state);
+                }
                 let stops = keep(rollout, &mut memory, &mut all, &step, ended);
                 if let Some(stop) = stops {
                     while let Some((step, ended)) = works.next().await {
