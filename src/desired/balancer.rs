@@ -66,7 +66,7 @@ pub fn attributes() -> BTreeMap<String, String> {
         // Clients would hang on a machine that is gone (cluster-api-provider-aws#5800).
         ("deregistration_delay.connection_termination.enabled", "true"),
         ("deregistration_delay.timeout_seconds", "30"),
-        // A zone has no target while its control plane is upgraded.
+        // A zone has no target while its control-plane node reboots.
         ("load_balancing.cross_zone.enabled", "true"),
         ("preserve_client_ip.enabled", "false"),
         // One failed check would reset every connection to that server (cluster-api-provider-aws#5475).

@@ -22,7 +22,7 @@ fn members_with_the_alarm_nospace_vote() {
 
 #[test]
 fn a_restore_disarms_the_alarm_and_makes_room_for_a_snapshot_that_needs_it() {
-    let step = body("etcd-start", json!({"has_balancer": false, "rotated": false, "member": true, "serves": false})).unwrap();
+    let step = body("etcd-start", json!({"forwards_clients": false, "rotated": false, "member": true, "serves": false})).unwrap();
     let step = in_this_directory(&step);
     for (size, flag, expected) in
         [("32M", "quota-backend-bytes=33554432", 56_u64), ("9M", "quota-backend-bytes=33554432", 32), ("2G", "name=a", 2576)]
@@ -87,7 +87,7 @@ fn a_copy_of_a_manifest_and_a_flag_that_the_process_lacks_are_named() {
 
 #[test]
 fn a_container_counts_only_if_it_is_newer_than_its_manifest() {
-    let library = body("restart", json!({"has_balancer": false})).unwrap();
+    let library = body("restart", json!({"forwards_clients": false})).unwrap();
     let crictl = format!("cat '{RECORDED}/crictl-ps.txt'");
     for (written, id) in [(1_798_460_736, "cf67324e\n"), (1_798_460_737, "")] {
         let script = format!("{library}touch -d @{written} manifest; since manifest running kube-apiserver | cut -c 1-8");

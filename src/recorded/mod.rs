@@ -285,6 +285,7 @@ pub struct Node {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<Migration>,
     /// A control-plane node reports its new version before `kubeadm upgrade` has run, so only this says that more is left to do.
+    /// It is also set during etcd's patch, which leaves no other mark on the node.
     #[serde(default, skip_serializing_if = "is_default")]
     pub upgrade_begun: bool,
 }

@@ -143,7 +143,8 @@ fn list_writes(task: NodeTask) -> Bookkeeping {
         // `announce` and the task's phase say all of these.
         Task::Cordon | Task::Evict | Task::DeletePods | Task::Drain | Task::Reset => (&[], &[]),
         // The cluster itself tells whether these are done.
-        Task::Register | Task::MoveLeader | Task::RemoveMember | Task::Fetch | Task::PatchEtcd => (&[], &[]),
+        Task::Register | Task::MoveLeader | Task::RemoveMember | Task::Fetch => (&[], &[]),
+        Task::PatchEtcd => (&[Before::ControlPlaneUpgrade], &[After::Upgraded]),
         Task::Patch | Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
         // Their operations keep records of their own.
         Task::Rekey | Task::Encrypt | Task::RotateCa | Task::PublishCa | Task::Adopt | Task::Unmanage => (&[], &[]),

@@ -168,7 +168,10 @@ fn finish(view: &mut View) {
             }
             Work::Drain { .. } => (machine.drained, machine.overdue) = (true, None),
             Work::RemoveMember(id) => view.members.iter_mut().for_each(|members| members.retain(|member| member.id != id)),
-            Work::PatchEtcd => has(&mut view.members, &machine.instance, view.etcd),
+            Work::PatchEtcd => {
+                (machine.health, machine.upgrade_begun) = (Health::Ready, false);
+                has(&mut view.members, &machine.instance, view.etcd);
+            }
             Work::Refresh => (machine.behind, machine.health) = (vec![], Health::Ready),
             Work::Replace => (machine.behind, machine.drained) = (vec![], false),
             Work::Upgrade { to, .. } | Work::UpgradeEtcd { to } => {

@@ -107,7 +107,7 @@ pub struct Machine {
     pub kubelet: Option<KubernetesVersion>,
     /// The version of a control plane's own API server.
     pub api: Option<KubernetesVersion>,
-    /// Its upgrade has not finished, whatever versions it reports.
+    /// Its upgrade or etcd's patch has not finished, whatever versions it reports.
     pub upgrade_begun: bool,
 }
 
@@ -185,7 +185,6 @@ pub struct Member {
 }
 
 impl View {
-    /// Control planes have no members.
     /// Whether control-plane nodes are changed in place and come back, instead of being replaced.
     pub fn is_in_place(&self) -> bool {
         self.to.is_some() || self.refreshes

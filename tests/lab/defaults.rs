@@ -42,9 +42,11 @@ const MIRROR_KEYS: [&str; 13] = [
 
 type Keys = BTreeMap<String, Value>;
 
+/// `KUBEWRIGHT_LAB_KUBERNETES` names another of [`VERSIONS`], for a machine that has no time to build the default.
 pub fn provide_default_minor(lab: &Lab) -> &'static str {
-    let version =
-        VERSIONS.into_iter().find(|version| version.starts_with(&format!("1.{DEFAULT_MINOR}."))).expect("the default minor");
+    let find = |wanted: String| VERSIONS.into_iter().find(|version| version.starts_with(&wanted));
+    let named = std::env::var("KUBEWRIGHT_LAB_KUBERNETES").ok().and_then(find);
+    let version = named.or_else(|| find(format!("1.{DEFAULT_MINOR}."))).expect("the default minor");
     provide(lab, version);
     version
 }

@@ -55,13 +55,13 @@ pub fn apply_flannel(cluster: &Cluster<'_>) {
 }
 
 pub fn create<'a>(lab: &'a Lab, version: &str) -> (Cluster<'a>, Spec) {
-    create_from(lab, version, MINIMAL)
+    create_from(lab, version, |cluster| cluster.spec(MINIMAL))
 }
 
-pub fn create_from<'a>(lab: &'a Lab, version: &str, example: &str) -> (Cluster<'a>, Spec) {
+pub fn create_from<'a>(lab: &'a Lab, version: &str, example: fn(&Cluster<'_>) -> Spec) -> (Cluster<'a>, Spec) {
     provide(lab, version);
     let cluster = Cluster::real(lab, "minor", false);
-    let spec = if version >= TO { on_cgroup_v1(&cluster.spec(example)) } else { cluster.spec(example) };
+    let spec = if version >= TO { on_cgroup_v1(&example(&cluster)) } else { example(&cluster) };
     let spec = from_apt(lab, &spec).set("schema", "kubernetes", &format!("{version:?}"));
     applied(&cluster, "create", &spec, &[]);
     apply_flannel(&cluster);

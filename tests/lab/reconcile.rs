@@ -9,7 +9,7 @@ use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
 use crate::support::lab::{Lab, until};
 use crate::support::machine::machine;
 
-const FROM: &str = "1.33.4";
+pub const FROM: &str = "1.33.4";
 const ADDED: &str = r#"
 [api_server]
 extra_args = { event-ttl = "2h" }
@@ -22,7 +22,7 @@ run = 'kubectl get node "$KUBEWRIGHT_NODE" >/dev/null; kubectl get configmap reb
 "#;
 
 /// etcd needs this patch before its next minor.
-fn copy_bundle_with_old_etcd(cluster: &Cluster<'_>) -> PathBuf {
+pub fn copy_bundle_with_old_etcd(cluster: &Cluster<'_>) -> PathBuf {
     let (lab, copy) = (cluster.lab, cluster.path("bundle"));
     let (bundle, etcd) = (lab.folder.join("bundle"), lab.ask(&["etcd", "3.5.32-0"]));
     let script = r#"cp -rL "$0" "$1" && cd "$1" && cp "$2" images && sha256sum images/etcd-*.tar >>SHA256SUMS"#;
@@ -30,14 +30,15 @@ fn copy_bundle_with_old_etcd(cluster: &Cluster<'_>) -> PathBuf {
     copy.into()
 }
 
-pub fn through_kills(lab: &Lab) {
+pub fn with_previous_minor(lab: &Lab, spec: &Spec) -> Spec {
     lab.ask(&["bundle", "--kubernetes", FROM, "--beside"]);
+    spec.set("schema", "kubernetes", &format!("{FROM:?}")).bundle(&lab.folder.join(format!("bundle-{FROM}")))
+}
+
+pub fn through_kills(lab: &Lab) {
     let cluster = Cluster::real(lab, "reconciled", false);
     let spec = cluster.spec(MINIMAL).count("nodes", 2).bundle(&copy_bundle_with_old_etcd(&cluster));
-    let file = cluster.write(
-        "cluster.toml",
-        &spec.set("schema", "kubernetes", &format!("{FROM:?}")).bundle(&lab.folder.join(format!("bundle-{FROM}"))),
-    );
+    let file = cluster.write("cluster.toml", &with_previous_minor(lab, &spec));
     cluster.ok(&["reconcile", "-f", &file, "--yes"]).says(&["works: 3 nodes Ready"]);
     cluster.assert_ready(3);
     kubernetes::deploy_steady(&cluster);

@@ -6,8 +6,9 @@ use crate::lab::hosts::{applied, done};
 use crate::lab::minors::{Restored, VERSIONS, apply_flannel, assert_runs, provide, publish};
 use crate::lab::pod_roles;
 use crate::lab::probe::{assert_none_failed, now};
+use crate::lab::reconcile::{FROM, copy_bundle_with_old_etcd, with_previous_minor};
 use crate::lab::scaling::{aws, example};
-use crate::lab::upgrade::{TO, further, is_of_the_new_version, on_cgroup_v1};
+use crate::lab::upgrade::{TO, on_cgroup_v1};
 use crate::lab::upgrade_speed::start_workload;
 use crate::support::cluster::{Cluster, HA};
 use crate::support::lab::Lab;
@@ -30,12 +31,12 @@ fn assert_each_serves(lab: &Lab, version: &str, emulated_minor: &str) {
     }
 }
 
-/// Three control-plane nodes, from bundles.
+/// Three control-plane nodes, from bundles. The finish patches etcd first.
 pub fn is_aborted_and_finished(lab: &Lab) {
-    let bundle = further(lab).display().to_string();
-    let trial = ["upgrade", "--to", TO, "--trial", "--bundle", &bundle];
-    let cluster = Cluster::real(lab, "trial", false);
-    applied(&cluster, "create", &on_cgroup_v1(&cluster.spec(HA)).count("nodes", 1), &[]);
+    let (cluster, to) = (Cluster::real(lab, "trial", false), &lab.kubernetes());
+    let bundle = copy_bundle_with_old_etcd(&cluster).display().to_string();
+    let trial = ["upgrade", "--to", to, "--trial", "--bundle", &bundle];
+    applied(&cluster, "create", &with_previous_minor(lab, &cluster.spec(HA)).count("nodes", 1), &[]);
     cluster.assert_ready(4);
     let [api, service] = start_workload(&cluster);
     let without_failures = |words: &[&str], kills: &[&str]| {
@@ -47,7 +48,7 @@ pub fn is_aborted_and_finished(lab: &Lab) {
     let before = read_manifests();
 
     without_failures(&trial, &["started the trial on"]);
-    assert_each_serves(lab, TO, "34");
+    assert_each_serves(lab, to, "33");
     cluster.kubectl(&["create", "secret", "generic", "written", "--from-literal=in=trial"]);
     cluster.kubectl(&["create", "deployment", "written", "--image=lab.local/toolbox:1", "--replicas=0"]);
     cluster.kubectl(&["create", "role", "written", "--verb=get", "--resource=pods"]);
@@ -56,18 +57,18 @@ pub fn is_aborted_and_finished(lab: &Lab) {
     aws(lab, &["ec2", "terminate-instances", "--instance-ids", &list_planes(lab)[1].instance]);
     done(&cluster, &["update"], &[]);
     cluster.assert_ready(4);
-    assert_each_serves(lab, TO, "34");
+    assert_each_serves(lab, to, "33");
 
     let objects = list_objects();
     without_failures(&["upgrade", "--abort"], &["stopped the emulation on"]);
-    assert_each_serves(lab, &lab.kubernetes(), "34");
+    assert_each_serves(lab, FROM, "33");
     assert_eq!((list_objects(), read_manifests()), (objects, before));
     cluster.assert_no_op();
 
     without_failures(&trial, &[]);
     without_failures(&["upgrade", "--finish"], &[]);
-    assert_each_serves(lab, TO, "35");
-    is_of_the_new_version(&cluster, 4);
+    assert_each_serves(lab, to, "34");
+    assert_runs(&cluster, to);
     cluster.kubectl(&["get", "secret,deployment,role", "written"]);
     drop((api, service));
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);

@@ -1,8 +1,9 @@
 //! Two equal clusters are upgraded in turn: by kubewright, and by kubeadm's documented procedure. It asserts no time.
 
+use crate::lab::defaults::list_differences;
 use crate::lab::hosts::done;
 use crate::lab::live::LONG;
-use crate::lab::minors::{Restored, assert_runs, create_from, publish};
+use crate::lab::minors::{Restored, assert_runs, create, create_from, from_apt, provide, publish};
 use crate::lab::probe::{Probe, assert_none_failed, now};
 use crate::lab::speed::measure;
 use crate::support::cluster::{Cluster, HA, MINIMAL, Spec};
@@ -10,14 +11,40 @@ use crate::support::lab::{Lab, until};
 use crate::support::machine::machines;
 
 /// This hop patches etcd first, which the documented procedure leaves out. Neither version has to be built from source.
-const HOP: (&str, &str) = ("1.33.4", "1.34.3");
+pub const HOP: (&str, &str) = ("1.33.4", "1.34.3");
 
 pub fn one_and_one(lab: &Lab) {
-    compare(lab, MINIMAL);
+    compare(lab, |lab| create(lab, HOP.0).0);
 }
 
 pub fn three_and_three(lab: &Lab) {
-    compare(lab, HA);
+    compare(lab, |lab| create_from(lab, HOP.0, |cluster| cluster.spec(HA)).0);
+}
+
+pub fn behind_a_load_balancer(lab: &Lab) {
+    compare(lab, create_balanced);
+}
+
+pub fn with_cilium(lab: &Lab) {
+    compare(lab, create_with_cilium);
+}
+
+pub fn create_balanced(lab: &Lab) -> Cluster<'_> {
+    create_from(lab, HOP.0, |cluster| cluster.spec(HA).count("nodes", 1).balanced()).0
+}
+
+fn create_with_cilium(lab: &Lab) -> Cluster<'_> {
+    provide(lab, HOP.0);
+    let cluster = Cluster::real(lab, "minor", false);
+    let mut edits = list_differences(lab, HOP.1);
+    edits.retain(|edit| ["registries", "releases.pod_network", "releases.helm"].iter().any(|key| edit.starts_with(key)));
+    edits.extend([format!("kubernetes={}", HOP.0), "network.cni=cilium".into()]);
+    let file = cluster.write("spec.toml", &from_apt(lab, &cluster.spec(MINIMAL)));
+    let flags = Vec::from_iter(edits.iter().flat_map(|edit| ["--set", edit]));
+    done(&cluster, &[&["create", "-f", &file], &flags[..]].concat(), &[]);
+    cluster.ok(&["validate", "--wait", "5m"]);
+    cluster.kubeconfig();
+    cluster
 }
 
 /// Two pods that may run on a control-plane node too, so that the only worker can be drained. Returns the API's probe and the Service's.
@@ -33,11 +60,11 @@ pub fn start_workload(cluster: &Cluster<'_>) -> [Probe; 2] {
     probes
 }
 
-fn compare(lab: &Lab, example: &str) {
-    let (from, to) = HOP;
+fn compare(lab: &Lab, create: fn(&Lab) -> Cluster<'_>) {
+    let (_, to) = HOP;
     let _restored = Restored(lab);
     let [(time, away), (time_by_hand, away_by_hand)] = [false, true].map(|is_by_hand| {
-        let (cluster, _) = create_from(lab, from, example);
+        let cluster = create(lab);
         publish(&cluster, to);
         let [api, service] = start_workload(&cluster);
         let begun = now();
@@ -47,7 +74,7 @@ fn compare(lab: &Lab, example: &str) {
         });
         println!("    {}\n    {}", api.figures(begun, now()), service.figures(begun, now()));
         if !is_by_hand {
-            assert_none_failed(&if example == HA { vec![&api, &service] } else { vec![&service] }, begun, now());
+            assert_none_failed(&if machines(lab).len() > 2 { vec![&api, &service] } else { vec![&service] }, begun, now());
             assert_runs(&cluster, to);
         }
         drop((api, service));

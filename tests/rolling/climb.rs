@@ -87,7 +87,8 @@ fn check(view: &View, step: &Step) {
     let planes = || view.machines.iter().filter(|machine| view.groups[machine.group].control_plane);
     if control {
         assert!(planes().all(|plane| plane.work.is_none()), "two control-plane nodes at once: {step}");
-        let is_away = |plane: &Machine| plane.cordon == Cordon::Ours || plane.address != Address::Published;
+        let is_away =
+            |plane: &Machine| plane.cordon == Cordon::Ours || plane.address != Address::Published || plane.upgrade_begun;
         let open = planes().filter(|plane| is_away(plane) && plane.slot != step.slot).count();
         assert_eq!(open, 0, "{step} while another one is away");
     } else {
@@ -98,9 +99,10 @@ fn check(view: &View, step: &Step) {
     }
     let short = |machine: &Machine| {
         let mut own = view.members.iter().flatten().filter(|member| member.instance == machine.instance);
-        view.etcd.is_some_and(|least| own.any(|member| member.version.is_some_and(|has| is_short(has, least))))
+        let is_apart = !view.restarts_once || planes().count() > 1;
+        is_apart && view.etcd.is_some_and(|least| own.any(|member| member.version.is_some_and(|has| is_short(has, least))))
     };
-    let forgotten = matches!(machine.address, Address::Withdrawn(at) if view.now >= at + FORGETTING);
+    let spares_clients = view.restarts_once || matches!(machine.address, Address::Withdrawn(at) if view.now >= at + FORGETTING);
     match &step.work {
         Work::Cordon => {
             let away = view.machines.iter().filter(|other| other.group == step.group && !other.is_available()).count();
@@ -116,7 +118,7 @@ fn check(view: &View, step: &Step) {
             let from = machine.kubelet.min(machine.api.or(machine.kubelet)).unwrap();
             assert!(from <= to && from.minor + 1 >= to.minor, "{step}: {from}");
             assert_eq!(*first, control && !planes().any(|plane| plane.kubelet == Some(to)), "{step}");
-            assert!(forgotten || !control || planes().count() == 1, "{step}: clients still ask it");
+            assert!(spares_clients || !control || planes().count() == 1, "{step}: clients still ask it");
             let late = planes().filter(|plane| control && short(plane)).count();
             assert!(late == 0 || machine.api == Some(to) || half(view, machine), "{step}: {late} members lack the patch");
             if let (true, Some(members)) = (control, &view.members) {
@@ -136,13 +138,14 @@ fn check(view: &View, step: &Step) {
             assert!((machine.kubelet == Some(to) || patched) && machine.is_ready() && settled, "{step}");
         }
         Work::PatchEtcd => {
-            assert!(control && short(machine) && view.snapshot.is_some(), "{step}");
-            assert!(forgotten || planes().count() == 1, "{step}: clients still ask it");
+            assert!(control && (short(machine) || machine.upgrade_begun) && view.snapshot.is_some(), "{step}");
+            assert!(spares_clients || planes().count() == 1, "{step}: clients still ask it");
             let members = view.members.as_ref().unwrap();
             assert!(members.len() < 3 || Quorum::of(members).less(1).is_kept(), "{step}");
             assert!(members.len() < 2 || members.iter().all(|member| !member.leader || member.instance != machine.instance));
         }
         Work::Withdraw => {
+            assert!(!view.restarts_once, "{step}: it could forward its clients");
             let others = planes().filter(|plane| plane.slot != step.slot && plane.address == Address::Published).count();
             assert!(others > 0, "{step}: the API would have no address left");
             let saved = view.snapshot.as_ref().is_some_and(|saved| *saved == machine.instance || short(machine));
@@ -234,7 +237,10 @@ fn end(view: &mut View, place: usize) -> bool {
         // A budget keeps the pods of machines of this number.
         Work::Drain { force: false, .. } if group_forces && machine.slot.n == 2 => machine.overdue = Some("kept".into()),
         Work::Drain { .. } => (machine.drained, machine.overdue) = (true, None),
-        Work::PatchEtcd => runs(view, place, bridge(to).and_then(|bridge| etcd_version(bridge.tag))),
+        Work::PatchEtcd => {
+            (machine.upgrade_begun, machine.health) = (false, Health::Ready);
+            runs(view, place, bridge(to).and_then(|bridge| etcd_version(bridge.tag)));
+        }
         Work::Upgrade { .. } => {
             (machine.kubelet, machine.api, machine.health) = (Some(to), control.then_some(to), Health::Ready);
             machine.since = view.now;
@@ -282,6 +288,12 @@ fn die(view: &mut View, dice: &mut impl Iterator<Item = u8>) {
                 view.machines[place].work = None;
                 runs(view, place, etcd_of(to));
             }
+            // Its API server is stopped. Its member is silent, or has the patch.
+            (1, Some(Work::PatchEtcd)) => {
+                (machine.upgrade_begun, machine.work) = (true, None);
+                machine.health = Health::NotReady("its API server does not answer".into());
+                runs(view, place, if dice.next().unwrap_or(0).is_multiple_of(2) { view.etcd } else { None });
+            }
             (1, Some(Work::Cordon | Work::Drain { .. })) => {
                 view.machines[place].cordon = Cordon::Ours;
                 view.machines[place].work = None;
@@ -312,6 +324,7 @@ fn run(
 ) {
     (view.to, view.then, view.etcd) = (Some(to), then, bridge(to).map(|bridge| bridge.least));
     view.snapshot = None;
+    view.restarts_once = !dice.next().unwrap_or(0).is_multiple_of(2);
     for _ in 0..5000 {
         skew(view).unwrap();
         if deaths && dice.next().unwrap_or(9).is_multiple_of(8) {

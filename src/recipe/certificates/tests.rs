@@ -113,7 +113,7 @@ main $WORD
 
 #[test]
 fn the_timer_renews_in_the_last_third_and_only_in_its_turn() {
-    let program = body("restart", json!({"has_balancer": true})).unwrap()
+    let program = body("restart", json!({"forwards_clients": true})).unwrap()
         + &render_for_stubs("renew-certificates.sh.j2", json!({})).replace("main \"$@\"", "");
     let due = "DIR=$PWD AGE=250 LEFT=115 OWN=ok OTHER=ok BEAT=now HOLDER= RENEWED=now LOOPBACK=200 WORD= SIGNS='sign 365'";
     let restarts = "restart kube-controller-manager, restart kube-scheduler";

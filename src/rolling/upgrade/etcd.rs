@@ -1,5 +1,5 @@
 //! Before the next minor of etcd all its members get a patch from which there is a way ([`View::etcd`]), one control plane after the other. Each
-//! leaves the API for it, as for its upgrade; its pods stay.
+//! stops its API server for it; its pods stay.
 //!
 //! [`View::etcd`]: crate::rolling::View::etcd
 
@@ -10,13 +10,17 @@ use crate::rolling::gate::member_of;
 use crate::rolling::{Cordon, Decision, Machine, Member, PATIENCE};
 
 impl Hop<'_> {
-    /// Its member needs a patch first.
-    pub(super) fn is_short(&self, members: &[Member], machine: &Machine) -> bool {
+    pub(super) fn needs_patch(&self, members: &[Member], machine: &Machine) -> bool {
         let has = version(members, machine);
         let is_short = self.view.etcd.zip(has).is_some_and(|(least, has)| is_short(has, least));
         // The only member is patched within its node's upgrade, so that the API is away once.
         let is_apart = !self.view.restarts_once || self.planes().count() > 1;
-        is_short && is_apart && !self.is_there(machine) && !self.has_new_api(machine)
+        (is_short || self.is_patch_unfinished(machine)) && is_apart && !self.is_there(machine) && !self.has_new_api(machine)
+    }
+
+    /// Only the patch begins without a cordon. It is repeated whatever the member reports, because the API server may still be stopped.
+    fn is_patch_unfinished(&self, machine: &Machine) -> bool {
+        self.view.etcd.is_some() && machine.upgrade_begun && machine.cordon != Cordon::Ours
     }
 
     /// kubeadm may be in the middle of its upgrade, by a run that died: that is finished, whatever the other members have.
@@ -31,7 +35,8 @@ impl Hop<'_> {
     pub(super) fn untold(&self, members: &[Member], target: &Machine) -> Option<Decision> {
         self.view.etcd?;
         let asked = self.planes().filter(|machine| !self.view.force || machine.slot == target.slot);
-        let mut untold = asked.filter(|machine| version(members, machine).is_none() && !self.is_half(members, machine));
+        let is_interrupted = |machine: &Machine| self.is_half(members, machine) || self.is_patch_unfinished(machine);
+        let mut untold = asked.filter(|machine| version(members, machine).is_none() && !is_interrupted(machine));
         let machine = untold.next()?;
         let until = member_of(members, machine).map_or(machine.since, |member| member.since) + PATIENCE;
         let what = format!("the etcd member of {}", machine.slot);

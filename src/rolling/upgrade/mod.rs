@@ -1,8 +1,8 @@
 //! Upgrade: every machine to one version, control planes first.
 //!
-//! A control plane is brought there by: an etcd snapshot, leadership and address away, cordon, drain, kubeadm, kubelet, uncordon, address
-//! back; one at a time, and only while the other members keep the quorum. While its etcd is replaced its API server takes connections
-//! and answers nobody, so clients have to have forgotten it by then. The first one runs `kubeadm upgrade apply`, which moves the cluster's
+//! A control-plane node is brought there by: an etcd snapshot, leadership away, cordon, drain, kubeadm, kubelet, uncordon; one at a time,
+//! and only while the other members keep the quorum. It leaves DNS and the load balancer only if it cannot forward its clients meanwhile.
+//! The first one runs `kubeadm upgrade apply`, which moves the cluster's
 //! configuration and add-ons; all others `kubeadm upgrade node`. Where that brings the next minor of etcd, all its members get the patch first that
 //! it needs. Then node groups beside each other, each within its
 //! `max_unavailable`. Kubelets are never newer than the API servers they talk to: a control plane's kubelet talks to its own.
@@ -78,6 +78,11 @@ impl<'a> Hop<'a> {
         self.to.is_some() && machine.api == self.to
     }
 
+    /// A node forwards new connections while kubewright restarts its API server. It cannot in a reboot, or in a restart by kubeadm.
+    fn keeps_address(&self) -> bool {
+        self.to.is_some() && self.view.restarts_once
+    }
+
     fn step(&self, machine: &Machine, work: Work) -> Decision {
         Decision::Do(Step { slot: machine.slot.clone(), group: machine.group, work })
     }
@@ -94,7 +99,7 @@ impl<'a> Hop<'a> {
         for machine in &self.view.machines {
             let slot = &machine.slot;
             // Whoever died in the middle of it left it ill.
-            let begun = machine.cordon == Cordon::Ours || is_away(machine) || self.is_there(machine);
+            let begun = is_begun(machine) || self.is_there(machine);
             match (machine.stage, &machine.health) {
                 // When its group's turn comes another one is made, or it is brought in.
                 (Stage::Lost | Stage::Requested | Stage::Created, _) if self.is_replaced(machine) => {}
@@ -155,9 +160,9 @@ impl<'a> Hop<'a> {
         }
         let Some(members) = &self.view.members else { return Some(self.without_member_list()) };
         let leads = |machine: &Machine| member_of(members, machine).is_some_and(|member| member.leader);
-        let begun = |machine: &Machine| machine.cordon == Cordon::Ours || is_away(machine) || self.has_new_api(machine);
+        let begun = |machine: &Machine| is_begun(machine) || self.has_new_api(machine);
         // All members have their patch before the first of them gets the next minor.
-        let short = |machine: &&Machine| self.is_short(members, machine);
+        let short = |machine: &&Machine| self.needs_patch(members, machine);
         let patching = self.planes().any(|machine| short(&machine));
         let due = |machine: &&Machine| open(machine) && (!patching || short(machine) || begun(machine));
         let target = self.planes().filter(due).min_by_key(|machine| {
@@ -198,13 +203,15 @@ impl<'a> Hop<'a> {
             let mut others = self.planes().filter(|machine| machine.slot != target.slot);
             others.any(|machine| machine.address == Address::Published && machine.is_ready())
         };
-        let patch = self.is_short(members, target);
+        let patch = self.needs_patch(members, target);
         // One snapshot is before the patches of all members.
         let is_saved = self.view.snapshot.as_ref().is_some_and(|saved| patch || *saved == target.instance);
         match target {
             _ if !is_saved => self.step(target, Work::Snapshot),
             _ if leads && let Some(heir) = heir() => self.step(target, Work::MoveLeader { to: heir.slot.clone() }),
-            Machine { address: Address::Published, .. } if others_serve() => self.step(target, Work::Withdraw),
+            Machine { address: Address::Published, .. } if !self.keeps_address() && others_serve() => {
+                self.step(target, Work::Withdraw)
+            }
             Machine { cordon: Cordon::No, .. } if !patch => self.step(target, Work::Cordon),
             Machine { drained: false, .. } if !patch => nodes::drain(self.view, target),
             Machine { address: Address::Withdrawn(at), .. } if self.view.now < self.view.forgotten(*at) => Decision::Wait {
@@ -306,6 +313,10 @@ impl<'a> Hop<'a> {
             (None, None) => Decision::Done,
         }
     }
+}
+
+fn is_begun(machine: &Machine) -> bool {
+    machine.cordon == Cordon::Ours || is_away(machine) || machine.upgrade_begun
 }
 
 fn is_away(machine: &Machine) -> bool {
