@@ -63,10 +63,10 @@ pub fn through_kills(lab: &Lab) {
     }
     assert!(!is_cordoned());
     cluster.kubectl(&["create", "configmap", "rebuilt"]);
-    let done = cluster.run_within(&line, UPGRADE).expect(0);
-    assert_eq!(done.out.matches(&format!("v{}", lab.kubernetes())).count(), 3, "{}", done.out);
+    cluster.run_within(&line, UPGRADE).expect(0);
     println!("reconciled in {:.0} s", now() - begun);
     assert_none_failed(&[&service], begun, now());
+    assert_eq!(cluster.kubectl(&["get", "nodes"]).matches(&format!("v{}", lab.kubernetes())).count(), 3);
     plane.sh("grep -q event-ttl=2h /etc/kubernetes/manifests/kube-apiserver.yaml");
     cluster.ok(&["reconcile", "-f", &file, "--detailed-exitcode"]);
     drop(service);
