@@ -93,6 +93,10 @@ async fn another_file_is_reached_from_the_middle_of_a_roll_of_the_control_plane(
         let line = save(&world, &SMALL.replace("t3.medium", "t3.large")).await;
         let _ = world.enter(&line).await.expect(1);
         world.cloud.clear_faults();
+        // The new flag cannot be planned beside the extra node.
+        if spec != SMALL && refused == "TerminateInstances" {
+            let _ = world.enter(&save(&world, spec).await).await.expect(5).says(&["stops before them", "does not cover"]);
+        }
         let _ = world.enter(&save(&world, spec).await).await.expect(0);
         assert_reached(&world, spec).await;
     }

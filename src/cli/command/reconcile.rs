@@ -139,6 +139,13 @@ fn render_plan(session: &Session<'_>, plan: &ReconcilePlan) -> Page {
         };
         page.flow(0, 2, vec![ink(Ink::Warn, label), format!("{}.", unfinished.what).into()]);
     }
+    if plan.update.plan.blocked_by.is_some() && plan.update.new_revision {
+        page.flow(
+            0,
+            2,
+            vec!["Some edits of the file can be planned only afterwards, and a saved plan stops before them.".into()],
+        );
+    }
     if !plan.hops.is_empty() {
         let versions = Vec::from_iter(plan.hops.iter().map(ToString::to_string)).join(", then to ");
         page.blank();
