@@ -358,7 +358,7 @@ async fn damaged_state(objects: Arc<dyn Objects>) {
     assert_eq!((&now.state, now.lineage(), now.serial()), (&held.state, held.lineage(), 5));
     assert!(matches!(store.save(&mut held).await, Err(StoreError::Lost { .. })), "who held the damaged one has lost it");
     store.save(&mut now).await.expect("save");
-    objects.put(key, bytes("{\"format\": 2}"), Condition::Always).await.expect("put");
+    objects.put(key, bytes("{\"format\": 99}"), Condition::Always).await.expect("put");
     assert!(matches!(store.restore_previous().await, Err(StoreError::State { .. })), "a newer one is not damage");
 }
 

@@ -142,8 +142,8 @@ async fn explained() {
         ("renamed by hand", other.into_bytes(), "edited by hand or damaged", "restore a current copy"),
         (
             "newer",
-            b"{\"format\": 2, \"what\": \"follows is unknown here\"}".to_vec(),
-            "was written by a newer kubewright; format 2, this one reads up to 1",
+            b"{\"format\": 99, \"what\": \"follows is unknown here\"}".to_vec(),
+            "was written by a newer kubewright; format 99, this one reads up to 3",
             "use that newer kubewright",
         ),
         ("another cluster", other_document, "the state of another cluster, demo2", "put it back under demo2"),
