@@ -8,7 +8,7 @@ from actions import Fields, moto
 BLOCKS = ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets")
 
 
-def _put_policy(cls: Any, name: str, resource: Fields, account: str, region: str, **_: Any) -> Any:
+def _put_policy(cls: Any, /, name: str, resource: Fields, account: str, region: str, **_: Any) -> Any:
     properties = resource["Properties"]
     backend = moto("s3.models").s3_backends[account]["aws"]
     backend.put_bucket_policy(properties["Bucket"], json.dumps(properties["PolicyDocument"]).encode())

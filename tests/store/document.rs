@@ -170,5 +170,5 @@ async fn explained() {
     assert!(matches!(error, StoreError::State { why: Unreadable::NotJson(_), .. }), "{error}");
     held.state.cluster = "demo2".into();
     assert!(matches!(store.save(&mut held).await, Err(StoreError::State { why: Unreadable::OtherCluster(_), .. })));
-    assert_eq!(FORMAT, 1);
+    assert_eq!(FORMAT, 3);
 }
