@@ -19,7 +19,9 @@ async fn with_snapshot() -> World {
 /// Returns the samples of all commands. Exactly these alerts fire if they stay so for 50 minutes, this many days later.
 async fn export(world: &World, case: &str, days: i64, alerts: &[&str]) -> String {
     let status = match case {
-        "patch" => Desk { world: world.fork(), ..super::newer_patches::publish() }.run("status -o prometheus").await,
+        "patch" => {
+            Desk { world: world.duplicate().await, ..super::newer_patches::publish() }.run("status -o prometheus").await.expect(0)
+        }
         _ => world.enter("status -o prometheus").await,
     };
     let outputs = [status.out, world.enter("validate -o prometheus").await.out, world.enter("repair -o prometheus").await.out];

@@ -45,9 +45,9 @@ async fn newer_patches_reach_a_cluster_only_through_its_file() {
     }
     for text in [None, Some("<html>Log in</html>")] {
         let published = desk.published.keys().filter_map(|url| Some((url.clone(), text?.into()))).collect();
-        let desk = Desk { published, world: desk.world.fork(), ..Desk::new() };
+        let desk = Desk { published, world: desk.world.duplicate().await, ..Desk::new() };
         let _ = desk.run(&format!("outdated -f {file} --write --detailed-exitcode")).await.expect(1).silent_about("newest patch");
-        assert!(!desk.run("status -o prometheus").await.out.contains("patch_available{"));
+        assert!(!desk.run("status -o prometheus").await.expect(0).out.contains("patch_available{"));
     }
     assert_eq!(std::fs::read_to_string(&file).unwrap(), written);
 }
