@@ -47,7 +47,7 @@ fn file(keys: &FileKeys, around: &Surroundings, findings: &mut Findings) -> Opti
     };
     let file =
         MachineFile { path: value(&keys.path)?.0, mode: value(&keys.mode).map_or_else(|| mode.into(), |mode| mode.0), content };
-    Some(Hook { when: value(&keys.when)?, groups: sorted(&keys.groups, |name| &name.0), action: HookAction::File(file) })
+    Some(Hook { when: value(&keys.when)?.0, groups: sorted(&keys.groups, |name| &name.0), action: HookAction::File(file) })
 }
 
 fn script(keys: &ScriptKeys, around: &Surroundings, findings: &mut Findings) -> Option<Hook> {

@@ -12,6 +12,7 @@ use crate::spec::values::kube::Period;
 use crate::spec::values::machine::PathText;
 use crate::spec::values::names::GroupName;
 use crate::spec::values::net::MirrorUrl;
+use crate::spec::values::words::FileWhen;
 
 table! {
     /// A manifest or a Helm chart of your own.
@@ -86,7 +87,7 @@ table! {
         /// Permissions, in octal; the owner is root. Default: "0644", and "0600" with `content_env`.
         mode: FileMode = optional;
         /// When it is written.
-        when: When = default("before-packages");
+        when: FileWhen = default("before-packages");
         /// The instance groups that get it. Default: all but bastions.
         groups: List<GroupName> = optional;
     }

@@ -30,13 +30,11 @@ pub(super) fn check(spec: &SpecFile, findings: &mut Findings) {
     for (number, At { value: keys, span }) in files.iter().enumerate() {
         let sources = [keys.source.is_some(), keys.content.is_some(), keys.content_env.is_some()];
         one_source(&sources, "a file needs exactly one of `source`, `content` and `content_env`", span, findings);
-        named(&keys.groups, value(&keys.when), &roles, findings);
-        if let Some(when) = keys.when.as_ref().filter(|when| when.value == When::BeforeDrain) {
-            findings.error(&when.span, fault("only a script can run before a drain"));
-        }
+        let when = value(&keys.when).map(|when| when.0);
+        named(&keys.groups, when, &roles, findings);
         let Some(path) = &keys.path else { continue };
         // `kubeadm reset` empties that directory before a join is tried again.
-        if path.value.0.starts_with("/var/lib/kubelet/") && value(&keys.when).is_some_and(|when| when < When::AfterJoin) {
+        if path.value.0.starts_with("/var/lib/kubelet/") && when.is_some_and(|when| when < When::AfterJoin) {
             let message = "a file in the kubelet's directory must wait for the join";
             findings.error(&path.span, fault(message).help("write when = \"after-join\""));
         }

@@ -20,6 +20,10 @@ pub(crate) enum Source {
     Bundle,
 }
 
+/// Only a script can run before a drain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FileWhen(pub When);
+
 macro_rules! words {
     ($($type:ident, $what:literal: $($word:literal = $value:expr),+;)*) => {
         $(
@@ -47,6 +51,7 @@ words! {
     HostKeys, "\"console\" or \"trust-on-first-use\"": "console" = HostKeys::Console, "trust-on-first-use" = HostKeys::TrustOnFirstUse;
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
+    FileWhen, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = FileWhen(When::BeforePackages), "before-join" = FileWhen(When::BeforeJoin), "after-join" = FileWhen(When::AfterJoin), "before-leave" = FileWhen(When::BeforeLeave);
     When, "\"before-packages\", \"before-join\", \"after-join\", \"before-drain\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-drain" = When::BeforeDrain, "before-leave" = When::BeforeLeave;
     Runtime, "\"containerd\", \"containerd-upstream\", \"cri-o\" or \"docker\"": "containerd" = Runtime::Containerd, "containerd-upstream" = Runtime::UpstreamContainerd, "cri-o" = Runtime::CriO, "docker" = Runtime::Docker;
     Gpu, "\"nvidia\"": "nvidia" = Gpu::Nvidia;
