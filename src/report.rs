@@ -26,15 +26,8 @@ impl From<&OperationError> for Diagnostic {
                 diagnostic
             }
             OperationError::Node(error) => of_failure(&error.to_string(), &Failure::Node(error.clone())),
-            OperationError::Refused(problems) => {
-                let mut diagnostic = Self::new("the plan cannot be applied; nothing was changed");
-                for problem in problems {
-                    diagnostic.rows.extend(diagnostic.next.take().map(|next| ("next".to_owned(), next)));
-                    diagnostic.rows.push(("why".to_owned(), problem.what.clone()));
-                    diagnostic.next.clone_from(&problem.next);
-                }
-                diagnostic
-            }
+            OperationError::Refused(problems) => list_problems("the plan cannot be applied; nothing was changed", problems),
+            OperationError::StageRefused { problems, .. } => list_problems(&error.to_string(), problems),
             OperationError::Store(store) => Self::new(store.what()),
             other => Self::new(other.to_string()),
         };
@@ -42,6 +35,16 @@ impl From<&OperationError> for Diagnostic {
         diagnostic.next = error.next().or(diagnostic.next);
         diagnostic
     }
+}
+
+fn list_problems(what: &str, problems: &[Diagnostic]) -> Diagnostic {
+    let mut diagnostic = Diagnostic::new(what);
+    for problem in problems {
+        diagnostic.rows.extend(diagnostic.next.take().map(|next| ("next".to_owned(), next)));
+        diagnostic.rows.push(("why".to_owned(), problem.what.clone()));
+        diagnostic.next.clone_from(&problem.next);
+    }
+    diagnostic
 }
 
 /// The call, the reason by class, and what a person may do about that class.

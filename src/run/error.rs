@@ -49,6 +49,9 @@ pub enum OperationError {
     /// The plan names what is wrong.
     #[error("the plan cannot be applied")]
     Refused(Vec<Diagnostic>),
+    /// `reconcile` has finished these stages, and the next one is refused.
+    #[error("the next stage is refused; these stages are done: {}", done.join(", "))]
+    StageRefused { done: Vec<&'static str>, problems: Vec<Diagnostic> },
     #[error("{file} is not a plan that can be applied; nothing was changed")]
     NoPlan { file: String, why: NoPlan },
     #[error("the plan {file} is out of date; nothing was changed")]
@@ -122,7 +125,7 @@ impl OperationError {
             Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => {
                 exit::REFUSED
             }
-            Self::NoWay { .. } | Self::NotApplied { .. } => exit::REFUSED,
+            Self::NoWay { .. } | Self::NotApplied { .. } | Self::StageRefused { .. } => exit::REFUSED,
             Self::Node(_) => exit::NODE_FAILED,
             Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => exit::INTERRUPTED,
             _ => exit::ERROR,
@@ -230,7 +233,12 @@ impl OperationError {
             Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => "run the same command again".into(),
             Self::Unfinished(refusal) => return refusal.next.clone(),
             Self::Store(error) => return error.next(),
-            Self::Node(_) | Self::Cloud(_) | Self::Refused(_) | Self::Unsettled(_) | Self::Failed(_) => {
+            Self::Node(_)
+            | Self::Cloud(_)
+            | Self::Refused(_)
+            | Self::StageRefused { .. }
+            | Self::Unsettled(_)
+            | Self::Failed(_) => {
                 return None;
             }
         })

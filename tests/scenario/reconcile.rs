@@ -111,7 +111,14 @@ async fn an_interrupted_upgrade_is_finished_before_a_further_edit() {
         assert_ne!(world.enter(&save(&world, &old.replace("1.34.2", "1.35.4")).await).await.code, 0);
         assert!(world.state().is_upgrading());
         let line = save(&world, &change_all(&old)).await;
-        let _ = world.duplicate().await.enter(&line).await.expect(5).says(&["stage: upgrade", "does not cover"]);
+        let _ = world
+            .duplicate()
+            .await
+            .enter(&line)
+            .await
+            .expect(5)
+            .says(&["are done: upgrade", "does not cover"])
+            .silent_about("nothing was changed");
         let _ = world.enter(&format!("reconcile -f {} --yes", world.spec(&change_all(&old)))).await.expect(0);
         assert_reached(&world, &change_all(&old)).await;
     }

@@ -159,7 +159,9 @@ impl<'a> Stack<'a> {
             let has_tags = !tags.is_empty() && (is_role || matches!(kind, Some("AWS::S3::Bucket" | "AWS::IAM::OIDCProvider")));
             let Some(properties) = resource.get_mut("Properties").and_then(Value::as_object_mut) else { continue };
             properties.extend(has_tags.then(|| ("Tags".into(), json!(tags))));
-            properties.extend(boundary.filter(|_| is_role).map(|arn| ("PermissionsBoundary".into(), json!(arn))));
+            if is_role && let Some(arn) = boundary {
+                properties.insert("PermissionsBoundary".into(), json!(arn));
+            }
         }
         self.resources
     }

@@ -40,6 +40,8 @@ struct Stages<'a> {
     /// What an update would do, as of the end of the last stage.
     now: Prepared,
     result: Reconciled,
+    /// The stages that have finished.
+    done: Vec<&'static str>,
 }
 
 pub async fn apply_reconcile(
@@ -50,10 +52,13 @@ pub async fn apply_reconcile(
     stop: CancellationToken,
 ) -> Result<Reconciled, OperationError> {
     let result = Reconciled { stages: vec![], outcome: Outcome::default(), end: End::Done, moved_api: false };
-    let mut stages = Stages { env, request, events, stop, now: plan.update, result };
+    let mut stages = Stages { env, request, events, stop, now: plan.update, result, done: vec![] };
     match stages.run().await {
         Ok(()) => Ok(stages.result),
         Err(Halt::Ended(end)) => Ok(Reconciled { end, ..stages.result }),
+        Err(Halt::Failed(OperationError::Refused(problems))) if !stages.done.is_empty() => {
+            Err(OperationError::StageRefused { done: stages.done, problems })
+        }
         Err(Halt::Failed(error)) => Err(error),
     }
 }
@@ -133,6 +138,7 @@ impl Stages<'_> {
         if end != End::Done {
             return Err(Halt::Ended(end));
         }
+        self.done.clone_from(&self.result.stages);
         // The lock is free between two stages, and the next one works by the stored spec.
         let before = std::mem::replace(&mut self.now, self.request.plan_update(self.env).await?);
         let is_update_due = before.plan.blocked_by.is_some() && before.new_revision;
@@ -175,7 +181,9 @@ impl Stages<'_> {
     }
 
     async fn roll(&mut self, request: RollRequest) -> Result<(), Halt> {
-        if let Some(review) = self.request.reviewed.as_ref().filter(|_| !request.abort) {
+        if !request.abort
+            && let Some(review) = &self.request.reviewed
+        {
             review.admit_roll(&self.now.plan)?;
         }
         let env = self.begin("rolling-update", CommandKind::Roll)?;
