@@ -70,3 +70,22 @@ async fn a_check_that_never_passes_does_not_block_a_repair() {
     world.lose(WORKERS[1], Loss::Terminated);
     let _ = world.enter("repair --yes").await.expect(0).says(&["Replaced"]).silent_about("rebuilding");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_machine_that_dies_while_the_check_waits_keeps_its_neighbour_in_service() {
+    let start = create().await;
+    for dies in [false, true] {
+        let world = start.duplicate().await;
+        answer(&world, Err("rebuilding"));
+        let pass_later = async {
+            tokio::time::sleep(std::time::Duration::from_secs(60)).await;
+            if dies {
+                world.lose(WORKERS[2], Loss::Unreachable);
+            }
+            answer(&world, Ok(""));
+        };
+        let (ran, ()) = tokio::join!(world.enter("rolling-update --patch --instance-group more --yes"), pass_later);
+        let _ = ran.expect(dies.into()).says(&["waits for script ceph"]);
+        assert_eq!(count_cordoned(&world), usize::from(!dies));
+    }
+}

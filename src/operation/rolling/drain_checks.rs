@@ -25,8 +25,15 @@ pub(super) fn precede(view: &View, step: &Step) -> bool {
     takes_out && machine.is_ready() && view.groups.get(step.group).is_some_and(|group| group.has_checks)
 }
 
-/// After an interrupt it returns at once, and the step that follows does not start either.
-pub(super) async fn wait_for_all(world: &World, inputs: &NodeInputs, observed: &Observed, slot: &Slot) -> Result<(), String> {
+pub(super) enum Passed {
+    AtOnce,
+    /// Another machine may have failed meanwhile, so the step has to be decided again.
+    AfterWaiting,
+}
+
+/// After an interrupt it returns at once.
+pub(super) async fn wait_for_all(world: &World, inputs: &NodeInputs, observed: &Observed, slot: &Slot) -> Result<Passed, String> {
+    let mut passed = Passed::AtOnce;
     let state = world.record.state();
     let fleet = Arc::new(fleet_of(&state, inputs, &addresses(&state, &observed.instances)));
     for (_, script) in inputs.cluster.list_drain_checks(&slot.group) {
@@ -41,12 +48,13 @@ pub(super) async fn wait_for_all(world: &World, inputs: &NodeInputs, observed: &
             if told.replace(why.clone()).as_ref() != Some(&why) {
                 (world.events)(Event::Note(format!("{slot} waits for script {name}: {why}")));
             }
+            passed = Passed::AfterWaiting;
             if world.pause(PAUSE).await.is_err() {
-                return Ok(());
+                return Ok(passed);
             }
         }
     }
-    Ok(())
+    Ok(passed)
 }
 
 /// On the first control-plane node that can be reached.

@@ -16,6 +16,7 @@ use crate::rolling::{Decision, LOOK, Machine, Stage, Step, Time, View, Work, nex
 use crate::run::OperationError;
 use crate::suggestion::Suggest;
 
+use super::drain_checks::Passed;
 use super::observer::{Memory, Observer, now};
 use super::progress::Watchdog;
 use super::{End, Rollout, drain_checks, steps, view};
@@ -154,11 +155,15 @@ fn begin(
         let plan = steps::plan_of(rollout, &world.record.state(), &observed, &step);
         let (world, inputs) = (Arc::clone(world), Arc::clone(inputs));
         begun.push(Box::pin(async move {
-            let checked =
-                if is_checked { drain_checks::wait_for_all(&world, &inputs, &observed, &step.slot).await } else { Ok(()) };
-            let ended = match checked.and(plan) {
-                Ok(plan) => Ok(carry_out(&world, inputs, &observed, &step, plan).await),
-                Err(why) => Err(why),
+            let checked = if is_checked {
+                drain_checks::wait_for_all(&world, &inputs, &observed, &step.slot).await
+            } else {
+                Ok(Passed::AtOnce)
+            };
+            let ended = match (checked, plan) {
+                (Ok(Passed::AtOnce), Ok(plan)) => Ok(carry_out(&world, inputs, &observed, &step, plan).await),
+                (Ok(Passed::AfterWaiting), _) => Ok(Outcome::default()),
+                (Err(why), _) | (_, Err(why)) => Err(why),
             };
             (step, ended)
         }));
