@@ -146,7 +146,7 @@ impl Work {
         match self {
             Self::Create => 20,
             Self::Join => 95,
-            Self::Upgrade { .. } => 150,
+            Self::Upgrade { .. } => estimate_upgrade(true, false),
             Self::UpgradeEtcd { .. } | Self::Refresh => 75,
             Self::Replace => [Self::Create, Self::Join, Self::Snapshot, Self::Terminate].iter().map(Self::usual).sum(),
             Self::Drain { within, .. } => 40.min(*within),
@@ -157,6 +157,15 @@ impl Work {
             Self::Snapshot => 10,
             Self::MoveLeader { .. } | Self::Cordon | Self::Uncordon | Self::RemoveMember(_) => 2,
         }
+    }
+}
+
+/// Seconds that the upgrade of one drained node usually takes.
+pub fn estimate_upgrade(is_control_plane: bool, restarts_once: bool) -> Time {
+    match (is_control_plane, restarts_once) {
+        (false, _) => 20,
+        (true, true) => 50,
+        (true, false) => 150,
     }
 }
 

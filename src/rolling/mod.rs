@@ -19,7 +19,7 @@ pub mod scaled;
 pub mod upgrade;
 mod view;
 
-pub use decision::{Decision, Step, Work};
+pub use decision::{Decision, Step, Work, estimate_upgrade};
 pub use nodes::floor;
 pub use outline::{Line, Outline, outline, outlined};
 pub use view::{Address, Blocker, Cordon, Group, Health, Machine, Member, Stage, Time, View};

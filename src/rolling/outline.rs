@@ -2,7 +2,9 @@
 
 use crate::cluster::Quorum;
 use crate::cluster::policy::{EtcdVersion, etcd_version, policy};
-use crate::rolling::{Address, Cordon, Decision, Health, Machine, Member, Stage, Step, Time, View, Work, next_step};
+use crate::rolling::{
+    Address, Cordon, Decision, Health, Machine, Member, Stage, Step, Time, View, Work, estimate_upgrade, next_step,
+};
 
 /// One step of a roll that goes well.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,8 +124,9 @@ fn takes(machine: &Machine, work: &Work, view: &View) -> Time {
         Work::Drain { within, force: false } if never(machine) => *within,
         // AWS takes three to five minutes for a new target.
         Work::Publish if view.balanced => 240,
-        Work::Upgrade { .. } if !view.groups.get(machine.group).is_some_and(|group| group.control_plane) => 20,
-        Work::Upgrade { .. } if view.restarts_once => 50,
+        Work::Upgrade { .. } => {
+            estimate_upgrade(view.groups.get(machine.group).is_some_and(|group| group.control_plane), view.restarts_once)
+        }
         work => work.usual(),
     }
 }

@@ -15,12 +15,13 @@ use serde::{Deserialize, Serialize};
 
 use super::rolling::{list_bundles, preview_upgrade};
 use super::{Prepared, UpdateRequest, UpgradeRequest, prepare_update, registered};
+use crate::cluster::policy::policy;
 use crate::cluster::{KubernetesVersion, Packages, Role, UpgradeBy};
 use crate::diagnostic::Diagnostic;
 use crate::plan::images::newer::Images;
 use crate::rolling::scaled::Pace;
 use crate::rolling::upgrade::{blocks, changes, course};
-use crate::rolling::{Time, Work};
+use crate::rolling::{Time, Work, estimate_upgrade};
 use crate::run::unfinished::{find, refuse_during};
 use crate::run::{Env, Operation, OperationError, SpecFile, Unfinished};
 use crate::spec::{Typed, with_version};
@@ -223,8 +224,8 @@ fn add_drains(upgrade: &UpgradeRequest, plan: &mut ReconcilePlan) {
         let by_new_machines = upgrade.replaced.contains(&group.name) || group.rolling_update.upgrade == UpgradeBy::Replace;
         let (rolled, hops) = if by_new_machines && !plan.hops.is_empty() { (want, 0) } else { (outdated, plan.hops.len()) };
         let pace = Pace::new(want, &group.rolling_update);
-        let hop =
-            Work::Upgrade { to: upgrade.to, first: false }.usual() + Work::Drain { within: Time::MAX, force: false }.usual();
+        let hop = estimate_upgrade(group.role.serves_api(), policy(upgrade.to).restarts_once)
+            + Work::Drain { within: Time::MAX, force: false }.usual();
         let seconds =
             pace.estimate_seconds(rolled as usize) + hop * hops as Time * Time::from(want.div_ceil(pace.max_unavailable.max(1)));
         if group.role == Role::Node {
