@@ -279,7 +279,7 @@ impl Nodes for FakeNodes {
             .collect();
         Ok(match query {
             Query::Endpoint(_) if inner.kubelets.is_cut_off(&instance) => return Err(made_up(slot, "ask", "i/o timeout")),
-            Query::Readyz | Query::Endpoint(_) => "ok".into(),
+            Query::Readyz | Query::Endpoint(_) | Query::Forwarding => "ok".into(),
             Query::Host => {
                 fleet.machines.get(slot).map(|machine| hosts::facts(inner.hosts.get(&instance), machine)).unwrap_or_default()
             }

@@ -251,6 +251,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     scripts += crate::recipe::certificates::identity(place, pki, jiff::Timestamp::UNIX_EPOCH)?.expose();
     scripts += &render("queries/stamp.sh.j2", json!({"uid": node, "stamp": node}))?;
     scripts += &render("queries/new-service.sh.j2", json!({"address": address}))?;
+    scripts += &render("queries/forwarding.sh.j2", json!({"peers": [address]}))?;
     scripts += &render("queries/chart-ranges.sh.j2", json!({}))?;
     scripts += &render(
         "queries/drain-check.sh.j2",

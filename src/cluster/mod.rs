@@ -362,6 +362,14 @@ impl Cluster {
         !self.api.dns_zone.is_empty()
     }
 
+    /// Whether a control-plane node sends new connections to another node while its API server restarts.
+    pub fn forwards_clients(&self) -> bool {
+        // An endpoint that no control-plane node holds may be the user's own load balancer.
+        let has_own = self.api.endpoint.as_ref().is_some_and(|endpoint| !endpoint.is_virtual && !endpoint.on_loopback);
+        // Not every client of a DNS name tries its next address. Kubernetes' own clients, which use /etc/hosts without a zone, do.
+        self.api.load_balancer.is_some() || has_own || self.has_zone()
+    }
+
     pub fn has_bastion(&self) -> bool {
         self.groups_of(Role::Bastion).next().is_some()
     }

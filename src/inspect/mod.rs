@@ -83,6 +83,8 @@ pub enum Query {
     },
     /// Helm releases, with the `kubeVersion` of their charts: [`charts`].
     Charts,
+    /// Fails if this control-plane node could not forward its clients to another one.
+    Forwarding,
     /// Pods of all namespaces.
     Pods,
     /// What a control plane sees beside those: [`Vitals`].

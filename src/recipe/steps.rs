@@ -160,10 +160,7 @@ pub(crate) fn merge_values(mut values: Value, included: Value) -> Result<Value, 
 
 /// Adds the values of `lib/restart`.
 pub(crate) fn add_restart_values(cluster: &Cluster, values: Value) -> Result<Value, String> {
-    // An endpoint that no control-plane node holds may be the user's own load balancer.
-    let has_own = cluster.api.endpoint.as_ref().is_some_and(|endpoint| !endpoint.is_virtual && !endpoint.on_loopback);
-    // Not every client of a DNS name tries its next address. Kubernetes' own clients, which use /etc/hosts without a zone, do.
-    merge_values(values, json!({"forwards_clients": cluster.api.load_balancer.is_some() || has_own || cluster.has_zone()}))
+    merge_values(values, json!({"forwards_clients": cluster.forwards_clients()}))
 }
 
 /// Tag of the oldest image of etcd 3.6 that has etcdutl: that of Kubernetes 1.34.2.

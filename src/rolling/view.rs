@@ -109,6 +109,8 @@ pub struct Machine {
     pub api: Option<KubernetesVersion>,
     /// Its upgrade or etcd's patch has not finished, whatever versions it reports.
     pub upgrade_begun: bool,
+    /// This control-plane node cannot send the clients of its API server to another node.
+    pub cannot_forward: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -309,6 +311,7 @@ impl Machine {
             kubelet: None,
             api: None,
             upgrade_begun: false,
+            cannot_forward: false,
         }
     }
 

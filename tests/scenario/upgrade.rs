@@ -278,3 +278,14 @@ async fn each_hop_has_a_bundle_of_its_own() {
     assert!(spec.contains(&format!("bundle = \"{new}\" # air-gapped\n")), "{spec}");
     let _ = world.settled().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_node_that_cannot_forward_leaves_dns() {
+    let (world, slot) = (World::of(&HA).await, "control-plane-us-east-1b-1");
+    world.nodes.inner.answer(Query::Forwarding, slot, Err("iptables-restore: unable to initialize table 'nat'"));
+    let plan: serde_json::Value = serde_json::from_str(&world.enter("upgrade --to 1.35.4 -o json").await.expect(0).out).unwrap();
+    let withdrawn = plan["hops"][0]["steps"].as_array().unwrap().iter().filter(|step| step["step"] == "withdraw");
+    assert_eq!(Vec::from_iter(withdrawn.map(|step| step.to_string().contains(slot))), [true]);
+    let _ = world.enter("upgrade --to 1.35.4 --yes").await.expect(0).says(&[&format!("stop using the address of {slot}")]);
+    assert_upgraded(&world, "1.35.4", "without forwarding").await;
+}

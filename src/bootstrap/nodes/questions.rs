@@ -112,6 +112,11 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
         Query::Patches => return render("queries/patches.sh.j2", serde_json::json!({})),
         Query::DrainCheck { script, slot } => return crate::recipe::render_drain_check(fleet, &script, &slot),
+        Query::Forwarding => {
+            let others = fleet.ready_control_planes.iter().filter(|slot| **slot != machine.slot);
+            let peers = Vec::from_iter(others.filter_map(|slot| Some(&fleet.machines.get(slot)?.private_address)));
+            return render("queries/forwarding.sh.j2", serde_json::json!({"peers": peers}));
+        }
         Query::Charts => return render("queries/chart-ranges.sh.j2", serde_json::json!({})),
         Query::Stuck => return render("queries/stuck.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),

@@ -34,6 +34,8 @@ pub(super) struct Seen {
     pub kept: Vec<Kept>,
     /// By slot, of each API server that answers; asked only for upgrades.
     pub versions: BTreeMap<String, KubernetesVersion>,
+    /// Slots whose API server answers, and which have not shown that they can forward its clients; asked only for upgrades.
+    pub cannot_forward: BTreeSet<String>,
 }
 
 impl Seen {
@@ -60,6 +62,8 @@ pub(super) struct Memory {
     pub overdue: BTreeMap<String, String>,
     /// Slots of hosts that are behind no more.
     pub refreshed: BTreeSet<String>,
+    /// Slots that have shown that they can forward the clients of their API server.
+    pub can_forward: BTreeSet<String>,
     /// By group.
     pub refused: BTreeMap<String, String>,
     /// Instances that were not well at the first look.
@@ -112,21 +116,24 @@ impl Observer<'_> {
         let is_selected = rollout.cluster.groups_of(Role::ControlPlane).any(|group| is_selected(rollout, group));
         let control = (is_selected || rollout.is_in_place()) && !rollout.cluster.has_etcd_apart();
         let (mut nodes, mut etcd) = (None, None);
-        for slot in &answering {
-            let (seen, members, kept) = futures::join!(
-                self.ask(Query::Nodes, slot, &fleet),
-                async { if control { Some(self.ask(Query::Etcd, slot, &fleet).await) } else { None } },
-                async { if budgets { Some(self.ask(Query::Budgets, slot, &fleet).await) } else { None } },
-            );
-            nodes = seen.and_then(|json| inspect::nodes(&json)).ok();
-            etcd = members.and_then(Result::ok).map(|text| Etcd::parse(&text)).filter(|etcd| etcd.members.is_some());
-            if let Some(Ok(kept)) = kept.map(|kept| kept.and_then(|text| inspect::kept(&text))) {
-                (memory.kept, memory.asked) = (kept, Some(now));
+        let ask_cluster = async {
+            for slot in &answering {
+                let (seen, members, kept) = futures::join!(
+                    self.ask(Query::Nodes, slot, &fleet),
+                    async { if control { Some(self.ask(Query::Etcd, slot, &fleet).await) } else { None } },
+                    async { if budgets { Some(self.ask(Query::Budgets, slot, &fleet).await) } else { None } },
+                );
+                nodes = seen.and_then(|json| inspect::nodes(&json)).ok();
+                etcd = members.and_then(Result::ok).map(|text| Etcd::parse(&text)).filter(|etcd| etcd.members.is_some());
+                if let Some(Ok(kept)) = kept.map(|kept| kept.and_then(|text| inspect::kept(&text))) {
+                    (memory.kept, memory.asked) = (kept, Some(now));
+                }
+                if nodes.is_some() && (etcd.is_some() || !control) {
+                    break;
+                }
             }
-            if nodes.is_some() && (etcd.is_some() || !control) {
-                break;
-            }
-        }
+        };
+        let ((), versions) = futures::join!(ask_cluster, self.ask_versions(rollout, state, &answering, &fleet));
         for slot in &fleet.etcd_machines {
             if etcd.is_none() {
                 etcd = self
@@ -146,18 +153,49 @@ impl Observer<'_> {
         if let Some(slot) = answering.first() {
             self.settle(state, slot, &fleet, memory, now).await;
         }
-        let mut versions = BTreeMap::new();
-        if rollout.to.is_some() {
-            let applied = state.applied_model.as_ref().unwrap_or(&state.model).kubernetes;
-            let asked = answering
-                .iter()
-                .chain(&fleet.etcd_machines)
-                .map(|slot| async { (slot.clone(), self.ask(Query::Version, slot, &fleet).await) });
-            for (slot, said) in futures::future::join_all(asked).await {
-                versions.extend(said.ok().and_then(|json| Some((slot, inspect::served_version(&json, applied)?))));
-            }
+        let cannot_forward = self.check_forwarding(rollout, &answering, &fleet, memory).await;
+        Ok(Seen { instances, records, nodes, silent, etcd, kept: memory.kept.clone(), versions, cannot_forward })
+    }
+
+    async fn ask_versions(
+        &self,
+        rollout: &Rollout,
+        state: &State,
+        answering: &[String],
+        fleet: &Arc<Fleet>,
+    ) -> BTreeMap<String, KubernetesVersion> {
+        if rollout.to.is_none() {
+            return BTreeMap::new();
         }
-        Ok(Seen { instances, records, nodes, silent, etcd, kept: memory.kept.clone(), versions })
+        let applied = state.applied_model.as_ref().unwrap_or(&state.model).kubernetes;
+        let asked = answering.iter().chain(&fleet.etcd_machines).map(|slot| async move {
+            let json = self.ask(Query::Version, slot, fleet).await.ok()?;
+            Some((slot.clone(), inspect::served_version(&json, applied)?))
+        });
+        futures::future::join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the slots that fail. Only they are asked again at the next look.
+    async fn check_forwarding(
+        &self,
+        rollout: &Rollout,
+        answering: &[String],
+        fleet: &Arc<Fleet>,
+        memory: &mut Memory,
+    ) -> BTreeSet<String> {
+        if rollout.to.is_none() || answering.len() < 2 || !rollout.cluster.forwards_clients() {
+            return BTreeSet::new();
+        }
+        let unproven = answering.iter().filter(|slot| !memory.can_forward.contains(*slot));
+        let asked = unproven.map(|slot| async move { (slot.clone(), self.ask(Query::Forwarding, slot, fleet).await) });
+        let mut failed = BTreeSet::new();
+        for (slot, answer) in futures::future::join_all(asked).await {
+            match answer {
+                Ok(_) => memory.can_forward.insert(slot),
+                Err(_) => failed.insert(slot),
+            };
+        }
+        failed
     }
 
     pub(super) async fn ask(&self, query: Query, slot: &str, fleet: &Arc<Fleet>) -> Result<String, String> {

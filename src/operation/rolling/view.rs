@@ -254,6 +254,7 @@ fn machine(
     Some(Machine {
         kubelet,
         upgrade_begun: node.is_some_and(|node| node.upgrade_begun),
+        cannot_forward: seen.cannot_forward.contains(&text),
         api: seen.versions.get(&text).copied().filter(|_| control_plane),
         behind: rollout
             .behind

@@ -79,8 +79,8 @@ impl<'a> Hop<'a> {
     }
 
     /// A node forwards new connections while kubewright restarts its API server. It cannot in a reboot, or in a restart by kubeadm.
-    fn keeps_address(&self) -> bool {
-        self.to.is_some() && self.view.restarts_once
+    fn keeps_address(&self, machine: &Machine) -> bool {
+        self.to.is_some() && self.view.restarts_once && !machine.cannot_forward
     }
 
     fn step(&self, machine: &Machine, work: Work) -> Decision {
@@ -209,7 +209,7 @@ impl<'a> Hop<'a> {
         match target {
             _ if !is_saved => self.step(target, Work::Snapshot),
             _ if leads && let Some(heir) = heir() => self.step(target, Work::MoveLeader { to: heir.slot.clone() }),
-            Machine { address: Address::Published, .. } if !self.keeps_address() && others_serve() => {
+            Machine { address: Address::Published, .. } if !self.keeps_address(target) && others_serve() => {
                 self.step(target, Work::Withdraw)
             }
             Machine { cordon: Cordon::No, .. } if !patch => self.step(target, Work::Cordon),
