@@ -54,7 +54,7 @@ pub(super) fn may_restart(view: &View, members: &[Member], target: &Machine) -> 
         let is_counted = member_of(members, target).is_some_and(|member| member.healthy == Some(true));
         let during = Quorum::of(members).less(usize::from(is_counted));
         // One or two members have no quorum without each of them, so a short outage cannot be avoided.
-        (during.voters > 2 && !during.is_kept()).then(|| no_quorum(target, during, "restarts"))
+        (during.voters > 2 && !during.is_kept()).then(|| no_quorum(target, during, "restarts; without it"))
     })
 }
 

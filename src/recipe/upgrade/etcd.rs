@@ -57,7 +57,7 @@ mod tests {
 
     const MANIFEST: &str = "spec:\n  containers:\n  - command:\n    - etcd\n    image: registry.k8s.io/etcd:TAG\n    imagePullPolicy: IfNotPresent\n";
 
-    const SWAP: &str = "begin_swaps() { :; }; answers() { :; }; resume_api_server() { :; }; wait_for_api_server() { echo api; }\n\
+    const SWAP: &str = "wait_for_quorum() { :; }; begin_swaps() { :; }; answers() { :; }; resume_api_server() { :; }; wait_for_api_server() { echo api; }\n\
                         reconnect_kube_proxy() { :; }; swap_static_pod() { echo swap; cp \"$2\" \"$manifest\"; }\n";
 
     /// What becomes of a machine whose etcd is of this tag and whose containerd has these images: whether it went well, the tag in the manifest,
