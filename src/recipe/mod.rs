@@ -35,6 +35,8 @@ mod peers;
 mod prepare;
 mod registries;
 mod render;
+#[cfg(test)]
+mod restart_tests;
 pub(crate) mod runtime;
 mod scaling;
 #[cfg(test)]

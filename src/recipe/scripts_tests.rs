@@ -218,52 +218,6 @@ fn a_mirror_with_the_path_of_a_project_is_asked_at_that_path() {
     }
 }
 
-/// A restart with new settings of etcd closes the port twice.
-#[test]
-fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens() {
-    // Each rule is a file. After each change, this logs what happens to a new connection.
-    let iptables = r#"
-        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *ACCEPT) rule=accept ;; *DROP) rule=drop ;; *) rule=reject ;; esac
-        case "$*" in *' -I '*) touch $rule ;; *) rm $rule || exit 1 ;; esac
-        if [ -e dnat ] && [ -e masquerade ] && [ -e accept ]; then echo forwarded
-        elif [ -e dnat ]; then echo lost
-        elif [ -e reject ]; then echo refused
-        elif [ -e drop ]; then echo delayed
-        else echo served
-        fi >>clients"#;
-    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("sleep", "")];
-    let two = "other True 10.0.0.2\nown True 10.0.0.1";
-    for (forwards_clients, planes, round) in
-        [(true, two, "served forwarded served"), (false, two, "refused served"), (true, "own True 10.0.0.1", "delayed served")]
-    {
-        let library = body("restart", json!({"forwards_clients": forwards_clients})).unwrap().replace("/run/", "./");
-        let script = format!(
-            "{library}planes='{planes}'; serves() {{ :; }}\n\
-             for round in 1 2; do close_api_port; close_api_port; open_api_port; uniq clients | xargs; rm clients; done"
-        );
-        assert_eq!(run(&programs, 1, &script), (true, format!("{round}\n{round}\n")));
-    }
-}
-
-#[test]
-fn clients_are_forwarded_only_to_a_node_that_still_serves_once_this_port_is_closed() {
-    let iptables = r#"for last; do :; done
-        case "$*" in *'-I PREROUTING'*"! -s $last "*) touch "to-$last" ;; *'-D PREROUTING'*) rm "to-$last" ;; *'-I INPUT'*) touch closed ;; esac"#;
-    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", "")];
-    let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
-    for (b, c, target) in
-        [("true", "true", "b"), ("false", "true", "c"), ("[ ! -e closed ]", "true", "c"), ("[ ! -e closed ]", "false", "*")]
-    {
-        let script = format!(
-            "{library}ME=a planes='a True a\nb True b\nc True c'; sleep() {{ :; }}; within() {{ shift; \"$@\"; }}\n\
-             serves() {{ case $1 in *//b:*) {b} ;; *) {c} ;; esac; }}\nclose_api_port; echo to-*"
-        );
-        let (passed, output) = run(&programs, 1, &script);
-        assert!(passed && output.lines().last() == Some(&format!("to-{target}")), "{b} {c}: {output}");
-        assert_eq!(output.contains("some requests may fail"), target == "*", "{output}");
-    }
-}
-
 #[test]
 fn admission_is_unknown_if_daemon_sets_cannot_be_listed() {
     let script = super::template::render("queries/refusals.sh.j2", json!({})).unwrap() + "main";

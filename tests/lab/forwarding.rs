@@ -3,7 +3,7 @@
 use crate::lab::hosts::done;
 use crate::lab::minors::{Restored, assert_runs, publish};
 use crate::lab::probe::{assert_none_failed, now};
-use crate::lab::upgrade::UPGRADE;
+use crate::lab::upgrade::{LIMIT, UPGRADE};
 use crate::lab::upgrade_speed::{HOP, create_balanced, start_workload};
 use crate::support::cluster::Cluster;
 use crate::support::lab::{Lab, until};
@@ -54,6 +54,44 @@ pub fn ends(lab: &Lab) {
     assert_none_failed(&[&service], begun, now());
     assert_eq!(String::from_iter(machines(lab).iter().map(list_port_rules)), "");
     drop((api, service));
+    assert_runs(&cluster, HOP.1);
+    done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
+}
+
+/// The faults come before or during the upgrade of the first control-plane node.
+pub fn meets_firewalls_and_a_dead_peer(lab: &Lab) {
+    let _restored = Restored(lab);
+    let cluster = create_balanced(lab);
+    publish(&cluster, HOP.1);
+    let (planes, upgrade) = (&machines(lab)[..3], ["upgrade", "--to", HOP.1, "--yes"]);
+    let withdraws = || cluster.ok(&["upgrade", "--to", HOP.1, "-o", "json"]).out.contains("\"withdraw\"");
+    planes[0].sh("nft 'add table inet own; add chain inet own forward { type filter hook forward priority 0; policy drop; }'");
+    assert!(withdraws());
+    planes[0]
+        .sh("nft 'add rule inet own forward ct status dnat accept; add rule inet own forward ip saddr 10.244.0.0/16 accept'");
+    assert!(!withdraws());
+
+    let plane = kill_during(&cluster, planes, "etcd-patch");
+    plane.sh("eval \"$(grep PREROUTING /run/kubewright-forward)\"");
+    until("the rule that a reload has removed", LIMIT, || list_port_rules(plane).contains("-j DNAT"));
+
+    let (mut running, mut chosen) = (cluster.start(&upgrade), None);
+    until("a node's upgrade", UPGRADE, || {
+        assert!(running.try_wait().unwrap().is_none(), "{}", cluster.said());
+        chosen = planes.iter().position(|plane| cluster.said().contains(&format!("{} step static-pods", plane.slot)));
+        chosen.is_some()
+    });
+    let (plane, peer) = (&planes[chosen.unwrap()], &planes[(chosen.unwrap() + 1) % 3]);
+    let etcd = plane.sh("pgrep -x etcd");
+    lab.ask(&["kill", &peer.instance]);
+    assert!(!running.wait().unwrap().success());
+    assert!(cluster.said().contains("etcd would lose its quorum"), "{}", cluster.said());
+    assert_eq!(plane.sh("pgrep -x etcd"), etcd);
+
+    lab.ask(&["boot", &peer.instance]);
+    until("Ready nodes", LIMIT, || cluster.try_kubectl(&["wait", "nodes", "--all", "--for=condition=Ready"]).code == Some(0));
+    done(&cluster, &upgrade[..3], &[]);
+    assert_eq!(String::from_iter(machines(lab).iter().map(list_port_rules)), "");
     assert_runs(&cluster, HOP.1);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
 }

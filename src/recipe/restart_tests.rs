@@ -1,0 +1,102 @@
+//! What protects clients and etcd's quorum while a control-plane node restarts, in a shell with stand-ins for programs.
+
+use serde_json::json;
+
+use super::scripts_tests::run;
+use super::steps::body;
+
+/// A restart with new settings of etcd closes the port twice.
+#[test]
+fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens() {
+    // Each rule is a file. After each change, this logs what happens to a new connection.
+    let iptables = r#"
+        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *ACCEPT) rule=accept ;; *DROP) rule=drop ;; *) rule=reject ;; esac
+        case "$*" in *' -I '*) touch $rule ;; *) rm $rule || exit 1 ;; esac
+        if [ -e dnat ] && [ -e masquerade ] && [ -e accept ]; then echo forwarded
+        elif [ -e dnat ]; then echo lost
+        elif [ -e reject ]; then echo refused
+        elif [ -e drop ]; then echo delayed
+        else echo served
+        fi >>clients"#;
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("timeout", ""), ("nft", ""), ("sleep", "")];
+    let two = "other True 10.0.0.2\nown True 10.0.0.1";
+    for (forwards_clients, planes, round) in
+        [(true, two, "served forwarded served"), (false, two, "refused served"), (true, "own True 10.0.0.1", "delayed served")]
+    {
+        let library = body("restart", json!({"forwards_clients": forwards_clients})).unwrap().replace("/run/", "./");
+        let script = format!(
+            "{library}planes='{planes}'; serves() {{ :; }}\n\
+             for round in 1 2; do close_api_port; close_api_port; open_api_port; uniq clients | xargs; rm clients; done"
+        );
+        assert_eq!(run(&programs, 1, &script), (true, format!("{round}\n{round}\n")));
+    }
+}
+
+#[test]
+fn clients_are_forwarded_only_to_a_node_that_still_serves_once_this_port_is_closed() {
+    let iptables = r#"for last; do :; done
+        case "$*" in *'-I PREROUTING'*"! -s $last "*) touch "to-$last" ;; *'-D PREROUTING'*) rm "to-$last" ;; *'-I INPUT'*) touch closed ;; esac"#;
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("timeout", ""), ("nft", "")];
+    let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
+    for (b, c, target) in
+        [("true", "true", "b"), ("false", "true", "c"), ("[ ! -e closed ]", "true", "c"), ("[ ! -e closed ]", "false", "*")]
+    {
+        let script = format!(
+            "{library}ME=a planes='a True a\nb True b\nc True c'; sleep() {{ :; }}; within() {{ shift; \"$@\"; }}\n\
+             serves() {{ case $1 in *//b:*) {b} ;; *) {c} ;; esac; }}\nclose_api_port; echo to-*"
+        );
+        let (passed, output) = run(&programs, 1, &script);
+        assert!(passed && output.lines().last() == Some(&format!("to-{target}")), "{b} {c}: {output}");
+        assert_eq!(output.contains("some requests may fail"), target == "*", "{output}");
+    }
+}
+
+#[test]
+fn rules_that_a_firewall_reload_removes_come_back_until_the_port_is_opened() {
+    let iptables = r#"for word; do case $word in -[CID]) verb=$word ;; INPUT | FORWARD | P*ROUTING) rule=rule-$word ;; esac; done
+        case $verb in -C) test -e $rule ;; -I) touch $rule ;; -D) rm $rule ;; esac"#;
+    let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
+    let script = format!(
+        "{library}ME=a planes='a True a\nb True b'; serves() {{ :; }}; is_whole() {{ set -- rule-*; [ $# = 4 ]; }}\n\
+         close_api_port; rm rule-*; within 60 is_whole; open_api_port; wait; echo rule-*"
+    );
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("nft", "")];
+    assert_eq!(run(&programs, 1, &script), (true, "rule-*\n".into()));
+}
+
+#[test]
+fn only_a_native_forward_chain_that_drops_by_default_prevents_forwarding() {
+    let script = body("forward-filter", json!({})).unwrap() + "drops_forwarded_clients";
+    for (table, policy, rules, drops) in [
+        ("inet own", "drop", "ct state established accept", true),
+        ("ip own", "accept", "counter packets 0 bytes 0 drop", true),
+        ("inet firewalld", "accept", "ct status dnat accept\n\t\treject with icmpx admin-prohibited", false),
+        ("ip kube-proxy", "accept", "ct state invalid drop", false),
+        ("ip filter", "drop", "", false),
+        ("ip6 own", "drop", "", false),
+    ] {
+        let hook = format!("type filter hook forward priority filter; policy {policy};");
+        let nft = format!("echo 'table {table} {{\n\tchain FORWARD {{\n\t\t{hook}\n\t\t{rules}\n\t}}\n}}'");
+        assert_eq!(run(&[("nft", &nft)], 1, &script), (drops, String::new()), "{table}");
+    }
+}
+
+#[test]
+fn a_member_is_stopped_only_if_the_others_keep_the_quorum() {
+    let library = body("etcdctl", json!({})).unwrap().replace("/etc/kubernetes/manifests/", "./");
+    // The first member is this machine's.
+    for (members, passes) in
+        [("+", true), ("++", true), ("+++", true), ("++-", false), ("-++", true), ("++++-", true), ("+++--", false)]
+    {
+        let describe =
+            |(number, sign)| format!("https://10.0.0.{number}:2379 is {}healthy: why\n", if sign == '+' { "" } else { "un" });
+        let health = String::from_iter(members.chars().enumerate().map(describe));
+        let script = format!(
+            "{library}touch etcd.yaml; within() {{ shift; \"$@\"; }}\n\
+             here() {{ case $* in *--cluster) echo '{health}' ;; *) {} ;; esac; }}\nwait_for_quorum",
+            members.starts_with('+')
+        );
+        let (passed, output) = run(&[], 1, &script);
+        assert_eq!((passed, output.contains(&format!("10.0.0.{}", members.len() - 1))), (passes, !passes), "{members}: {output}");
+    }
+}
