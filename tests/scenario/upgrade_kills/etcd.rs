@@ -89,7 +89,7 @@ async fn an_upgrade_that_dies_around_a_patch_is_finished_by_the_next_run() {
                 ran = world.run(&args) => panic!("{what}: it ended by itself\n{ran}"),
                 () = world.nodes.hung.notified() => {}
             }
-            if done && let Some((NodeTask::PatchEtcd | NodeTask::UpgradeFirst, slot)) = world.nodes.inner.tasks().pop() {
+            if let Some((NodeTask::PatchEtcd | NodeTask::UpgradeFirst, slot, _)) = world.nodes.victim.lock().unwrap().take() {
                 assert!(world.state().nodes[&slot].upgrade_begun, "{what}: the store does not know of the step");
             }
             let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
