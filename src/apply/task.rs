@@ -17,7 +17,7 @@ use crate::desired::customization::{cilium_values, customized};
 use crate::desired::settings::{registries, told};
 use crate::recipe::Fleet;
 use crate::recipe::bootstrap_revision;
-use crate::recorded::{NodePhase, OnFailure, State, TaskTarget, judge_failure};
+use crate::recorded::{OnFailure, State, TaskTarget, judge_failure};
 use crate::task::NodeTask;
 
 pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone: Option<String>) -> Result<Performed, Failure> {
@@ -35,15 +35,9 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     let fleet = Arc::new(fleet(shared, task, slot, gone.clone()).await?);
     let target = Arc::new(describe_target(&fleet, task, slot, gone, &world.uid));
     let writes = world.record.state().list_writes_before(task, &target);
-    let has_joined = world.record.state().nodes.get(slot).is_some_and(|node| node.phase == NodePhase::Joined);
-    let must_flush = has_joined && !writes.is_empty();
     for write in writes {
         let target = Arc::clone(&target);
         record(world, move |state| state.record_begin(write, &target)).await?;
-    }
-    // A step outlives a killed run. On a machine that has joined, only these writes tell the next run of that step.
-    if must_flush {
-        world.record.flush().await.map_err(Failure::Record)?;
     }
     let (error, is_down) = match run_watched(shared, task, slot, fleet).await? {
         TaskEnd::Untouched => return Ok(Performed::Untouched),

@@ -60,9 +60,9 @@ struct Saving {
     begun: Option<Timestamp>,
 }
 
-/// What must be known before it is done: calls without an answer, machines that are about to leave or to be cordoned, addresses that are
+/// What must be known before it is done: calls without an answer, machines that are about to leave, to be cordoned or upgraded, addresses that are
 /// taken out of the records of the API, add-ons that are begun, proofs of leftovers, and the association of a hosted zone, which carries no mark of whose it is.
-fn announced(state: &State) -> [usize; 7] {
+fn announced(state: &State) -> [usize; 8] {
     let nodes = |which: fn(&Node) -> bool| state.nodes.values().filter(|node| which(node)).count();
     [
         state.intents.len(),
@@ -70,6 +70,7 @@ fn announced(state: &State) -> [usize; 7] {
         state.addons.values().filter(|digest| **digest == AppliedDigest::Begun).count(),
         nodes(|node| node.phase == NodePhase::Leaving),
         nodes(|node| node.cordoned),
+        nodes(|node| node.upgrade_begun),
         nodes(|node| node.withdrawn.is_some()),
         usize::from(state.resources.contains_key(&ResourceId::ZoneAssociation)),
     ]
