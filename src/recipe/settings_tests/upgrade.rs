@@ -12,7 +12,7 @@ require_image() { :; }
 has_mirror_pod() { :; }
 sync() { :; }
 last_lines() { [ "$1" != etcd ] || echo ruined >"$ROOT/etcd/member/db"; echo 'Error: bad'; }
-here() { ! grep -q ruined "$ROOT/etcd/member/db"; }
+here() { ! grep -q ruined "$ROOT/etcd/member/db" && echo 'https://10.0.0.1:2379 is healthy: successfully committed proposal'; }
 "#;
 
 fn with_versions(etcd: &str) -> Plane {
