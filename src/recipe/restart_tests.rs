@@ -65,13 +65,21 @@ fn rules_that_a_firewall_reload_removes_come_back_until_the_port_is_opened() {
 }
 
 #[test]
-fn only_a_native_forward_chain_that_drops_by_default_prevents_forwarding() {
-    let script = body("forward-filter", json!({})).unwrap() + "drops_forwarded_clients";
+fn only_a_native_forward_chain_that_can_drop_clients_prevents_forwarding() {
+    let script = body("forward-filter", json!({})).unwrap() + "may_drop_forwarded_clients";
     for (table, policy, rules, drops) in [
         ("inet own", "drop", "ct state established accept", true),
         ("ip own", "accept", "counter packets 0 bytes 0 drop", true),
         ("inet firewalld", "accept", "ct status dnat accept\n\t\treject with icmpx admin-prohibited", false),
-        ("ip kube-proxy", "accept", "ct state invalid drop", false),
+        ("inet own", "accept", "tcp dport 6443 drop", true),
+        ("inet own", "accept", "jump other", true),
+        ("inet own", "accept", "tcp dport vmap @ports", true),
+        ("inet own", "accept", "tcp dport 6443 drop\n\t\tct status dnat accept", true),
+        ("inet own", "drop", "ct status dnat tcp dport 80 accept", true),
+        ("inet own", "drop", "tcp dport 6443 return\n\t\tct status dnat accept", true),
+        ("inet own", "drop", "ct status dnat counter packets 0 bytes 0 accept comment \"do not drop this\"", false),
+        ("inet own", "accept", "ct state invalid drop", false),
+        ("ip kube-proxy", "accept", "ct state new jump service-endpoints-check", false),
         ("ip filter", "drop", "", false),
         ("ip6 own", "drop", "", false),
     ] {
