@@ -126,6 +126,13 @@ pub fn stated(output: &[u8], secrets: &[Secret]) -> Option<String> {
     })
 }
 
+/// kubectl quotes all checks of `/readyz` in one line, which is too long to be shown as far as the failed ones.
+pub fn list_failed_checks(output: &[u8]) -> Option<String> {
+    let line = crate::clean::last_whole_line(output, &[])?;
+    let names = Vec::from_iter(line.split("[-]").skip(1).filter_map(|check| Some(check.split_once(" failed")?.0)));
+    (!names.is_empty()).then(|| crate::clean::line(&format!("these checks of /readyz fail: {}", names.join(", "))))
+}
+
 /// Why a command failed: what its output proves, or else its own error, with what the machine's logs prove.
 pub fn of(output: &[String], log: &[String]) -> Option<String> {
     // In a log these words prove nothing: they stay there after the alarm.
@@ -217,6 +224,17 @@ fn unreachable_endpoint(text: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failed_checks_are_named_however_many_have_passed() {
+        let passed = r"[+]poststarthook/generic-apiserver-start-informers ok\n".repeat(30);
+        let failed = r"[-]etcd failed: reason withheld\n[-]poststarthook/rbac/bootstrap-roles failed: reason withheld\n";
+        let error =
+            format!("Error from server (InternalError): an error on the server (\"{passed}{failed}readyz check failed\")");
+        let named = list_failed_checks(error.as_bytes());
+        assert_eq!(named.as_deref(), Some("these checks of /readyz fail: etcd, poststarthook/rbac/bootstrap-roles"));
+        assert_eq!(list_failed_checks(b"connection refused"), None);
+    }
 
     #[test]
     fn a_timeout_without_an_address_is_not_blamed_on_the_network() {

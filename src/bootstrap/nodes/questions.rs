@@ -66,8 +66,8 @@ impl SshNodes {
         if output.status == Some(0) {
             return Ok(text);
         }
-        let said = cause::stated(&output.stderr, &[]).or_else(|| clean::last_lines(&output.stderr, 1, &[]).pop());
-        let said = said.unwrap_or_else(|| "no answer".into());
+        let said = cause::stated(&output.stderr, &[]).or_else(|| cause::list_failed_checks(&output.stderr));
+        let said = said.or_else(|| clean::last_lines(&output.stderr, 1, &[]).pop()).unwrap_or_else(|| "no answer".into());
         Err(Failure { exit: output.status, ..Failure::at("ask", said) })
     }
 }
