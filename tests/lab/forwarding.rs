@@ -90,7 +90,12 @@ pub fn meets_firewalls_and_a_dead_peer(lab: &Lab) {
 
     lab.ask(&["boot", &peer.instance]);
     until("Ready nodes", LIMIT, || cluster.try_kubectl(&["wait", "nodes", "--all", "--for=condition=Ready"]).code == Some(0));
-    done(&cluster, &upgrade[..3], &[]);
+    // A Node is Ready before its API server is. Only the peer may block the upgrade meanwhile.
+    until("an upgrade that is not blocked", LIMIT, || {
+        let ran = cluster.run_within(&upgrade, UPGRADE);
+        assert!(ran.code == Some(0) || ran.err.starts_with("Blocked") && ran.err.contains(&peer.slot), "{}", ran.err);
+        ran.code == Some(0)
+    });
     assert_eq!(String::from_iter(machines(lab).iter().map(list_port_rules)), "");
     assert_runs(&cluster, HOP.1);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
