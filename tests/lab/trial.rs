@@ -52,7 +52,12 @@ pub fn is_aborted_and_finished(lab: &Lab) {
     cluster.kubectl(&["create", "secret", "generic", "written", "--from-literal=in=trial"]);
     cluster.kubectl(&["create", "deployment", "written", "--image=lab.local/toolbox:1", "--replicas=0"]);
     cluster.kubectl(&["create", "role", "written", "--verb=get", "--resource=pods"]);
-    let list_objects = || cluster.kubectl(&["get", "secret,deployment,role", "written", "-o", "yaml"]);
+    // An API server before 1.34 prints a pod template's missing timestamp as null.
+    let list_objects = || {
+        cluster
+            .kubectl(&["get", "secret,deployment,role", "written", "-o", "yaml"])
+            .replace("        creationTimestamp: null\n", "")
+    };
 
     aws(lab, &["ec2", "terminate-instances", "--instance-ids", &list_planes(lab)[1].instance]);
     done(&cluster, &["update"], &[]);
