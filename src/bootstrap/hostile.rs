@@ -102,21 +102,25 @@ fn strings(value: &Value, path: &str, found: &mut Vec<String>) {
     }
 }
 
-/// All specs with one hostile string each; strings that the type itself checks (versions, CIDRs, enums) drop out.
+/// All specs with one hostile string each, or eight in the small sample. Strings that the type checks (versions, CIDRs, enums) drop out.
 fn hostile_clusters() -> Vec<(String, Cluster)> {
     let mut paths = Vec::new();
     strings(&cluster(), "", &mut paths);
     let mut all = Vec::new();
-    for path in paths {
-        for text in texts() {
+    for text in texts() {
+        let edit = |paths: &[&String]| {
             let mut changed = cluster();
-            *changed.pointer_mut(&path).unwrap() = json!(text);
-            if let Ok(cluster) = serde_json::from_value::<Cluster>(changed) {
-                all.push((format!("{path} = {text:?}"), cluster));
+            for path in paths {
+                *changed.pointer_mut(path).unwrap() = json!(text);
             }
+            serde_json::from_value::<Cluster>(changed)
+        };
+        let unchecked = Vec::from_iter(paths.iter().filter(|path| edit(&[*path]).is_ok()));
+        assert!(unchecked.len() > 10, "{unchecked:?}");
+        for batch in unchecked.chunks(if size::is_sampled() { 8 } else { 1 }) {
+            all.push((format!("{batch:?} = {text:?}"), edit(batch).unwrap()));
         }
     }
-    assert!(all.len() > 10 * texts().len(), "{}", all.len());
     all
 }
 
@@ -284,7 +288,7 @@ fn every_string_of_a_spec_and_a_machine_goes_through_yaml_and_shell() {
     for (what, cluster) in hostile_clusters() {
         for group in &cluster.groups {
             // Only these strings reach the scripts of the other runtimes.
-            let is_theirs = what.starts_with("/runtime_sources") || what.starts_with("/releases");
+            let is_theirs = what.contains("/runtime_sources") || what.contains("/releases");
             let runtimes = if is_theirs { &Runtime::ALL[..] } else { &[Runtime::Containerd] };
             for runtime in runtimes {
                 let mut group = group.clone();

@@ -10,6 +10,7 @@ use kubewright::task::NodeTask;
 use super::desk::Desk;
 use crate::support::beside::scaled;
 use crate::support::racks::rack;
+use crate::support::sweep::sample;
 use crate::support::world::*;
 
 /// Another version, another type of workers, and a flag.
@@ -63,7 +64,8 @@ async fn the_same_line_continues_a_saved_plan_after_each_failed_call_and_task() 
         let (calls, tasks) =
             (changes(&whole.cloud.log()).len(), whole.nodes.inner.tasks().split_off(start.nodes.inner.tasks().len()));
         let (words, mut failures) = (Vec::from_iter(line.split(' ')), 0);
-        for point in 0..calls + tasks.len() {
+        let points = Vec::from_iter(sample(0..calls + tasks.len()));
+        for &point in &points {
             let (world, mut count) = (start.duplicate().await, 0);
             match point.checked_sub(calls) {
                 Some(number) => world.nodes.inner.fail_at(tasks[number].0, &tasks[number].1, "step", "it fails"),
@@ -79,7 +81,7 @@ async fn the_same_line_continues_a_saved_plan_after_each_failed_call_and_task() 
             let rest = world.run_alone(&["update", "-f", words[2], "--detailed-exitcode"]).await;
             assert_eq!((second.code, rest.code), (0, 0), "{first}\n{second}\n{rest}");
         }
-        assert!(failures > (calls + tasks.len()) / 2, "{failures}");
+        assert!(failures > points.len() / 2, "{failures}");
     }
 }
 

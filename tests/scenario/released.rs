@@ -14,6 +14,7 @@ use kubewright::plan::document::Document;
 use kubewright::recorded::{Node, State};
 use serde_json::Value;
 
+use crate::support::size::is_sampled;
 use crate::support::sweep::sample;
 use crate::support::world::*;
 pub use fixtures::released;
@@ -319,15 +320,16 @@ async fn the_spec_of_a_released_cluster_is_not_a_new_revision() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_read_that_is_optional_makes_the_answer_poorer_and_no_command_fail() {
-    for (call, missing) in sample(OPTIONAL) {
-        let name = call.name();
-        let (refused, said) = all_commands("", {
-            let name = name.clone();
-            move |action| action == name
-        })
-        .await;
-        assert!(refused.contains(&name), "{name}: no command asks for it");
-        assert!(said.contains(&name) && said.contains(missing), "{name}: nobody is told that {missing}");
+    let reads = Vec::from_iter(sample(OPTIONAL));
+    // A pass runs every command on every released cluster, so the sample's reads are refused in one pass.
+    for batch in reads.chunks(if is_sampled() { reads.len() } else { 1 }) {
+        let names = BTreeSet::from_iter(batch.iter().map(|(call, _)| call.name()));
+        let (refused, said) = all_commands("", move |action| names.contains(action)).await;
+        for (call, missing) in batch {
+            let name = call.name();
+            assert!(refused.contains(&name), "{name}: no command asks for it");
+            assert!(said.contains(&name) && said.contains(missing), "{name}: nobody is told that {missing}");
+        }
     }
 }
 
