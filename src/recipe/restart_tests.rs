@@ -10,7 +10,7 @@ use super::steps::body;
 fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens() {
     // Each rule is a file. After each change, this logs what happens to a new connection.
     let iptables = r#"
-        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *ACCEPT) rule=accept ;; *DROP) rule=drop ;; *) rule=reject ;; esac
+        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *ACCEPT) rule=accept ;; *ASSURED) exit ;; *DROP) rule=drop ;; *) rule=reject ;; esac
         case "$*" in *' -I '*) touch $rule ;; *) rm $rule || exit 1 ;; esac
         if [ -e dnat ] && [ -e masquerade ] && [ -e accept ]; then echo forwarded
         elif [ -e dnat ]; then echo lost
@@ -18,7 +18,7 @@ fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens(
         elif [ -e drop ]; then echo delayed
         else echo served
         fi >>clients"#;
-    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("timeout", ""), ("nft", ""), ("sleep", "")];
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("timeout", ""), ("sleep", "")];
     let two = "other True 10.0.0.2\nown True 10.0.0.1";
     for (forwards_clients, planes, round) in
         [(true, two, "served forwarded served"), (false, two, "refused served"), (true, "own True 10.0.0.1", "delayed served")]
@@ -36,7 +36,7 @@ fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens(
 fn clients_are_forwarded_only_to_a_node_that_still_serves_once_this_port_is_closed() {
     let iptables = r#"for last; do :; done
         case "$*" in *'-I PREROUTING'*"! -s $last "*) touch "to-$last" ;; *'-D PREROUTING'*) rm "to-$last" ;; *'-I INPUT'*) touch closed ;; esac"#;
-    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("timeout", ""), ("nft", "")];
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("timeout", "")];
     let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
     for (b, c, target) in
         [("true", "true", "b"), ("false", "true", "c"), ("[ ! -e closed ]", "true", "c"), ("[ ! -e closed ]", "false", "*")]
@@ -60,12 +60,30 @@ fn rules_that_a_firewall_reload_removes_come_back_until_the_port_is_opened() {
         "{library}ME=a planes='a True a\nb True b'; serves() {{ :; }}; is_whole() {{ set -- rule-*; [ $# = 4 ]; }}\n\
          close_api_port; rm rule-*; within 60 is_whole; open_api_port; wait; echo rule-*"
     );
-    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", ""), ("nft", "")];
+    let programs = [("iptables", iptables), ("systemd-run", ""), ("systemctl", "")];
     assert_eq!(run(&programs, 1, &script), (true, "rule-*\n".into()));
 }
 
+/// `forwarded_clients_meet_real_firewalls` does the same with real packets.
 #[test]
-fn only_a_native_forward_chain_that_can_drop_clients_prevents_forwarding() {
+fn forwarding_ends_early_only_if_clients_try_and_none_connects() {
+    let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
+    let script = format!(
+        "{library}ME=a planes='a True a\nb True b'; serves() {{ :; }}; sleep() {{ :; }}; close_api_port; wait; open_api_port"
+    );
+    for (attempts, connected, ends) in [("9", "0", true), ("9", "3", false), ("1", "0", false), ("9", "error", false)] {
+        let iptables = format!(
+            "case $* in *'L FORWARD') echo {connected} 6443 ASSURED ;; *'L PREROUTING') echo {attempts} DNAT 6443 ;; esac"
+        );
+        let three_times = "echo >>turns; [ $(wc -l <turns) -le 3 ]";
+        let programs = [("iptables", &*iptables), ("systemd-run", ""), ("systemctl", ""), ("sleep", three_times)];
+        let (passed, output) = run(&programs, 1, &script);
+        assert_eq!((passed, output.contains("stopped forwarding")), (true, ends), "{attempts} {connected}: {output}");
+    }
+}
+
+#[test]
+fn only_a_native_chain_that_can_drop_forwarded_clients_withdraws_a_node() {
     let script = body("forward-filter", json!({})).unwrap() + "may_drop_forwarded_clients";
     for (table, policy, rules, drops) in [
         ("inet own", "drop", "ct state established accept", true),

@@ -1,8 +1,9 @@
-//! An upgrade behind a load balancer is interrupted while a control-plane node forwards its clients.
+//! Faults meet a control-plane node that forwards its clients.
 
 use crate::lab::hosts::done;
 use crate::lab::minors::{Restored, assert_runs, publish};
 use crate::lab::probe::{assert_none_failed, now};
+use crate::lab::rack::rack;
 use crate::lab::upgrade::{LIMIT, UPGRADE};
 use crate::lab::upgrade_speed::{HOP, create_balanced, start_workload};
 use crate::support::cluster::Cluster;
@@ -99,4 +100,29 @@ pub fn meets_firewalls_and_a_dead_peer(lab: &Lab) {
     assert_eq!(String::from_iter(machines(lab).iter().map(list_port_rules)), "");
     assert_runs(&cluster, HOP.1);
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]);
+}
+
+/// Needs no Kubernetes: the node, its client and its peer are network namespaces of one host.
+pub fn meets_real_firewalls(lab: &Lab) {
+    let mut cluster = Cluster::new(lab, "home", false);
+    let [host] = rack(&mut cluster, ["pi-1"]);
+    let source = [
+        include_str!("../../templates/lib/wait.sh.j2"),
+        include_str!("../../templates/lib/api-port.sh.j2"),
+        include_str!("forwarding.sh"),
+    ];
+    // Without its tags, the template is that of a cluster that forwards.
+    let script = String::from_iter(source.concat().split_inclusive('\n').filter(|line| !line.starts_with("{%")));
+    std::fs::write(host.file("/tmp/script"), script).unwrap();
+    for (chain, outcome) in [
+        ("forward priority 0; ip saddr 203.0.113.7 drop; jump harmless; ct state vmap { invalid : drop }", "forwarded\n"),
+        ("forward priority 0; policy drop; ct state established accept; tcp dport 6443 accept", "forwarded\n"),
+        ("forward priority 0; policy drop", "refused\nwarned\n"),
+        ("forward priority 9; tcp sport 6443 drop", "refused\nwarned\n"),
+        ("postrouting priority 0; ct status dnat drop", "refused\nwarned\n"),
+        ("prerouting priority 0; ct direction reply drop", "refused\nwarned\n"),
+    ] {
+        let command = format!("FACTOR=1 chain='type filter hook {chain}' unshare --net --mount sh /tmp/script");
+        assert_eq!(host.sh(&command), outcome, "{chain}");
+    }
 }

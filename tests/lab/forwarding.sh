@@ -1,0 +1,36 @@
+# shellcheck shell=sh disable=SC2034,SC2154
+# Follows lib/api-port in a new network namespace, which is the restarting node. Its client and its peer have namespaces too.
+# Prints what happens to a client under the nftables chain $chain, and then the rules that are left.
+set -eu
+mount -t tmpfs none /run
+echo 1 >/proc/sys/net/ipv4/ip_forward
+for side in 1 2; do
+  ip netns add $side
+  ip link add side$side up type veth peer eth0 netns $side
+  ip address add 10.9.$side.1/24 dev side$side
+  ip -n $side address add 10.9.$side.2/24 dev eth0
+  ip -n $side link set eth0 up
+done
+echo "table inet own { chain harmless { return; }; chain own { $chain; }; }" | nft -f -
+ip netns exec 2 timeout 60 systemd-socket-activate --listen=10.9.2.2:6443 --accept true >/dev/null 2>&1 &
+server=$!
+connect() { ip netns exec "$1" timeout 2 bash -c ": </dev/tcp/$2/6443" 2>/dev/null; }
+ip -n 2 link set lo up
+within 30 connect 2 10.9.2.2
+
+# Timers and API servers belong to the machine's own namespace.
+ln -s /bin/true /run/systemd-run && ln -s /bin/true /run/systemctl
+PATH=/run:$PATH ME=node planes=$(printf '%s\n' 'node True 10.9.2.1' 'peer True 10.9.2.2')
+serves() { :; }
+hand_over() { :; }
+say() { echo warned; }
+
+close_api_port
+for turn in 1 2 3 4 5; do
+  sleep 1
+  connect 1 10.9.1.1 && status=0 || status=$?
+done
+case $status in 0) echo forwarded ;; 1) echo refused ;; *) echo lost ;; esac
+open_api_port
+iptables-save | grep 6443 || true
+kill $server
