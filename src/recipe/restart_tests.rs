@@ -10,7 +10,7 @@ use super::steps::body;
 fn clients_of_a_load_balancer_are_never_refused_while_the_port_closes_and_opens() {
     // Each rule is a file. After each change, this logs what happens to a new connection.
     let iptables = r#"
-        case "$*" in *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *ACCEPT) rule=accept ;; *ASSURED) exit ;; *DROP) rule=drop ;; *) rule=reject ;; esac
+        case "$*" in *' -S '*) exit ;; *DNAT\ --to*) rule=dnat ;; *MASQUERADE*) rule=masquerade ;; *ACCEPT) rule=accept ;; *ASSURED) exit ;; *DROP) rule=drop ;; *) rule=reject ;; esac
         case "$*" in *' -I '*) touch $rule ;; *) rm $rule || exit 1 ;; esac
         if [ -e dnat ] && [ -e masquerade ] && [ -e accept ]; then echo forwarded
         elif [ -e dnat ]; then echo lost
@@ -53,7 +53,7 @@ fn clients_are_forwarded_only_to_a_node_that_still_serves_once_this_port_is_clos
 
 #[test]
 fn rules_that_a_firewall_reload_removes_come_back_until_the_port_is_opened() {
-    let iptables = r#"for word; do case $word in -[CID]) verb=$word ;; INPUT | FORWARD | P*ROUTING) rule=rule-$word ;; esac; done
+    let iptables = r#"for word; do case $word in -[CIDS]) verb=$word ;; INPUT | FORWARD | P*ROUTING) rule=rule-$word ;; esac; done
         case $verb in -C) test -e $rule ;; -I) touch $rule ;; -D) rm $rule ;; esac"#;
     let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
     let script = format!(
@@ -85,22 +85,21 @@ fn forwarding_ends_early_only_if_clients_try_and_none_connects() {
 
 #[test]
 fn restored_rules_are_removed_once_after_a_boot_unless_a_step_has_them() {
-    // As iptables 1.8.9 prints them. The second rule is somebody else's.
-    let rule = |source: &str| {
-        format!(
-            "-A PREROUTING ! -s {source}/32 ! -i lo -p tcp -m tcp --dport 6443 -m addrtype --dst-type LOCAL -j DNAT --to-destination 10.0.0.2"
-        )
-    };
-    let iptables = format!(
-        "case $* in *-S*) echo '{}\n{}' ;; *-D*) echo \"$*\" | grep -oE 'INPUT|FORWARD|P[A-Z]*ROUTING' ;; esac",
-        rule("10.0.0.2"),
-        rule("10.0.0.9")
-    );
+    // Each chain has a restored rule, and an equal rule of the user.
+    let iptables = r#"for chain; do :; done
+        case $* in *-S*) printf -- "-A $chain %s-j ACCEPT\n" '-m comment --comment kubewright-api-port ' '' ;;
+        *-D*kubewright-api-port*) echo "$*" | grep -oE 'INPUT|FORWARD|P[A-Z]*ROUTING' ;; *-D*) echo uncommented ;; esac"#;
     let library = body("restart", json!({"forwards_clients": true})).unwrap().replace("/run/", "./");
     let script = format!("{library}{{ remove_restored_port_rules; remove_restored_port_rules; }} | xargs");
-    for (has_timer, removed) in [(false, "INPUT INPUT PREROUTING POSTROUTING FORWARD FORWARD\n"), (true, "\n")] {
-        let programs = [("iptables", &*iptables), ("systemctl", &has_timer.to_string())];
-        assert_eq!(run(&programs, 1, &script), (true, removed.into()));
+    for (active_timer, removed) in [
+        ("none", "INPUT INPUT PREROUTING POSTROUTING FORWARD\n"),
+        ("api-port", "\n"),
+        ("forward", "\n"),
+        ("door", "INPUT INPUT uncommented uncommented PREROUTING POSTROUTING FORWARD\n"),
+    ] {
+        let systemctl = format!("case $* in *kubewright-{active_timer}.timer*) ;; *) exit 3 ;; esac");
+        let programs = [("iptables", iptables), ("systemctl", &systemctl)];
+        assert_eq!(run(&programs, 1, &script), (true, removed.into()), "{active_timer}");
     }
 }
 

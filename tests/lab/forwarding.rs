@@ -42,7 +42,7 @@ pub fn ends(lab: &Lab) {
     let plane = kill_during(&cluster, planes, "etcd-patch");
     plane.sh("systemctl kill --signal=KILL 'kubewright-etcd-patch*'");
     assert!(list_port_rules(plane).contains("-j DNAT"));
-    plane.sh("systemctl is-active kubewright-forward.timer && systemctl is-active kubewright-door.timer");
+    plane.sh("systemctl is-active kubewright-forward.timer && systemctl is-active kubewright-api-port.timer");
 
     let plane = kill_during(&cluster, planes, "static-pods");
     let cut = now();
@@ -122,7 +122,7 @@ pub fn meets_a_hidden_firewall(lab: &Lab) {
     planes[0].sh("test ! -e /var/lib/kubewright/upgrade");
 
     // As a boot leaves a node whose firewall was saved during its restart.
-    planes[1].sh("iptables -I INPUT ! -i lo -p tcp --syn --dport 6443 -j REJECT --reject-with tcp-reset");
+    planes[1].sh("iptables -I INPUT ! -i lo -p tcp --syn --dport 6443 -m comment --comment kubewright-api-port -j DROP");
     planes[1].sh("rm -f /run/kubewright-port-checked");
     until("the timer to remove the rule", LIMIT, || list_port_rules(&planes[1]).is_empty());
     assert_runs(&cluster, HOP.1);

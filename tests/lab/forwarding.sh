@@ -19,7 +19,8 @@ ip -n 2 link set lo up
 within 30 connect 2 10.9.2.2
 
 # Timers and API servers belong to the machine's own namespace.
-ln -s /bin/true /run/systemd-run && ln -s /bin/true /run/systemctl
+ln -s /bin/true /run/systemd-run
+printf '#!/bin/sh\necho "$*" | grep -qv door\n' >/run/systemctl && chmod +x /run/systemctl
 PATH=/run:$PATH ME=node planes=$(printf '%s\n' 'node True 10.9.2.1' 'peer True 10.9.2.2')
 serves() { :; }
 hand_over() { :; }
@@ -41,6 +42,9 @@ case $status in 0) echo forwarded ;; 1) echo refused ;; *) echo lost ;; esac
 open_api_port
 iptables-save | grep 6443 || true
 printf '%s\n' "$saved_rules" | iptables-restore
+iptables -A INPUT ! -i lo -p tcp --syn --dport 6443 -j DROP
 open_api_port
+# This fails if the user's own rule has been removed.
+iptables -D INPUT ! -i lo -p tcp --syn --dport 6443 -j DROP
 iptables-save | grep 6443 || true
 kill $server
