@@ -308,7 +308,7 @@ async fn a_node_whose_forwarded_clients_are_dropped_is_withdrawn_before_it_resta
         };
         let words = ["upgrade", "--to", to, "--yes"];
         let ((), ran) = tokio::join!(biased; record_verdict, world.run(&words));
-        let ran = ran.expect(0).says(&[&format!("stop using the address of {slot}")]);
+        let ran = ran.expect(0).says(&[&format!("postponed node {slot}"), &format!("stop using the address of {slot}")]);
         let _ = ran.silent_about("stop using the address of control-plane-us-east-1a-1");
         assert_eq!(Vec::from_iter(tasks().iter().map(|asked| asked.succeeded)), [Some(false), Some(true)]);
         assert_upgraded(&world, to, "without forwarding").await;

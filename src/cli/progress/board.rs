@@ -95,7 +95,10 @@ impl Board {
                     other => other.to_string(),
                 };
                 let first = what.lines().next().unwrap_or_default().to_owned();
-                vec![fact(vec![(ink(Ink::Bad, "failed"), 8), (words::subject(action).into(), 36), (first.into(), 0)])]
+                // The upgrade withdraws such a node, and repeats the step.
+                let is_postponed = matches!(failure, Failure::Node(error) if error.cannot_forward());
+                let verdict = if is_postponed { ink(Ink::Warn, "postponed") } else { ink(Ink::Bad, "failed") };
+                vec![fact(vec![(verdict, 8), (words::subject(action).into(), 36), (first.into(), 0)])]
             }
             Event::Node { slot, event } => self.node(slot, event, now),
             Event::Note(text) => vec![fact(vec![(text.into(), 0)])],
