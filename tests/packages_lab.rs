@@ -134,9 +134,8 @@ fn only_the_right_repository(lab: &Lab) {
         machine
             .sh("test -e /etc/kubernetes/manifests/.kubelet-keep && ! grep -s 'left unfinished' /var/lib/kubewright/run/*.err");
     }
-    let registered = "registered, NotReady until you install a pod network (cni = \"none\")";
-    done.says(&[&format!("2 of 2 nodes {registered}")]);
-    cluster.ok(&["validate", &cluster.name]).says(&[&format!("2 nodes {registered}")]);
+    done.says(&["2 of 2 nodes registered. With cni = \"none\""]);
+    cluster.ok(&["validate", &cluster.name]).says(&["2 nodes registered, NotReady until you install a pod network"]);
     assert!(cluster.kubectl_nodes().iter().all(|(_, status)| status == "NotReady"));
     for machine in &machines {
         let versions = machine.sh("dpkg-query -W -f '${Package} ${Version}\\n' kubelet kubeadm kubectl cri-tools kubernetes-cni");

@@ -35,7 +35,7 @@ pub struct Report {
     pub seconds: f64,
     /// Machines that joined, and machines that should.
     pub joined: (usize, usize),
-    /// They are NotReady until the user installs a pod network.
+    /// The user installs the pod network, so it is unknown whether they are Ready.
     pub waits_for_network: bool,
     /// `(phase, seconds)`
     pub phases: Vec<(String, f64)>,

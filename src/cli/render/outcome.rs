@@ -51,7 +51,9 @@ pub fn applied(report: &Report, only_stored: bool, width: usize) -> Page {
     let nodes = count(total, "node");
     let stands = match report.waits_for_network {
         false => format!("{ready} of {nodes} joined."),
-        true => format!("{ready} of {nodes} registered, NotReady until you install a pod network (cni = \"none\")."),
+        true => format!(
+            "{ready} of {nodes} registered. With cni = \"none\", nodes are Ready only if you have installed a pod network."
+        ),
     };
     plan::unreset(&mut page, &report.unreset);
     if report.outcome.is_complete() {
