@@ -134,8 +134,9 @@ fn only_the_right_repository(lab: &Lab) {
         machine
             .sh("test -e /etc/kubernetes/manifests/.kubelet-keep && ! grep -s 'left unfinished' /var/lib/kubewright/run/*.err");
     }
-    done.says(&["2 of 2 nodes registered. With cni = \"none\""]);
-    cluster.ok(&["validate", &cluster.name]).says(&["2 nodes registered, NotReady until you install a pod network"]);
+    done.says(&["2 of 2 nodes registered. With cni = \"none\", nodes are Ready only if you have installed a pod network."]);
+    let registered = "registered, NotReady until you install a pod network (cni = \"none\")";
+    cluster.ok(&["validate", &cluster.name]).says(&[&format!("2 nodes {registered}")]);
     assert!(cluster.kubectl_nodes().iter().all(|(_, status)| status == "NotReady"));
     for machine in &machines {
         let versions = machine.sh("dpkg-query -W -f '${Package} ${Version}\\n' kubelet kubeadm kubectl cri-tools kubernetes-cni");
