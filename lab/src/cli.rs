@@ -176,6 +176,9 @@ enum Command {
     Mirror {
         #[arg(long, value_name = "VERSION")]
         kubernetes: String,
+        /// Leave out the load balancer controller and external-dns, which take many minutes to build
+        #[arg(long)]
+        without_ingress: bool,
     },
     /// Report which of kubewright's pins have a newer release or are about to expire; exit with 1 if any needs a look
     Pins,
@@ -274,7 +277,9 @@ pub fn run() -> Result<ExitCode> {
         Command::Etcd { tag } => kubernetes::print_etcd(&lab, &servers, &tag)?,
         Command::Conformance { kubernetes, kubeadm } => conformance::print(&lab, &servers, &kubernetes, kubeadm)?,
         Command::Karpenter => karpenter::print(&lab, &servers)?,
-        Command::Mirror { kubernetes } => bundle::mirror::publish(&lab, &servers, &kubernetes)?,
+        Command::Mirror { kubernetes, without_ingress } => {
+            bundle::mirror::publish(&lab, &servers, &kubernetes, !without_ingress)?
+        }
         Command::Pins => return Ok(crate::pin_report::print_report()),
         Command::Tables { folder, minor } => tables::run(&lab, &servers, &folder, &minor)?,
         Command::Kill { instance } => status::order(&lab, &instance, "kill", &Value::Null)?,

@@ -54,7 +54,7 @@ pub fn provide_default_minor(lab: &Lab) -> &'static str {
 pub fn first_cluster(lab: &Lab) {
     let _restored = Restored(lab);
     let version = provide_default_minor(lab);
-    let differences = list_differences(lab, version);
+    let differences = list_differences(lab, version, &["--without-ingress"]);
     let mut cluster = Cluster::real(lab, "dev", false);
     grant_permissions(&mut cluster);
     let before = account(lab);
@@ -88,7 +88,7 @@ pub fn first_cluster(lab: &Lab) {
 }
 
 pub fn grown_cluster(lab: &Lab) {
-    let differences = list_differences(lab, &lab.kubernetes());
+    let differences = list_differences(lab, &lab.kubernetes(), &[]);
     let differences: Vec<&str> = differences.iter().flat_map(|setting| ["--set", setting]).collect();
     let mut cluster = Cluster::real(lab, "dev", false);
     grant_permissions(&mut cluster);
@@ -190,8 +190,8 @@ fn read_lab_settings() -> Keys {
 }
 
 /// The values of `--set`. The first time, the mirror's programs are built, which takes many minutes.
-pub fn list_differences(lab: &Lab, version: &str) -> Vec<String> {
-    let mirrors = lab.command(&["mirror", "--kubernetes", version]).stderr(Stdio::inherit()).output().unwrap();
+pub fn list_differences(lab: &Lab, version: &str, mirror_flags: &[&str]) -> Vec<String> {
+    let mirrors = lab.command(&["mirror", "--kubernetes", version]).args(mirror_flags).stderr(Stdio::inherit()).output().unwrap();
     let mut settings = vec![format!("kubernetes={version}")];
     settings.extend(Done::of(mirrors).expect(0).out.lines().map(str::to_owned));
     settings.extend(read_lab_settings().iter().map(|(key, value)| format!("{key}={value}")));

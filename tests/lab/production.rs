@@ -32,7 +32,7 @@ pub fn live(lab: &Lab) {
     let _restored = Restored(lab);
     let version = provide_default_minor(lab);
     let mut cluster = Cluster::real(lab, "prod", true);
-    let mut edits = list_differences(lab, version);
+    let mut edits = list_differences(lab, version, &[]);
     edits.extend(DIFFERENCES.map(String::from));
     let create = type_preparation(&mut cluster, &edits);
     fs::write(cluster.path("prod.toml"), fs::read_to_string(cluster.path("prod.toml")).unwrap() + MIRROR_OF_CRDS + DEVELOPER)

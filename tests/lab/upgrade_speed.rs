@@ -36,7 +36,7 @@ pub fn create_balanced(lab: &Lab) -> Cluster<'_> {
 fn create_with_cilium(lab: &Lab) -> Cluster<'_> {
     provide(lab, HOP.0);
     let cluster = Cluster::real(lab, "minor", false);
-    let mut edits = list_differences(lab, HOP.1);
+    let mut edits = list_differences(lab, HOP.1, &["--without-ingress"]);
     edits.retain(|edit| ["registries", "releases.pod_network", "releases.helm"].iter().any(|key| edit.starts_with(key)));
     edits.extend([format!("kubernetes={}", HOP.0), "network.cni=cilium".into()]);
     let file = cluster.write("spec.toml", &from_apt(lab, &cluster.spec(MINIMAL)));

@@ -16,14 +16,18 @@ use crate::{containerd, debian, digest, packages, run};
 pub const MANIFEST_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
 
 /// Prints, as `KEY=VALUE` for `--set`, what points a spec to the mirrors.
-pub fn publish(lab: &Lab, servers: &Servers, kubernetes: &str) -> Result<()> {
+pub fn publish(lab: &Lab, servers: &Servers, kubernetes: &str, with_ingress: bool) -> Result<()> {
     let key = fs::read_to_string(lab.packages_key()).with_context(|| format!("run `lab up --kubernetes {kubernetes}` first"))?;
     debian::thirteen(lab)?;
     let work = empty(&lab.bundle_of("mirror"))?;
     addons::fill(lab, servers, &work, kubernetes)?;
     cilium::fill(lab, servers, &work)?;
-    addons::fill_ingress(lab, servers, &work)?;
-    for crds in ["load-balancer-crds", "volumesnapshotclasses", "volumesnapshotcontents", "volumesnapshots"] {
+    let mut manifests = vec!["volumesnapshotclasses", "volumesnapshotcontents", "volumesnapshots"];
+    if with_ingress {
+        addons::fill_ingress(lab, servers, &work)?;
+        manifests.push("load-balancer-crds");
+    }
+    for crds in manifests {
         fs::copy(work.join(format!("manifests/{crds}.yaml")), lab.packages().join(format!("{crds}.yaml")))?;
     }
     let mut digests = BTreeMap::new();
