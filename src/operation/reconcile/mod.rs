@@ -181,7 +181,7 @@ async fn add_hops(env: &Env, upgrade: &UpgradeRequest, plan: &mut ReconcilePlan)
         return Err(OperationError::Refused(vec![Diagnostic::new(what).next("remove it from the file")]));
     }
     if plan.update.is_without_keys {
-        plan.notes = plan.hops.iter().flat_map(|to| changes(std::mem::replace(&mut from, *to), *to)).collect();
+        plan.notes = plan.hops.iter().flat_map(|to| changes(std::mem::replace(&mut from, *to), *to, None)).collect();
         return Ok(());
     }
     // An earlier stage may cure what stops the upgrade now, such as a dead machine or a closed firewall.

@@ -21,6 +21,8 @@ pub(super) struct Patch {
     pub tag: Option<String>,
     /// Nobody has that image.
     pub stop: Option<Diagnostic>,
+    /// The version of the oldest member after the patch, if the members report their versions.
+    pub oldest: Option<EtcdVersion>,
 }
 
 /// The patch of each hop; with `force` one that cannot be had is left out.
@@ -38,10 +40,12 @@ pub(super) fn patches(
             let bundle = bundles.get(&to).filter(|_| matches!(cluster.packages, Packages::Bundle(_)));
             short.map_or(Patch { least: Some(bridge.least), ..Patch::default() }, |has| patch(to, &bridge, has, bundle, force))
         });
+        let patch = patch.unwrap_or_default();
+        let oldest = patch.tag.as_deref().and_then(etcd_version).or(members.iter().copied().min());
         // kubeadm takes none back.
         let after = etcd_version(policy(to).etcd);
         members.iter_mut().for_each(|member| *member = after.map_or(*member, |after| after.max(*member)));
-        patch.unwrap_or_default()
+        Patch { oldest, ..patch }
     };
     hops.iter().map(of).collect()
 }
@@ -77,7 +81,7 @@ fn patch(to: KubernetesVersion, bridge: &Bridge, has: EtcdVersion, bundle: Optio
             least: Some(bridge.least),
             tells: Some(format!("etcd: {has} -> {tag} first, one member at a time; without {least} or newer {}", bridge.or)),
             tag: Some(tag.to_owned()),
-            stop: None,
+            ..Patch::default()
         },
     }
 }

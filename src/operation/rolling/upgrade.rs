@@ -163,7 +163,7 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         let blocked = blocked.or(end.stop().cloned()).or(losses.refusal.take());
         let blocked = blocked.or(patch.stop).or_else(|| way.lacks(number, &opened.cluster, request.force));
         let end = blocked.map_or(end, Decision::Blocked);
-        let mut changes: Vec<String> = patch.tells.into_iter().chain(changes(from, to)).collect();
+        let mut changes: Vec<String> = patch.tells.into_iter().chain(changes(from, to, patch.oldest)).collect();
         if matches!(opened.cluster.packages, Packages::Bundle(_)) {
             changes.push("the bundle: sent to every machine before the first one is cordoned".into());
         }

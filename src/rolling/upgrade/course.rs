@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::policy::names::{lost, unknown};
-use crate::cluster::policy::{etcd_version, newest};
+use crate::cluster::policy::{EtcdVersion, etcd_version, newest};
 use crate::cluster::{Cluster, KubernetesVersion, Packages, policy};
 
 /// Why there is no way to a version.
@@ -80,8 +80,8 @@ pub fn course(
     }
 }
 
-/// What a hop changes beside the version, in words.
-pub fn changes(from: KubernetesVersion, to: KubernetesVersion) -> Vec<String> {
+/// What a hop changes beside the version, in words. `running_etcd` is the version of the oldest member.
+pub fn changes(from: KubernetesVersion, to: KubernetesVersion, running_etcd: Option<EtcdVersion>) -> Vec<String> {
     let (old, new) = (policy(from), policy(to));
     let mut lines = vec![];
     let moved = |what: &str, was: &str, is: &str| (was != is).then(|| format!("{what}: {was} -> {is}"));
@@ -89,8 +89,12 @@ pub fn changes(from: KubernetesVersion, to: KubernetesVersion) -> Vec<String> {
         lines.extend(moved("kubeadm configuration", old.kubeadm_api.as_str(), new.kubeadm_api.as_str()));
     }
     // kubeadm takes none back.
-    if etcd_version(new.etcd) > etcd_version(old.etcd) {
-        lines.extend(moved("etcd", old.etcd, new.etcd));
+    if etcd_version(new.etcd) > etcd_version(old.etcd).max(running_etcd) {
+        let was = match running_etcd {
+            Some((major, minor, patch)) if running_etcd != etcd_version(old.etcd) => format!("{major}.{minor}.{patch}"),
+            _ => old.etcd.to_owned(),
+        };
+        lines.extend(moved("etcd", &was, new.etcd));
     }
     lines.extend(moved("CoreDNS", old.coredns, new.coredns));
     lines.extend(moved("sandbox image pause", old.pause, new.pause));

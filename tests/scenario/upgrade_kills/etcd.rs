@@ -140,7 +140,20 @@ async fn a_bundle_without_the_image_stops_the_hop_and_force_goes_on_without_it()
 
     // What it names is enough, and so is another patch that will do.
     bundle(&root.join("new"), to, &["3.6.5-0", "3.5.33-0"]);
-    let _ = world.run(&args).await.expect(0).says(&["etcd: 3.5.24 -> 3.5.33-0 first"]);
+    let _ = world.run(&args).await.expect(0).says(&["etcd: 3.5.24 -> 3.5.33-0 first", "etcd: 3.5.33 -> 3.6.5-0"]);
     let _ = world.run(&[&args[..], &["--yes"]].concat()).await.expect(0);
     assert_eq!(patched(&world.nodes.inner.asked(), least).len(), 3);
+}
+
+#[test]
+fn the_dry_run_starts_from_the_etcd_that_runs() {
+    for (running, line) in [
+        (None, Some("etcd: 3.6.5-0 -> 3.6.6-0")),
+        (Some((3, 6, 4)), Some("etcd: 3.6.4 -> 3.6.6-0")),
+        (Some((3, 6, 6)), None),
+        (Some((3, 6, 13)), None),
+    ] {
+        let lines = kubewright::rolling::upgrade::changes("1.34.0".parse().unwrap(), "1.35.4".parse().unwrap(), running);
+        assert_eq!(lines.iter().map(String::as_str).find(|line| line.starts_with("etcd:")), line, "{running:?}");
+    }
 }
