@@ -47,14 +47,9 @@ pub struct Parsed {
 /// Understands a command line, or answers it at once (help, version, wrong usage) with the exit code.
 pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Result<Parsed, u8> {
     let words: Vec<String> = args.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    let parsed = Cli::command().try_get_matches_from(&args).and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
-    let (cli, matches) = match parsed {
+    let (cli, matches) = match match_arguments(&args, &words) {
         Ok(parsed) => parsed,
-        Err(error) => {
-            // The groups are rendered only for a command line that runs nothing.
-            let error = help::group_commands().try_get_matches_from(args).err().unwrap_or(error);
-            return Err(answer(&error, Ui::new(streams, Manners::default(), outside.clock())));
-        }
+        Err(error) => return Err(answer(&error, Ui::new(streams, Manners::default(), outside.clock()))),
     };
     let colour = match cli.global.color {
         Color::Auto => None,
@@ -74,6 +69,33 @@ pub fn parse(args: Vec<OsString>, streams: Streams, outside: &dyn Outside) -> Re
     Ok(Parsed { cli, ui, command: words.iter().map(word).collect::<Vec<_>>().join(" "), typed })
 }
 
+fn match_arguments(args: &[OsString], words: &[String]) -> Result<(Cli, clap::ArgMatches), clap::Error> {
+    let read = |command: clap::Command| {
+        command.try_get_matches_from(args).and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)))
+    };
+    read(Cli::command()).or_else(|error| {
+        // clap checks the variable even if nothing uses it, and blames the flag.
+        let Ok((cli, matches)) = read(Cli::command().mut_arg("state", |state| state.env(None))) else {
+            // The groups are rendered only for a command line that runs nothing.
+            return Err(help::group_commands().try_get_matches_from(args).err().unwrap_or(error));
+        };
+        if typed(words, "--state").is_some() || is_self_contained(&cli.command) {
+            return Ok((cli, matches));
+        }
+        // An empty variable is refused too: a pipeline that has lost its value must not fall back to a local directory.
+        let why = std::error::Error::source(&error).map_or_else(|| error.kind().to_string(), ToString::to_string);
+        let message = format!(
+            "KUBEWRIGHT_STATE is invalid: {}\nCorrect or unset the variable, or add --state.\n",
+            crate::clean::line(&why)
+        );
+        Err(clap::Error::raw(ErrorKind::ValueValidation, message))
+    })
+}
+
+fn is_self_contained(command: &Command) -> bool {
+    matches!(command, Command::Schema { .. } | Command::Completion { names: false, .. } | Command::Version)
+}
+
 /// Help is an answer; everything else is wrong usage.
 fn answer(error: &clap::Error, ui: Ui) -> u8 {
     let text = error.render();
@@ -90,7 +112,7 @@ fn answer(error: &clap::Error, ui: Ui) -> u8 {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             ui.data(&if ui.colour_of_result() { text.ansi().to_string() } else { text.to_string() });
-            exit::DONE
+            if ui.result_is_lost() { exit::ERROR } else { exit::DONE }
         }
         _ => {
             ui.status_as_is(&if ui.colour_of_status() { text.ansi().to_string() } else { text.to_string() });
@@ -118,7 +140,7 @@ impl Parsed {
 
     /// Whether the command is answered from the program alone, without a runtime: its threads take longer to start than the answer.
     pub fn needs_no_world(&self) -> bool {
-        matches!(self.cli.command, Command::Schema { .. } | Command::Completion { names: false, .. } | Command::Version)
+        is_self_contained(&self.cli.command)
     }
 
     /// Runs the command and returns the exit code.
