@@ -1,12 +1,19 @@
 //! What other programs run: kubectl's credential plugin, and the shell's completion of names.
 
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
+use kubewright::cli::outside::Outside;
+use kubewright::cli::ui::Streams;
+use kubewright::clock::Clock;
+use kubewright::run::{Env, OperationError};
+use kubewright::store::Location;
 use serde_json::Value;
 
 use crate::scenario::desk::Desk;
 use crate::scenario::released::{CLUSTERS, released};
-use crate::support::world::{NAME, SMALL};
+use crate::support::world::{NAME, Ran, SMALL, World};
 
 fn user(desk: &Desk) -> Value {
     serde_saphyr::from_str::<Value>(&desk.file(".kube/config").unwrap()).unwrap()["users"][0]["user"].take()
@@ -59,6 +66,10 @@ async fn names_are_completed_where_they_can_stand() {
         ("rolling-update --ig", groups),
         ("delete instance", &machines),
         ("ssh --name demo.k8s.example.com", &format!("{groups} {machines}")),
+        ("create", "cluster ig"),
+        ("delete", "cluster ig instance"),
+        ("edit", &format!("cluster ig {NAME}")),
+        ("schema", "spec plan"),
         ("update -f", ""),
         ("update demo.k8s.example.com", ""),
         ("create cluster", ""),
@@ -67,4 +78,37 @@ async fn names_are_completed_where_they_can_stand() {
         let said = desk.run(&format!("completion bash --names -- {words}")).await.expect(0).out;
         assert_eq!(Vec::from_iter(said.lines()).join(" "), names, "{words}");
     }
+}
+
+struct SilentStore(World);
+
+#[async_trait::async_trait]
+impl Outside for SilentStore {
+    async fn env(&self, _: &Location, _: &str) -> Result<Env, OperationError> {
+        std::future::pending().await
+    }
+
+    fn clock(&self) -> Arc<dyn Clock> {
+        self.0.clock()
+    }
+
+    fn home(&self) -> Option<PathBuf> {
+        self.0.home()
+    }
+
+    fn variable(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    async fn interrupted(&self) {
+        self.0.interrupted().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn completion_gives_up_on_a_silent_store() {
+    let ((streams, captured), outside) = (Streams::captured(), SilentStore(World::new()));
+    let completion = kubewright::cli::run(&["completion", "bash", "--names", "--", "edit"], streams, &outside);
+    let code = tokio::time::timeout(Duration::from_secs(10), completion).await.unwrap();
+    assert_eq!(Ran::of("completion".into(), code, &captured).expect(0).out, "cluster\nig\n");
 }

@@ -1,5 +1,7 @@
 //! `completion`: clap's script for flags and commands, and a hook that asks kubewright for names of clusters, groups and machines.
 
+use std::time::Duration;
+
 use clap::{Command, CommandFactory};
 use clap_complete::Shell;
 
@@ -9,11 +11,15 @@ use crate::desired::Slot;
 use crate::report::exit;
 use crate::run::OperationError;
 
+/// The shell accepts no input while it waits for the state store.
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+
 const BASH: &str = r#"
 _kubewright_names() {
     local words name
     COMPREPLY=()
     read -ra words <<<"${COMP_LINE:0:COMP_POINT-${#2}}"
+    words=("${words[@]%=}")
     [[ $2 == -* ]] || while read -r name; do
         [[ $name == "$2"* ]] && COMPREPLY+=("$name")
     done < <(kubewright completion bash --names -- "${words[@]:1}" 2>/dev/null)
@@ -22,16 +28,31 @@ _kubewright_names() {
 complete -F _kubewright_names -o bashdefault -o default kubewright
 "#;
 
+/// clap's script ends with this condition, which would answer the first TAB after an autoload without the hook.
+const ZSH_AUTOLOAD: &str = r#"if [ "$funcstack[1]" = "_kubewright" ]"#;
+
 const ZSH: &str = r#"
-_kubewright_names() {
-    local -a names
-    [[ $PREFIX == -* ]] || names=(${(f)"$(kubewright completion zsh --names -- "${(@Q)words[2,CURRENT-1]}" 2>/dev/null)"})
-    compadd -a names || _kubewright "$@"
+_kubewright_add_names() {
+    local -a names before=("${(@Q)words[2,CURRENT-1]}")
+    compset -P 1 '--*=' && before+=("${IPREFIX%=}")
+    [[ $PREFIX == -* ]] || names=(${(f)"$(kubewright completion zsh --names -- "${before[@]}" 2>/dev/null)"})
+    compadd -a names
 }
+_kubewright_names() { _kubewright_add_names || _kubewright "$@" }
+(( $+functions[compdef] )) || { autoload -Uz compinit && compinit }
 compdef _kubewright_names kubewright
+[[ $funcstack[1] != _kubewright ]] || _kubewright_names "$@"
 "#;
 
-const FISH: &str = "complete -c kubewright -a '(kubewright completion fish --names -- (commandline -opc)[2..] 2>/dev/null)'\n";
+const FISH: &str = r#"
+function __fish_kubewright_names
+    set -l flag (commandline -ct | string match -r -- '^--[^=]+(?==)')
+    kubewright completion fish --names -- (commandline -opc)[2..] $flag 2>/dev/null
+end
+complete -c kubewright -a '(__fish_kubewright_names)'
+complete -c kubewright -l name -xa '(__fish_kubewright_names)'
+complete -c kubewright -n '__fish_kubewright_using_subcommand rolling-update' -l instance-group -l ig -xa '(__fish_kubewright_names)'
+"#;
 
 pub fn script(session: &Session<'_>, shell: Shell) -> Result<u8, Refusal> {
     let mut script = vec![];
@@ -42,7 +63,9 @@ pub fn script(session: &Session<'_>, shell: Shell) -> Result<u8, Refusal> {
         Shell::Fish => FISH,
         _ => "",
     };
-    session.ui.data(&(String::from_utf8_lossy(&script) + hook));
+    let script = String::from_utf8_lossy(&script);
+    let script = script.split_once(ZSH_AUTOLOAD).map_or(&*script, |(functions, _)| functions);
+    session.ui.data(&format!("{script}{hook}"));
     Ok(exit::DONE)
 }
 
@@ -56,8 +79,9 @@ enum Wanted {
 
 /// Prints the names that may follow these words. It reads only the state store, and never fails.
 pub async fn names(session: &Session<'_>, words: &[String]) -> Result<u8, Refusal> {
-    let Some(wanted) = wanted(words) else { return Ok(exit::DONE) };
+    let (mut names, wanted) = find_candidates(words).unwrap_or_default();
     let list = async {
+        let Some(wanted) = wanted else { return Ok(vec![]) };
         let state = crate::cli::typed(words, "--state").and_then(|state| state.parse().ok());
         let env = session.outside.env(state.as_ref().unwrap_or(&session.global.state), "completion").await?;
         if wanted == Wanted::Clusters {
@@ -70,13 +94,19 @@ pub async fn names(session: &Session<'_>, words: &[String]) -> Result<u8, Refusa
         let machines = state.nodes.iter().filter(|(slot, _)| wanted != Wanted::Groups && !Slot::is_former(slot));
         Ok::<_, OperationError>(groups.chain(machines.flat_map(|(slot, node)| [slot.clone(), node.instance.clone()])).collect())
     };
+    let clock = session.outside.clock();
+    tokio::select! {
+        stored = list => names.extend(stored.unwrap_or_default()),
+        () = clock.wait(STORE_TIMEOUT) => {}
+    }
     // A shell inserts them as they are.
     let is_plain = |name: &&String| name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));
-    session.ui.data(&list.await.unwrap_or_default().iter().filter(is_plain).map(|name| format!("{name}\n")).collect::<String>());
+    session.ui.data(&names.iter().filter(is_plain).map(|name| format!("{name}\n")).collect::<String>());
     Ok(exit::DONE)
 }
 
-fn wanted(words: &[String]) -> Option<Wanted> {
+/// Returns the keywords that may follow these words, and the kind of stored names.
+fn find_candidates(words: &[String]) -> Option<(Vec<String>, Option<Wanted>)> {
     let mut root = Cli::command();
     root.build();
     let (mut command, mut values, mut words): (&Command, Vec<&str>, _) = (&root, vec![], words.iter());
@@ -91,7 +121,7 @@ fn wanted(words: &[String]) -> Option<Wanted> {
                 return [("name", Wanted::Clusters), ("groups", Wanted::Groups)]
                     .into_iter()
                     .find(|(id, _)| option.get_id() == id)
-                    .map(|(_, wanted)| wanted);
+                    .map(|(_, wanted)| (vec![], Some(wanted)));
             }
         } else if let Some(below) = command.find_subcommand(word) {
             command = below;
@@ -103,7 +133,14 @@ fn wanted(words: &[String]) -> Option<Wanted> {
     }
     let names = command.get_positionals().flat_map(|arg| arg.get_value_names().unwrap_or_default());
     let names: Vec<&str> = names.map(|name| name.as_str()).collect();
-    match (values.as_slice(), names.get(values.len()).copied()?) {
+    let next = *names.get(values.len())?;
+    let keywords = if next.contains('|') {
+        next.split('|').map(str::to_owned).collect()
+    } else {
+        let choices = command.get_positionals().nth(values.len()).map(clap::Arg::get_possible_values).unwrap_or_default();
+        choices.iter().filter(|choice| !choice.is_hide_set()).map(|choice| choice.get_name().to_owned()).collect()
+    };
+    let wanted = match (values.as_slice(), next) {
         _ if command.get_name() == "create" => None,
         (["ig"], _) | (_, "GROUP") => Some(Wanted::Groups),
         (["instance"], _) => Some(Wanted::Machines),
@@ -114,5 +151,6 @@ fn wanted(words: &[String]) -> Option<Wanted> {
         }
         (_, "NAME") => Some(Wanted::Clusters),
         _ => None,
-    }
+    };
+    Some((keywords, wanted))
 }
