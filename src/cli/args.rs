@@ -206,7 +206,9 @@ pub enum Command {
     /// Print a shell completion script
     ///
     /// In bash, zsh and fish it also completes names of clusters, instance groups and machines, from the state store.
-    #[command(after_help = "Example:\n  kubewright completion bash > /etc/bash_completion.d/kubewright")]
+    #[command(
+        after_help = "Examples:\n  kubewright completion bash > /etc/bash_completion.d/kubewright\n  kubewright completion zsh > /usr/local/share/zsh/site-functions/_kubewright\n  kubewright completion fish > ~/.config/fish/completions/kubewright.fish"
+    )]
     Completion {
         /// The shell to print it for
         shell: clap_complete::Shell,

@@ -58,7 +58,7 @@ pub struct RollingArgs {
 /// To keep a way back from the next minor, start with --trial, and then choose --finish or --abort.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  kubewright upgrade demo.k8s.example.com --to 1.35.4\n  kubewright upgrade demo.k8s.example.com --to 1.36.3 --via 1.35.2 --yes\n  kubewright upgrade demo.k8s.example.com --to 1.35.4 --trial",
+    after_help = "Examples:\n  kubewright upgrade demo.k8s.example.com --to 1.37\n  kubewright upgrade demo.k8s.example.com --to 1.37.4 --via 1.36.8 --yes\n  kubewright upgrade demo.k8s.example.com --to 1.37 --trial",
     group = clap::ArgGroup::new("target").args(["to", "finish", "abort"])
 )]
 pub struct UpgradeArgs {
