@@ -14,7 +14,7 @@ use crate::lab::ingress::{assert_ingress_is_served, plant_foreign_records};
 use crate::lab::minors::{Restored, VERSIONS, provide};
 use crate::lab::workloads::shop;
 use crate::support::beside::grow_first_cluster;
-use crate::support::cluster::{Cluster, Done};
+use crate::support::cluster::{Cluster, Done, PROGRAM};
 use crate::support::lab::{Lab, wait};
 use crate::support::machine::machines;
 use crate::support::worker_rights;
@@ -146,7 +146,7 @@ fn type_from_readme(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
 }
 
 pub fn type_line(cluster: &Cluster<'_>, line: &str, more: &[&str]) -> Done {
-    let programs = std::path::Path::new(env!("CARGO_BIN_EXE_kubewright")).parent().unwrap();
+    let programs = std::path::Path::new(&*PROGRAM).parent().unwrap();
     let path = format!("PATH={}:{}/operator:/usr/bin:/bin", programs.display(), cluster.bundle().display());
     let kubeconfig = format!("KUBECONFIG={}", cluster.path("kubeconfig"));
     let script = format!("exec {line} \"$@\"");
@@ -239,7 +239,8 @@ fn assert_works(cluster: &Cluster<'_>, version: &str) {
     assert_runtimes(cluster, CONTAINERD.newest().version);
     let running = cluster.kubectl(&["get", "pods", "-A", "-o", "jsonpath={.items[*].spec.containers[*].image}"]);
     let cilium = CILIUM.for_minor(DEFAULT_MINOR).images.iter().map(|image| format!("{image}@sha256:"));
-    for image in cilium.chain([CLOUD_CONTROLLER.image(DEFAULT_MINOR), EBS_DRIVER.image(DEFAULT_MINOR)]) {
+    let minor = version.parse::<kubewright::cluster::KubernetesVersion>().unwrap().minor;
+    for image in cilium.chain([CLOUD_CONTROLLER.image(minor), EBS_DRIVER.image(minor)]) {
         assert!(running.contains(&image), "no pod runs {image}: {running}");
     }
 }

@@ -4,10 +4,15 @@ use std::fs;
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
 use super::lab::{Lab, finish};
+
+/// `KUBEWRIGHT_PROGRAM` names an installed `kubewright` by its absolute path, so that a release tests its package.
+pub static PROGRAM: LazyLock<String> =
+    LazyLock::new(|| std::env::var("KUBEWRIGHT_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_kubewright").into()));
 
 pub const MINIMAL: &str = include_str!("../../clusters/minimal.toml");
 pub const HA: &str = include_str!("../../clusters/ha.toml");
@@ -95,7 +100,7 @@ impl<'a> Cluster<'a> {
 
     /// kubewright with these words, in the lab, as a person types them.
     pub fn command(&self, words: &[&str]) -> Command {
-        let mut command = self.lab.command(&[self.way, "--", env!("CARGO_BIN_EXE_kubewright"), "--state", &self.state]);
+        let mut command = self.lab.command(&[self.way, "--", &PROGRAM, "--state", &self.state]);
         command.args(words).envs(self.env.iter().cloned()).current_dir(self.folder.path());
         command
     }
