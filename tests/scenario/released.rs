@@ -17,8 +17,8 @@ use serde_json::Value;
 use crate::support::size::is_sampled;
 use crate::support::sweep::sample;
 use crate::support::world::*;
-pub use fixtures::released;
-use fixtures::{files, folder, restore_released};
+use fixtures::restore_released;
+pub use fixtures::{files, folder, released};
 
 /// What a plan may want of a cluster that an earlier version has finished: how the action's id begins, and why it was put right. **This is the one
 /// place for it.** New machines are never right, nor is one that is behind.
@@ -52,7 +52,7 @@ const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
 ];
 
 /// One folder each.
-pub const CLUSTERS: [&str; 10] = [
+pub const CLUSTERS: [&str; 11] = [
     "0.1.0/public",
     "0.1.0/private",
     "e871d52/features",
@@ -63,6 +63,7 @@ pub const CLUSTERS: [&str; 10] = [
     "af822eb7/moved",
     "af822eb7/adopted",
     "0.2.0/repaired",
+    "0.3.0/restricted",
 ];
 const SCALED: &str = "5f9f559/scaled";
 const STOPPED: &str = "5f9f559/stopped";
@@ -221,8 +222,9 @@ async fn nothing_is_behind_and_nothing_is_planned_but_what_was_put_right() {
         }
         let _ = world.run(&["update", "--yes"]).await.expect(0);
         let _ = world.settled().await;
-        let document: Value = serde_json::from_slice(&world.dump().await[&format!("{NAME}/state.json")]).unwrap();
-        assert_eq!(document["format"], 1, "{of}: a pinned runner of 0.2.0 is locked out");
+        let [old, new] = [&stored, &world.dump().await]
+            .map(|store| serde_json::from_slice::<Value>(&store[&format!("{NAME}/state.json")]).unwrap());
+        assert_eq!(new["format"], old["format"], "{of}: a pinned runner of that release is locked out");
         let after = world.state();
         let machines = |state: &State| {
             let node = |node: &Node| Node { upkeep: 0, ..node.clone() };
@@ -290,7 +292,7 @@ async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    for version in ["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0"] {
+    for version in ["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0", "0.3.0"] {
         let allowed = allowed_by(version);
         let _ = all_commands(version, move |action| !allowed.contains(action)).await;
     }

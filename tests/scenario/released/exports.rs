@@ -20,7 +20,9 @@ pub fn list_actions(stack: &str) -> BTreeSet<String> {
 #[tokio::test(start_paused = true)]
 async fn a_stack_that_was_deployed_stays_enough_from_create_to_delete() {
     let stacks = [("stack-dev.json", "dev"), ("stack-production.json", "prod.k8s.example.com")];
-    for (version, (stack, name)) in ["af822eb7", "0.2.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one))) {
+    for (version, (stack, name)) in
+        ["af822eb7", "0.2.0", "0.3.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one)))
+    {
         let (desk, allowed) = (Desk::new(), list_actions(&format!("{version}/{stack}")));
         desk.world.cloud.fail_with(move |call| (!allowed.contains(&call.action)).then(|| Fault::refused("AccessDenied", "no")));
         let create = match name {

@@ -120,7 +120,9 @@ async fn join(world: &World, pki: Pki) {
     if state.etcd_recovery.is_some() {
         fleet.ready_control_planes.push("lost".into());
     }
-    let fleet = Arc::new(fleet);
+    // An unfinished upgrade has reached only the control plane.
+    let mut before_upgrade = fleet.clone();
+    before_upgrade.cluster.kubernetes = state.upgrading_from().unwrap_or(state.model.kubernetes);
     let mut planes = 0;
     let mut machines = Vec::from_iter(&fleet.machines);
     machines.sort_by_key(|(_, machine)| fleet.group_of(machine).unwrap().role != Role::Etcd);
@@ -133,6 +135,7 @@ async fn join(world: &World, pki: Pki) {
             Role::ControlPlane => NodeTask::JoinControlPlane,
         };
         planes += usize::from(task == NodeTask::Init);
-        world.nodes.run(task, slot, Arc::clone(&fleet), Arc::new(|_| {})).await.unwrap();
+        let fleet = if task == NodeTask::JoinWorker { &before_upgrade } else { &fleet };
+        world.nodes.run(task, slot, Arc::new(fleet.clone()), Arc::new(|_| {})).await.unwrap();
     }
 }

@@ -9,6 +9,7 @@ use kubewright::store::memory::Fault;
 use kubewright::store::{Condition, Objects};
 
 use super::Team;
+use crate::scenario::released::{files, folder, released};
 use crate::support::beside::{everything, scaled};
 use crate::support::racks::{apart, rack};
 use crate::support::world::{Loss, NAME, SMALL, World, with_etcd_volume};
@@ -132,4 +133,19 @@ async fn a_timer_carries_no_loss_into_the_copy() {
     team.apply("one", &format!("delete cluster {NAME} --purge")).await;
     team.apply("one", &format!("create cluster -f {}", team.world.spec(SMALL))).await;
     let _ = team.run("one", &copy).await.expect(5).says(&["another cluster"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_a_release_has_made_brings_its_cluster_back() {
+    let team = Team::new(released("0.3.0/reconciling").await);
+    let mut copy = files(&folder("0.3.0/copy/store"));
+    copy.extend(team.world.dump().await.remove_entry(KEYS));
+    team.fill("two", copy).await;
+    let _ = team.world.enter(&format!("delete cluster {NAME} --purge --yes")).await.expect(0);
+
+    let _ = team.run("two", "update --yes").await.expect(1).says(&["state activate"]);
+    team.apply("two", "state activate").await;
+    let _ = team.run("two", "update").await.expect(0).says(&["is whole"]);
+    team.apply("two", "update").await;
+    let _ = team.run("two", "validate").await.expect(0);
 }
