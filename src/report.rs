@@ -107,6 +107,7 @@ pub fn of_failure(what: &str, failure: &Failure) -> Diagnostic {
             diagnostic.next.clone_from(&why.next);
             diagnostic
         }
+        Failure::Workload(why) | Failure::Unchecked(why) => Diagnostic::new(what).row("why", why.what.clone()).next(why.advice()),
         Failure::Timeout(text) => Diagnostic::new(what).row("why", text.clone()),
         Failure::Ended { .. } => Diagnostic::new(what).row("why", failure.to_string()),
         Failure::Stopped => Diagnostic::new(what).row("why", failure.to_string()),
@@ -131,7 +132,7 @@ pub fn groups(outcome: &Outcome) -> Vec<Group<'_>> {
     for failed in &outcome.failed {
         let key = match &failed.failure {
             Failure::Cloud(error) => format!("{} {}", error.action, error.code),
-            Failure::Record(why) => why.what.clone(),
+            Failure::Record(why) | Failure::Workload(why) | Failure::Unchecked(why) => why.what.clone(),
             Failure::Blocked { blocker, .. } => blocker.clone(),
             Failure::Ended { reason, .. } => reason.clone(),
             Failure::Node(_) | Failure::Timeout(_) | Failure::Stopped | Failure::Defect(_) => failed.action.id.to_string(),

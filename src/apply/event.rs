@@ -60,6 +60,12 @@ pub enum Failure {
     Record(Diagnostic),
     #[error("{0}")]
     Timeout(String),
+    /// A drain has stopped for a workload whose pods are not Ready again.
+    #[error("{}", .0.what)]
+    Workload(Diagnostic),
+    /// A drain could not read the cluster.
+    #[error("{}", .0.what)]
+    Unchecked(Diagnostic),
     /// AWS ended an instance before it ran.
     #[error("{id} was terminated before it ran: {reason}")]
     Ended { id: String, reason: String },

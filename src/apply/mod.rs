@@ -1,6 +1,7 @@
 //! Runs a plan: intents before calls, records after them, node tasks along the same graph.
 
 pub mod call;
+pub mod drain;
 pub mod event;
 mod executor;
 mod fleet;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::apply::call::elapsed;
 use crate::apply::event::{Event, Failure};
 use crate::apply::fleet::{fleet_of, with_gone};
-use crate::apply::wait;
 use crate::apply::work::{Performed, Shared};
 use crate::apply::world::World;
+use crate::apply::{drain, wait};
 use crate::bootstrap::{Events, NodeError, NodeEvent};
 use crate::cluster::Role;
 use crate::desired::addons::digests;
@@ -23,6 +23,10 @@ use crate::task::NodeTask;
 pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone: Option<String>) -> Result<Performed, Failure> {
     let world = &shared.world;
     // Before anything is recorded of it: a machine that only waits is not leaving yet.
+    let _turn = match task {
+        NodeTask::Drain => drain::checks::await_turn(world, &Arc::new(fleet(shared, task, slot, None).await?), slot).await?,
+        _ => None,
+    };
     let _permit = tokio::select! {
         permit = wait::turn(world, &shared.node_permits, slot) => permit?,
         () = world.stop.cancelled() => return Ok(Performed::Untouched),
@@ -39,14 +43,21 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         let target = Arc::clone(&target);
         record(world, move |state| state.record_begin(write, &target)).await?;
     }
-    let (error, is_down) = match run_watched(shared, task, slot, fleet).await? {
+    let end = match task {
+        NodeTask::Evict | NodeTask::DeletePods | NodeTask::Drain => Box::pin(drain::drain(shared, task, slot, &fleet)).await?,
+        _ => run_watched(shared, task, slot, Arc::clone(&fleet)).await?,
+    };
+    let (error, is_down) = match end {
         TaskEnd::Untouched => return Ok(Performed::Untouched),
         TaskEnd::Done => {
-            if State::records_success_of(task) {
+            // Before the record: a run that is killed while it waits for the pods repeats the uncordon, and waits again.
+            let settled =
+                if task == NodeTask::Uncordon { Box::pin(drain::settle_machine(world, slot, &fleet)).await } else { Ok(()) };
+            if State::records_success_of(task) && matches!(settled, Ok(()) | Err(Failure::Workload(_))) {
                 let now = world.clock.now();
                 record(world, move |state| state.record_success(task, &target, now)).await?;
             }
-            return Ok(Performed::Done(None));
+            return settled.map(|()| Performed::Done(None));
         }
         TaskEnd::Failed(error) => {
             let is_down = error.retryable;
@@ -65,7 +76,7 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
     }
 }
 
-async fn record(world: &World, edit: impl FnOnce(&mut State) + Send + 'static) -> Result<(), Failure> {
+pub(super) async fn record(world: &World, edit: impl FnOnce(&mut State) + Send + 'static) -> Result<(), Failure> {
     world.record.update(Box::new(edit)).await.map_err(Failure::Record)
 }
 
@@ -93,7 +104,7 @@ fn describe_target(fleet: &Fleet, task: NodeTask, slot: &str, gone: Option<Strin
     }
 }
 
-enum TaskEnd {
+pub(super) enum TaskEnd {
     Done,
     Failed(Box<NodeError>),
     /// AWS says that the instance has ended or stands still.
@@ -103,7 +114,7 @@ enum TaskEnd {
 }
 
 /// Runs the task while it watches the instance, passes progress on, and pins the host keys that the machine shows.
-async fn run_watched(shared: &Shared, task: NodeTask, slot: &str, fleet: Arc<Fleet>) -> Result<TaskEnd, Failure> {
+pub(super) async fn run_watched(shared: &Shared, task: NodeTask, slot: &str, fleet: Arc<Fleet>) -> Result<TaskEnd, Failure> {
     let (world, machine) = (&shared.world, fleet.machines.get(slot).cloned());
     let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
     let last_step = Arc::new(Mutex::new(CONNECT.to_owned()));

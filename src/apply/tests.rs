@@ -35,8 +35,8 @@ struct Tasks {
 
 #[async_trait]
 impl Nodes for Tasks {
-    async fn ask(&self, _: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
-        Ok(String::new())
+    async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
+        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
     }
 
     async fn etcd(&self, _: &crate::bootstrap::EtcdWork, _: &str, _: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {
@@ -104,6 +104,7 @@ impl Lab {
             uid: UID.into(),
             settle: Duration::from_secs(60),
             node_limit: 32,
+            drains: Default::default(),
         });
         let user_data = cluster.groups.iter().map(|group| (group.name.clone(), "#cloud-config\n".into())).collect();
         Self { cloud, record, tasks, world, cluster, user_data }
@@ -492,6 +493,7 @@ fn fresh_stop(lab: &Lab) -> World {
         uid: UID.into(),
         settle: lab.world.settle,
         node_limit: 32,
+        drains: Default::default(),
     }
 }
 

@@ -245,6 +245,8 @@ fn refused(failure: &Failure) -> bool {
         Failure::Blocked { .. } => true,
         Failure::Node(_)
         | Failure::Record(_)
+        | Failure::Workload(_)
+        | Failure::Unchecked(_)
         | Failure::Timeout(_)
         | Failure::Ended { .. }
         | Failure::Stopped

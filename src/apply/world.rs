@@ -30,6 +30,7 @@ pub struct World {
     pub settle: Duration,
     /// Machines worked on at the same time.
     pub node_limit: usize,
+    pub drains: super::drain::Drains,
 }
 
 /// What node tasks need of the cluster; absent when a cluster is deleted without its spec.

@@ -118,6 +118,12 @@ impl NodeError {
         }
     }
 
+    /// The error of a drain whose evictions were refused for all of its time.
+    pub fn overdue(slot: &str, cause: String, seconds: u64) -> Self {
+        let left = NodeTask::Evict.describe().left.into();
+        Self { exit: Some(OVERDUE), left, retryable: false, ..Self::lost(slot, "", "evict".into(), cause, seconds) }
+    }
+
     /// The line that pins the key which a refused host has offered.
     pub fn line_to_pin(&self) -> Option<&String> {
         self.stderr.first().filter(|_| self.step == UNPINNED)

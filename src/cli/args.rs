@@ -243,7 +243,7 @@ pub struct DeleteArgs {
     /// The word `cluster`, `ig` or `instance`, and its name; the cluster's name may follow that of a group or instance
     #[arg(value_names = ["cluster|ig|instance", "NAME"], num_args = 0..=3)]
     pub words: Vec<String>,
-    /// Replace the instance although the cluster is unhealthy; etcd's quorum is still kept
+    /// Replace the instance although the cluster is unhealthy, and wait for no workload; etcd's quorum is still kept
     #[arg(long)]
     pub force: bool,
     /// Delete it; without this, only show the plan

@@ -71,7 +71,7 @@ pub use proxy_command::ProxyCommand;
 pub use quorum::Quorum;
 pub use resources::{NO_QUANTITY, Resources};
 pub use role::Role;
-pub use rolling::{Amount, DrainEnd, RollingUpdate, UpgradeBy};
+pub use rolling::{Amount, DrainEnd, RollingUpdate, SingleReplicas, UpgradeBy};
 pub use runtime::{Runtime, RuntimeSources};
 pub use scaling::{Federation, Scaling};
 pub use version::KubernetesVersion;

@@ -17,6 +17,21 @@ pub struct RollingUpdate {
     /// Control planes are always upgraded in place.
     #[serde(default)]
     pub upgrade: UpgradeBy,
+    /// Seconds in which evicted pods must be Ready again; `None`: a drain does not look at workloads.
+    #[serde(default = "wait_for_pods", skip_serializing_if = "is_usual_wait")]
+    pub wait_for_pods: Option<u32>,
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub single_replicas: SingleReplicas,
+}
+
+/// How the pod of a Deployment with one replica leaves a machine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SingleReplicas {
+    #[default]
+    Evict,
+    /// It serves until a second one is Ready.
+    Surge,
 }
 
 /// What follows where pods are left on a machine when its drain has had its time.
@@ -63,6 +78,14 @@ fn drain_timeout() -> u32 {
     600
 }
 
+fn wait_for_pods() -> Option<u32> {
+    Some(600)
+}
+
+fn is_usual_wait(seconds: &Option<u32>) -> bool {
+    *seconds == wait_for_pods()
+}
+
 impl Default for RollingUpdate {
     fn default() -> Self {
         Self {
@@ -71,6 +94,8 @@ impl Default for RollingUpdate {
             drain_timeout: drain_timeout(),
             on_drain_timeout: DrainEnd::Stop,
             upgrade: UpgradeBy::InPlace,
+            wait_for_pods: wait_for_pods(),
+            single_replicas: SingleReplicas::Evict,
         }
     }
 }

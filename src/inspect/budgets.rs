@@ -20,6 +20,8 @@ pub struct Kept {
     pub since: Option<String>,
     /// All its pods are healthy, and still it allows none.
     pub never: bool,
+    /// It protects the only pod of a ReplicaSet.
+    pub is_single_replica: bool,
 }
 
 #[derive(Deserialize, Default)]
@@ -56,22 +58,7 @@ struct Budget {
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct BudgetSpec {
-    selector: Option<Selector>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct Selector {
-    match_labels: BTreeMap<String, String>,
-    match_expressions: Vec<Expression>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Expression {
-    key: String,
-    operator: String,
-    values: Vec<String>,
+    selector: Option<serde_json::Value>,
 }
 
 #[derive(Deserialize, Default)]
@@ -104,43 +91,29 @@ struct PodSpec {
     node_name: String,
 }
 
-impl Selector {
-    /// Labels as Kubernetes selects by them; an operator that is not known matches, so that nothing is promised wrongly.
-    fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
-        self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
-            && self.match_expressions.iter().all(|expression| {
-                let value = labels.get(&expression.key);
-                match expression.operator.as_str() {
-                    "In" => value.is_some_and(|value| expression.values.contains(value)),
-                    "NotIn" => value.is_none_or(|value| !expression.values.contains(value)),
-                    "Exists" => value.is_some(),
-                    "DoesNotExist" => value.is_none(),
-                    _ => true,
-                }
-            })
-    }
-}
-
-/// Reads two lines: `kubectl get poddisruptionbudgets -A -o json` and `kubectl get pods -A -o json`. Pods of DaemonSets and static
+/// Reads one line with the list of PodDisruptionBudgets, and then any number of lists of pods. Pods of DaemonSets and static
 /// pods are not evicted, so no budget keeps them (kubectl drain).
 pub fn kept(text: &str) -> Result<Vec<Kept>, String> {
     let (budgets, pods) = text.split_once('\n').ok_or("PodDisruptionBudgets and pods were not listed")?;
     let budgets: List<Budget> =
         serde_json::from_str(budgets).map_err(|error| format!("kubectl get poddisruptionbudgets: {error}"))?;
-    let pods: List<Pod> = serde_json::from_str(pods).map_err(|error| format!("kubectl get pods: {error}"))?;
+    let lists: Result<Vec<List<Pod>>, _> = serde_json::Deserializer::from_str(pods).into_iter().collect();
+    let pods =
+        Vec::from_iter(lists.map_err(|error| format!("kubectl get pods: {error}"))?.into_iter().flat_map(|list| list.items));
     let mut kept: BTreeMap<(String, String), Kept> = BTreeMap::new();
     for budget in budgets.items.iter().filter(|budget| budget.status.disruptions_allowed <= 0) {
         let Budget { metadata, spec, status } = budget;
-        let Some(selector) = &spec.selector else { continue };
+        let Some(selector) = spec.selector.as_ref().map(super::json::requirements) else { continue };
         let name = clean(&format!("{}/{}", metadata.namespace, metadata.name));
         let never = status.expected_pods > 0 && status.current_healthy >= status.expected_pods;
         let since = status.conditions.iter().find(|condition| condition.kind == "DisruptionAllowed");
         let since = since.and_then(|condition| condition.last_transition_time.clone());
-        for pod in pods.items.iter().filter(|pod| pod.metadata.namespace == metadata.namespace) {
+        for pod in pods.iter().filter(|pod| pod.metadata.namespace == metadata.namespace) {
             let owner = pod.metadata.owner_references.first();
             let stays = owner.is_some_and(|owner| owner.kind == "DaemonSet")
                 || pod.metadata.annotations.contains_key("kubernetes.io/config.mirror");
-            if stays || pod.spec.node_name.is_empty() || !selector.matches(&pod.metadata.labels) {
+            let is_selected = selector.iter().all(|one| one.holds(pod.metadata.labels.get(&one.key)));
+            if stays || pod.spec.node_name.is_empty() || !is_selected {
                 continue;
             }
             let owner = owner.map_or_else(|| "no owner".to_owned(), |owner| clean(&format!("{} {}", owner.kind, owner.name)));
@@ -149,6 +122,7 @@ pub fn kept(text: &str) -> Result<Vec<Kept>, String> {
                 node,
                 budget: name.clone(),
                 pods: vec![],
+                is_single_replica: status.expected_pods == 1 && owner.starts_with("ReplicaSet "),
                 owner,
                 since: since.clone(),
                 never,
@@ -183,6 +157,7 @@ mod tests {
             owner: "ReplicaSet web-7d4b9".into(),
             since: Some("2026-01-01T00:00:00Z".into()),
             never: true,
+            is_single_replica: false,
         };
         assert_eq!(kept, [want]);
         assert!(super::kept("").is_err() && super::kept("{}\n[").is_err());

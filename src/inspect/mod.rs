@@ -4,6 +4,7 @@ use serde::Deserialize;
 
 use crate::clean::line as clean;
 use crate::cluster::KubernetesVersion;
+use crate::rolling::workloads::Mark;
 
 mod applied;
 mod budgets;
@@ -17,6 +18,7 @@ mod etcd_space;
 mod etcd_status;
 pub mod etcdctl;
 mod events_etcd;
+mod json;
 pub mod kubeadm;
 mod look;
 mod manifests;
@@ -24,12 +26,14 @@ mod news;
 mod node_labels;
 mod old_ca;
 mod patches;
+mod query;
 mod refusals;
 pub mod releases;
 pub mod secrets;
 mod stuck;
 mod vitals;
 mod volumes;
+pub mod workloads;
 
 pub use applied::Applied;
 pub use budgets::{Kept, kept};
@@ -47,95 +51,11 @@ pub use news::News;
 pub use node_labels::node_labels;
 pub use old_ca::OldCa;
 pub use patches::Patches;
+pub use query::Query;
 pub use refusals::{PodRefusal, find_undecided_dry_run, pod_refusals};
 pub use stuck::Stuck;
 pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
 pub use volumes::{DISPOSABLE, LocalVolume, local_volumes};
-
-/// A question to a machine, most of them asked with `kubectl` on a control plane.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Query {
-    /// `get --raw /readyz`, of that machine's own API server.
-    Readyz,
-    /// Tries the etcd for Events, with the API server's certificate or with one of the newest etcd CA.
-    EventsEtcd {
-        with_new_ca: bool,
-    },
-    Nodes,
-    /// The names and labels of the Nodes, and nothing else of them: [`node_labels()`].
-    NodeLabels,
-    /// Dry runs that create pods: [`pod_refusals`].
-    Refusals,
-    /// Unavailable APIServices, and objects that are being deleted: [`Stuck`].
-    Stuck,
-    /// PVs, and what tells where their data is: [`local_volumes`].
-    Volumes,
-    /// Whether a machine's static pods are those of their manifests: [`Manifests`].
-    Manifests,
-    /// The files of a host that plain kubeadm has set up: [`kubeadm::KubeadmHost`].
-    Kubeadm,
-    /// Asks a machine's repositories for updates: [`Patches`].
-    Patches,
-    /// One attempt of a script of `before-drain`, about the machine in this slot.
-    DrainCheck {
-        script: String,
-        slot: String,
-    },
-    /// Helm releases, with the `kubeVersion` of their charts: [`charts`].
-    Charts,
-    /// Fails if this control-plane node could not forward its clients to another one.
-    Forwarding,
-    /// Pods of all namespaces.
-    Pods,
-    /// What a control plane sees beside those: [`Vitals`].
-    Vitals,
-    /// Asked of any machine, about itself: [`Look`], and on control planes [`certificates`].
-    Look,
-    /// Every certificate of a machine: [`certificates`].
-    Certificates,
-    /// [`News`], and the control plane's own [`certificates`].
-    News,
-    /// Members of etcd, their health and who leads: [`Etcd`].
-    Etcd,
-    /// As much as there is to know of etcd: [`EtcdStatus`].
-    EtcdStatus,
-    /// Disruption budgets, and pods that they may keep: [`kept`].
-    Budgets,
-    /// `get --raw /version`, of that machine's own API server: [`version`]. A machine of etcd tells that of its kubelet.
-    Version,
-    /// What that machine's own API server was asked for: [`Deprecated`].
-    Deprecated,
-    /// What the machine's container runtime answers to the CRI call `RuntimeConfig`.
-    RuntimeConfig,
-    /// What may not know the CAs of this generation: [`OldCa`].
-    OldCa(u32),
-    /// Which state changed the cluster last, as a host has noted it; with a text, it notes that first.
-    Stamp(Option<String>),
-    /// The key files of a control-plane node, for `recover`. The answer is a secret.
-    Keys,
-    /// What the machine has of the spec, for `recover`: [`Applied`].
-    Applied,
-    /// The same as [`Self::Keys`] for `adopt`, with the EncryptionConfiguration at this path.
-    KubeadmKeys(Option<String>),
-    /// The settings that an adopted host has, and those that it would get: [`Differences`].
-    Differences,
-    /// The namespaces and Services that the admission rules of `[hardening]` would not admit again.
-    Admitted,
-    /// The facts of a host, also where sudo is refused.
-    Host,
-    /// `/readyz` of the API at this URL, asked as the machine's kubelet.
-    Endpoint(String),
-    /// Starts a pod and a service of this name on each of these Nodes, in the place of earlier ones; answers `KIND NAME ADDRESS`.
-    Probes(Vec<(String, String)>),
-    /// Creates a Service, reaches it from this control-plane node, and deletes it.
-    NewService,
-    /// The IPv6 address that the machine has noted for its Node.
-    Ipv6Address,
-    /// Which of these addresses and names the machine's probe reaches.
-    Reach(Vec<String>),
-    /// The files of a support archive, each after a line of [`DUMP_MARK`] and its name.
-    Dump,
-}
 
 pub const DUMP_MARK: &str = "== kubewright dump: ";
 
@@ -158,6 +78,12 @@ pub struct SeenNode {
     pub since: Option<jiff::Timestamp>,
     #[serde(skip)]
     pub skips_repair: bool,
+    /// A drain has returned it to service.
+    #[serde(skip)]
+    pub is_taken_back: bool,
+    /// Evicted pods have failed on it.
+    #[serde(skip)]
+    pub is_blamed: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -288,6 +214,8 @@ pub fn nodes(json: &str) -> Result<Vec<SeenNode>, String> {
             let pressed = |condition: &&Condition| condition.kind.ends_with("Pressure") && condition.status == "True";
             let pressure = item.status.conditions.iter().filter(pressed).map(|condition| clean(&condition.kind)).collect();
             let is_ready = ready.is_some_and(|condition| condition.status == "True");
+            let has_taint = |key: &str| item.spec.taints.iter().flatten().any(|taint| taint.key == key);
+            let has_annotation = |key: &str| item.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(key));
             SeenNode {
                 name: clean(&item.metadata.name),
                 ready: is_ready,
@@ -298,15 +226,12 @@ pub fn nodes(json: &str) -> Result<Vec<SeenNode>, String> {
                 },
                 version: clean(&item.status.node_info.kubelet_version),
                 unschedulable: item.spec.unschedulable,
-                is_reserved: item
-                    .spec
-                    .taints
-                    .iter()
-                    .flatten()
-                    .any(|taint| taint.key == crate::cluster::Taint::control_plane().key),
+                is_reserved: has_taint(&crate::cluster::Taint::control_plane().key),
                 pressure,
                 since: ready.and_then(|condition| condition.last_transition_time.as_ref()?.parse().ok()),
-                skips_repair: item.metadata.annotations.is_some_and(|all| all.contains_key("kubewright.io/skip-repair")),
+                skips_repair: has_annotation("kubewright.io/skip-repair"),
+                is_taken_back: has_annotation(Mark::TakenBack.key()),
+                is_blamed: has_taint(Mark::Failed.key()),
             }
         })
         .collect())

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::json::{list, name, requirements, text};
 use crate::clean::line as clean;
 
 /// With the value `true` on a PV or its StorageClass, this annotation lets kubewright terminate the machine that has the data.
@@ -17,18 +18,6 @@ pub struct LocalVolume {
     /// The Nodes that its affinity selects or names. A named one may be gone.
     pub nodes: BTreeSet<String>,
     pub is_disposable: bool,
-}
-
-fn text<'a>(object: &'a Value, path: &str) -> &'a str {
-    object.pointer(path).and_then(Value::as_str).unwrap_or_default()
-}
-
-fn list<'a>(object: &'a Value, path: &str) -> &'a [Value] {
-    object.pointer(path).and_then(Value::as_array).map_or(&[], Vec::as_slice)
-}
-
-fn name(object: &Value) -> &str {
-    text(object, "/metadata/name")
 }
 
 fn read_consent(object: &Value) -> Option<bool> {
@@ -78,21 +67,14 @@ fn find_nodes(volume: &Value, nodes: &BTreeMap<&str, &Value>) -> BTreeSet<String
             named.extend(values.filter(|value| names_nodes || nodes.contains_key(value)));
         }
         if named.is_empty() && is_path {
-            let selected = nodes.iter().filter(|(_, node)| expressions.iter().all(|rule| selects(rule, node)));
+            let selects = |node: &Value| {
+                let labels = super::json::map(node, "/metadata/labels");
+                requirements(term).iter().all(|rule| rule.holds(labels.get(&rule.key)))
+            };
+            let selected = nodes.iter().filter(|(_, node)| selects(node));
             named.extend(selected.map(|(name, _)| *name));
         }
         found.extend(named.into_iter().map(clean));
     }
     found
-}
-
-fn selects(rule: &Value, node: &Value) -> bool {
-    let label = node.pointer("/metadata/labels").and_then(|labels| labels.get(text(rule, "/key")));
-    let is_listed = label.is_some_and(|label| list(rule, "/values").contains(label));
-    match text(rule, "/operator") {
-        "In" => is_listed,
-        "NotIn" => !is_listed,
-        "DoesNotExist" => label.is_none(),
-        _ => label.is_some(),
-    }
 }

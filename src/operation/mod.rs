@@ -15,6 +15,7 @@ pub mod discover;
 mod dump;
 mod etcd;
 mod events_etcd;
+mod forecast;
 mod history;
 mod launch;
 mod login;

@@ -38,6 +38,8 @@ pub struct UpdateRequest {
     pub etcd_source: Option<crate::recorded::EtcdSource>,
     /// As [`crate::plan::Options::left_out`].
     pub left_out: Vec<crate::desired::ResourceId>,
+    /// As [`crate::plan::Options::is_followed_by_roll`].
+    pub is_followed_by_roll: bool,
     /// The CAs that a new cluster gets in the place of generated ones.
     pub own_cas: Option<crate::pki::OwnCas>,
 }

@@ -1,17 +1,20 @@
 //! Create and update: one operation, the first revision or a later one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use crate::apply::drain::{self, Ending, Terms};
 use crate::apply::resume::{Settled, adopt};
 use crate::apply::{self, Event, NodeInputs, Outcome, Record, Sink};
 use crate::cloud::Calls;
 use crate::cluster::{Cni, Platform, Role};
 use crate::desired::ResourceId;
+use crate::desired::machines::node_name;
 use crate::observe::updates;
 use crate::operation::etcd::{Next, majority, recovery, saving_nodes};
+use crate::operation::forecast::{Drained, warn_of_drains};
 use crate::operation::login;
 use crate::operation::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::request::UpdateRequest;
@@ -58,8 +61,19 @@ pub async fn prepare_update_with_news(env: &Env, request: &UpdateRequest) -> Res
     let opened = open(env, request.target()).await?;
     let asking = async { Ok(updates::ask_early(env, &opened.state).await) };
     let (prepared, early) = futures::try_join!(Box::pin(plan_dry_run(env, request, &opened)), asking)?;
-    let news = updates::describe(env, &prepared.cluster, &prepared.state, &prepared.observed, early).await;
+    let mut news = updates::describe(env, &prepared.cluster, &prepared.state, &prepared.observed, early).await;
+    if !prepared.is_without_keys {
+        let drained = Drained { leaving: list_removed(&prepared), ..Drained::default() };
+        let warnings = warn_of_drains(env, &prepared.state, &prepared.observed, &prepared.cluster, drained).await;
+        news.splice(0..0, warnings.into_iter().map(|warning| format!("warning: {warning}")));
+    }
     Ok((prepared, news))
+}
+
+/// The instances that the plan drains, including the members of Auto Scaling groups that it detaches first.
+pub(super) fn list_removed(prepared: &Prepared) -> BTreeSet<String> {
+    let is_drained = prepared.plan.list_drains().next().is_some();
+    if is_drained { super::volumes::leaving_by(&prepared.plan, &prepared.state, &prepared.observed) } else { BTreeSet::new() }
 }
 
 async fn plan_dry_run(env: &Env, request: &UpdateRequest, opened: &Opened) -> Result<Prepared, OperationError> {
@@ -188,10 +202,19 @@ pub(super) async fn carry_out(
     };
     let inputs = Arc::new(NodeInputs { cluster: prepared.state.with_leaving(&prepared.cluster), pki, in_place: false });
 
+    let outdated = BTreeSet::from_iter(list_removed(prepared).iter().map(|instance| node_name(instance).to_owned()));
+    world.drains.set_terms(Terms { outdated: Arc::new(outdated), ..Terms::default() });
+
     (run.events)(Event::Phase("apply"));
     let mut outcome =
         run.watched(apply::run(&prepared.plan, Arc::clone(&world), Some(Arc::clone(&inputs)), &prepared.observed)).await;
     let is_complete = outcome.is_complete() && !outcome.stopped;
+    if prepared.plan.list_drains().next().is_some() {
+        let state = recorder.state();
+        let fleet = apply::fleet_of(&state, &inputs, &apply::addresses(&state, &prepared.observed.instances));
+        let ending = if is_complete { Ending::Complete } else { Ending::Unfinished };
+        run.watched(Box::pin(drain::tidy_up(&world, &Arc::new(fleet), ending))).await;
+    }
     if prepared.continuation.is_none() {
         let mut left_out = vec![];
         while let Some(rest) = majority::plan_without_failures(run, opened, &recorder.state(), &outcome, &mut left_out).await? {

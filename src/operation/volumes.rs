@@ -10,11 +10,10 @@ use crate::diagnostic::Diagnostic;
 use crate::inspect::DISPOSABLE;
 use crate::observe::api::list_local_volumes;
 use crate::observed::Observed;
-use crate::plan::{Findings, Plan, Work};
+use crate::plan::{Findings, Plan};
 use crate::recorded::State;
 use crate::run::{Env, OperationError};
 use crate::shell::word;
-use crate::task::NodeTask;
 
 #[derive(Debug, Default)]
 pub(super) struct Losses {
@@ -43,10 +42,8 @@ impl Losses {
 /// The machines that a plan terminates or takes out of the cluster, by instance.
 pub(super) fn leaving_by(plan: &Plan, state: &State, observed: &Observed) -> BTreeSet<String> {
     let mut leaving: BTreeSet<&str> = plan.dead.iter().map(|dead| dead.instance.as_str()).collect();
+    leaving.extend(plan.list_drains().filter_map(|(slot, _)| Some(state.nodes.get(slot)?.instance.as_str())));
     for action in &plan.actions {
-        if let Work::Node { task: NodeTask::Drain, slot, .. } = &action.work {
-            leaving.extend(state.nodes.get(slot).map(|node| node.instance.as_str()));
-        }
         for change in action.changes() {
             if let Change::TerminateInstance { instance } = change {
                 leaving.extend(instance.known());

@@ -245,6 +245,14 @@ impl Plan {
         Totals { create: create.len(), change, replace: self.dead.len(), delete: delete.len(), nodes }
     }
 
+    /// The drains of the machines that it removes, each with its slot.
+    pub fn list_drains(&self) -> impl Iterator<Item = (&str, &Action)> {
+        self.actions.iter().filter_map(|action| match &action.work {
+            Work::Node { task: NodeTask::Drain, slot, .. } => Some((slot.as_str(), action)),
+            _ => None,
+        })
+    }
+
     /// Whether a rolling update has machines to replace. It replaces no bastion.
     pub fn needs_roll(&self) -> bool {
         let is_bastion = |name: &String| self.groups.iter().any(|group| group.name == *name && group.role == "bastion");

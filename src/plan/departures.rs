@@ -6,14 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{Change, Ref};
-use crate::cluster::Role;
 use crate::cluster::rolling::resolve;
+use crate::cluster::{Amount, InstanceGroup, Role};
 use crate::desired::dns::{DEREGISTERING, TTL};
-use crate::desired::{ResourceId, Slot};
+use crate::desired::{ResourceId, Slot, tags};
 use crate::diagnostic::Diagnostic;
+use crate::observed::Instance;
 use crate::plan::builder::{Builder, update};
-use crate::plan::nodes::{forced_drain, task};
-use crate::plan::{Action, ActionId, ActionKind, Call, Dead, Work, dead};
+use crate::plan::nodes::{describe_drain, task};
+use crate::plan::{Action, ActionId, ActionKind, Behind, Call, Dead, Work, dead};
 use crate::recorded::NodePhase;
 use crate::suggestion::Suggest;
 use crate::task::NodeTask;
@@ -33,7 +34,7 @@ impl Departure {
     fn drain(&self, builder: &Builder<'_>, after: Vec<ActionId>) -> Action {
         Action {
             reasons: vec![self.reason.clone()],
-            details: Vec::from_iter(forced_drain(builder, &self.name)),
+            details: describe_drain(builder, &self.name),
             disruptive: Some("its pods move to other nodes".into()),
             ..task(NodeTask::Drain, &self.name, after)
         }
@@ -57,6 +58,40 @@ pub(super) fn find_superseded(input: &super::Input<'_>, taken: &BTreeSet<Slot>, 
         superseded.extend(replaced.iter().filter(is_open).filter(|slot| taken.contains(slot)).take(surplus).cloned());
     }
     superseded
+}
+
+/// Whether a group of workers has more machines of another type than its count, and may launch new ones beside them.
+pub fn shrinks_to_other_type(group: &InstanceGroup, instances: &[Instance]) -> bool {
+    let Some(launch) = group.launch().filter(|_| group.role == Role::Node && group.scaling().is_none()) else { return false };
+    let is_old = |one: &&Instance| {
+        one.is_live() && one.tags.get(tags::GROUP) == Some(&group.name) && one.machine_type != launch.machine_type
+    };
+    let surges = !matches!(group.rolling_update.max_surge, Amount::Count(0) | Amount::Percent(0));
+    surges && group.slot_count() > 0 && instances.iter().filter(is_old).count() > group.slot_count() as usize
+}
+
+/// Removing such a worker now would leave its group with fewer machines of the old type. Returns whether the roll removes it instead.
+pub(super) fn leave_to_roll(builder: &mut Builder<'_>, worker: &Departure) -> bool {
+    let (input, name) = (builder.input, &worker.slot.group);
+    let Some(group) = input.cluster.group(name).filter(|group| shrinks_to_other_type(group, &input.observed.instances)) else {
+        return false;
+    };
+    if worker.phase != NodePhase::Joined || has_left(builder, &worker.slot) {
+        return false;
+    }
+    if !input.options.is_followed_by_roll {
+        let warning = format!("{name} shrinks before it has machines of its new type; `reconcile` would launch those first");
+        if !builder.plan.warnings.contains(&warning) {
+            builder.plan.warnings.push(warning);
+        }
+        return false;
+    }
+    let instance = dead::first(builder.found, &ResourceId::Instance(worker.name.clone()));
+    if instance.zip(group.launch()).is_some_and(|(instance, launch)| instance.machine_type != launch.machine_type) {
+        builder.plan.behind.push(Behind { group: name.clone(), slot: worker.name.clone(), reasons: vec![worker.reason.clone()] });
+        builder.plan.groups.iter_mut().filter(|size| size.name == *name).for_each(|size| size.behind += 1);
+    }
+    true
 }
 
 /// Each worker that joins stands for one that leaves, first within a group. So a launch or a join that fails costs no capacity.

@@ -8,7 +8,7 @@ use crate::observed::Observed;
 use crate::plan::action::{Action, Behind, Call, Plan};
 use crate::plan::builder::{Builder, create};
 use crate::plan::leaving::{release, release_id, retire};
-use crate::plan::nodes::{forced_drain, task, task_id};
+use crate::plan::nodes::{describe_drain, task, task_id};
 use crate::plan::settings::{Follows, follows, other_runtime};
 use crate::plan::{ActionId, Blocker, machines, peers};
 use crate::recorded::{KnownHost, NodePhase, State};
@@ -120,7 +120,7 @@ pub(super) fn let_go(builder: &mut Builder<'_>) {
     for (slot, role, phase) in going {
         // One that is only prepared may be in the middle of its join.
         if phase >= NodePhase::Prepared && role.joins() {
-            let details = Vec::from_iter(forced_drain(builder, slot));
+            let details = describe_drain(builder, slot);
             let disruptive = Some("its pods move to other nodes".into());
             builder.then(&mut last, Action { details, disruptive, ..task(NodeTask::Drain, slot, vec![]) });
             if role == builder.input.cluster.etcd_role() {

@@ -65,6 +65,7 @@ pub use action_id::{ActionId, ActionKind};
 pub use blockers::{Blocker, blockers, foreign_rules};
 pub use builder::Input;
 pub use deletion::{InUse, delete, going};
+pub use departures::shrinks_to_other_type;
 pub use document::{Document, NoPlan};
 pub use drift::Drift;
 pub use firewall::words as rule_words;

@@ -1,6 +1,6 @@
 //! Node tasks: which machine is prepared, initialised, joined, and in which order.
 
-use crate::cluster::{DrainEnd, Marks, Platform, Role, TaintEffect};
+use crate::cluster::{DrainEnd, Marks, Platform, Role, TaintEffect, When};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::plan::ActionId;
 use crate::plan::action::{Action, Verb, Work};
@@ -290,8 +290,17 @@ pub fn bootstrap(builder: &mut Builder<'_>) -> bool {
     published.is_some()
 }
 
+/// What the drain of this machine waits for, and what it ends with.
+pub(super) fn describe_drain(builder: &Builder<'_>, slot: &str) -> Vec<String> {
+    let (cluster, state) = (builder.input.cluster, builder.input.recorded);
+    let group = Slot::read(slot, cluster.region()).map(|slot| slot.group).unwrap_or_default();
+    let whole = cluster.hooks.iter().any(|hook| hook.when == When::BeforeDrain).then(|| state.with_leaving(cluster));
+    let checks = whole.iter().flat_map(|whole| whole.list_drain_checks(&group));
+    checks.map(|(hook, _)| format!("one at a time, each after {hook} has passed")).chain(forced_drain(builder, slot)).collect()
+}
+
 /// What the drain of this machine ends with, where its group does not stop at budgets.
-pub(super) fn forced_drain(builder: &Builder<'_>, slot: &str) -> Option<String> {
+fn forced_drain(builder: &Builder<'_>, slot: &str) -> Option<String> {
     let group = Slot::read(slot, builder.input.cluster.region())?.group;
     let clusters = [Some(builder.input.cluster), builder.input.previous].into_iter().flatten();
     let mut groups = clusters.flat_map(|cluster| &cluster.groups).chain(&builder.input.recorded.former_groups);

@@ -168,3 +168,26 @@ fn a_second_restart_does_not_forget_clients_that_are_still_away() {
         assert_eq!(run_after_restart("evict", but, "record_watches; [ ! -e record ] || cat record"), record, "{but}");
     }
 }
+
+#[test]
+fn an_eviction_that_an_admission_rule_denies_is_retried_and_no_other_error_is() {
+    for (error, until, output) in [
+        ("admission webhook \"policy\" denied the request", 1050, "drained at 1050"),
+        ("ValidatingAdmissionPolicy with binding denied request", 1050, "drained at 1050"),
+        ("failed calling webhook", 9999, "status 75"),
+        ("connection refused", 1050, "status 1"),
+    ] {
+        let step = crate::recipe::steps::body(
+            "evict",
+            json!({"node": "i-2", "timeout": 90, "force": "false", "excluded": "", "detached": 0}),
+        );
+        let script = format!(
+            "{}\nmkdir run; DIR=.; echo 1000 >now\ndate() {{ cat now; }}\nsleep() {{ echo $(($(date) + 10)) >now; }}\n\
+             kube() {{ [ \"$1\" = drain ] || return 0; [ $(date) -ge {until} ] || {{ echo '{error}' >&2; return 1; }}; echo drained at $(date); }}\n\
+             (main) || echo status $?",
+            step.unwrap()
+        );
+        let (_, said) = super::scripts_tests::run(&[], 1, &script);
+        assert!(said.contains(output), "{error}: {said}");
+    }
+}

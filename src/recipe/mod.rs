@@ -17,6 +17,7 @@ pub mod downloads;
 #[cfg(test)]
 mod drain_tests;
 mod ecr;
+mod edits;
 pub(crate) mod etcd_recovery;
 #[cfg(test)]
 mod etcd_tests;
@@ -59,6 +60,7 @@ mod virtual_ip;
 pub(crate) use archive::copy_summed;
 pub use bundle::Bundle;
 pub(crate) use customization::render_drain_check;
+pub(crate) use edits::render_edits;
 pub use packages::locate_repository;
 pub use render::{render, render_fleet};
 pub use scaling::programs::{Launcher, pack_cas};

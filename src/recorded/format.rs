@@ -3,7 +3,7 @@
 //! Releases are mixed, for example by a pinned runner of `repair`. So a state needs a newer release only while it uses one of its features.
 
 use super::State;
-use crate::cluster::{Clients, Cluster, When};
+use crate::cluster::{Clients, Cluster, RollingUpdate, SingleReplicas, When};
 
 /// Release 0.2.0 works with this format. It drops `starting` and `blocked` of a repair, which only guide the next run of 0.3.0.
 /// Later releases refuse an unknown field, so no further one can join this format.
@@ -54,7 +54,29 @@ const ADDITIONS: &[Addition] = &[
         feature: "an upgrade by `reconcile`",
         is_used: |state, _| !state.replaced_by_upgrade.is_empty(),
     },
+    Addition {
+        format: 4,
+        release: "0.4.0",
+        feature: "rolling_update.wait_for_pods",
+        is_used: |state, model| has_drains(state, model, |its| its.wait_for_pods != RollingUpdate::default().wait_for_pods),
+    },
+    Addition {
+        format: 4,
+        release: "0.4.0",
+        feature: "rolling_update.single_replicas",
+        is_used: |state, model| {
+            has_drains(state, model, |its| match its.single_replicas {
+                SingleReplicas::Evict => false,
+                SingleReplicas::Surge => true,
+            })
+        },
+    },
 ];
+
+/// A group that has left the spec is stored until its last machine is gone.
+fn has_drains(state: &State, model: &Cluster, is_meant: fn(&RollingUpdate) -> bool) -> bool {
+    model.groups.iter().chain(&state.former_groups).any(|group| is_meant(&group.rolling_update))
+}
 
 /// The newest format that this release reads.
 pub const NEWEST_FORMAT: u64 = match ADDITIONS.last() {

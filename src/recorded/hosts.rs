@@ -65,10 +65,19 @@ impl State {
             .filter_map(|(slot, known)| Some((Slot::read(slot, "")?.group, known.role, cluster.groups.first()?)));
         for (name, role, like) in before.chain(known) {
             if whole.group(&name).is_none() && (role != Role::Etcd || cluster.has_etcd_apart()) {
+                self.keep_drain_checks(&mut whole, &name);
                 whole.groups.push(InstanceGroup { name, role, ..like.emptied() });
             }
         }
         whole
+    }
+
+    /// A spec cannot name a group that it lacks. So a script of `before-drain` that it still has keeps the groups that it had.
+    fn keep_drain_checks(&self, whole: &mut Cluster, group: &str) {
+        for (had, _) in self.applied_model.iter().flat_map(|applied| applied.list_drain_checks(group)) {
+            let same = whole.hooks.iter_mut().filter(|hook| hook.when == had.when && hook.to_string() == had.to_string());
+            same.filter(|hook| !hook.is_for(group)).for_each(|hook| hook.groups.push(group.to_owned()));
+        }
     }
 
     /// Machines of a role that are there, and whose API server or member of etcd has served.

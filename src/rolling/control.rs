@@ -224,7 +224,8 @@ impl<'a> ControlPlane<'a> {
             // The one that got furthest comes first among those that have begun.
             (
                 !machine.drained,
-                self.view.abort && self.view.is_kept(machine),
+                self.view.abort && (self.view.is_kept(machine) || machine.is_taken_back),
+                !(self.view.abort && machine.is_blamed),
                 !begun,
                 !machine.is_behind(),
                 !machine.is_dead(self.view.now),

@@ -11,6 +11,7 @@
 
 mod control;
 mod decision;
+mod drains;
 mod gate;
 mod members;
 mod nodes;
@@ -18,6 +19,7 @@ mod outline;
 pub mod scaled;
 pub mod upgrade;
 mod view;
+pub mod workloads;
 
 pub use decision::{Decision, Step, Work, estimate_upgrade};
 pub use nodes::floor;
@@ -90,9 +92,12 @@ fn beside(view: &View, decide: impl Fn(usize, &Group) -> Decision) -> Decision {
     let in_turn = checked.into_iter().map(|(number, group)| decide(number, group)).find(|decision| *decision != Decision::Done);
     let decisions = free.into_iter().map(|(number, group)| decide(number, group)).chain(in_turn);
     let mut waiting: Option<(String, Time)> = None;
-    let mut blocked = None;
+    let (mut blocked, mut held) = (None, None);
     for decision in decisions {
-        match decision {
+        let first = if let Decision::Do(step) = &decision { view.find_first_in_progress(step) } else { None };
+        match first.and_then(|first| Some(in_work(view, first, first.work.as_ref()?))).unwrap_or(decision) {
+            // The first machine's own next step may belong to a later group.
+            step @ Decision::Do(_) if first.is_some() => held = held.or(Some(step)),
             step @ Decision::Do(_) => return step,
             Decision::Wait { what, until } => {
                 if waiting.as_ref().is_none_or(|(_, earlier)| until < *earlier) {
@@ -105,8 +110,8 @@ fn beside(view: &View, decide: impl Fn(usize, &Group) -> Decision) -> Decision {
     }
     match (waiting, blocked) {
         (Some((what, until)), _) => Decision::Wait { what, until },
-        (None, Some(stop)) => stop,
-        (None, None) => Decision::Done,
+        (None, Some(stop)) => last(view, stop),
+        (None, None) => held.unwrap_or(Decision::Done),
     }
 }
 

@@ -107,7 +107,8 @@ impl<'a> Crew<'a> {
         let live = self.live();
         let surge = if self.rests { 0 } else { self.group.max_surge as usize };
         let missing = live < self.count();
-        let ahead = self.staying() < self.count() && live < self.count() + surge;
+        let ahead =
+            self.staying() < self.count() && (live < self.count() + surge || (surge > 0 && self.group.launches_all_first));
         // A failed one must be mended first: the next would fail as well.
         if self.group.refused.is_some() || self.is_stuck() || !(missing || ahead) {
             return None;
@@ -155,9 +156,12 @@ impl<'a> Crew<'a> {
         if going.len() < surplus {
             // The old ones first: what was begun is finished rather than undone.
             let mut all: Vec<&Machine> = joined().collect();
+            // But once a machine was taken back, it is the successors that have failed.
+            let undoes = self.rests && all.iter().any(|machine| machine.is_taken_back);
             all.sort_by_cached_key(|machine| {
-                let begun = (!machine.drained, self.rests && self.view.is_kept(machine), !machine.is_leaving());
-                (begun, !self.view.is_old(machine), self.order(machine, &counts))
+                let is_kept = self.rests && (self.view.is_kept(machine) || machine.is_taken_back);
+                let begun = (!machine.drained, is_kept, !machine.is_leaving(), !(undoes && machine.is_blamed));
+                (begun, self.view.is_old(machine) == undoes, self.order(machine, &counts))
             });
             going = all.into_iter().take(surplus).collect();
         }
@@ -195,11 +199,14 @@ impl<'a> Crew<'a> {
         }
         let floor = floor(self.view, self.number, self.group);
         let available = self.available();
-        let fit = |machine: &&Machine| machine.work.is_none() && !machine.is_leaving() && !self.view.is_kept(machine);
+        let fit = |machine: &&Machine| {
+            machine.work.is_none() && !machine.is_leaving() && !self.view.is_kept(machine) && !self.is_spared(machine)
+        };
+        let awaits_successor = self.awaits_successor();
         for machine in self.going().into_iter().filter(fit) {
             let dead = machine.is_dead(self.view.now);
             // One that is not well for a moment is waited for: its pods may still run.
-            if !machine.is_ready() && !dead {
+            if (!machine.is_ready() || awaits_successor) && !dead {
                 continue;
             }
             match machine.cordon {
@@ -212,6 +219,19 @@ impl<'a> Crew<'a> {
             }
         }
         None
+    }
+
+    /// `--abort` does not drain a machine again whose pods have failed elsewhere.
+    fn is_spared(&self, machine: &Machine) -> bool {
+        self.view.abort && machine.is_taken_back && machine.is_ready()
+    }
+
+    /// A first machine can prove only a successor that has joined, so it does not use `max_unavailable`.
+    fn awaits_successor(&self) -> bool {
+        let is_joining = |machine: &&Machine| matches!(machine.work, Some(Work::Create | Work::Join));
+        let has_joined = |machine: &&Machine| machine.is_available() && !self.view.is_due(machine);
+        let is_first = self.group.goes_alone && self.live() > self.count() && !self.machines.iter().any(has_joined);
+        (is_first || self.group.launches_all_first) && self.machines.iter().any(is_joining)
     }
 
     /// Other outdated machines that somebody else has cordoned. They still run their pods.
@@ -237,6 +257,15 @@ impl<'a> Crew<'a> {
         let going = self.going();
         if going.is_empty() && self.live() == self.count() {
             return Decision::Done;
+        }
+        if let Some(machine) = going.iter().find(|machine| self.is_spared(machine)) {
+            return Decision::blocked(
+                format!(
+                    "{} stays in service beyond the size of {}, because its pods have failed elsewhere",
+                    machine.slot, self.group.name
+                ),
+                format!("fix those pods, then:  {}", Suggest::RollingUpdate.of_this_cluster().yes()),
+            );
         }
         if let Some((machine, until, why)) = self.late() {
             let what = format!("{} to be Ready: {why}", machine.slot);

@@ -6,6 +6,12 @@ use crate::rolling::{
     Address, Cordon, Decision, Health, Machine, Member, Stage, Step, Time, View, Work, estimate_upgrade, next_step,
 };
 
+/// Seconds that a pod usually takes to start.
+const POD_START: Time = 20;
+/// What a group's first drain takes longer: its single replicas start after the other pods, and then all must stay Ready.
+/// In later drains, the new pods start while the old ones stop.
+const FIRST_DRAIN: Time = POD_START + super::workloads::SOAK;
+
 /// One step of a roll that goes well.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
@@ -122,6 +128,7 @@ fn never(machine: &Machine) -> bool {
 fn takes(machine: &Machine, work: &Work, view: &View) -> Time {
     match work {
         Work::Drain { within, force: false } if never(machine) => *within,
+        Work::Drain { .. } if view.groups.get(machine.group).is_some_and(|group| group.goes_alone) => work.usual() + FIRST_DRAIN,
         // AWS takes three to five minutes for a new target.
         Work::Publish if view.balanced => 240,
         Work::Upgrade { .. } => {
@@ -143,10 +150,15 @@ fn finish(view: &mut View) {
             Work::MoveLeader { to } => view.machines.iter().find(|machine| machine.slot == *to).map(|to| to.instance.clone()),
             _ => None,
         };
+        let comes_back = view.machines.get(place).is_some_and(|machine| view.comes_back(machine.group));
+        let has_proven = if comes_back { work == Work::Uncordon } else { matches!(work, Work::Drain { .. }) };
         let Some(machine) = view.machines.get_mut(place) else { continue };
         let control_plane = view.groups.get(machine.group).is_some_and(|group| group.control_plane);
         machine.work = None;
         machine.since = now;
+        if let Some(group) = view.groups.get_mut(machine.group).filter(|_| has_proven) {
+            group.goes_alone = false;
+        }
         match work {
             Work::Create => machine.stage = Stage::Created,
             Work::Join => {

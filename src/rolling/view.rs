@@ -65,6 +65,10 @@ pub struct Group {
     pub force_drain: bool,
     /// The scripts of `before-drain` must pass before each of its machines is taken out.
     pub has_checks: bool,
+    /// No machine of it has shown yet that its pods work elsewhere, so only one at a time is drained in all such groups.
+    pub goes_alone: bool,
+    /// It shrinks to machines of another type, so all of those join before the first old one leaves.
+    pub launches_all_first: bool,
     /// An upgrade makes new machines instead of upgrading them where they stand; never of control planes.
     pub replace: bool,
     /// In the order of the spec.
@@ -111,6 +115,12 @@ pub struct Machine {
     pub upgrade_begun: bool,
     /// This control-plane node cannot send the clients of its API server to another node.
     pub cannot_forward: bool,
+    /// Its drain in this run had no workload to wait for.
+    pub was_empty: bool,
+    /// Its pods did not work elsewhere, so a drain has returned it to service.
+    pub is_taken_back: bool,
+    /// The pods of such a machine have failed on this one.
+    pub is_blamed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -283,9 +293,9 @@ impl View {
         machine.stage == Stage::Joined && self.must_change(machine.kubelet, to)
     }
 
-    /// A budget keeps the pods of a machine for ever, and is heeded.
+    /// A budget keeps the pods of a machine for ever, and is heeded. It keeps none on a dead machine, which is not drained.
     pub fn is_kept(&self, machine: &Machine) -> bool {
-        !self.is_forced(machine) && machine.blockers.iter().any(|blocker| blocker.never)
+        !self.is_forced(machine) && !machine.is_dead(self.now) && machine.blockers.iter().any(|blocker| blocker.never)
     }
 }
 
@@ -312,6 +322,9 @@ impl Machine {
             api: None,
             upgrade_begun: false,
             cannot_forward: false,
+            was_empty: false,
+            is_taken_back: false,
+            is_blamed: false,
         }
     }
 

@@ -113,6 +113,9 @@ impl Nodes for GuardedNodes {
     }
 
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        if matches!(query, Query::Edit { .. }) {
+            self.hold.confirm().await.map_err(|error| untouched(slot, &error))?;
+        }
         self.nodes.ask(query, slot, fleet).await
     }
 

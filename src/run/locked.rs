@@ -87,6 +87,7 @@ impl LockedRun<'_> {
             uid: uid.to_owned(),
             settle: self.env.settle,
             node_limit: self.env.node_limit,
+            drains: Default::default(),
         })
     }
 

@@ -179,6 +179,9 @@ impl Nodes for StampedNodes {
     }
 
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        if matches!(query, Query::Edit { .. }) {
+            self.stamper.stamp_before_change().await;
+        }
         self.nodes.ask(query, slot, fleet).await
     }
 

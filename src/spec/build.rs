@@ -189,6 +189,8 @@ fn group(keys: &GroupKeys, settings: NodeSettings, cluster_zones: &[String], ssh
             max_unavailable: value(&rolling.max_unavailable)?,
             drain_timeout: value(&rolling.drain_timeout)?.0,
             on_drain_timeout: value(&rolling.on_drain_timeout)?,
+            wait_for_pods: value(&rolling.wait_for_pods)?.0,
+            single_replicas: value(&rolling.single_replicas)?,
             upgrade: if keys.scale.is_some() { UpgradeBy::Replace } else { value(&rolling.upgrade)? },
         },
         settings,

@@ -41,14 +41,14 @@ use super::values::hosts::{
     CommandText, HostKey, HostName, InterfaceName, Jump, RegistryUrl, Socket, Unicast, UnitName, Whereabouts,
 };
 use super::values::images::{FeatureImage, ImageName, ImageRepository};
-use super::values::kube::{Days, LabelKey, LabelValue, Period};
+use super::values::kube::{Days, LabelKey, LabelValue, Period, PodWait};
 use super::values::machine::{KeyText, MachineType, PathText, Profile, TagKey, TagValue, VolumeKind};
 use super::values::names::{ClusterName, DnsZone, GroupName, San, User};
 use super::values::net::{Cidr, MirrorUrl, Region, Zone};
 use super::values::words::{Reach, SchemaVersion, Source};
 use crate::cluster::{
     Amount, Clients, Cni, DrainEnd, HostKeys, Image, KubernetesVersion, Nat, PatchKind, PatchTarget, Ports, Role, Scheme,
-    SshAddress, Taint, UpgradeBy,
+    SingleReplicas, SshAddress, Taint, UpgradeBy,
 };
 use crate::cluster::{Gpu, Runtime};
 
@@ -462,6 +462,10 @@ table! {
         drain_timeout: Period = default("10m");
         /// What happens after that: `stop`, or `force`, which deletes the pods that a PodDisruptionBudget still blocks.
         on_drain_timeout: DrainEnd = default("stop");
+        /// How long evicted pods may take to be Ready again before their machine returns to service, or `off`.
+        wait_for_pods: PodWait = default("10m");
+        /// How a Deployment with one replica moves: `evict`, or `surge`, which starts its new pod first.
+        single_replicas: SingleReplicas = default("evict");
         /// How `upgrade` treats a machine: `in-place`, or `replace`, which launches a new one. Control-plane nodes are always
         /// upgraded in place.
         upgrade: UpgradeBy = default("in-place") on Ec2;

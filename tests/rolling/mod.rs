@@ -3,7 +3,7 @@
 
 mod bugs;
 mod climb;
-mod dice;
+pub mod dice;
 mod findings;
 mod happy;
 mod kops;

@@ -89,3 +89,19 @@ async fn a_machine_that_dies_while_the_check_waits_keeps_its_neighbour_in_servic
         assert_eq!(count_cordoned(&world), usize::from(!dies));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_machines_of_a_renamed_group_wait_for_the_check_that_they_had() {
+    let world = create().await;
+    let text = world.enter("get spec").await.expect(0).out.replace("'more'", "'most'");
+    let _ = world
+        .enter(&format!("reconcile -f {}", world.spec(&text)))
+        .await
+        .expect(0)
+        .says(&["more: 2 machines removed, 1 drain each", "each after script ceph"]);
+    answer(&world, Err("rebuilding"));
+    let ran = world.enter(&format!("update -f {} --yes", world.spec(&text))).await.says(&["has not passed", "rebuilding"]);
+    assert!(ran.code != 0 && world.nodes.inner.tasks().iter().all(|(task, _)| *task != NodeTask::Drain), "{ran}");
+    answer(&world, Ok(""));
+    let _ = world.update(&text).await;
+}

@@ -65,6 +65,7 @@ mod pipelines;
 mod plans;
 mod plugin;
 mod pod_roles;
+mod pods;
 mod power;
 mod poweroff;
 mod production;

@@ -8,6 +8,7 @@ use kubewright::inspect::Query;
 use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
+use crate::support::kube;
 use crate::support::sweep::sample;
 use crate::support::world::*;
 
@@ -319,20 +320,13 @@ async fn an_interrupt_ends_what_is_in_work_and_the_same_command_goes_on() {
 /// A Node that is Ready is not enough: what every node needs must run there before an old one goes.
 #[tokio::test(start_paused = true)]
 async fn the_system_pods_of_a_new_node_are_waited_for_and_not_for_ever() {
-    for (ready, least, most) in [("True", 0, 90), ("False", 110, 400)] {
+    for (fault, code, least, most) in [(None, 0, 0, 90), (Some(kube::Fault::Unready), 1, 600, 700)] {
         let world = behind(&HA).await;
-        let new = "i-00000000000000007";
-        let pod = format!(
-            r#"{{"items":[{{"metadata":{{"name":"kube-proxy-x","namespace":"kube-system"}},"spec":{{"nodeName":"{new}"}},"status":{{"phase":"Running","conditions":[{{"type":"Ready","status":"{ready}"}}]}}}}]}}"#
-        );
-        for slot in ["control-plane-us-east-1a-1", "control-plane-us-east-1b-1", "control-plane-us-east-1c-1"] {
-            world.nodes.inner.answer(Query::Pods, slot, Ok(&pod));
-        }
+        world.deploy(&[kube::App { fault, start: 5, ..kube::App::new("kube-proxy", kube::Kind::DaemonSet, 1) }]).await;
         let begun = tokio::time::Instant::now();
-        let _ = world.run(&["rolling-update", "--ig", "nodes", "--yes"]).await.expect(0);
-        assert!(machines(&world).values().any(|instance| instance == new), "{:?}", machines(&world));
+        let _ = world.run(&["rolling-update", "--ig", "nodes", "--yes"]).await.expect(code);
         let took = begun.elapsed().as_secs();
-        assert!((least..most).contains(&took), "{ready}: {took} s");
+        assert!((least..most).contains(&took), "{fault:?}: {took} s");
     }
 }
 

@@ -9,6 +9,7 @@ pub mod control;
 pub mod edits;
 pub mod fleet;
 pub mod inside;
+pub mod kube;
 pub mod lab;
 pub mod machine;
 mod nodes;

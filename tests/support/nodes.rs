@@ -23,6 +23,8 @@ pub struct Strict {
     pub etcd_takes: Arc<Mutex<Duration>>,
     /// Task, slot and instance of the one that never ends.
     pub victim: Arc<Mutex<Option<(NodeTask, String, String)>>>,
+    /// The workloads, if a test has deployed some. A fork has none.
+    pub kube: Arc<Mutex<Option<super::kube::Kube>>>,
 }
 
 impl Strict {
@@ -71,6 +73,7 @@ impl Nodes for Strict {
             self.hung.notify_one();
             std::future::pending::<()>().await;
         }
+        self.run_on_kube(task, slot, &fleet).await?;
         self.inner.run(task, slot, Arc::clone(&fleet), events).await?;
         self.mark(task, &machine, group);
         if hangs == Some(true) {
@@ -81,7 +84,12 @@ impl Nodes for Strict {
     }
 
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.inner.ask(query, slot, fleet).await
+        if let Some(answer) = self.ask_kube(&query, slot, &fleet).await {
+            return answer;
+        }
+        let lists_nodes = query == Query::Nodes;
+        let answer = self.inner.ask(query, slot, fleet).await?;
+        Ok(if lists_nodes { self.complete_nodes(answer) } else { answer })
     }
 
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {

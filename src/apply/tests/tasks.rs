@@ -17,8 +17,8 @@ struct Log(MemoryRecord, Mutex<Vec<String>>);
 
 #[async_trait]
 impl Nodes for OneTask {
-    async fn ask(&self, _: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
-        Ok(String::new())
+    async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
+        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
     }
 
     async fn etcd(&self, _: &crate::bootstrap::EtcdWork, _: &str, _: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {

@@ -46,6 +46,8 @@ impl SshNodes {
             Query::Patches => 5 * QUESTION_LIMIT,
             // The clients of a restarted API server may back off for two minutes.
             Query::NewService => 2 * QUESTION_LIMIT,
+            // A wave may have a hundred evictions.
+            Query::Edit { .. } => 5 * QUESTION_LIMIT,
             _ => QUESTION_LIMIT,
         };
         let script = environment(&fleet.cluster).and_then(|head| Ok(head + &question(query, machine, fleet)?));
@@ -112,6 +114,8 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Manifests => return render("queries/manifests.sh.j2", serde_json::json!({})),
         Query::Patches => return render("queries/patches.sh.j2", serde_json::json!({})),
         Query::DrainCheck { script, slot } => return crate::recipe::render_drain_check(fleet, &script, &slot),
+        Query::Objects(paths) => return render("queries/api-objects.sh.j2", serde_json::json!({"paths": paths})),
+        Query::Edit { slot, edits } => return crate::recipe::render_edits(fleet, &slot, &edits),
         Query::Forwarding => {
             let others = fleet.ready_control_planes.iter().filter(|slot| **slot != machine.slot);
             let peers = Vec::from_iter(others.filter_map(|slot| Some(&fleet.machines.get(slot)?.private_address)));

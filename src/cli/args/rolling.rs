@@ -7,8 +7,8 @@ use crate::cluster::policy::newest;
 
 /// Replace the machines that need an update, keeping etcd's quorum and workloads available
 ///
-/// Control-plane nodes are replaced one at a time, then workers as fast as max_surge and max_unavailable allow. Drains respect
-/// PodDisruptionBudgets. If the command is interrupted, run it again to continue.
+/// Control-plane nodes are replaced one at a time, then workers as fast as max_surge and max_unavailable allow. A machine
+/// stays until its pods are Ready elsewhere. If the command is interrupted, run it again to continue.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  kubewright rolling-update demo.k8s.example.com\n  kubewright rolling-update demo.k8s.example.com --instance-group nodes --yes"
@@ -23,7 +23,7 @@ pub struct RollingArgs {
     /// Only instance groups of these roles: control-plane, node, etcd
     #[arg(long = "instance-group-roles", value_name = "ROLE", value_delimiter = ',')]
     pub roles: Vec<String>,
-    /// Proceed although the cluster is unhealthy; etcd's quorum is still kept. For kops's --force, use --all
+    /// Proceed although the cluster is unhealthy, and wait for no workload; etcd's quorum is still kept. For kops's --force, use --all
     #[arg(long)]
     pub force: bool,
     /// Also replace machines that need no update
@@ -80,7 +80,7 @@ pub struct UpgradeArgs {
     /// Roll the trial back; all objects stay
     #[arg(long, conflicts_with_all = ["via", "force"])]
     pub abort: bool,
-    /// Proceed although the cluster is unhealthy, or clients call APIs that the version removes; etcd's quorum is still kept
+    /// Proceed although the cluster is unhealthy, or clients call APIs that the version removes, and wait for no workload; etcd's quorum is still kept
     #[arg(long)]
     pub force: bool,
     /// Upgrade

@@ -156,15 +156,21 @@ fn render_plan(session: &Session<'_>, plan: &ReconcilePlan) -> Page {
         page.blank();
         page.flow(0, 2, vec![ink(Ink::Strong, format!("Drains, about {} if all goes well:", in_words(plan.seconds as f64)))]);
     }
+    let whole = plan.update.with_leaving();
     for drain in &plan.drains {
-        let how = if drain.is_replaced { "replaced" } else { "changed in place" };
+        let how = match (drain.is_removed, drain.is_replaced) {
+            (true, _) => "removed",
+            (false, true) => "replaced",
+            (false, false) => "changed in place",
+        };
         let reasons = Vec::from_iter(drain.reasons.iter().cloned()).join("; ");
         let text =
             format!(": {} {how}, {} each ({reasons})", count(drain.machines as usize, "machine"), count(drain.times, "drain"));
         page.flow(2, 4, vec![ink(Ink::Strong, &drain.group), text.into()]);
-        for (hook, _) in plan.update.cluster.list_drain_checks(&drain.group) {
+        for (hook, _) in whole.list_drain_checks(&drain.group) {
             page.flow(4, 6, vec![format!("one at a time, each after {hook} has passed").into()]);
         }
     }
+    plan.warnings.iter().for_each(|warning| page.flow(0, 4, vec![ink(Ink::Warn, "warning: "), warning.into()]));
     page
 }

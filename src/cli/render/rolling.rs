@@ -64,7 +64,9 @@ pub fn page(prepared: &RollPrepared, width: usize, whole: bool) -> Page {
     for unhealthy in &prepared.unhealthy {
         page.flow(0, 2, vec![ink(Ink::Warn, "Before: "), format!("{unhealthy}; it is left alone.").into()]);
     }
-    for warning in prepared.volumes.iter().chain(prepared.patches.iter().flat_map(|patches| &patches.warnings)) {
+    for warning in
+        prepared.volumes.iter().chain(&prepared.workloads).chain(prepared.patches.iter().flat_map(|patches| &patches.warnings))
+    {
         page.flow(0, 2, vec![ink(Ink::Warn, "Warning: "), format!("{warning}.").into()]);
     }
     if prepared.patches.is_some() {
@@ -190,6 +192,7 @@ pub fn json(prepared: &RollPrepared) -> Value {
         "seconds": prepared.seconds,
         "blocked": blocked(prepared.end.stop()),
         "volumes": prepared.volumes,
+        "workloads": prepared.workloads,
         "patches": prepared.patches,
         "left_alone": prepared.bastions,
         "state": prepared.location,

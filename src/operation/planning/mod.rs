@@ -82,6 +82,11 @@ impl Prepared {
         Some(self.state.applied).filter(|applied| ![0, self.plan.revision].contains(applied))
     }
 
+    /// The cluster, and the groups that leave it.
+    pub fn with_leaving(&self) -> Cluster {
+        self.state.with_leaving(&self.cluster)
+    }
+
     /// Whether the cluster may hold workloads.
     pub fn has_run(&self) -> bool {
         self.state.has_run()
@@ -249,6 +254,7 @@ pub(super) async fn make_plan(
         capacity: request.capacity.as_ref().map(|(group, count)| (group.as_str(), *count)),
         etcd_source: request.etcd_source.as_ref(),
         left_out: &request.left_out,
+        is_followed_by_roll: request.is_followed_by_roll,
         limit,
         locate_key: Some(&locate_key),
     };

@@ -3,6 +3,7 @@
 //! Each stage is the operation of that name, with its own plan and lock. What is left is read from the state, so the same
 //! command continues a run that has failed.
 
+mod drains;
 mod review;
 mod stages;
 
@@ -13,18 +14,18 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::forecast::warn_of_drains;
 use super::rolling::{list_bundles, preview_upgrade};
 use super::{Prepared, UpdateRequest, UpgradeRequest, prepare_update, registered};
-use crate::cluster::policy::policy;
 use crate::cluster::{KubernetesVersion, Packages, Role, UpgradeBy};
 use crate::diagnostic::Diagnostic;
 use crate::plan::images::newer::Images;
-use crate::rolling::scaled::Pace;
+use crate::rolling::Time;
 use crate::rolling::upgrade::{blocks, changes, course};
-use crate::rolling::{Time, Work, estimate_upgrade};
 use crate::run::unfinished::{find, refuse_during};
 use crate::run::{Env, Operation, OperationError, SpecFile, Unfinished};
 use crate::spec::{Typed, with_version};
+use drains::{add_drains, add_removals, list_drained};
 pub use review::Review;
 pub use stages::{Reconciled, apply_reconcile};
 
@@ -42,6 +43,8 @@ pub struct Drain {
     pub group: String,
     pub machines: u32,
     pub is_replaced: bool,
+    /// The update takes them out of the cluster, and no machine takes their slots.
+    pub is_removed: bool,
     /// How often each one is drained.
     pub times: usize,
     pub reasons: BTreeSet<String>,
@@ -55,6 +58,8 @@ pub struct ReconcilePlan {
     /// What the hops change, and what may stop them.
     pub notes: Vec<String>,
     pub drains: Vec<Drain>,
+    /// About the pods that they evict.
+    pub warnings: Vec<String>,
     /// Of the upgrade and the roll.
     pub seconds: Time,
 }
@@ -110,6 +115,7 @@ impl ReconcileRequest {
             create: live.is_none(),
             images,
             reviewed: self.reviewed.clone(),
+            is_followed_by_roll: true,
             ..UpdateRequest::default()
         })
     }
@@ -160,11 +166,17 @@ pub async fn prepare_reconcile(env: &Env, request: &ReconcileRequest) -> Result<
         }
     }
     let upgrade = request.build_upgrade(&update);
-    let mut plan = ReconcilePlan { update, unfinished, hops: vec![], notes: vec![], drains: vec![], seconds: 0 };
+    let mut plan =
+        ReconcilePlan { update, unfinished, hops: vec![], notes: vec![], drains: vec![], warnings: vec![], seconds: 0 };
     if is_upgrade && plan.update.plan.errors.is_empty() {
         add_hops(env, &upgrade, &mut plan).await?;
     }
+    add_removals(&mut plan);
     add_drains(&upgrade, &mut plan);
+    if !plan.update.is_without_keys && plan.update.plan.errors.is_empty() {
+        let Prepared { state, observed, cluster, .. } = &plan.update;
+        plan.warnings = warn_of_drains(env, state, observed, cluster, list_drained(&plan)).await;
+    }
     if let Some(review) = &request.reviewed {
         review.admit(request, &plan)?;
     }
@@ -204,45 +216,4 @@ async fn add_hops(env: &Env, upgrade: &UpgradeRequest, plan: &mut ReconcilePlan)
         }
     }
     Ok(())
-}
-
-/// Groups of workers roll beside each other, after all others.
-fn add_drains(upgrade: &UpgradeRequest, plan: &mut ReconcilePlan) {
-    let (update, mut of_workers) = (&plan.update.plan, 0);
-    for group in plan.update.cluster.groups.iter().filter(|group| group.role.has_kubelet()) {
-        // A blocked update has counted nothing.
-        let size = update.groups.iter().find(|size| size.name == group.name);
-        let (want, mut outdated) = size.map_or((group.slot_count(), 0), |size| (size.want, size.behind));
-        let behind = update.behind.iter().filter(|behind| behind.group == group.name);
-        let mut reasons = BTreeSet::from_iter(behind.flat_map(|behind| behind.reasons.clone()));
-        reasons.extend(plan.hops.last().map(|to| format!("Kubernetes {to}")));
-        // The update has compared the old node with the file, but only etcd can tell whether that node stays.
-        if group.role.serves_api() && has_surplus(&plan.update) && plan.update.new_revision && outdated == 0 {
-            outdated = 1;
-            reasons.insert("the new node of the interrupted roll, if it stays and differs from the file".into());
-        }
-        let by_new_machines = upgrade.replaced.contains(&group.name) || group.rolling_update.upgrade == UpgradeBy::Replace;
-        let (rolled, hops) = if by_new_machines && !plan.hops.is_empty() { (want, 0) } else { (outdated, plan.hops.len()) };
-        let pace = Pace::new(want, &group.rolling_update);
-        let hop = estimate_upgrade(group.role.serves_api(), policy(upgrade.to).restarts_once)
-            + Work::Drain { within: Time::MAX, force: false }.usual();
-        let seconds =
-            pace.estimate_seconds(rolled as usize) + hop * hops as Time * Time::from(want.div_ceil(pace.max_unavailable.max(1)));
-        if group.role == Role::Node {
-            of_workers = seconds.max(of_workers)
-        } else {
-            plan.seconds += seconds
-        }
-        let (machines, times) = (if hops > 0 { want } else { rolled }, hops + usize::from(rolled > 0));
-        if machines > 0 {
-            plan.drains.push(Drain {
-                group: group.name.clone(),
-                machines,
-                is_replaced: rolled > 0 && !update.on_hosts,
-                times,
-                reasons,
-            });
-        }
-    }
-    plan.seconds += of_workers;
 }

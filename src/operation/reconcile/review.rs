@@ -77,7 +77,13 @@ impl Review {
             (now.upgrade.iter().all(|hop| self.upgrade.contains(hop)), "the upgrade has other versions"),
         ];
         let mut differences = Vec::from_iter(conditions.into_iter().filter(|(holds, _)| !holds).map(|(_, what)| what.to_owned()));
-        differences.extend(now.drains.iter().filter_map(|drain| self.describe_unreviewed_drain(&drain.group, drain.is_replaced)));
+        // The actions of the update cover its removals.
+        differences.extend(
+            now.drains
+                .iter()
+                .filter(|drain| !drain.is_removed)
+                .filter_map(|drain| self.describe_unreviewed_drain(&drain.group, drain.is_replaced)),
+        );
         refuse(differences)?;
         // The machines of an unfinished roll are no work for an update, and drift must not keep it from finishing.
         let has_begun = self.revision != now.revision || plan.is_rolling() || plan.update.interrupted.is_some();
@@ -97,7 +103,8 @@ impl Review {
     fn describe_unreviewed_drain(&self, group: &str, is_replaced: bool) -> Option<String> {
         // An autoscaler may have filled a group that was empty.
         let was_empty = self.update.groups.iter().any(|size| size.name == group && size.want == 0);
-        let is_reviewed = self.drains.iter().any(|drain| drain.group == group && drain.is_replaced >= is_replaced);
+        let is_reviewed =
+            self.drains.iter().any(|drain| drain.group == group && !drain.is_removed && drain.is_replaced >= is_replaced);
         let how = if is_replaced { "replaced" } else { "drained" };
         (!was_empty && !is_reviewed).then(|| format!("the machines of {group} would be {how}"))
     }

@@ -174,6 +174,7 @@ impl UpgradeRun<'_> {
             outcome.append(then);
             end = ended;
         }
+        end = super::drains::finish(&rollout, &world, &inputs, end).await;
         if let (End::Done, Some(action)) = (&end, addons::after_upgrade(&self.recorder.state())) {
             let then = run::tried(&world, inputs, &rollout.observed, &Plan { actions: vec![action], ..Plan::default() }).await;
             end = end_of(&then, |_| "add-ons cannot be upgraded".into());

@@ -6,7 +6,7 @@
 mod addon_ranges;
 mod apis;
 mod asked;
-mod drain_checks;
+mod drains;
 mod etcd;
 mod fetch;
 mod hops;
@@ -109,6 +109,8 @@ pub struct RollPrepared {
     pub unhealthy: Vec<String>,
     /// Warnings about local PVs.
     pub volumes: Vec<String>,
+    /// Warnings about the pods that it would evict.
+    pub workloads: Vec<String>,
     /// Bastions that are behind: nothing of a roll is for them.
     pub bastions: Vec<String>,
     pub patches: Option<patch::PatchSurvey>,
@@ -180,7 +182,9 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     let losses = losses::of_roll(env, &state, &rollout).await;
     let end = losses.refusal.map_or(end, Decision::Blocked);
+    let drained = drains::list_drained(&rollout, &view, &lines);
     Ok(RollPrepared {
+        workloads: super::forecast::warn_of_drains(env, &state, &rollout.observed, &rollout.cluster, drained).await,
         volumes: losses.warnings,
         cluster: opened.cluster.name.clone(),
         unhealthy: unhealthy.map(|machine| format!("{} is not Ready", machine.slot)).collect(),
@@ -303,8 +307,9 @@ async fn rolled(
     (run.events)(Event::Phase("apply"));
     let (mut outcome, mut end) = match &patches {
         Some(patches) => run.watched(Box::pin(patch::roll(&rollout, patches, &observer, &world))).await?,
-        None => run.watched(scaled::roll(&mut rollout, &observer, Arc::clone(&world), inputs)).await?,
+        None => run.watched(scaled::roll(&mut rollout, &observer, Arc::clone(&world), Arc::clone(&inputs))).await?,
     };
+    end = run.watched(drains::finish(&rollout, &world, &inputs, end)).await;
     if end == End::Done {
         let deleted = run.watched(Box::pin(super::etcd::recovery::delete_unused_volumes(&world))).await?;
         end = fetch::end_of(&deleted, |action| format!("{} cannot be deleted", action.resource));

@@ -17,7 +17,7 @@ use crate::observe::unreachable::refuse_blind;
 use crate::observed::{Instance, RecordSet};
 use crate::recipe::Fleet;
 use crate::recorded::State;
-use crate::rolling::{LOOK, Step, Time, Work};
+use crate::rolling::{Step, Time, Work};
 use crate::run::{Env, OperationError};
 
 use super::Rollout;
@@ -75,16 +75,11 @@ pub(super) struct Memory {
     pub kept: Vec<Kept>,
     /// When budgets were last asked for.
     pub asked: Option<Time>,
-    /// Instances that had joined at the first look.
-    pub first: Option<BTreeSet<String>>,
-    /// Instances that joined since: when that was first seen, and which system pod is not ready there; `None`: all are.
-    pub settling: BTreeMap<String, (Time, Option<String>)>,
+    /// With `--abort`, a drain has returned its machine to service.
+    pub has_taken_back: bool,
 }
 
-/// Seconds for which the system pods of a new node are waited for; whatever fails longer than that is not the roll's doing.
-const SETTLING: Time = 120;
-
-/// Seconds for which what is known of budgets is good enough; it takes every pod of the cluster to know it.
+/// Seconds for which what is known of budgets is good enough; it takes the pods of their namespaces to know it.
 const BUDGETS: Time = 15;
 
 pub(super) struct Observer<'a> {
@@ -108,10 +103,9 @@ impl Observer<'_> {
         let planes = live_planes(&fleet, &instances);
         let (answering, silent) = self.apis(&state.cluster, &planes, &fleet).await?;
         let now = now(self.env);
-        // Node by node the budgets matter only while pods are to go, or before the first are.
+        // A drain names the PodDisruptionBudget that refuses it. Only one that keeps a drain from beginning is asked for again.
         let stale = memory.asked.is_none_or(|asked| now >= asked + BUDGETS);
-        let going = memory.works.values().any(|(_, work, _)| matches!(work, Work::Drain { .. }))
-            || memory.kept.iter().any(|kept| kept.never);
+        let going = memory.kept.iter().any(|kept| kept.never);
         let budgets = (rollout.to.is_some() || !rollout.behind.is_empty()) && (memory.asked.is_none() || (going && stale));
         let is_selected = rollout.cluster.groups_of(Role::ControlPlane).any(|group| is_selected(rollout, group));
         let control = (is_selected || rollout.is_in_place()) && !rollout.cluster.has_etcd_apart();
@@ -149,9 +143,6 @@ impl Observer<'_> {
         }
         if etcd.is_some() {
             memory.members_listed = Some(now);
-        }
-        if let Some(slot) = answering.first() {
-            self.settle(state, slot, &fleet, memory, now).await;
         }
         let cannot_forward = self.check_forwarding(rollout, &answering, &fleet, memory).await;
         Ok(Seen { instances, records, nodes, silent, etcd, kept: memory.kept.clone(), versions, cannot_forward })
@@ -200,27 +191,6 @@ impl Observer<'_> {
 
     pub(super) async fn ask(&self, query: Query, slot: &str, fleet: &Arc<Fleet>) -> Result<String, String> {
         self.nodes.ask(query, slot, Arc::clone(fleet)).await.map_err(|error| error.cause)
-    }
-
-    /// New nodes come to rest: asked for only while there are some, because it takes every pod of the cluster to know it.
-    async fn settle(&self, state: &State, slot: &str, fleet: &Arc<Fleet>, memory: &mut Memory, now: Time) {
-        let joined = state.nodes.values().filter(|node| super::has_joined(node.phase)).map(|node| node.instance.clone());
-        let joined: BTreeSet<String> = joined.collect();
-        let first = memory.first.get_or_insert_with(|| joined.clone());
-        for instance in joined.difference(first) {
-            memory.settling.entry(instance.clone()).or_insert((now, Some("its system pods".into())));
-        }
-        let open = |(since, why): &(Time, Option<String>)| why.is_some() && now < since + SETTLING;
-        if memory.settling.values().any(open) {
-            let pods = self.ask(Query::Pods, slot, fleet).await.and_then(|json| inspect::pods(&json)).unwrap_or_default();
-            for (instance, (since, why)) in memory.settling.iter_mut().filter(|(_, entry)| open(entry)) {
-                let unready =
-                    |pod: &&inspect::SeenPod| pod.node == node_name(instance) && pod.namespace == "kube-system" && !pod.ready;
-                let late = now + LOOK >= *since + SETTLING;
-                *why =
-                    pods.iter().find(unready).filter(|_| !late).map(|pod| format!("{} is not ready: {}", pod.name, pod.reason));
-            }
-        }
     }
 
     /// Control planes whose own API server is ready, and why others are not.

@@ -7,6 +7,7 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 
+use crate::apply::drain::checks::{self, Passed};
 use crate::apply::{self, Event, Failure, NodeInputs, Outcome, World};
 use crate::cloud::{CloudError, ErrorClass};
 use crate::cluster::DrainEnd;
@@ -16,10 +17,9 @@ use crate::rolling::{Decision, LOOK, Machine, Stage, Step, Time, View, Work, nex
 use crate::run::OperationError;
 use crate::suggestion::Suggest;
 
-use super::drain_checks::Passed;
 use super::observer::{Memory, Observer, now};
 use super::progress::Watchdog;
-use super::{End, Rollout, drain_checks, steps, view};
+use super::{End, Rollout, drains, steps, view};
 
 /// How often a step is tried whose connection was lost.
 const ATTEMPTS: u32 = 3;
@@ -75,6 +75,7 @@ pub(super) async fn roll(
         let mut view = view::view(rollout, &state, &seen, &mut memory, now(observer.env));
         let is_late = rollout.request.until.is_some_and(|until| world.clock.now() >= until);
         view.abort |= is_late;
+        drains::exchange(rollout, &world, &mut view);
         let (begun, decision) = begin(rollout, &world, &inputs, &mut view, &mut memory, &mut watchdog);
         works.extend(begun);
         let until = match decision {
@@ -112,6 +113,7 @@ pub(super) async fn roll(
                     while let Some((step, ended)) = works.next().await {
                         keep(rollout, &mut memory, &mut all, &step, ended);
                     }
+                    drains::cordon_blamed(rollout, &world, &inputs, &view).await;
                     return Ok((all, End::Blocked(stop)));
                 }
             }
@@ -143,7 +145,8 @@ fn begin(
         if let Err(stop) = watchdog.count(format!("{} {}", step.work.as_str(), step.slot), view.now) {
             return (begun, Decision::Blocked(stop));
         }
-        let is_checked = drain_checks::precede(view, &step);
+        let checked_fleet = view.is_checked(&step).then(|| Arc::new(drains::read_fleet(rollout, world, inputs)));
+        drains::announce(rollout, world, view, &step);
         if step.work == Work::Create {
             view.machines.push(Machine { stage: Stage::Requested, ..Machine::new(step.slot.clone(), "", step.group) });
         }
@@ -155,10 +158,9 @@ fn begin(
         let plan = steps::plan_of(rollout, &world.record.state(), &observed, &step);
         let (world, inputs) = (Arc::clone(world), Arc::clone(inputs));
         begun.push(Box::pin(async move {
-            let checked = if is_checked {
-                drain_checks::wait_for_all(&world, &inputs, &observed, &step.slot).await
-            } else {
-                Ok(Passed::AtOnce)
+            let checked = match checked_fleet {
+                Some(fleet) => checks::wait_for_all(&world, &fleet, &step.slot.to_string()).await,
+                None => Ok(Passed::AtOnce),
             };
             let ended = match (checked, plan) {
                 (Ok(Passed::AtOnce), Ok(plan)) => Ok(carry_out(&world, inputs, &observed, &step, plan).await),
@@ -262,6 +264,14 @@ fn keep(
     memory.overdue.remove(&slot);
     let group = rollout.cluster.group(&step.slot.group);
     let forces = group.is_some_and(|group| group.rolling_update.on_drain_timeout == DrainEnd::Force);
+    match ended.as_ref().ok().and_then(|outcome| outcome.failed.first()).map(|failed| &failed.failure) {
+        // `--abort` keeps that machine, and removes its successor instead.
+        Some(Failure::Workload(_)) if rollout.request.abort && !std::mem::replace(&mut memory.has_taken_back, true) => {
+            return None;
+        }
+        Some(Failure::Workload(stop) | Failure::Unchecked(stop)) => return Some(stop.clone()),
+        _ => {}
+    }
     let ended = match (&step.work, ended) {
         (Work::Drain { force: false, .. }, Ok(outcome)) => match overdue(&outcome) {
             Some(why) => {

@@ -17,6 +17,7 @@ use crate::cluster::{Cluster, KubernetesVersion, Packages, Role, UpgradeBy, poli
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::observe_settled;
 use crate::observed::Observed;
+use crate::operation::forecast::warn_of_drains;
 use crate::operation::planning::{Purpose, make_plan, user_data_of};
 use crate::operation::request::UpdateRequest;
 use crate::recipe::upgrade::restarts_once;
@@ -180,6 +181,12 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         changes.append(&mut losses.warnings);
         let gone = way.apis.gone(&way.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
+        if number == 0 && !request.is_stage {
+            let rollout = rollout(&opened.cluster, request, (request.to, None), observed.clone())?;
+            let drained = super::drains::list_drained(&rollout, &View { to: Some(request.to), ..way.view.clone() }, &lines);
+            let warnings = warn_of_drains(env, &opened.state, &observed, &opened.cluster, drained).await;
+            changes.extend(warnings.into_iter().map(|warning| format!("warning: {warning}")));
+        }
         hops.push(Hop { from, to, begun, changes, images, gone, waiting, lines, seconds, end });
         arrive(&mut view, to);
         from = to;

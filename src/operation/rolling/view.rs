@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::cluster::rolling::resolve;
-use crate::cluster::{DrainEnd, InstanceGroup, Role, UpgradeBy};
+use crate::cluster::{DrainEnd, InstanceGroup, Role, SingleReplicas, UpgradeBy};
 use crate::desired::machines::node_name;
 use crate::desired::{ResourceId, Slot};
 use crate::inspect;
@@ -36,6 +36,8 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
             has_checks: !rollout.request.force
                 && !rollout.request.is_repair
                 && rollout.cluster.list_drain_checks(&group.name).next().is_some(),
+            goes_alone: group.rolling_update.wait_for_pods.is_some() && !rollout.request.force,
+            launches_all_first: crate::plan::shrinks_to_other_type(group, &seen.instances),
             replace: group.rolling_update.upgrade == UpgradeBy::Replace,
             zones: group.zones().to_vec(),
             selected: is_selected(rollout, group),
@@ -182,13 +184,7 @@ fn machine(
         (_, None) => Health::Unknown,
         (_, Some(None)) => Health::NotReady("it has no Node".into()),
         (_, Some(Some(node))) if !node.ready => Health::NotReady(node.message.clone()),
-        _ => {
-            let settling = memory.settling.get(instance).and_then(|(_, why)| why.as_ref());
-            match seen.silent.get(&text).filter(|_| control_plane).or(settling) {
-                Some(why) => Health::NotReady(why.clone()),
-                None => Health::Ready,
-            }
-        }
+        _ => seen.silent.get(&text).filter(|_| control_plane).map_or(Health::Ready, |why| Health::NotReady(why.clone())),
     };
     let ours = node.is_some_and(|node| node.cordoned) && !rollout.held.contains(instance);
     let marked = its_node.map(|node| node.is_some_and(|node| node.unschedulable));
@@ -232,6 +228,8 @@ fn machine(
         Some(at) => Address::Withdrawn(at),
         None => Address::None,
     };
+    let settings = rollout.cluster.group(&slot.group).map(|group| group.rolling_update).unwrap_or_default();
+    let surges = settings.single_replicas == SingleReplicas::Surge && settings.wait_for_pods.is_some() && !rollout.request.force;
     let kept = seen.kept.iter().filter(|kept| kept.node == node_name(instance)).map(|kept| {
         let since = kept.since.as_ref().and_then(|since| since.parse::<Timestamp>().ok()).map(seconds);
         Blocker {
@@ -239,7 +237,7 @@ fn machine(
             pods: kept.pods.clone(),
             owner: kept.owner.clone(),
             since: since.map(|since| view.now.saturating_sub(since)),
-            never: kept.never,
+            never: kept.never && !(surges && kept.is_single_replica),
         }
     });
     let kubelet = its_node.flatten().and_then(|node| inspect::release(&node.version)).or(seen
@@ -255,6 +253,8 @@ fn machine(
         kubelet,
         upgrade_begun: node.is_some_and(|node| node.upgrade_begun),
         cannot_forward: seen.cannot_forward.contains(&text),
+        is_taken_back: its_node.flatten().is_some_and(|node| node.is_taken_back),
+        is_blamed: its_node.flatten().is_some_and(|node| node.is_blamed),
         api: seen.versions.get(&text).copied().filter(|_| control_plane),
         behind: rollout
             .behind

@@ -52,6 +52,7 @@ pub fn surplus(builder: &mut Builder<'_>) {
                     continue;
                 }
                 Some("control-plane") => planes.extend(departure),
+                Some("node") if departure.as_ref().is_some_and(|worker| departures::leave_to_roll(builder, worker)) => continue,
                 Some("node") => workers.extend(departure.filter(|worker| has_api || worker.phase >= NodePhase::Joined)),
                 Some("bastion") if builder.input.cluster.has_bastion() => bastions.push(resource.clone()),
                 _ => {}

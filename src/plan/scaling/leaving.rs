@@ -12,7 +12,7 @@ use crate::desired::{ResourceId, Slot, tags};
 use crate::observed::{Member, ScalingGroup};
 use crate::plan::action::{Action, Call, Capacity, Until, Verb, Work};
 use crate::plan::builder::{Builder, update};
-use crate::plan::nodes::{forced_drain, task};
+use crate::plan::nodes::{describe_drain, task};
 use crate::plan::{ActionId, ActionKind};
 use crate::recorded::State;
 use crate::task::NodeTask;
@@ -137,7 +137,7 @@ fn drain<'m>(
             calls.push(wait(have, Capacity::Serving { missing: unavailable }));
         }
         let drain = Action {
-            details: Vec::from_iter(forced_drain(builder, &slot)),
+            details: describe_drain(builder, &slot),
             disruptive: Some("its pods move to other nodes".into()),
             ..task(NodeTask::Drain, &slot, vec![detach.id.clone()])
         };

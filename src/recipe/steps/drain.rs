@@ -15,7 +15,7 @@ const FORCED: u32 = 300;
 const DETACHED: u32 = 420;
 const EXCLUDED: &str = crate::cluster::Marks::EXCLUDED;
 
-fn script(name: &str, place: Place<'_>, mut values: Value) -> Result<String, String> {
+pub(in crate::recipe) fn script(name: &str, place: Place<'_>, mut values: Value) -> Result<String, String> {
     let Place { cluster, group, machine } = place;
     let is_target = cluster.features.create_balancers() && group.takes_workloads() && !group.labels.contains_key(EXCLUDED);
     if let Some(values) = values.as_object_mut() {

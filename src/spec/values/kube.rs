@@ -176,6 +176,21 @@ impl Text for Period {
     }
 }
 
+/// A time in seconds; `None`: off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PodWait(pub Option<u32>);
+
+impl Text for PodWait {
+    const WHAT: &'static str = "a time, such as \"10m\", or \"off\"";
+
+    fn parse(text: &str) -> Result<Self, Fault> {
+        if text == "off" {
+            return Ok(Self(None));
+        }
+        Period::parse(text).map(|period| Self(Some(period.0))).map_err(|fault| fault.help("write \"10m\", or \"off\""))
+    }
+}
+
 /// A number of days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Days(pub u32);

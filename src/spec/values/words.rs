@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::cluster::{Cni, DrainEnd, Gpu, HostKeys, Nat, Role, Runtime, Scheme, SshAddress, UpgradeBy, When};
+use crate::cluster::{Cni, DrainEnd, Gpu, HostKeys, Nat, Role, Runtime, Scheme, SingleReplicas, SshAddress, UpgradeBy, When};
 use crate::spec::problem::{Code, Fault, Findings, quoted};
 use crate::spec::read::{Read, Text};
 
@@ -50,6 +50,7 @@ words! {
     Scheme, "\"public\" or \"internal\"": "public" = Scheme::Public, "internal" = Scheme::Internal;
     HostKeys, "\"console\" or \"trust-on-first-use\"": "console" = HostKeys::Console, "trust-on-first-use" = HostKeys::TrustOnFirstUse;
     DrainEnd, "\"stop\" or \"force\"": "stop" = DrainEnd::Stop, "force" = DrainEnd::Force;
+    SingleReplicas, "\"evict\" or \"surge\"": "evict" = SingleReplicas::Evict, "surge" = SingleReplicas::Surge;
     UpgradeBy, "\"in-place\" or \"replace\"": "in-place" = UpgradeBy::InPlace, "replace" = UpgradeBy::Replace;
     FileWhen, "\"before-packages\", \"before-join\", \"after-join\" or \"before-leave\"": "before-packages" = FileWhen(When::BeforePackages), "before-join" = FileWhen(When::BeforeJoin), "after-join" = FileWhen(When::AfterJoin), "before-leave" = FileWhen(When::BeforeLeave);
     When, "\"before-packages\", \"before-join\", \"after-join\", \"before-drain\" or \"before-leave\"": "before-packages" = When::BeforePackages, "before-join" = When::BeforeJoin, "after-join" = When::AfterJoin, "before-drain" = When::BeforeDrain, "before-leave" = When::BeforeLeave;

@@ -230,7 +230,7 @@ pub const OTHERS: &[&str] = &[
     "@nodes.instance_profile = 'own'",
     "@nodes.metadata_hop_limit = 2",
     "@nodes.rolling_update = { max_surge = 0, max_unavailable = 1, upgrade = 'replace' }; @nodes.machine_type = 'm5.large'",
-    "@nodes.rolling_update = { drain_timeout = '1m', on_drain_timeout = 'force' }",
+    "@nodes.rolling_update = { drain_timeout = '1m', on_drain_timeout = 'force', wait_for_pods = 'off', single_replicas = 'surge' }",
     "@nodes.kubelet.cpuManagerPolicy = 'static'",
     "@nodes.kubelet_args.v = '4'",
     "@nodes.patches = [{ target = 'kubeletconfiguration', kind = 'merge', file = 'patch.yaml' }]",

@@ -128,8 +128,15 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
             ignore_preflight_errors: _,
         } = settings;
         let Volume { size_gib: _, kind: _, tuning: _ } = volume;
-        let RollingUpdate { max_surge: _, max_unavailable: _, drain_timeout: _, on_drain_timeout: _, upgrade: _ } =
-            rolling_update;
+        let RollingUpdate {
+            max_surge: _,
+            max_unavailable: _,
+            drain_timeout: _,
+            on_drain_timeout: _,
+            upgrade: _,
+            wait_for_pods: _,
+            single_replicas: _,
+        } = rolling_update;
     }
     [
         "kubernetes",
