@@ -24,7 +24,7 @@ prepare_platform() {
 
 print_workload() {
   sed -e 's|image: .*|image: registry.k8s.io/e2e-test-images/agnhost:2.53|' -e 's|args: .*|args: [serve-hostname, --port=8080]|' \
-    "$root/lab/workloads/steady.yaml"
+    "$root/lab/workloads/$1.yaml"
 }
 
 # kubewright installs the pod network, machines pull their images, and `delete cluster` fails if anything remains.

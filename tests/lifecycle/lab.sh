@@ -30,7 +30,7 @@ prepare_platform() {
 
 install_pod_network() { kubectl apply --filename "$bundle/manifests/flannel.yml"; }
 
-print_workload() { cat "$root/lab/workloads/steady.yaml"; }
+print_workload() { cat "$root/lab/workloads/$1.yaml"; }
 
 # The repository gets the new packages, and the machines get the images that they would pull.
 publish_new_version() {

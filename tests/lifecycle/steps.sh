@@ -19,13 +19,34 @@ expect_new_worker() {
 
 expect_secret() { expect "the Secret" "$(kubectl get secret kept --output 'jsonpath={.data.word}' | base64 -d)" before; }
 
+# replace_worker COMMAND...: the application without a PodDisruptionBudget keeps a Ready pod, and has all of them when the command ends.
+replace_worker() {
+  local old workload watchers=()
+  old=$(list_workers)
+  for workload in deployment/slow statefulset/ledger; do
+    kubectl rollout status $workload --timeout 300s
+    set -m
+    kubectl get $workload --watch --request-timeout 20m --output 'jsonpath=ready={.status.readyReplicas}{"\n"}' >"${workload#*/}.ready" &
+    watchers+=("-$!")
+    set +m
+  done
+  "$@"
+  kill -- "${watchers[@]}"
+  expect_new_worker "$old"
+  for workload in deployment/slow statefulset/ledger; do
+    expect "the fewest Ready pods of $workload" "$(sort "${workload#*/}.ready" | sed -n 1p)" ready=1
+    expect "the Ready pods of $workload" "$(kubectl get $workload --output 'jsonpath={.status.readyReplicas}')" 2
+  done
+}
+
 create_cluster() {
   kubewright "${create_command[@]}" --yes
   export_kubeconfig
   install_pod_network
   # Two pods keep the drains short. On a slow machine, kube-proxy needs more than a few seconds to learn that one is leaving.
-  print_workload | sed 's/replicas: .*/replicas: 2/; s/seconds: [0-9]*/seconds: 15/; s/GracePeriodSeconds: .*/GracePeriodSeconds: 20/' |
+  print_workload steady | sed 's/replicas: .*/replicas: 2/; s/seconds: [0-9]*/seconds: 15/; s/GracePeriodSeconds: .*/GracePeriodSeconds: 20/' |
     kubectl apply --filename -
+  print_workload ordinary | kubectl apply --filename -
   kubectl create secret generic kept --from-literal word=before
   kubectl rollout status deployment/steady --timeout 300s
   start_probe control-plane
@@ -39,10 +60,8 @@ change_setting() {
 }
 
 add_auto_scaling() {
-  local old group=instance_group.nodes
-  old=$(list_workers)
-  kubewright update --unset $group.count --set $group.scale.min=1 --set $group.scale.max=2 --yes
-  expect_new_worker "$old"
+  local group=instance_group.nodes
+  replace_worker kubewright update --unset $group.count --set $group.scale.min=1 --set $group.scale.max=2 --yes
   expect_no_changes
 }
 
@@ -98,12 +117,7 @@ take_snapshot() {
   kubectl create secret generic later
 }
 
-roll_workers() {
-  local old
-  old=$(list_workers)
-  kubewright rolling-update --all --instance-group nodes --yes
-  expect_new_worker "$old"
-}
+roll_workers() { replace_worker kubewright rolling-update --all --instance-group nodes --yes; }
 
 # The only worker is newer than the snapshot.
 restore_snapshot() {
