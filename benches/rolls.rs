@@ -2,7 +2,7 @@
 //!
 //! kubewright's side is [`outline`], the list of a dry run. kops's side is the model below. Where the two cannot be the same, or where nothing
 //! is known, kops gets the better figure: its validations take no time, no pod is ever late, an Auto Scaling group replaces a
-//! machine the moment that it goes, and its machines boot and join as fast as ours.
+//! machine the moment that it goes, and its machines boot and join as fast as ours. Pods start in 20 s, and only kubewright waits for them.
 
 mod support;
 
@@ -102,6 +102,7 @@ fn cluster(nodes: u32, groups: u32, surge: Amount) -> View {
             drain_timeout: 600,
             zones,
             selected: true,
+            goes_alone: true,
             ..Group::default()
         }
     };
@@ -180,7 +181,7 @@ fn main() {
         );
     };
     row(heads.map(str::to_owned));
-    for nodes in [10, 100, 1_000] {
+    for nodes in [10, 100 + PLANES, 1_000] {
         for (groups, surge) in [(1, Amount::Count(1)), (3, Amount::Count(1)), (3, Amount::Percent(10)), (10, Amount::Percent(10))]
         {
             if groups > nodes - PLANES {
