@@ -44,6 +44,7 @@ pub struct Drain {
     pub machines: u32,
     pub is_replaced: bool,
     /// The update takes them out of the cluster, and no machine takes their slots.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_removed: bool,
     /// How often each one is drained.
     pub times: usize,
