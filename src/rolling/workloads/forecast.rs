@@ -153,8 +153,8 @@ impl Outlook {
             }
         }
         let cure = if movable { "; `rolling_update.single_replicas = \"surge\"` moves a Deployment without one" } else { "" };
-        let singles =
-            enumerate(singles.into_iter()).map(|all| format!("these have one replica, and a gap while it moves: {all}{cure}"));
+        let singles = enumerate(singles.into_iter())
+            .map(|all| format!("these have one replica that runs, and a gap while it moves: {all}{cure}"));
         let without_room = enumerate(without_room.into_iter())
             .map(|all| format!("these fit on no other Node, so their pods are down until their machine is back: {all}"));
         singles.into_iter().chain(without_room).collect()

@@ -77,7 +77,8 @@ impl<'a> Drain<'a> {
         let others = self.survey.receipts.values().flat_map(|receipt| &receipt.debts).filter(|debt| debt.owner == *owner);
         let ready = others.map(|debt| debt.ready).fold(u32::try_from(working).unwrap_or(u32::MAX), u32::max);
         let here = u32::try_from(self.list_movable(workload).count()).unwrap_or(u32::MAX);
-        Some(Debt { owner: owner.clone(), selector: workload.selector.clone(), ready, here, start, stop })
+        let has_data = self.list_movable(workload).any(|pod| !pod.claims.is_empty());
+        Some(Debt { owner: owner.clone(), selector: workload.selector.clone(), ready, here, has_data, start, stop })
     }
 
     /// A pod that no other Node would take is not evicted. A controller may still label the successor, so the drain waits.

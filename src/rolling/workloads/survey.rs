@@ -161,6 +161,8 @@ pub struct Debt {
     pub ready: u32,
     /// Those of them that ran on the Node.
     pub here: u32,
+    /// One of them has a PVC.
+    pub has_data: bool,
     /// As [`Pod::start`] and [`Pod::stop`].
     pub start: Time,
     pub stop: Time,

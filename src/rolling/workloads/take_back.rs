@@ -43,13 +43,14 @@ impl<'a> Drain<'a> {
         let short = Vec::from_iter(self.count_debts(receipt).into_iter().filter(|tally| !tally.is_whole()));
         if !self.progress.has_begun {
             // An earlier run has failed. Once its workloads have recovered, the same command tries again.
-            return match request.goal {
-                Goal::Settle => {
+            return match (request.goal, short.first()) {
+                (Goal::Settle, _) => {
                     let again = Receipt { failure: None, ..receipt.clone() };
                     Move { edits: vec![self.save(again)], then: Then::Look }
                 }
-                _ if short.is_empty() => Move { edits: receipt.close(&request.node), then: Then::Look },
-                _ => self.give_up(receipt, why, None),
+                (_, None) => Move { edits: receipt.close(&request.node), then: Then::Look },
+                // What has stopped that run may be gone by now.
+                (_, Some(tally)) => self.give_up(receipt, tally.describe_lack().what, None),
             };
         }
         let allowed = short.iter().map(|tally| tally.debt.start).max().unwrap_or_default();

@@ -3,7 +3,7 @@
 use super::{Debt, Drain, Goal, Obstacle, Owner, Pod, PodKind, Receipt, Room, SOAK, Workload};
 use crate::rolling::Time;
 
-/// Seconds that an operator gets to replace a pod that has terminated. Some never do.
+/// Seconds that an operator gets to replace a pod that has terminated. Some never do, but one whose pods have PVCs is expected to.
 const OPERATOR: Time = 30;
 /// Seconds after which an unschedulable pod counts as having no room. The scheduler may not know of an uncordon at once.
 const NO_ROOM: Time = 3;
@@ -50,7 +50,7 @@ impl<'a> Drain<'a> {
         }
         // A pod with an identity is replaced only after it has terminated.
         let stopped = since.saturating_add(if workload.is_stateless { 0 } else { debt.stop.min(request.drain_timeout) });
-        let existing = if now < stopped.saturating_add(OPERATOR) { usize::MAX } else { pods.len() };
+        let existing = if debt.has_data || now < stopped.saturating_add(OPERATOR) { usize::MAX } else { pods.len() };
         let target = workload.desired.map_or(existing, |desired| desired as usize).min(debt.ready as usize);
         let serving = pods.iter().filter(|pod| pod.serves()).count();
         let is_second = self.survey.receipts.iter().any(|(node, other)| {

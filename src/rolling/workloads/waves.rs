@@ -85,7 +85,8 @@ impl<'a> Drain<'a> {
                 return Some(Lack { what, is_failing: true, deadline: 0 });
             }
             if receipt.released.iter().any(|one| one.owner == tally.debt.owner) {
-                return tally.find_lack();
+                let explain = |lack: Lack| Lack { what: format!("{}; its old pod still serves", lack.what.trim_end_matches('.')), ..lack };
+                return tally.find_lack().map(explain);
             }
             let is_held = has_more && self.choose_wave(tally).is_empty();
             (is_held || (!tally.is_whole() && (has_more || awaits_proof))).then(|| tally.describe_lack())

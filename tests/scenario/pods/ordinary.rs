@@ -202,3 +202,13 @@ async fn pods_that_tolerate_the_cordon_are_never_all_down() {
         assert!(count(&world, "web").0 > 0, "{replicas} replicas on {workers} workers");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_database_whose_operator_is_down_stops_each_run_with_the_cause_of_that_run() {
+    let apps = ["orders", "users"].map(|name| App { claim: Some(name.into()), ..App::new(name, Kind::Custom, 1) });
+    let world = running(&spec(1, ""), &apps).await;
+    world.kube(|kube| kube.apps.values_mut().for_each(|app| app.is_idle = app.claim.is_some()));
+    let _ = world.enter(ROLL).await.expect(1).says(&["shop/users has 0 of 1 Ready pods: its controller has created no other"]);
+    world.kube(|kube| kube.app("users").is_exempt = true);
+    let _ = world.enter(ROLL).await.expect(1).says(&["shop/orders has 0 of 1"]).silent_about("shop/users");
+}
