@@ -143,7 +143,7 @@ async fn explained() {
         (
             "newer",
             b"{\"format\": 99, \"what\": \"follows is unknown here\"}".to_vec(),
-            "was written by a newer kubewright; format 99, this one reads up to 3",
+            "was written by a newer kubewright; format 99, this one reads up to 4",
             "use that newer kubewright",
         ),
         ("another cluster", other_document, "the state of another cluster, demo2", "put it back under demo2"),
@@ -170,5 +170,5 @@ async fn explained() {
     assert!(matches!(error, StoreError::State { why: Unreadable::NotJson(_), .. }), "{error}");
     held.state.cluster = "demo2".into();
     assert!(matches!(store.save(&mut held).await, Err(StoreError::State { why: Unreadable::OtherCluster(_), .. })));
-    assert_eq!(FORMAT, 3);
+    assert_eq!(FORMAT, 4);
 }
