@@ -18,6 +18,7 @@ use crate::recipe::kubeadm::{self, Discovery, Place};
 use crate::recipe::steps;
 use crate::recipe::template::{render, shell_word};
 use crate::recipe::{Fleet, Machine, steps_of, user_data};
+use crate::rolling::workloads::Edit;
 use crate::secret::Secret;
 use crate::task::NodeTask;
 
@@ -242,6 +243,9 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         scripts += &work.body(&fleet, slot)?;
         if matches!(work, super::EtcdWork::Stop) {
             scripts += &crate::recipe::query_applied(&fleet, place)?;
+            let node = || machine.node.clone();
+            let evict = Edit::Evict { namespace: node(), pod: node(), uid: node() };
+            scripts += &crate::recipe::render_edits(&fleet, slot, &[Edit::Cordon, evict, Edit::Close { node: node() }])?;
         }
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
@@ -261,6 +265,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         "queries/drain-check.sh.j2",
         json!({"text": node, "has_interpreter": false, "variables": [format!("A={node}")]}),
     )?;
+    scripts += &render("queries/api-objects.sh.j2", json!({"paths": [node, address]}))?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;
