@@ -108,7 +108,6 @@ fn env(cloud: &FakeCloud, store: &Arc<Counting>, clock: &Arc<VirtualClock>) -> E
         command: "update --yes".into(),
         settle: Duration::from_secs(60),
         node_limit: 32,
-        drains: Default::default(),
         refuses_lost_dependencies: true,
         lock: LockOptions::default(),
         kind: Default::default(),
