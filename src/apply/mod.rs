@@ -6,6 +6,7 @@ pub mod event;
 mod executor;
 mod fleet;
 mod graph;
+mod growth;
 mod issuers;
 mod launch_check;
 mod nature;

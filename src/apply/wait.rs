@@ -164,7 +164,7 @@ pub async fn ipv6_range(world: &World, action: &str, vpc: &str) -> Result<ipnet:
 }
 
 /// Looks until there is an answer. A look without one says what is waited for.
-async fn polled<T, F>(world: &World, action: &str, look: impl Fn() -> F) -> Result<T, Failure>
+pub(super) async fn polled<T, F>(world: &World, action: &str, look: impl Fn() -> F) -> Result<T, Failure>
 where
     F: Future<Output = Result<Result<T, String>, CloudError>>,
 {

@@ -19,7 +19,6 @@ use crate::observed::{LoadBalancer, SecurityGroup};
 use crate::plan::{Action, Call, Until, Work};
 use crate::recipe::pack_cas;
 use crate::recorded::{Intent, Node, NodePhase, Recorded, State};
-use crate::suggestion::Suggest;
 
 /// What actions of one run share.
 pub struct Shared {
@@ -55,14 +54,12 @@ pub async fn perform(shared: &Arc<Shared>, action: &Action) -> Result<Performed,
         Work::Calls(calls) => {
             let mut made = None;
             for call in calls {
-                made = match (perform_call(shared, action, call).await, call) {
-                    // Older policies deny it, and EC2 limits how often a volume changes.
-                    (Err(Failure::Cloud(error)), Call::Change(Change::GrowVolume { .. })) => {
-                        let roll = Suggest::RollingUpdate.of(&shared.world.record.state().cluster);
-                        return Ok(Performed::PutOff(format!("{error}; `{roll}` brings the size too")));
-                    }
-                    (id, _) => made.or(id?),
-                };
+                let performed = perform_call(shared, action, call).await;
+                if let Call::Change(Change::GrowVolume { volume, size_gib }) = call {
+                    let volume = resolve(shared, volume).await?;
+                    return super::growth::await_size(&shared.world, &action.id, (&volume, *size_gib), performed.err()).await;
+                }
+                made = made.or(performed?);
             }
             Ok(Performed::Done(made))
         }

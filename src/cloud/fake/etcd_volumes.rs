@@ -7,6 +7,9 @@ use crate::cluster::Volume;
 use crate::desired::tags;
 use crate::observed::{Attachment, EtcdVolume, Instance, InstanceState};
 
+/// EC2 lists the old size until the modification is `optimizing` (EBS user guide, "Monitor the progress of volume modifications").
+const MODIFYING: std::time::Duration = std::time::Duration::from_secs(20);
+
 impl World {
     pub(super) fn launch_etcd_volume(&mut self, instance: &Instance, size_gib: u32) {
         // The root volume has the digits of its instance.
@@ -30,6 +33,9 @@ impl World {
 
     pub(super) fn list_etcd_volumes(&mut self, uid: &str) -> Vec<EtcdVolume> {
         self.release_volumes();
+        for (id, (size_gib, _)) in self.growing.extract_if(.., |_, (_, due)| *due <= self.time) {
+            self.etcd_volumes.entry(id).and_modify(|volume| volume.size_gib = Some(size_gib));
+        }
         self.etcd_volumes.values().filter(|one| one.tags.get(tags::CLUSTER_UID).is_some_and(|of| of == uid)).cloned().collect()
     }
 
@@ -63,11 +69,15 @@ impl World {
 
     pub(super) fn grow_volume(&mut self, volume: &Ref, size_gib: u32) -> Answer<Changed> {
         let id = known(volume)?;
-        let volume = self.etcd_volumes.get_mut(id).ok_or_else(|| not_found(id))?;
+        let volume = self.etcd_volumes.get(id).ok_or_else(|| not_found(id))?;
         if volume.size_gib > Some(size_gib) {
             return Err(Refusal::new("InvalidParameterValue", "New size cannot be smaller than existing size"));
         }
-        volume.size_gib = Some(size_gib);
+        if self.growing.contains_key(id) {
+            let message = format!("Volume {id} cannot be modified in modification state MODIFYING");
+            return Err(Refusal::new("IncorrectModificationState", message));
+        }
+        self.growing.insert(id.to_owned(), (size_gib, self.time + MODIFYING));
         Ok(Changed::default())
     }
 

@@ -131,6 +131,8 @@ pub struct World {
     /// Those of controllers, each with its VPC. Their interfaces are among `interfaces`.
     pub balancers: Vec<(String, Balancer)>,
     pub etcd_volumes: BTreeMap<String, crate::observed::EtcdVolume>,
+    /// By volume, its new size and the time from which that is listed.
+    pub(super) growing: BTreeMap<String, (u32, Duration)>,
     pub claimed: Vec<Claimed>,
     pub scaling: super::FakeScaling,
     /// Descriptions of the interfaces of deleted balancers, with the time at which they go.
@@ -187,6 +189,7 @@ impl World {
             target_groups: BTreeMap::new(),
             balancers: Vec::new(),
             etcd_volumes: BTreeMap::new(),
+            growing: BTreeMap::new(),
             claimed: Vec::new(),
             scaling: Default::default(),
             lingering: BTreeMap::new(),
