@@ -87,6 +87,11 @@ verbs! {
 }
 
 impl Suggest {
+    /// The verb that consists of this one word.
+    pub fn read(word: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|verb| verb.as_str() == word)
+    }
+
     pub fn of(self, cluster: &str) -> Suggestion {
         let takes_option = matches!(
             self,

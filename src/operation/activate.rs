@@ -62,6 +62,9 @@ async fn prepare(env: &Env, name: &str, open_store: &impl OpenStore) -> Result<(
         Ok(_) => {}
         Err(why) => warnings.push(format!("the original in {of} could not be checked, and must not be used again: {why}")),
     }
+    warnings.push(format!(
+        "give pipelines and timers this store: if {of} has no state, `reconcile` and `apply` take the cluster for a new, empty one there"
+    ));
     let machines = account::machines(env.cloud_of(&held.state).await?.as_ref(), &held.state).await?;
     if let Some(machine) = Box::pin(find_live_machine(env, &held.state, &machines)).await? {
         let next = "use its own state; if that is lost, follow \"The state store is lost\" in docs/backup-copies.md";

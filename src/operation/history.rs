@@ -121,17 +121,25 @@ pub(super) async fn describe_undone(store: &ClusterStore, state: &State, spec: &
         if keys.is_empty() {
             continue;
         }
-        let origin = state.history.iter().find(|origin| origin.revision == revision);
-        let whose =
-            origin.map(|origin| format!(" ({} at {}: {})", origin.by, origin.at.strftime("%F %H:%M UTC"), origin.command));
-        let what = format!("{} undoes the change of {} in revision {revision}", spec.file, keys.join(", "));
-        warnings.push(format!(
-            "{what}{}; to keep it, start from:  {}",
-            whose.unwrap_or_default(),
-            Suggest::GetSpec.of(&state.cluster)
-        ));
+        let what = format!("{} undoes the change of {} in {}", spec.file, keys.join(", "), state.describe_revision(revision));
+        warnings.push(format!("{what}; to keep it, start from:  {}", Suggest::GetSpec.of(&state.cluster)));
     }
     warnings
+}
+
+/// The revision that brought the registered version of Kubernetes, in words.
+pub(super) async fn find_origin_of_version(store: &ClusterStore, state: &State) -> Option<String> {
+    let oldest = state.first_revision().max(state.revision.saturating_sub(COMPARED));
+    for number in (oldest..state.revision).rev() {
+        if read_version(&store.revision(number).await.ok()?)? != state.model.kubernetes {
+            return Some(state.describe_revision(number + 1));
+        }
+    }
+    (oldest == state.first_revision()).then(|| state.describe_revision(oldest))
+}
+
+fn read_version(spec: &[u8]) -> Option<KubernetesVersion> {
+    tree(spec)?.get("kubernetes")?.as_str()?.parse().ok()
 }
 
 /// What a rollback stores as the next revision.
@@ -164,7 +172,7 @@ pub async fn earlier_spec(env: &Env, name: Option<&str>, to: Option<u32>) -> Res
         return Err(OperationError::Refused(vec![refusal]));
     }
     let (mut spec, version) = (store.revision(revision).await?, state.model.kubernetes);
-    let had = tree(&spec).and_then(|tree| tree.get("kubernetes")?.as_str()?.parse::<KubernetesVersion>().ok());
+    let had = read_version(&spec);
     let kept_version = Some(version).filter(|version| had != Some(*version));
     if kept_version.is_some() {
         let has_bundle = Typed::of(&spec).is_some_and(|typed| typed.bundle.is_some());

@@ -65,7 +65,7 @@ pub use read::{
 };
 pub use recover::{Recovery, Sources, apply_recover, earlier_states, prepare_recover, registered_specs, restore_previous};
 pub use render::render_files;
-pub use request::UpdateRequest;
+pub use request::{Premise, Staging, UpdateRequest};
 pub use resources::{Resources, list_resources};
 pub use rolling::repair;
 pub use rolling::{ApiUse, ApiUses, Hop, UpgradePrepared, UpgradeReport, UpgradeRequest, apply_upgrade, prepare_upgrade};

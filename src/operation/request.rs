@@ -1,11 +1,14 @@
 //! The arguments of an update.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::cluster::KubernetesVersion;
 use crate::operation::saved::SavedPlan;
 use crate::plan::images::newer::Images;
-use crate::run::SpecFile;
+use crate::recorded::{Deleting, PinnedImage, Replacing, State};
 use crate::run::opened::Target;
+use crate::run::{OperationError, SpecFile};
 
 /// What is asked for.
 #[derive(Clone, Debug, Default)]
@@ -38,8 +41,9 @@ pub struct UpdateRequest {
     pub etcd_source: Option<crate::recorded::EtcdSource>,
     /// As [`crate::plan::Options::left_out`].
     pub left_out: Vec<crate::desired::ResourceId>,
-    /// As [`crate::plan::Options::is_followed_by_roll`].
-    pub is_followed_by_roll: bool,
+    /// The drains of removed machines wait for no workload and no script.
+    pub force: bool,
+    pub staging: Option<Staging>,
     /// The CAs that a new cluster gets in the place of generated ones.
     pub own_cas: Option<crate::pki::OwnCas>,
 }
@@ -47,5 +51,42 @@ pub struct UpdateRequest {
 impl UpdateRequest {
     pub(super) fn target(&self) -> Target<'_> {
         Target { name: self.name.as_deref(), spec: self.spec.as_ref(), create: self.create }
+    }
+}
+
+/// What an update, an upgrade or a roll knows of the `reconcile` whose stage it is.
+#[derive(Clone, Debug)]
+pub struct Staging {
+    /// The version in the file.
+    pub kubernetes: KubernetesVersion,
+    /// It is only planned, so a secret may be missing from the environment.
+    pub defers_variables: bool,
+    /// It must still hold once the stage has the lock.
+    pub premise: Option<Premise>,
+}
+
+/// The part of the state that decides what a stage does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Premise {
+    revision: u32,
+    images: BTreeMap<String, PinnedImage>,
+    trust: Option<String>,
+    replacing: Replacing,
+    deleting: Option<Deleting>,
+}
+
+impl Premise {
+    pub(super) fn of(state: &State) -> Self {
+        let State { revision, images, trust, replacing, deleting, .. } = state;
+        let (images, trust, replacing, deleting) = (images.clone(), trust.clone(), replacing.clone(), deleting.clone());
+        Self { revision: *revision, images, trust, replacing, deleting }
+    }
+}
+
+/// Another run may have had the lock since a stage was chosen, with `--lock-wait` for minutes.
+pub(super) fn refuse_overtaken(staging: Option<&Staging>, state: &State) -> Result<(), OperationError> {
+    match staging.and_then(|staging| staging.premise.as_ref()) {
+        Some(premise) if *premise != Premise::of(state) => Err(OperationError::Overtaken),
+        _ => Ok(()),
     }
 }

@@ -55,6 +55,9 @@ pub struct Status {
     pub last_error: Option<String>,
     /// The last run did not come to its end, and is not under way.
     pub interrupted: bool,
+    /// If that run is a `reconcile`, the line that continues it.
+    #[serde(skip)]
+    pub reconcile: Option<crate::suggestion::Suggestion>,
     /// Since when `stop` has parked it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Timestamp>,
@@ -265,6 +268,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         applied: state.applied,
         interrupted: state.last_run.as_ref().is_some_and(|run| !run.finished) && !is_under_way,
         last_run: state.last_run.clone(),
+        reconcile: state.suggest_reconcile(),
         stopped: state.stopped,
         trial: state.open_trial().cloned(),
         repairs_given_up: state.repairs.given_up.clone(),

@@ -135,6 +135,9 @@ async fn locked(
     if !prepared.plan.errors.is_empty() {
         return Err(OperationError::Refused(prepared.plan.errors));
     }
+    if let Some(refusal) = prepared.plan.blocked_by {
+        return Err(OperationError::Refused(vec![refusal]));
+    }
 
     if prepared.is_new {
         opened.store.refuse_public().await?;
@@ -203,7 +206,7 @@ pub(super) async fn carry_out(
     let inputs = Arc::new(NodeInputs { cluster: prepared.state.with_leaving(&prepared.cluster), pki, in_place: false });
 
     let outdated = BTreeSet::from_iter(list_removed(prepared).iter().map(|instance| node_name(instance).to_owned()));
-    world.drains.set_terms(Terms { outdated: Arc::new(outdated), ..Terms::default() });
+    world.drains.set_terms(Terms { is_forced: prepared.force, outdated: Arc::new(outdated), ..Terms::default() });
 
     (run.events)(Event::Phase("apply"));
     let mut outcome =

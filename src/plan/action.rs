@@ -60,7 +60,7 @@ pub struct Plan {
     /// By instance group, what an Auto Scaling group launches and into which subnets.
     #[serde(skip)]
     pub launches: BTreeMap<String, (crate::change::TemplateRequest, Vec<Ref>)>,
-    /// The one of `errors` that is gone once an unfinished operation ends.
+    /// What refuses it until an unfinished operation ends. It is among `errors`, unless the plan is a stage of `reconcile`.
     #[serde(skip)]
     pub blocked_by: Option<Diagnostic>,
     /// Subnets of others that give an IPv6 address only to an instance that asks for one.

@@ -204,7 +204,9 @@ impl<'a> Builder<'a> {
 
     /// An error that lasts only until an unfinished operation ends.
     pub fn block(&mut self, error: Diagnostic) {
-        self.plan.errors.push(error.clone());
+        if !self.input.options.is_stage {
+            self.plan.errors.push(error.clone());
+        }
         self.plan.blocked_by = Some(error);
     }
 
@@ -336,6 +338,10 @@ impl<'a> Builder<'a> {
         let is_renewed = self.found.launch_templates.contains_key(&action.resource);
         if is_renewed || self.ends(&action.resource, &record.id) {
             return;
+        }
+        // A copy of the state outlives `delete cluster`, so nobody's hand is blamed for a cluster that is gone whole.
+        if self.found.instances.is_empty() && self.input.observed.security_groups.is_empty() {
+            return action.reasons.push("gone with the whole cluster".into());
         }
         // The record that marks the others as the cluster's stands for all.
         let of_names = || self.desired.names.owner.clone();

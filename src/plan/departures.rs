@@ -79,7 +79,7 @@ pub(super) fn leave_to_roll(builder: &mut Builder<'_>, worker: &Departure) -> bo
     if worker.phase != NodePhase::Joined || has_left(builder, &worker.slot) {
         return false;
     }
-    if !input.options.is_followed_by_roll {
+    if !input.options.is_stage {
         let warning = format!("{name} shrinks before it has machines of its new type; `reconcile` would launch those first");
         if !builder.plan.warnings.contains(&warning) {
             builder.plan.warnings.push(warning);

@@ -117,9 +117,10 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
     match under_way {
         // The new control plane gets the new version.
         Some(to) if to == cluster.kubernetes && super::limited::has_lost_control_plane(recorded, builder.input.observed) => {}
+        Some(to) if to == cluster.kubernetes && builder.input.options.admits_workers => {}
         Some(to) if has_nodes => builder.error(
             format!("an upgrade of Kubernetes {kubernetes} -> {to} is in progress and must be finished first"),
-            Suggest::Upgrade.of(&cluster.name).option("--to", to).yes().to_string(),
+            recorded.suggest_finishing_upgrade(),
         ),
         _ if has_nodes && *kubernetes > cluster.kubernetes => builder.error_at(
             "kubernetes",

@@ -1,5 +1,5 @@
 //! An update while the cluster is stopped, restored or upgraded. It changes who has access and machine types, since either can keep that
-//! operation from finishing. It touches no machine over SSH, and replaces none.
+//! operation from finishing. It drains no machine. An upgrade may pause for days, so there it also brings [`super::limited_workers`].
 
 use jiff::Timestamp;
 
@@ -8,9 +8,9 @@ use crate::cluster::{Cluster, Machines, Platform, Role};
 use crate::desired::{Machine, ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::observed::{InstanceState, Observed};
-use crate::plan::action::{Action, Call, Until};
+use crate::plan::action::{Action, Call, Plan, Until};
 use crate::plan::builder::{Builder, update};
-use crate::plan::{ActionKind, dead, firewall, images, machines};
+use crate::plan::{ActionKind, dead, firewall, images, limited_workers, machines};
 use crate::recorded::{Node, NodePhase, State};
 
 /// An unfinished operation that limits an update.
@@ -18,6 +18,7 @@ use crate::recorded::{Node, NodePhase, State};
 pub struct Limit {
     /// The answer to any other change.
     pub refusal: Diagnostic,
+    pub is_of_upgrade: bool,
     /// Of a restore: the instances of etcd's members.
     pub restored_members: Option<Vec<String>>,
 }
@@ -77,32 +78,59 @@ pub fn with_permitted(base: &Cluster, edited: &Cluster) -> Cluster {
     cluster
 }
 
-pub(super) fn plan(builder: &mut Builder<'_>, Limit { refusal, .. }: &Limit) {
-    match builder.input.cluster.platform {
-        Platform::Ec2(_) => {}
-        Platform::Hosts => return builder.block(refusal.clone()),
-    }
-    let what = format!("{}; meanwhile only access rules and machine types can change", refusal.what);
-    if !is_permitted(builder) {
+pub(super) fn plan(builder: &mut Builder<'_>, Limit { refusal, is_of_upgrade, .. }: &Limit) {
+    let admits_workers = builder.input.options.admits_workers;
+    let workers = if admits_workers { limited_workers::plan(builder) } else { None };
+    let is_on_hosts = match builder.input.cluster.platform {
+        Platform::Ec2(_) => false,
+        Platform::Hosts => true,
+    };
+    let possible = match (is_on_hosts, admits_workers) {
+        (false, true) => "; meanwhile only access rules and machine types can change, and workers can be added",
+        (false, false) if *is_of_upgrade => {
+            "; meanwhile only access rules and machine types can change, and workers can be added once the control plane is upgraded"
+        }
+        (false, false) => "; meanwhile only access rules and machine types can change",
+        (true, true) => "; meanwhile only workers can be added",
+        (true, false) => return builder.block(refusal.clone()),
+    };
+    let what = format!("{}{possible}", refusal.what);
+    if !is_permitted(builder, workers.as_ref()) {
         return builder.block(Diagnostic::new(what).next(refusal.advice()));
     }
-    builder.plan.warnings.push(what);
+    if !builder.input.options.is_stage {
+        builder.plan.warnings.push(what);
+    }
     builder.plan.federation.clone_from(&builder.input.recorded.federation);
-    images::resolve(builder);
-    firewall::rules(builder);
-    for machine in &builder.desired.machines {
-        resize(builder, machine);
+    if !is_on_hosts {
+        images::resolve(builder);
+        firewall::rules(builder);
+        for machine in &builder.desired.machines {
+            resize(builder, machine);
+        }
     }
     machines::summarise(builder);
     builder.revoke_first();
+    if let Some(workers) = workers.filter(|workers| !workers.actions.is_empty()) {
+        // The new rules may be what lets the operator in.
+        let rules = Vec::from_iter(builder.plan.actions.iter().map(|action| action.id.clone()));
+        let after_rules = |action: Action| Action { after: [action.after, rules.clone()].concat(), ..action };
+        builder.plan.actions.extend(workers.actions.into_iter().map(after_rules));
+        (builder.plan.errors, builder.plan.groups) = (workers.errors, workers.groups);
+    }
 }
 
 /// Whether something permitted changes, or has changed since the last whole update, and nothing else does.
-fn is_permitted(builder: &Builder<'_>) -> bool {
+fn is_permitted(builder: &Builder<'_>, workers: Option<&Plan>) -> bool {
     let (cluster, registered, options) = (builder.input.cluster, &builder.input.recorded.model, builder.input.options);
-    let asks_for_more = options.new_network || options.all_addons || options.capacity.is_some();
-    let changes = [registered, builder.applied_or_begun()].into_iter().any(|base| with_permitted(base, cluster) != *base);
-    changes && !asks_for_more && with_permitted(registered, cluster) == *cluster
+    let edit = |base: &Cluster| match workers {
+        Some(_) => limited_workers::with_worker_counts(&with_permitted(base, cluster), cluster),
+        None => with_permitted(base, cluster),
+    };
+    let asks_for_more = options.new_network || options.all_addons || (options.capacity.is_some() && workers.is_none());
+    let changes = [registered, builder.applied_or_begun()].into_iter().any(|base| edit(base) != *base);
+    let brings_workers = workers.is_some_and(|workers| !workers.actions.is_empty());
+    (changes || brings_workers) && !asks_for_more && edit(registered) == *cluster
 }
 
 /// A stopped instance gets its new type in place, and keeps its disk.

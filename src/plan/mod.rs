@@ -33,6 +33,7 @@ mod ipv6;
 mod leaving;
 pub mod leftovers;
 pub mod limited;
+pub mod limited_workers;
 mod logins;
 mod machines;
 mod members;

@@ -25,8 +25,10 @@ pub struct Options<'a> {
     pub left_out: &'a [crate::desired::ResourceId],
     /// `scale`: the desired capacity that this Auto Scaling group is to get.
     pub capacity: Option<(&'a str, u32)>,
-    /// `reconcile`: a roll follows, so a group that shrinks to another machine type keeps its machines until it has the new ones.
-    pub is_followed_by_roll: bool,
+    /// `reconcile`: a roll follows, and an unfinished operation that blocks this plan is finished first.
+    pub is_stage: bool,
+    /// The control plane has the version of the unfinished upgrade, so workers can join with it.
+    pub admits_workers: bool,
     /// The unfinished operation that limits this plan.
     pub limit: Option<&'a super::limited::Limit>,
     /// Returns `FILE:LINE` of a key of the spec.

@@ -17,7 +17,19 @@ pub struct Origin {
     pub command: String,
 }
 
+impl std::fmt::Display for Origin {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "revision {} ({} at {}: {})", self.revision, self.by, self.at.strftime("%F %H:%M UTC"), self.command)
+    }
+}
+
 impl State {
+    /// A revision in words, with who has stored it if that is known.
+    pub fn describe_revision(&self, revision: u32) -> String {
+        let origin = self.history.iter().find(|origin| origin.revision == revision);
+        origin.map_or_else(|| format!("revision {revision}"), ToString::to_string)
+    }
+
     /// Whether the cluster has come up. A recovered state has applied no revision, but its cluster has run.
     pub fn has_run(&self) -> bool {
         self.applied > 0 || self.nodes.values().any(|node| node.adopted)

@@ -1,6 +1,7 @@
 //! What the state store remembers: ids, intents, node progress. The envelope around it (format, checksum, write id) is the store's.
 
 mod adoption;
+mod continuation;
 mod etcd_recovery;
 mod format;
 mod history;
@@ -12,6 +13,7 @@ mod tasks;
 
 pub use crate::task::NodePhase;
 pub use adoption::{Handover, Migration};
+pub use continuation::read_verb;
 pub use etcd_recovery::{EtcdRecovery, EtcdSource, Restored, SurvivingVolume};
 pub use format::{BASE_FORMAT, NEWEST_FORMAT};
 pub use history::Origin;

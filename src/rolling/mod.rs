@@ -17,6 +17,7 @@ mod members;
 mod nodes;
 mod outline;
 pub mod scaled;
+pub mod stages;
 pub mod upgrade;
 mod view;
 pub mod workloads;

@@ -44,7 +44,7 @@ pub struct View {
     pub refreshes: bool,
     /// The API has a load balancer.
     pub balanced: bool,
-    /// The cluster's name, if the roll is part of `update` or `reconcile`, which have neither --force nor --abort.
+    /// The cluster's name, if the roll is part of `update` or `reconcile`, which have no --abort.
     pub in_update: Option<String>,
 }
 

@@ -6,8 +6,11 @@ use std::time::Duration;
 use futures::future::select_ok;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::cluster::Role;
+use crate::desired::Slot;
+use crate::desired::machines::node_name;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::Query;
+use crate::inspect::{self, Query};
 use crate::observed::Observed;
 use crate::pki::NodeKeys;
 use crate::recorded::State;
@@ -44,6 +47,17 @@ pub(crate) async fn ask(
         answer = select_ok(questions) => answer.map(|(text, _)| text).map_err(|error| error.cause),
         () = env.clock.wait(patience) => Err("no control-plane node answered in time".into()),
     }
+}
+
+/// Whether every control-plane node is known to have the registered version, so that a new worker is not newer than an API server.
+pub(crate) async fn has_registered_version(env: &Env, state: &State, observed: Option<&Observed>) -> bool {
+    let Ok(seen) = ask(env, state, observed, Query::Nodes, 20).await.and_then(|json| inspect::nodes(&json)) else { return false };
+    let mut planes = state.nodes.iter().filter(|(slot, _)| Slot::role(slot, &state.model) == Some(Role::ControlPlane));
+    planes.all(|(_, node)| {
+        let kubelet =
+            seen.iter().find(|one| one.name == node_name(&node.instance)).and_then(|one| inspect::release(&one.version));
+        kubelet == Some(state.model.kubernetes) && !node.upgrade_begun
+    })
 }
 
 pub(crate) fn describe_unknown_keys(node: &str, cluster: &str) -> Diagnostic {

@@ -52,6 +52,9 @@ pub enum OperationError {
     /// `reconcile` has finished these stages, and the next one is refused.
     #[error("the next stage is refused; these stages are done: {}", done.join(", "))]
     StageRefused { done: Vec<&'static str>, problems: Vec<Diagnostic> },
+    /// The state is not the one that a stage of `reconcile` was chosen for.
+    #[error("other runs keep changing the cluster")]
+    Overtaken,
     #[error("{file} is not a plan that can be applied; nothing was changed")]
     NoPlan { file: String, why: NoPlan },
     #[error("the plan {file} is out of date; nothing was changed")]
@@ -125,7 +128,7 @@ impl OperationError {
             Self::NoPlan { .. } | Self::PlanMoved { .. } | Self::NotSettled { .. } | Self::SnapshotRefused { .. } => {
                 exit::REFUSED
             }
-            Self::NoWay { .. } | Self::NotApplied { .. } | Self::StageRefused { .. } => exit::REFUSED,
+            Self::NoWay { .. } | Self::NotApplied { .. } | Self::StageRefused { .. } | Self::Overtaken => exit::REFUSED,
             Self::Node(_) => exit::NODE_FAILED,
             Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => exit::INTERRUPTED,
             _ => exit::ERROR,
@@ -230,7 +233,7 @@ impl OperationError {
             Self::NoEtcd { cluster } => Suggest::EtcdStatus.of(cluster).to_string(),
             Self::UnknownSnapshot { cluster, .. } => Suggest::EtcdList.of(cluster).to_string(),
             Self::SnapshotRefused { next, .. } | Self::UnreadKeys { next, .. } => next.clone(),
-            Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) => "run the same command again".into(),
+            Self::Interrupted(_) | Self::Unsettled(Failure::Stopped) | Self::Overtaken => "run the same command again".into(),
             Self::Unfinished(refusal) => return refusal.next.clone(),
             Self::Store(error) => return error.next(),
             Self::Node(_)

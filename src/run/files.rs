@@ -147,8 +147,11 @@ impl Env {
 /// What the files that the registered spec names held when it was registered, by their names in it: for those who do not have them.
 pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<String, Vec<u8>>, OperationError> {
     let (store, held) = env.held(cluster).await?;
-    let model = &held.state.model;
-    let Some(typed) = typed(&store, held.state.revision).await? else { return Ok(BTreeMap::new()) };
+    Ok(typed(&store, held.state.revision).await?.map(|typed| list_named_files(typed, &held.state.model)).unwrap_or_default())
+}
+
+/// What the files that a spec names hold according to its model, by their names in it.
+pub fn list_named_files(typed: Typed, model: &Cluster) -> BTreeMap<String, Vec<u8>> {
     let mut files = BTreeMap::new();
     files.extend(typed.public_key.map(|name| (name, model.ssh.public_key.clone())));
     files.extend(typed.bundle.map(|folder| (format!("{folder}/VERSION"), format!("v{}\n", model.kubernetes))));
@@ -192,5 +195,5 @@ pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<Strin
         let names = typed.group_patches.get(&group.name).into_iter().flatten().cloned();
         files.extend(names.zip(group.settings.patches.iter().map(|patch| patch.text.clone())));
     }
-    Ok(files.into_iter().map(|(name, text)| (name, text.into_bytes())).chain(archives).collect())
+    files.into_iter().map(|(name, text)| (name, text.into_bytes())).chain(archives).collect()
 }

@@ -22,7 +22,7 @@ pub mod web;
 pub(crate) use env::same_account;
 pub use env::{CloudConsoles, Connect, Env, LockOptions, MakeNodes};
 pub use error::OperationError;
-pub use files::{SpecFile, registered_files};
+pub use files::{SpecFile, list_named_files, registered_files};
 pub use guard::{Ask, Guarded};
 pub use here::Here;
 pub use order::{CommandKind, Operation, Verdict};

@@ -75,7 +75,8 @@ pub enum Verdict {
     Runs,
     /// The command continues this operation. No later one of [`Operation::ALL`] refuses it, so two never wait for each other.
     Continues,
-    /// An update changes only what the operation may need in order to finish: see `plan/limited.rs`. A repair begins no roll.
+    /// An update changes only what the operation may need in order to finish: see `plan/limited.rs`. A roll or a repair
+    /// replaces only single workers.
     Limited,
     Refused,
 }
@@ -171,8 +172,8 @@ impl Operation {
             // The spec has a version that not all machines have.
             Self::Upgrade => match command {
                 Upgrade => Verdict::Continues,
-                Update => Verdict::Limited,
-                Roll | Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
+                Update | Roll => Verdict::Limited,
+                Stop | Start | Bake | RotateCa | RotateKey => Verdict::Refused,
                 Read | Inspect | Snapshot | Defrag | ImportSnapshot | Restore | Renew => Verdict::Runs,
                 Delete | Recover | MoveState | Adopt => Verdict::Runs,
                 Unmanage => Verdict::Refused,

@@ -37,7 +37,8 @@ impl Unfinished {
         if self.operation == Operation::Trial && state.wanted_trial().is_some() {
             next += &format!("; or roll it back:  {}", Suggest::Upgrade.of(cluster).flag("--abort"));
         }
-        Limit { refusal: Diagnostic::new(self.what).next(next), restored_members: self.members }
+        let is_of_upgrade = self.operation == Operation::Upgrade;
+        Limit { refusal: Diagnostic::new(self.what).next(next), is_of_upgrade, restored_members: self.members }
     }
 }
 
@@ -113,7 +114,7 @@ pub(crate) async fn find(
         Operation::RollingUpdate => describe_roll(state),
         Operation::Update => (state.applied != state.revision && !state.is_upgrading()).then(|| {
             let what = format!("revision {} of the spec of {name} is not fully applied yet", state.revision);
-            (what, Suggest::Update.of(name).yes().to_string())
+            (what, state.suggest_reconcile().unwrap_or_else(|| Suggest::Update.of(name).yes()).to_string())
         }),
     };
     Ok(found.map(|(what, next)| Unfinished { operation, what, next, members }))
@@ -122,7 +123,7 @@ pub(crate) async fn find(
 fn describe_upgrade(state: &State) -> Option<(String, String)> {
     let (from, to) = (state.upgrading_from()?, state.model.kubernetes);
     let what = format!("an upgrade of Kubernetes {from} -> {to} is in progress and must be finished first");
-    state.is_upgrading().then(|| (what, Suggest::Upgrade.of(&state.cluster).option("--to", to).yes().to_string()))
+    state.is_upgrading().then(|| (what, state.suggest_finishing_upgrade().to_string()))
 }
 
 /// A finish cannot be rolled back, so the advice is its dry run.
@@ -155,6 +156,7 @@ fn describe_roll(state: &State) -> Option<(String, String)> {
         return Some((format!("the replacement of {} is not finished", deleting.slot), next));
     }
     let has_begun = state.nodes.values().any(Node::is_out_of_service) || !state.replacing.is_empty();
-    let next = Suggest::RollingUpdate.of(name).flag_if(state.is_patching(), "--patch").yes();
+    let roll = || Suggest::RollingUpdate.of(name).flag_if(state.is_patching(), "--patch").yes();
+    let next = state.suggest_reconcile().unwrap_or_else(roll);
     has_begun.then(|| ("a rolling update is not finished".into(), next.into()))
 }

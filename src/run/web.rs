@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use crate::cloud::aws::http;
 
 const LIMIT: Duration = Duration::from_secs(10);
-const OFFLINE: &str = "the internet is not asked";
+pub const OFFLINE: &str = "the internet is not asked";
 
 #[async_trait]
 pub trait Web: Send + Sync {

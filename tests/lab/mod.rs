@@ -124,6 +124,7 @@ const REAL: &[(&str, Test)] = &[
     ("the_first_cluster_gains_spot_a_login_and_an_ingress_by_edits", defaults::grown_cluster),
     ("an_ingress_gets_an_alb_and_a_name_and_the_delete_leaves_neither", ingress::with_pod_roles),
     ("one_edit_is_reconciled_through_two_kills_without_a_failed_request", reconcile::through_kills),
+    ("a_paused_upgrade_gets_a_new_worker_and_its_revert_spares_the_untouched_one", reconcile::pauses_and_reverts),
     ("a_roll_keeps_the_machine_whose_pods_fail_elsewhere", pods::keep_serving),
     ("a_home_lab_is_changed_rebooted_restored_upgraded_and_reset", hosts::live),
     ("control_plane_joins_overlap_and_are_resumed_after_a_kill", joins::overlap),

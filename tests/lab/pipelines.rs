@@ -31,9 +31,10 @@ fn run_job(cluster: &mut Cluster<'_>, roles: &Credentials, job: &str) -> Option<
             cluster.env = roles[role].clone();
         } else if let Some((_, command)) = line.split_once("- run: kubewright ") {
             assert_eq!(code, Some(0), "before {command}");
-            let done = cluster.run(&Vec::from_iter(command.split(' ')));
+            let until_pause = command.strip_suffix(" || test $? = 2");
+            let done = cluster.run(&Vec::from_iter(until_pause.unwrap_or(command).split(' ')));
             println!("{}", done.err);
-            code = done.code;
+            code = if until_pause.is_some() && done.code == Some(2) { Some(0) } else { done.code };
         }
     }
     code
@@ -65,6 +66,12 @@ pub fn workflow(lab: &Lab) {
     }
     cluster.write("cluster.toml", &spec.set("[api]", "access", "[\"198.51.100.0/24\", \"203.0.113.0/24\"]"));
     for (job, code) in [("drift", 2), ("plan", 0), ("apply", 0), ("drift", 0)] {
+        assert_eq!(run_job(&mut cluster, &roles, job), Some(code), "{job}");
+    }
+    // The job of the next window finds its plan finished. After an edit beside the pipeline, `main` needs a new plan.
+    assert_eq!(run_job(&mut cluster, &roles, "apply"), Some(0));
+    cluster.ok(&["update", "--set", "prevent_destroy=true", "--yes"]);
+    for (job, code) in [("apply", 5), ("plan", 0), ("apply", 0), ("drift", 0)] {
         assert_eq!(run_job(&mut cluster, &roles, job), Some(code), "{job}");
     }
     cluster.ok(&["reconcile", "-f", "cluster.toml"]).says(&["may not read the cluster's keys"]);

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 
 use crate::lab::kubernetes;
+use crate::lab::minors::{Restored, assert_runs, create_from, publish};
 use crate::lab::probe::{Probe, assert_none_failed, now};
+use crate::lab::scaling::aws;
 use crate::lab::upgrade::{LIMIT, UPGRADE};
 use crate::support::cluster::{Cluster, Done, MINIMAL, Spec};
 use crate::support::lab::{Lab, until};
@@ -70,5 +72,47 @@ pub fn through_kills(lab: &Lab) {
     plane.sh("grep -q event-ttl=2h /etc/kubernetes/manifests/kube-apiserver.yaml");
     cluster.ok(&["reconcile", "-f", &file, "--detailed-exitcode"]);
     drop(service);
+    cluster.ok(&["delete", "cluster", &cluster.name, "--yes", "--purge"]);
+}
+
+/// The script lets the upgrade reach only the first worker, as the end of a window would.
+const GATE: &str = r#"
+[[scripts]]
+name = "gate"
+when = "before-drain"
+groups = ["nodes"]
+timeout = "10s"
+run = 'kubectl get configmap open || [ "$(kubectl get nodes --no-headers | grep -c v1.34.3)" -lt 2 ]'
+"#;
+
+pub fn pauses_and_reverts(lab: &Lab) {
+    let _restored = Restored(lab);
+    let (cluster, old) = create_from(lab, "1.34.0", |cluster| cluster.spec(MINIMAL).count("nodes", 3));
+    let old = Spec(old.0 + GATE);
+    kubernetes::deploy_steady(&cluster);
+    publish(&cluster, "1.34.3");
+    let file = cluster.write("cluster.toml", &old.set("schema", "kubernetes", "\"1.34.3\""));
+    let (line, versions) = (["reconcile", "-f", &file, "--yes"], || cluster.kubectl(&["get", "nodes"]));
+    cluster.run_within(&line, UPGRADE).expect(1).says(&["script gate"]);
+    assert_eq!(versions().matches("v1.34.3").count(), 2, "{}", versions());
+
+    aws(lab, &["ec2", "terminate-instances", "--instance-ids", &machine(lab, "nodes-us-east-1a-3").instance]);
+    cluster.run_within(&["repair", "--yes"], UPGRADE).expect(0).says(&["Replaced"]);
+    cluster.kubectl(&["rollout", "status", "deployment/steady", "--timeout=180s"]);
+    assert_eq!((versions().matches("v1.34.3").count(), versions().matches("v1.34.0").count()), (3, 1), "{}", versions());
+
+    let untouched = format!("--field-selector=spec.nodeName={}", machine(lab, "nodes-us-east-1a-2").instance);
+    let list_pods = || cluster.kubectl(&["get", "pods", &untouched, "-o", "name"]);
+    let (pods, service) = (list_pods(), Probe::service(&cluster, &machine(lab, "nodes-us-east-1a-2"), "steady"));
+    until("an answer", LIMIT, || service.answered_between(0.0, now()));
+    cluster.kubectl(&["create", "configmap", "open"]);
+    publish(&cluster, "1.34.0");
+    cluster.write("cluster.toml", &old);
+    let begun = now();
+    cluster.run_within(&line, UPGRADE).expect(0).says(&["DOWNGRADE", "nodes: 2 machines changed in place"]);
+    assert!(!pods.is_empty() && pods.lines().all(|pod| list_pods().contains(pod)), "{pods}\n{}", list_pods());
+    assert_none_failed(&[&service], begun, now());
+    drop(service);
+    assert_runs(&cluster, "1.34.0");
     cluster.ok(&["delete", "cluster", &cluster.name, "--yes", "--purge"]);
 }

@@ -84,6 +84,18 @@ async fn without_the_rule_the_same_roll_takes_every_replica_down() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn update_and_reconcile_pass_over_a_workload_only_with_force() {
+    let (two, apps) = (spec(2, "wait_for_pods = '1m'"), [failing(web(2), Fault::Pull)]);
+    for (verb, text) in [("update", edit(&two, "\"nodes\"", "\"others\"")), ("reconcile", edit(&two, "t3.large", "t3.xlarge"))] {
+        let world = running(&two, &apps).await;
+        let (before, line) = (machines(&world), format!("{verb} -f {} --yes", world.spec(&text)));
+        assert_ne!(world.enter(&line).await.says(&["ImagePullBackOff"]).code, 0);
+        let _ = world.enter(&format!("{line} --force")).await.expect(0);
+        assert!(count(&world, "web") == (0, 0) && machines(&world) != before, "{verb}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_same_command_continues_once_the_cause_is_gone() {
     let world = running(&spec(2, "wait_for_pods = '2m'"), &[failing(web(2), Fault::Pull)]).await;
     for _ in 0..2 {

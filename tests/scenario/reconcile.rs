@@ -1,5 +1,10 @@
 //! `reconcile`: one line that is repeated until the cluster is its file.
 
+mod inputs;
+mod pauses;
+mod reviews;
+mod seeds;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -31,7 +31,8 @@ const MAY_PERSIST: [(&str, &str); 7] = [
 ];
 
 /// After a success with one of these phrases, a suggestion may be refused.
-const MAY_BE_REFUSED: [(&str, &str); 5] = [
+const MAY_BE_REFUSED: [(&str, &str); 6] = [
+    ("export it where this plan is applied", "the plan is saved for a job that has the secret"),
     ("a saved plan stops before them", "it finishes the interrupted operation, and the rest needs another review"),
     ("The old ones are still trusted", "--finish comes after the user has restarted pods"),
     ("right afterwards", "the restore comes after the update"),

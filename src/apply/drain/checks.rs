@@ -65,7 +65,7 @@ pub(in crate::apply) async fn await_turn<'w>(
     slot: &str,
 ) -> Result<Option<MutexGuard<'w, ()>>, Failure> {
     let Some(machine) = fleet.machines.get(slot) else { return Ok(None) };
-    let has_checks = fleet.cluster.list_drain_checks(&machine.group).next().is_some();
+    let has_checks = !world.drains.is_forced() && fleet.cluster.list_drain_checks(&machine.group).next().is_some();
     let goes_alone = || has_checks || world.drains.build_request(world, fleet, slot).is_some_and(|request| request.soak > 0);
     let turn = if goes_alone() { Some(world.drains.turn.lock().await) } else { None };
     if has_checks && !world.drains.is_halted() && serves(world, fleet, &machine.node).await {

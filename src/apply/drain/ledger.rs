@@ -117,6 +117,10 @@ impl Drains {
         Arc::clone(self.lock().settling.entry(node.to_owned()).or_default())
     }
 
+    pub(super) fn is_forced(&self) -> bool {
+        self.lock().terms.is_forced
+    }
+
     /// Whether a person has turned the rule off for the machines of this group.
     pub(super) fn forgives(&self, fleet: &Fleet, group: &str) -> bool {
         let terms = &self.lock().terms;

@@ -66,6 +66,9 @@ pub struct UpdateArgs {
     /// If all members of etcd are lost, give up its data instead of restoring it; all pods are stopped
     #[arg(long, conflicts_with_all = ["plan", "plan_out"])]
     pub empty_etcd: bool,
+    /// Remove machines without waiting for their workloads, or for scripts of before-drain
+    #[arg(long)]
+    pub force: bool,
     #[command(flatten)]
     pub set: super::SetArgs,
     #[command(flatten)]

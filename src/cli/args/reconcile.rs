@@ -21,6 +21,11 @@ pub struct ReconcileArgs {
     /// Resolve image aliases to their newest AMIs, and replace the machines with older ones
     #[arg(long, conflicts_with = "plan")]
     pub new_images: bool,
+    #[command(flatten)]
+    pub set: super::SetArgs,
+    /// Proceed although the cluster is unhealthy, and wait for no workload; etcd's quorum is still kept
+    #[arg(long)]
+    pub force: bool,
     /// Begin no machine after this time, such as 2h; exit with 2 if work is left
     #[arg(long = "for", value_name = "DURATION", value_parser = super::duration)]
     pub window: Option<Duration>,

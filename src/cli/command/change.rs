@@ -77,8 +77,8 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> R
     if let Some(plan) = &args.apply.plan {
         let kind = (verb == Suggest::Update).then_some(Command::Update);
         let request = saved::request(session, plan, kind, given, args.file.as_deref(), &edits).await?;
-        let command = command_of(plan, verb, args.file.as_deref()).with(set::flags(&edits));
-        return run(session, request, args.apply.clone(), &command).await;
+        let command = command_of(plan, verb, args.file.as_deref()).with(set::flags(&edits)).flag_if(args.force, "--force");
+        return run(session, UpdateRequest { force: args.force, ..request }, args.apply.clone(), &command).await;
     }
     let spec = match &args.file {
         Some(file) => Some(session.next_spec_of(file, read_edited(file, &edits)?).await?),
@@ -103,7 +103,8 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> R
         .flag_if(args.all_addons, "--all-addons")
         .flag_if(args.retry, "--retry")
         .flag_if(args.empty_etcd, "--empty-etcd")
-        .flag_if(args.abandon, "--abandon");
+        .flag_if(args.abandon, "--abandon")
+        .flag_if(args.force, "--force");
     let request = UpdateRequest {
         name,
         spec,
@@ -111,6 +112,7 @@ pub async fn update(session: &Session<'_>, args: UpdateArgs, verb: Suggest) -> R
         images,
         retry: args.retry,
         abandon: args.abandon,
+        force: args.force,
         etcd_source: args.empty_etcd.then_some(crate::recorded::EtcdSource::Empty),
         new_network: args.new_network,
         all_addons: args.all_addons,
@@ -138,6 +140,17 @@ pub(super) async fn run(
     args: ApplyArgs,
     command: &Suggestion,
 ) -> Result<u8, Refusal> {
+    run_with_notice(session, request, args, command, &|| {}).await
+}
+
+/// `notice` is called once the plan is known not to be refused.
+pub(super) async fn run_with_notice(
+    session: &Session<'_>,
+    request: UpdateRequest,
+    args: ApplyArgs,
+    command: &Suggestion,
+    notice: &(dyn Fn() + Sync),
+) -> Result<u8, Refusal> {
     let mut env = session.env().await?;
     // Messages that do not know the cluster mean this one, also if a file names it.
     if let Some(spec) = &request.spec {
@@ -148,9 +161,9 @@ pub(super) async fn run(
         env.command = format!("create by {}", env.command);
     }
     let done = if args.yes {
-        apply(session, &env, &request, &args).await
+        apply(session, &env, &request, &args, notice).await
     } else {
-        dry_run(session, &env, &request, args, command).await
+        dry_run(session, &env, &request, args, command, notice).await
     };
     match (done, &request.saved) {
         (Err(Refusal::Operation(OperationError::Exists { .. })), Some(saved)) if command.verb() == Suggest::Apply => {
@@ -166,6 +179,7 @@ async fn dry_run(
     request: &UpdateRequest,
     args: ApplyArgs,
     command: &Suggestion,
+    notice: &(dyn Fn() + Sync),
 ) -> Result<u8, Refusal> {
     let begun = env.clock.now();
     let planned = match session.is_for_people() && request.saved.is_none() {
@@ -204,6 +218,7 @@ async fn dry_run(
         session.say("Nothing was changed.");
         return Ok(exit::REFUSED);
     }
+    notice();
     let pipe = request.spec.as_ref().filter(|spec| is_pipe(&spec.file)).map(|_| Path::new("-"));
     let remark = pipe.map(|_| "with the same spec on standard input");
     if let Some(file) = &args.plan_out {
@@ -266,7 +281,13 @@ pub(super) fn page_before(session: &Session<'_>, prepared: &Prepared, upgrade_fo
     page
 }
 
-async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: &ApplyArgs) -> Result<u8, Refusal> {
+async fn apply(
+    session: &Session<'_>,
+    env: &Env,
+    request: &UpdateRequest,
+    args: &ApplyArgs,
+    notice: &(dyn Fn() + Sync),
+) -> Result<u8, Refusal> {
     let recording = Recording::begin(session.outside.clock(), args.timeline.as_deref())?;
     let progress = Progress::begin(&session.ui, session.outside.clock());
     let stop = CancellationToken::new();
@@ -277,6 +298,9 @@ async fn apply(session: &Session<'_>, env: &Env, request: &UpdateRequest, args: 
         } else if session.is_for_people() {
             // The refusal that follows has the errors.
             prepared.plan.warnings.iter().for_each(|warning| session.say(&format!("warning: {warning}")));
+        }
+        if prepared.plan.errors.is_empty() {
+            notice();
         }
         has_run.store(prepared.has_run(), Ordering::Relaxed);
         if let Ok(mut planned) = planned.lock() {

@@ -92,8 +92,11 @@ async fn update_spec(
 ) -> Result<u8, Refusal> {
     let Registered { cluster, revision, .. } = stored;
     let spec = session.stored_spec(&cluster, text).await?;
-    session.warn_of_stale_file(&[]);
-    session.next("Afterwards, this prints the spec:", Suggest::GetSpec.of(&cluster), None);
+    let get_spec = Suggest::GetSpec.of(&cluster);
+    let notice = || {
+        session.warn_of_stale_file(&[]);
+        session.next("Afterwards, this prints the spec:", &get_spec, None);
+    };
     let request = UpdateRequest { name: Some(cluster), spec: Some(spec), edited: Some(revision), ..UpdateRequest::default() };
-    change::run(session, request, apply, command).await
+    change::run_with_notice(session, request, apply, command, &notice).await
 }

@@ -9,19 +9,17 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::interrupt::stopped_at_once;
-use super::{change, rolling, saved, validate};
+use super::{change, rolling, saved, set, validate};
 use crate::cli::args::{ReconcileArgs, ValidateArgs};
 use crate::cli::estimate::{describe_cost, estimate};
 use crate::cli::progress::Progress;
-use crate::cli::render::outcome;
-use crate::cli::session::{Refusal, Session};
-use crate::cli::text::{Ink, Page, count, ink};
-use crate::clock::in_words;
+use crate::cli::render::{outcome, stages};
+use crate::cli::session::{Refusal, Session, read_edited};
+use crate::cli::text::Page;
 use crate::diagnostic::Diagnostic;
 use crate::operation::End;
-use crate::operation::reconcile::{ReconcilePlan, ReconcileRequest, Reconciled, Review, apply_reconcile, prepare_reconcile};
+use crate::operation::reconcile::{ReconcilePlan, ReconcileRequest, Review, apply_reconcile, prepare_reconcile};
 use crate::report::exit;
-use crate::run::Operation;
 use crate::suggestion::{Suggest, Suggestion, unmarked};
 
 /// Credentials in the environment cannot be renewed, and a machine may take this long.
@@ -29,34 +27,50 @@ const MARGIN: Duration = Duration::from_secs(20 * 60);
 const EXPIRATION: &str = "AWS_CREDENTIAL_EXPIRATION";
 
 pub async fn run(session: &Session<'_>, args: ReconcileArgs) -> Result<u8, Refusal> {
-    let (spec, env) = (session.next_spec(&args.file).await?, session.env().await?);
+    let edits = args.set.edits();
+    let (spec, env) = (session.next_spec_of(&args.file, read_edited(&args.file, &edits)?).await?, session.env().await?);
     let name = spec.cluster.name.clone();
     session.ui.mean(|meant| meant.cluster = Some(name.clone()));
     let reviewed = args.plan.as_deref().map(read_review).transpose()?;
     let new_images = reviewed.as_ref().map_or(args.new_images, |review| review.new_images);
     let deadline = find_deadline(session, args.window)?;
-    let request = ReconcileRequest { spec, new_images, reviewed, until: deadline.map(|(time, _)| time) };
+    let (edits, until) = (set::flags(&edits), deadline.map(|(time, _)| time));
+    let request = ReconcileRequest { spec, edits, new_images, force: args.force, is_dry_run: !args.yes, reviewed, until };
     let command = Suggest::Reconcile
         .unnamed()
         .option("-f", args.file.display())
+        .with(&request.edits)
         .each("--plan", args.plan.iter().chain(&args.plan_out).map(|file| file.display()))
         .flag_if(args.new_images && args.plan_out.is_none(), "--new-images")
+        .flag_if(args.force, "--force")
         .each("--for", args.window.map(|window| format!("{}s", window.as_secs())));
-    let plan = Box::pin(prepare_reconcile(&env, &request)).await?;
-    let review = Review::new(&request, &plan);
-    if !args.yes || !plan.update.plan.errors.is_empty() {
-        return end_dry_run(session, &args, &plan, &review, &command).await;
-    }
-    if session.is_for_people() {
-        session.ui.result(&render_plan(session, &plan));
-    }
-    let (progress, stop, again) =
-        (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new(), command.yes());
-    let work = Box::pin(apply_reconcile(&env, &request, plan, progress.sink(), stop.clone()));
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let Reconciled { stages, outcome, end, moved_api } = done?;
+    let (stop, again) = (CancellationToken::new(), command.clone().yes());
+    let (mut stages, mut moved_api) = (vec![], false);
+    // A second plan follows if an unfinished operation has kept some edits out of the first.
+    let (review, outcome, end) = loop {
+        let plan = Box::pin(prepare_reconcile(&env, &request)).await?;
+        let review = Review::new(&request, &plan);
+        if !args.yes || (!plan.rest.update.plan.errors.is_empty() && stages.is_empty()) {
+            return end_dry_run(session, &args, &plan, &review, &command).await;
+        }
+        if session.is_for_people() {
+            session.ui.result(&render_plan(session, &plan));
+        }
+        if let Some(downgrade) = &plan.downgrade {
+            session.say(&format!("warning: {downgrade}"));
+        }
+        let progress = Progress::begin(&session.ui, session.outside.clock());
+        let work = Box::pin(apply_reconcile(&env, &request, (plan.rest, &review), progress.sink(), stop.clone()));
+        let done = session.interruptible(&progress, &stop, work).await;
+        progress.end();
+        let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
+        let done = done?;
+        stages.extend(done.stages);
+        moved_api |= done.moved_api;
+        if !done.needs_new_plan {
+            break (review, done.outcome, done.end);
+        }
+    };
     if moved_api {
         session.next("The API has another address. To update your kubeconfig:", Suggest::ExportKubeconfig.of(&name), None);
     }
@@ -114,12 +128,20 @@ async fn end_dry_run(
     review: &Review,
     command: &Suggestion,
 ) -> Result<u8, Refusal> {
-    let (update, mut page) = (&plan.update, render_plan(session, plan));
+    let (update, mut page) = (&plan.rest.update, render_plan(session, plan));
+    let is_empty = plan.rest.list_stages().is_empty();
+    if args.plan_out.is_some() {
+        stages::add_inputs(&mut page, &review.inputs);
+    }
     let is_refused = !update.plan.errors.is_empty();
-    if !is_refused && let Some(cost) = estimate(session, &update.cluster, update.applied(), !plan.is_empty()).await {
+    if !is_refused && let Some(cost) = estimate(session, &update.cluster, update.applied(), !is_empty).await {
         page.flow(0, 2, vec![describe_cost(&cost).into()]);
     }
     session.show(review, || page)?;
+    // It comes last, so that nobody can miss it.
+    if let Some(downgrade) = &plan.downgrade {
+        session.say(&format!("warning: {downgrade}"));
+    }
     if is_refused {
         session.say("Nothing was changed.");
         return Ok(exit::REFUSED);
@@ -127,50 +149,11 @@ async fn end_dry_run(
     if let Some(file) = &args.plan_out {
         saved::write(file, &unmarked(&format!("{:#}\n", json!(review))))?;
     }
-    Ok(rolling::planned(session, &update.cluster.name, None, plan.is_empty(), ("To apply", command), args.detailed_exitcode))
+    Ok(rolling::planned(session, &update.cluster.name, None, is_empty, ("To apply", command), args.detailed_exitcode))
 }
 
 fn render_plan(session: &Session<'_>, plan: &ReconcilePlan) -> Page {
-    let mut page = change::page_before(session, &plan.update, !plan.hops.is_empty());
-    for unfinished in &plan.unfinished {
-        let label = match unfinished.operation {
-            Operation::Trial | Operation::CaRotation | Operation::KeyRotation => "Left to you: ",
-            _ => "Continued: ",
-        };
-        page.flow(0, 2, vec![ink(Ink::Warn, label), format!("{}.", unfinished.what).into()]);
-    }
-    if plan.update.plan.blocked_by.is_some() && plan.update.new_revision {
-        page.flow(
-            0,
-            2,
-            vec!["Some edits of the file can be planned only afterwards, and a saved plan stops before them.".into()],
-        );
-    }
-    if !plan.hops.is_empty() {
-        let versions = Vec::from_iter(plan.hops.iter().map(ToString::to_string)).join(", then to ");
-        page.blank();
-        page.flow(0, 2, vec![ink(Ink::Strong, format!("Then Kubernetes goes to {versions}."))]);
-        plan.notes.iter().for_each(|note| page.flow(2, 4, vec![note.into()]));
-    }
-    if !plan.drains.is_empty() {
-        page.blank();
-        page.flow(0, 2, vec![ink(Ink::Strong, format!("Drains, about {} if all goes well:", in_words(plan.seconds as f64)))]);
-    }
-    let whole = plan.update.with_leaving();
-    for drain in &plan.drains {
-        let how = match (drain.is_removed, drain.is_replaced) {
-            (true, _) => "removed",
-            (false, true) => "replaced",
-            (false, false) => "changed in place",
-        };
-        let reasons = Vec::from_iter(drain.reasons.iter().cloned()).join("; ");
-        let text =
-            format!(": {} {how}, {} each ({reasons})", count(drain.machines as usize, "machine"), count(drain.times, "drain"));
-        page.flow(2, 4, vec![ink(Ink::Strong, &drain.group), text.into()]);
-        for (hook, _) in whole.list_drain_checks(&drain.group) {
-            page.flow(4, 6, vec![format!("one at a time, each after {hook} has passed").into()]);
-        }
-    }
-    plan.warnings.iter().for_each(|warning| page.flow(0, 4, vec![ink(Ink::Warn, "warning: "), warning.into()]));
+    let mut page = change::page_before(session, &plan.rest.update, !plan.rest.hops().is_empty());
+    stages::add_later_stages(&mut page, plan);
     page
 }

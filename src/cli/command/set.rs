@@ -76,9 +76,12 @@ pub(super) async fn run(
         session.next("An upgrade changes the version:", Suggest::Upgrade.of(&stored.cluster), None);
     }
     let spec = spec?;
-    if spec.bytes != stored.spec {
-        session.warn_of_stale_file(&instructions);
-    }
+    let is_changed = spec.bytes != stored.spec;
+    let notice = || {
+        if is_changed {
+            session.warn_of_stale_file(&instructions);
+        }
+    };
     let request = UpdateRequest { name: Some(stored.cluster), spec: Some(spec), edited: Some(stored.revision), ..request };
-    change::run(session, request, args, command).await
+    change::run_with_notice(session, request, args, command, &notice).await
 }

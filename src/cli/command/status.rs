@@ -11,6 +11,7 @@ use crate::operation::outdated::Freshness;
 use crate::operation::{GroupPhases, Pending, Status, status};
 use crate::recorded::Run;
 use crate::report::exit;
+use crate::run::web::OFFLINE;
 use crate::run::{Operation, Unfinished};
 use crate::suggestion::Suggest;
 
@@ -54,7 +55,7 @@ fn find_continuation(status: &Status) -> Option<String> {
         return Some(first.next.clone());
     }
     if status.interrupted {
-        return Some(Suggest::Update.of(&status.cluster).yes().to_string());
+        return Some(status.reconcile.clone().unwrap_or_else(|| Suggest::Update.of(&status.cluster).yes()).to_string());
     }
     let has_changes = status.pending.as_ref().is_some_and(|pending| pending.changes > 0 || !pending.errors.is_empty());
     status.unfinished.first().filter(|_| !has_changes).map(|rotation| rotation.next.clone())
@@ -133,7 +134,9 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         status.patches.iter().partition(|lookup| matches!(lookup.result, Freshness::Unknown { .. }));
     if !unknown.is_empty() {
         let names = Vec::from_iter(unknown.iter().map(|lookup| lookup.component.as_str())).join(", ");
-        page.labelled(2, LABEL, "patch", vec![format!("unknown for {names}; `outdated` says why").into()]);
+        let is_off = unknown.iter().all(|lookup| matches!(&lookup.result, Freshness::Unknown { why } if why == OFFLINE));
+        let why = if is_off { "lookups are turned off" } else { "`outdated` says why" };
+        page.labelled(2, LABEL, "patch", vec![format!("unknown for {names}; {why}").into()]);
     }
     for lookup in known {
         page.labelled(2, LABEL, "patch", vec![lookup.to_string().into()]);

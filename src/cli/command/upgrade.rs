@@ -62,7 +62,7 @@ pub async fn run(session: &Session<'_>, args: UpgradeArgs) -> Result<u8, Refusal
         }
     };
     let request =
-        UpgradeRequest { name: Some(name), to, via, bundles, force, replaced: Default::default(), until: None, is_stage: false };
+        UpgradeRequest { name: Some(name), to, via, bundles, force, replaced: Default::default(), until: None, staging: None };
     match yes {
         true => apply(session, &env, &request, &command).await,
         false => dry_run(session, &env, &request, &command, detailed_exitcode).await,

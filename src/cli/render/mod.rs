@@ -9,6 +9,7 @@ pub mod outcome;
 pub mod plan;
 pub mod rolling;
 mod section;
+pub mod stages;
 pub mod table;
 pub mod upgrade;
 pub mod words;

@@ -10,6 +10,7 @@ use crate::observed::Observed;
 use crate::operation::discover::find_hosted_zone;
 use crate::operation::launch::oversized_user_data;
 use crate::operation::login::Obstacle;
+use crate::operation::request::UpdateRequest;
 use crate::pki::{OwnCas, Pki};
 use crate::plan::{Findings, Plan};
 use crate::recipe::addons::unbundled;
@@ -22,10 +23,12 @@ use crate::run::keys::stored_pki;
 use crate::run::opened::Opened;
 use crate::run::{Env, OperationError};
 use crate::store::foreign;
+use crate::suggestion::Suggest;
 
 pub(super) async fn gather(
     env: &Env,
     opened: &Opened,
+    request: &UpdateRequest,
     state: &State,
     observed: &Observed,
     host_errors: Vec<Diagnostic>,
@@ -33,13 +36,16 @@ pub(super) async fn gather(
 ) -> Result<Findings, OperationError> {
     let cluster = &opened.cluster;
     warnings.extend(opened.given.warnings.clone());
-    warnings.extend(warn_of_end_of_life(cluster, opened.held.is_none(), env.clock.now()));
+    let staging = request.staging.as_ref();
+    let of_file = cluster.with_version(staging.map_or(cluster.kubernetes, |staging| staging.kubernetes), None);
+    warnings.extend(warn_of_end_of_life(&of_file, opened.held.is_none(), env.clock.now()));
     let had_zone = state.has_run() && state.applied_model.as_ref().is_none_or(|applied| applied.has_zone());
     if let Some(zone) = observed.hosted_zones.iter().find(|zone| !zone.private).filter(|_| !had_zone) {
         warnings.extend(delegation::warning(env.resolver.as_ref(), zone).await);
     }
     if opened.held.is_none() {
         warnings.extend(warnings_of_the_store(env).await?);
+        warnings.extend(warn_of_deleted_cluster(opened).await);
     }
     warnings.extend(domains::warn_of_missing_zones(opened.cloud.as_ref(), &cluster.features.external_dns, &state.domains).await?);
     // The issuer of an account stays, so a plan without a change does not ask for it.
@@ -74,7 +80,7 @@ pub(super) async fn gather(
         },
         unbundled_runtime: find_unbundled_runtime(cluster),
         variables: list_variables(cluster),
-        unset_variables: unset(cluster),
+        unset_variables: if staging.is_some_and(|staging| staging.defers_variables) { vec![] } else { unset(cluster) },
         unbundled_addons: if cluster.features == Default::default() && cluster.addons.is_empty() {
             None
         } else {
@@ -131,6 +137,18 @@ pub(super) fn with(mut findings: Findings, obstacle: Obstacle) -> Findings {
         Obstacle::Warning(warning) => findings.warnings.push(warning),
     }
     findings
+}
+
+/// Whoever has deleted a cluster by mistake expects it back with its data.
+async fn warn_of_deleted_cluster(opened: &Opened) -> Option<String> {
+    let (name, snapshots) = (&opened.cluster.name, opened.store.snapshots().await.ok()?.len());
+    (snapshots > 0).then(|| {
+        format!(
+            "a deleted cluster {name} has left snapshots of etcd in this store, and this plan creates an empty cluster; \
+             `{}` lists them",
+            Suggest::EtcdList.of(name)
+        )
+    })
 }
 
 /// Warnings about a store that a first state goes into.

@@ -14,7 +14,7 @@ use crate::digest::sha256;
 use crate::observe::api;
 use crate::observe::hosts::{HostReport, gather_facts};
 use crate::observed::{Account, Observed};
-use crate::operation::request::UpdateRequest;
+use crate::operation::request::{Premise, UpdateRequest, refuse_overtaken};
 use crate::operation::saved::settled;
 use crate::operation::volumes;
 use crate::operation::{changed, history, login};
@@ -23,6 +23,7 @@ use crate::plan::images::newer::Images;
 use crate::plan::{Findings, Input, Options, Plan, plan};
 use crate::recipe::user_data;
 use crate::recorded::{NodePhase, Run, State};
+use crate::run::control_plane::has_registered_version;
 use crate::run::here::anywhere;
 use crate::run::keys::{KEYS, NewCluster, explain_missing_keys, require_pki};
 use crate::run::opened::Opened;
@@ -31,6 +32,7 @@ use crate::spec::line_of;
 use crate::store::{Held, StoreError};
 use crate::suggestion::Suggest;
 use account::{Read, read};
+pub(super) use checks::check_packages;
 
 const WITHOUT_KEYS: &str = "these credentials may not read the cluster's keys, so no machine was asked; labels of Nodes, local PVs, \
                             PodDisruptionBudgets, removed APIs and Helm charts are not checked";
@@ -63,7 +65,10 @@ pub struct Prepared {
     pub continuation: Option<String>,
     /// What the plan stands on, but for the account's objects.
     pub(super) basis: Basis,
+    pub(super) premise: Premise,
     pub(super) command: Command,
+    /// As [`UpdateRequest::force`].
+    pub(super) force: bool,
     /// The plan as every dry run of a new cluster shows it, before it has a uid.
     pub(super) without_uid: Option<Plan>,
     pub(super) state: State,
@@ -142,6 +147,7 @@ fn digest_content(state: &State) -> String {
 
 /// Refuses an outdated edit or saved plan for what is known before the account is read, so that not even a lock is left behind.
 pub(super) fn refuse_early(opened: &Opened, request: &UpdateRequest) -> Result<(), OperationError> {
+    refuse_overtaken(request.staging.as_ref(), &opened.state)?;
     if let Some(edited) = request.edited.filter(|edited| *edited != opened.state.revision) {
         let what = format!("the stored spec has changed meanwhile, from revision {edited} to {}", opened.state.revision);
         return Err(OperationError::Refused(vec![Diagnostic::new(what).next("run the same command again")]));
@@ -213,8 +219,12 @@ pub(super) async fn make_plan(
         crate::plan::power::assume_started(&state, &mut observed);
     }
     let limit = opened.limit.as_ref().filter(|limit| limit.holds(&state, &observed));
+    // A plan without the keys cannot ask, and lists more rather than less.
+    let admits_workers = limit.is_some_and(|limit| limit.is_of_upgrade)
+        && (is_without_keys || Box::pin(has_registered_version(env, &state, Some(&observed))).await);
+    let limit = if admits_workers && purpose == Purpose::Roll { None } else { limit };
     let user_data = user_data_of(cluster)?;
-    let mut findings = findings::gather(env, opened, &state, &observed, errors, warnings).await?;
+    let mut findings = findings::gather(env, opened, request, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
     if is_without_keys {
         findings.warnings.push(WITHOUT_KEYS.into());
@@ -254,7 +264,8 @@ pub(super) async fn make_plan(
         capacity: request.capacity.as_ref().map(|(group, count)| (group.as_str(), *count)),
         etcd_source: request.etcd_source.as_ref(),
         left_out: &request.left_out,
-        is_followed_by_roll: request.is_followed_by_roll,
+        is_stage: request.staging.is_some(),
+        admits_workers,
         limit,
         locate_key: Some(&locate_key),
     };
@@ -316,6 +327,8 @@ pub(super) async fn make_plan(
         is_without_keys,
         plan,
         basis: basis(opened, request),
+        premise: Premise::of(&opened.state),
+        force: request.force,
         command: if request.create { Command::Create } else { Command::Update },
         without_uid,
         cluster: cluster.clone(),

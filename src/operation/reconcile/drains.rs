@@ -1,99 +1,88 @@
-//! The machines that the stages of `reconcile` drain, as far as a dry run can know them.
+//! The drains of an outline, as a plan lists them: by group, with their time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Drain, ReconcilePlan, has_surplus};
+use indexmap::IndexMap;
+use serde::{Deserialize, Serialize};
+
 use crate::cluster::policy::policy;
-use crate::cluster::{Role, UpgradeBy};
-use crate::desired::Slot;
+use crate::cluster::{Cluster, KubernetesVersion, Role};
+use crate::operation::Prepared;
 use crate::operation::forecast::Drained;
-use crate::operation::update::list_removed;
-use crate::operation::{Prepared, UpgradeRequest};
+use crate::plan::scaling::warn_of_karpenter_drift;
 use crate::rolling::scaled::Pace;
+use crate::rolling::stages::{Eviction, Fate};
 use crate::rolling::{Time, Work, estimate_upgrade};
 
-/// The drains of the update, by group.
-pub(super) fn add_removals(plan: &mut ReconcilePlan) {
-    for (slot, action) in plan.update.plan.list_drains() {
-        let group = Slot::read(slot, plan.update.cluster.region()).map(|slot| slot.group).unwrap_or_default();
-        if plan.drains.iter().all(|drain| drain.group != group) {
-            let reasons = BTreeSet::new();
-            plan.drains.push(Drain {
-                group: group.clone(),
-                machines: 0,
-                is_replaced: false,
-                is_removed: true,
-                times: 1,
-                reasons,
-            });
-        }
-        for drain in plan.drains.iter_mut().filter(|drain| drain.group == group) {
-            drain.machines += 1;
-            drain.reasons.insert(action.reasons.first().cloned().unwrap_or_else(|| "the spec does not call for them".into()));
-        }
-        plan.seconds += Work::Drain { within: Time::MAX, force: false }.usual();
-    }
+/// The machines of one group that are drained.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Drain {
+    pub group: String,
+    pub machines: u32,
+    pub is_replaced: bool,
+    /// They leave the cluster, and no machine takes their slots.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_removed: bool,
+    /// How often each one is drained, at most.
+    pub times: usize,
+    pub reasons: BTreeSet<String>,
+    /// Those that are drained for another reason than the version. The others are named by the hops.
+    #[serde(default)]
+    pub instances: BTreeSet<String>,
 }
 
-pub(super) fn list_drained(plan: &ReconcilePlan) -> Drained {
-    let Prepared { state, observed, plan: update, .. } = &plan.update;
-    let mut drained = Drained { leaving: list_removed(&plan.update), ..Drained::default() };
-    let recorded =
-        state.nodes.iter().filter_map(|(slot, node)| Some((Slot::read(slot, &state.region)?.group, slot, &node.instance)));
-    // A member of an Auto Scaling group goes by its id.
-    let members = observed
-        .scaling_groups
-        .iter()
-        .flat_map(|seen| seen.members.iter().map(|one| (seen.instance_group().into(), &one.id, &one.id)));
-    let behind = BTreeSet::from_iter(update.behind.iter().map(|behind| &behind.slot));
-    for (group, slot, instance) in recorded.chain(members) {
-        let Some(drain) = plan.drains.iter().find(|drain| drain.group == group && !drain.is_removed) else { continue };
-        if behind.contains(slot) || !plan.hops.is_empty() {
-            let set = if drain.is_replaced { &mut drained.leaving } else { &mut drained.returning };
-            set.insert(instance.clone());
-        }
+pub(super) fn summarize(evictions: &[Eviction]) -> Vec<Drain> {
+    let mut by_group = IndexMap::<(&String, bool), Vec<&Eviction>>::new();
+    for eviction in evictions {
+        by_group.entry((&eviction.machine.group, eviction.fate == Fate::Removed)).or_default().push(eviction);
     }
-    drained
+    let each = by_group.into_iter().map(|((group, is_removed), evictions)| {
+        let mut times = BTreeMap::<usize, usize>::new();
+        evictions.iter().for_each(|eviction| *times.entry(eviction.number).or_default() += 1);
+        let has_own_reason =
+            |one: &&&Eviction| is_removed || (one.fate != Fate::UpgradedInPlace && !one.machine.outdated.is_empty());
+        let instances = evictions.iter().filter(has_own_reason).map(|eviction| eviction.machine.instance.clone());
+        Drain {
+            group: group.clone(),
+            machines: u32::try_from(times.len()).unwrap_or(u32::MAX),
+            is_replaced: evictions.iter().any(|eviction| matches!(eviction.fate, Fate::Replaced | Fate::ReplacedByUpgrade)),
+            is_removed,
+            times: times.into_values().max().unwrap_or_default(),
+            reasons: evictions.iter().flat_map(|eviction| eviction.reasons.clone()).collect(),
+            instances: instances.filter(|instance| !instance.is_empty()).collect(),
+        }
+    });
+    each.collect()
 }
 
 /// Groups of workers roll beside each other, after all others.
-pub(super) fn add_drains(upgrade: &UpgradeRequest, plan: &mut ReconcilePlan) {
-    let (update, mut of_workers) = (&plan.update.plan, 0);
-    for group in plan.update.cluster.groups.iter().filter(|group| group.role.has_kubelet()) {
-        // A blocked update has counted nothing.
-        let size = update.groups.iter().find(|size| size.name == group.name);
-        let (want, mut outdated) = size.map_or((group.slot_count(), 0), |size| (size.want, size.behind));
-        let behind = update.behind.iter().filter(|behind| behind.group == group.name);
-        let mut reasons = BTreeSet::from_iter(behind.flat_map(|behind| behind.reasons.clone()));
-        reasons.extend(plan.hops.last().map(|to| format!("Kubernetes {to}")));
-        // The update has compared the old node with the file, but only etcd can tell whether that node stays.
-        if group.role.serves_api() && has_surplus(&plan.update) && plan.update.new_revision && outdated == 0 {
-            outdated = 1;
-            reasons.insert("the new node of the interrupted roll, if it stays and differs from the file".into());
-        }
-        let by_new_machines = upgrade.replaced.contains(&group.name) || group.rolling_update.upgrade == UpgradeBy::Replace;
-        let (rolled, hops) = if by_new_machines && !plan.hops.is_empty() { (want, 0) } else { (outdated, plan.hops.len()) };
-        let pace = Pace::new(want, &group.rolling_update);
-        let hop = estimate_upgrade(group.role.serves_api(), policy(upgrade.to).restarts_once)
-            + Work::Drain { within: Time::MAX, force: false }.usual();
-        let seconds =
-            pace.estimate_seconds(rolled as usize) + hop * hops as Time * Time::from(want.div_ceil(pace.max_unavailable.max(1)));
-        if group.role == Role::Node {
-            of_workers = seconds.max(of_workers)
-        } else {
-            plan.seconds += seconds
-        }
-        let (machines, times) = (if hops > 0 { want } else { rolled.max(outdated) }, hops + usize::from(rolled > 0));
-        if machines > 0 {
-            plan.drains.push(Drain {
-                group: group.name.clone(),
-                machines,
-                is_replaced: rolled > 0 && !update.on_hosts,
-                is_removed: false,
-                times,
-                reasons,
-            });
-        }
+pub(super) fn estimate(evictions: &[Eviction], update: &Prepared, to: KubernetesVersion) -> Time {
+    let drain = Work::Drain { within: Time::MAX, force: false }.usual();
+    let mut of_others = drain * evictions.iter().filter(|eviction| eviction.fate == Fate::Removed).count() as Time;
+    let mut of_workers = 0;
+    for group in &update.cluster.groups {
+        let count = |fates: &[Fate]| {
+            evictions.iter().filter(|eviction| eviction.machine.group == group.name && fates.contains(&eviction.fate)).count()
+        };
+        let size = update.plan.groups.iter().find(|size| size.name == group.name).map_or(group.slot_count(), |size| size.want);
+        let pace = Pace::new(size, &group.rolling_update);
+        let rounds = (count(&[Fate::UpgradedInPlace]) as Time).div_ceil(Time::from(pace.max_unavailable.max(1)));
+        let seconds = pace.estimate_seconds(count(&[Fate::Replaced, Fate::Refreshed, Fate::ReplacedByUpgrade]))
+            + rounds * (estimate_upgrade(group.role.serves_api(), policy(to).restarts_once) + drain);
+        if group.role == Role::Node { of_workers = seconds.max(of_workers) } else { of_others += seconds }
     }
-    plan.seconds += of_workers;
+    of_others + of_workers
+}
+
+pub(super) fn list_drained(evictions: &[Eviction]) -> Drained {
+    let mut drained = Drained::default();
+    for Eviction { machine, fate, .. } in evictions.iter().filter(|eviction| !eviction.machine.instance.is_empty()) {
+        if fate.terminates() { &mut drained.leaving } else { &mut drained.returning }.insert(machine.instance.clone());
+    }
+    drained.returning.retain(|instance| !drained.leaving.contains(instance));
+    drained
+}
+
+pub(super) fn list_karpenter_replacements(update: &Prepared, file: &Cluster) -> Vec<String> {
+    update.applied().map(|applied| warn_of_karpenter_drift(applied, file)).unwrap_or_default()
 }

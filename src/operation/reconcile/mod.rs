@@ -1,10 +1,13 @@
 //! `reconcile`: the update, the upgrade and the roll that bring a cluster to its file.
 //!
-//! Each stage is the operation of that name, with its own plan and lock. What is left is read from the state, so the same
-//! command continues a run that has failed.
+//! [`crate::rolling::stages`] decides their order. Each is the operation of that name, with its own lock. What is left is read from the
+//! state, so the same command continues a run that has failed.
 
 mod drains;
+mod hops;
+mod inputs;
 mod review;
+mod situation;
 mod stages;
 
 use std::collections::BTreeSet;
@@ -12,80 +15,81 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
 
 use super::forecast::warn_of_drains;
-use super::rolling::{list_bundles, preview_upgrade};
-use super::{Prepared, UpdateRequest, UpgradeRequest, prepare_update, registered};
-use crate::cluster::{KubernetesVersion, Packages, Role, UpgradeBy};
-use crate::diagnostic::Diagnostic;
+use super::rolling::refuse_new_instances;
+use super::{Prepared, Staging, UpdateRequest, UpgradeRequest, prepare_update, registered};
+use crate::cluster::Packages;
 use crate::plan::images::newer::Images;
+use crate::recipe::secrets::unset;
 use crate::rolling::Time;
-use crate::rolling::upgrade::{blocks, changes, course};
+use crate::rolling::stages::{Hop, Outline, Situation, Stage, outline};
 use crate::run::unfinished::{find, refuse_during};
 use crate::run::{Env, Operation, OperationError, SpecFile, Unfinished};
 use crate::spec::{Typed, with_version};
-use drains::{add_drains, add_removals, list_drained};
+pub use drains::Drain;
+pub use inputs::Inputs;
 pub use review::Review;
 pub use stages::{Reconciled, apply_reconcile};
 
 pub struct ReconcileRequest {
     pub spec: SpecFile,
+    /// `--set` and `--unset` with their values. `spec` has them already.
+    pub edits: Vec<String>,
     pub new_images: bool,
+    pub force: bool,
+    /// A dry run needs the value of no secret.
+    pub is_dry_run: bool,
     /// No stage and no machine is begun from this time on.
     pub until: Option<Timestamp>,
     pub reviewed: Option<Arc<Review>>,
 }
 
-/// The machines of one group that are drained.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Drain {
-    pub group: String,
-    pub machines: u32,
-    pub is_replaced: bool,
-    /// The update takes them out of the cluster, and no machine takes their slots.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_removed: bool,
-    /// How often each one is drained.
-    pub times: usize,
-    pub reasons: BTreeSet<String>,
+/// What is left of a run, as it is read before each stage.
+pub struct Remainder {
+    pub update: Prepared,
+    situation: Situation,
+    outline: Outline,
+    pub drains: Vec<Drain>,
 }
 
-/// All stages, as far as they can be known beforehand.
+impl Remainder {
+    fn new(update: Prepared, situation: Situation, passed: &[Stage]) -> Self {
+        let outline = outline(&situation, passed);
+        Self { drains: drains::summarize(&outline.evictions), update, situation, outline }
+    }
+
+    pub fn hops(&self) -> &[Hop] {
+        &self.situation.hops
+    }
+
+    pub fn list_stages(&self) -> Vec<&'static str> {
+        self.outline.tasks.iter().map(|task| task.name()).collect()
+    }
+
+    /// An unfinished operation keeps some edits of the file from being planned.
+    pub fn is_partial(&self) -> bool {
+        self.situation.is_blocked && self.situation.has_new_spec
+    }
+}
+
+/// All stages, with what a person has to know of them.
 pub struct ReconcilePlan {
-    pub update: Prepared,
+    pub rest: Remainder,
     pub unfinished: Vec<Unfinished>,
-    pub hops: Vec<KubernetesVersion>,
     /// What the hops change, and what may stop them.
     pub notes: Vec<String>,
-    pub drains: Vec<Drain>,
-    /// About the pods that they evict.
+    /// For each group whose EC2NodeClass changes, what Karpenter then does.
+    pub karpenter: Vec<String>,
+    /// The resources that are deleted once the old machines are gone.
+    pub later_deletions: BTreeSet<String>,
     pub warnings: Vec<String>,
-    /// Of the upgrade and the roll.
+    /// The warning that a hop goes to an older version.
+    pub downgrade: Option<String>,
+    /// Of the drains.
     pub seconds: Time,
-}
-
-impl ReconcilePlan {
-    pub fn is_empty(&self) -> bool {
-        !has_work(&self.update) && self.hops.is_empty() && self.drains.is_empty() && !self.is_rolling()
-    }
-
-    fn is_rolling(&self) -> bool {
-        has_surplus(&self.update) || self.unfinished.iter().any(|one| one.operation == Operation::RollingUpdate)
-    }
-}
-
-/// An interrupted roll has left an extra control-plane node, and no update is possible beside it.
-fn has_surplus(update: &Prepared) -> bool {
-    update.plan.blocked_by.is_some() && !update.state.is_upgrading()
-}
-
-fn is_applied(update: &Prepared) -> bool {
-    !update.new_revision && update.new_images.is_empty() && update.state.applied == update.state.revision
-}
-
-fn has_work(update: &Prepared) -> bool {
-    !update.plan.is_empty() || !is_applied(update) || update.plan.unanswered > 0
+    /// If the cluster has no state, the newest revision that a deleted one of its name has left in the store.
+    former_revision: Option<u32>,
 }
 
 impl ReconcileRequest {
@@ -93,8 +97,13 @@ impl ReconcileRequest {
         &self.spec.cluster.name
     }
 
+    fn build_staging(&self, basis: Option<&Prepared>) -> Staging {
+        let premise = basis.map(|update| update.premise.clone());
+        Staging { kubernetes: self.spec.cluster.kubernetes, defers_variables: self.is_dry_run, premise }
+    }
+
     /// The update of all but the version, which only an upgrade may change.
-    async fn build_update(&self, env: &Env) -> Result<UpdateRequest, OperationError> {
+    async fn build_update(&self, env: &Env, basis: Option<&Prepared>) -> Result<UpdateRequest, OperationError> {
         let live = env.store(self.name())?.load().await?.map(|held| held.state).filter(|state| state.has_run());
         let mut spec = self.spec.clone();
         if let Some(model) = live.as_ref().map(|state| &state.model).filter(|model| model.kubernetes != spec.cluster.kubernetes) {
@@ -115,106 +124,99 @@ impl ReconcileRequest {
             spec: Some(spec),
             create: live.is_none(),
             images,
+            force: self.force,
             reviewed: self.reviewed.clone(),
-            is_followed_by_roll: true,
+            staging: Some(self.build_staging(basis)),
             ..UpdateRequest::default()
         })
     }
 
-    async fn plan_update(&self, env: &Env) -> Result<Prepared, OperationError> {
-        let mut update = Box::pin(prepare_update(env, &self.build_update(env).await?)).await?;
-        // The operation that blocks the update is either finished first, or refused by `prepare_reconcile`.
-        let plan = &mut update.plan;
-        plan.errors.retain(|error| Some(error) != plan.blocked_by.as_ref());
-        Ok(update)
-    }
-
-    /// Workers that need new instances anyway get the new version with them, so they are drained once.
-    fn build_upgrade(&self, update: &Prepared) -> UpgradeRequest {
-        let is_behind = |name: &String| !update.plan.on_hosts && update.plan.behind.iter().any(|behind| behind.group == *name);
-        let in_place = update.cluster.groups_of(Role::Node).filter(|group| group.rolling_update.upgrade != UpgradeBy::Replace);
-        let replaced = match update.state.is_upgrading() {
-            true => update.state.replaced_by_upgrade.clone(),
-            false => in_place.map(|group| group.name.clone()).filter(is_behind).collect(),
-        };
-        let bundles = match &self.spec.cluster.packages {
+    fn list_bundles(&self) -> Vec<std::path::PathBuf> {
+        match &self.spec.cluster.packages {
             Packages::Bundle(directory) => vec![directory.clone()],
             Packages::Apt { .. } => vec![],
-        };
-        let (name, to) = (Some(self.name().to_owned()), self.spec.cluster.kubernetes);
-        UpgradeRequest { name, to, via: vec![], bundles, force: false, replaced, until: self.until, is_stage: true }
+        }
+    }
+
+    fn build_upgrade(&self, replaced: BTreeSet<String>, basis: Option<&Prepared>) -> UpgradeRequest {
+        UpgradeRequest {
+            name: Some(self.name().to_owned()),
+            to: self.spec.cluster.kubernetes,
+            via: vec![],
+            bundles: self.list_bundles(),
+            force: self.force,
+            replaced,
+            until: self.until,
+            staging: Some(self.build_staging(basis)),
+        }
+    }
+
+    async fn plan_update(&self, env: &Env) -> Result<Prepared, OperationError> {
+        Box::pin(prepare_update(env, &self.build_update(env, None).await?)).await
     }
 }
 
 /// The dry run. What a later stage would refuse whatever happens before it is refused here.
 pub async fn prepare_reconcile(env: &Env, request: &ReconcileRequest) -> Result<ReconcilePlan, OperationError> {
     let update = request.plan_update(env).await?;
+    let unfinished = list_unfinished(env, request, &update).await?;
+    let mut situation = situation::read(env, request, &update).await?;
+    let notes = Box::pin(hops::preview(env, request, &update, &mut situation)).await?;
+    let (store, rest) = (env.store(request.name())?, Remainder::new(update, situation, &[]));
+    let plan = ReconcilePlan {
+        unfinished,
+        notes,
+        karpenter: drains::list_karpenter_replacements(&rest.update, &request.spec.cluster),
+        later_deletions: situation::list_later_deletions(&rest),
+        warnings: list_warnings(env, request, &rest).await,
+        downgrade: hops::warn_of_downgrade(&store, request, &rest.update.state, rest.hops()).await,
+        seconds: drains::estimate(&rest.outline.evictions, &rest.update, request.spec.cluster.kubernetes),
+        former_revision: if rest.update.is_new { store.revisions().await?.pop() } else { None },
+        rest,
+    };
+    if let Some(review) = &request.reviewed {
+        review.admit(request, &plan)?;
+    }
+    // Otherwise the update would be applied, and only the roll refused.
+    let Remainder { update, drains, .. } = &plan.rest;
+    if !request.is_dry_run && update.plan.errors.is_empty() && drains.iter().any(|drain| drain.is_replaced) {
+        refuse_new_instances(&update.cluster)?;
+    }
+    Ok(plan)
+}
+
+/// Of the variables that the run will need, and of the pods that it will evict.
+async fn list_warnings(env: &Env, request: &ReconcileRequest, Remainder { update, outline, .. }: &Remainder) -> Vec<String> {
+    let mut warnings = vec![];
+    if !update.plan.errors.is_empty() || outline.tasks.is_empty() {
+        return warnings;
+    }
+    if request.is_dry_run {
+        let missing = BTreeSet::from_iter(unset(&update.cluster).into_iter().map(|(_, what)| what));
+        warnings.extend(missing.into_iter().map(|what| format!("{what}; export it where this plan is applied")));
+    }
+    if !update.is_without_keys {
+        let drained = drains::list_drained(&outline.evictions);
+        warnings.extend(warn_of_drains(env, &update.state, &update.observed, &update.cluster, drained).await);
+    }
+    warnings
+}
+
+/// Refuses the operations that a person has begun and has to end.
+async fn list_unfinished(env: &Env, request: &ReconcileRequest, update: &Prepared) -> Result<Vec<Unfinished>, OperationError> {
     let (store, state) = (env.store(request.name())?, &update.state);
-    let is_upgrade = state.is_upgrading() || update.cluster.kubernetes != request.spec.cluster.kubernetes;
+    let begins_upgrade = !state.is_upgrading() && update.cluster.kubernetes != request.spec.cluster.kubernetes;
     let mut unfinished = vec![];
     for operation in Operation::ALL {
         match operation {
             Operation::CaRotation | Operation::KeyRotation | Operation::Restore if update.is_without_keys || !state.has_run() => {
             }
-            // A person has begun these, and decides how they end.
             Operation::Handover | Operation::Deletion | Operation::Stop | Operation::Restore => {
                 refuse_during(operation, &store, state).await?
             }
-            Operation::Trial | Operation::CaRotation if is_upgrade && !state.is_upgrading() => {
-                refuse_during(operation, &store, state).await?
-            }
+            Operation::Trial | Operation::CaRotation if begins_upgrade => refuse_during(operation, &store, state).await?,
             _ => unfinished.extend(find(operation, &store, state).await?),
         }
     }
-    let upgrade = request.build_upgrade(&update);
-    let mut plan =
-        ReconcilePlan { update, unfinished, hops: vec![], notes: vec![], drains: vec![], warnings: vec![], seconds: 0 };
-    if is_upgrade && plan.update.plan.errors.is_empty() {
-        add_hops(env, &upgrade, &mut plan).await?;
-    }
-    add_removals(&mut plan);
-    add_drains(&upgrade, &mut plan);
-    if !plan.update.is_without_keys && plan.update.plan.errors.is_empty() {
-        let Prepared { state, observed, cluster, .. } = &plan.update;
-        plan.warnings = warn_of_drains(env, state, observed, cluster, list_drained(&plan)).await;
-    }
-    if let Some(review) = &request.reviewed {
-        review.admit(request, &plan)?;
-    }
-    Ok(plan)
-}
-
-async fn add_hops(env: &Env, upgrade: &UpgradeRequest, plan: &mut ReconcilePlan) -> Result<(), OperationError> {
-    let Prepared { cluster, state, .. } = &plan.update;
-    let mut from = state.upgrading_from().unwrap_or(cluster.kubernetes);
-    let bundled = Vec::from_iter(list_bundles(state, &upgrade.bundles).map_err(OperationError::Failed)?.into_keys());
-    let no_way = |why| OperationError::NoWay { cluster: cluster.name.clone(), to: upgrade.to, why };
-    plan.hops = course(cluster, from, None, upgrade.to, &[], &bundled).map_err(no_way)?;
-    if let Some(what) = plan.hops.iter().flat_map(|to| blocks(cluster, *to)).next() {
-        return Err(OperationError::Refused(vec![Diagnostic::new(what).next("remove it from the file")]));
-    }
-    if plan.update.is_without_keys {
-        plan.notes = plan.hops.iter().flat_map(|to| changes(std::mem::replace(&mut from, *to), *to, None)).collect();
-        return Ok(());
-    }
-    // An earlier stage may cure what stops the upgrade now, such as a dead machine or a closed firewall.
-    let may_change = has_work(&plan.update) || plan.is_rolling();
-    let hops = match Box::pin(preview_upgrade(env, upgrade, cluster)).await {
-        Err(error) if may_change => {
-            plan.notes.push(format!("warning: the upgrade cannot be checked yet: {}", Diagnostic::from(&error).what));
-            vec![]
-        }
-        preview => preview?.hops,
-    };
-    for hop in hops {
-        plan.notes.extend(hop.changes);
-        match hop.end.stop() {
-            Some(stop) if may_change => {
-                plan.notes.push(format!("warning: as things are now, the upgrade would stop: {}", stop.what))
-            }
-            Some(stop) => return Err(OperationError::Refused(vec![stop.clone()])),
-            None => {}
-        }
-    }
-    Ok(())
+    Ok(unfinished)
 }

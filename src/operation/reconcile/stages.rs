@@ -1,14 +1,22 @@
-//! The stages of `reconcile`, in their order.
+//! The run of `reconcile`: read the situation, hold it to the plan, run the next stage.
+
+use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use super::{ReconcilePlan, ReconcileRequest, has_surplus, has_work, is_applied};
+use super::{ReconcileRequest, Remainder, Review, review, situation};
 use crate::apply::{Event, Outcome, Sink};
 use crate::diagnostic::Diagnostic;
-use crate::operation::{End, Prepared, RollRequest, UpgradeRequest, apply_roll, apply_update, apply_upgrade};
-use crate::run::here::anywhere;
-use crate::run::unfinished::find;
-use crate::run::{CommandKind, Env, Operation, OperationError};
+use crate::operation::{End, RollRequest, apply_roll, apply_update, apply_upgrade};
+use crate::rolling::stages::{Stage, Task, next_stage};
+use crate::run::{CommandKind, Env, OperationError};
+use crate::suggestion::Suggest;
+
+/// AWS lists a change late, and may then list the old value again. So a drain that was not planned is looked at this often.
+const LOOKS: u32 = 6;
+const BETWEEN_LOOKS: Duration = Duration::from_secs(10);
+/// How often other runs may change the state between the reading of the situation and a stage's lock.
+const RACES: u32 = 10;
 
 pub struct Reconciled {
     /// The stages that had something to do.
@@ -18,148 +26,151 @@ pub struct Reconciled {
     pub end: End,
     /// As [`crate::operation::RollReport::moved_api`].
     pub moved_api: bool,
-}
-
-/// Why no further stage runs.
-enum Halt {
-    Ended(End),
-    Failed(OperationError),
-}
-
-impl From<OperationError> for Halt {
-    fn from(error: OperationError) -> Self {
-        Self::Failed(error)
-    }
+    /// The plan was partial, and the rest of the file can be planned now.
+    pub needs_new_plan: bool,
 }
 
 struct Stages<'a> {
     env: &'a Env,
     request: &'a ReconcileRequest,
+    /// The saved plan, or the one that this command has shown.
+    review: &'a Review,
+    /// An earlier run has carried that plan out.
+    was_finished: bool,
     events: Sink,
     stop: CancellationToken,
-    /// What an update would do, as of the end of the last stage.
-    now: Prepared,
+    now: Remainder,
+    passed: Vec<Stage>,
     result: Reconciled,
-    /// The stages that have finished.
-    done: Vec<&'static str>,
 }
 
 pub async fn apply_reconcile(
     env: &Env,
     request: &ReconcileRequest,
-    plan: ReconcilePlan,
+    (now, shown): (Remainder, &Review),
     events: Sink,
     stop: CancellationToken,
 ) -> Result<Reconciled, OperationError> {
-    let result = Reconciled { stages: vec![], outcome: Outcome::default(), end: End::Done, moved_api: false };
-    let mut stages = Stages { env, request, events, stop, now: plan.update, result, done: vec![] };
+    let result =
+        Reconciled { stages: vec![], outcome: Outcome::default(), end: End::Done, moved_api: false, needs_new_plan: false };
+    let review = request.reviewed.as_deref().unwrap_or(shown);
+    let was_finished = review.is_finished(&now);
+    let mut stages = Stages { env, request, review, was_finished, events, stop, now, passed: vec![], result };
     match stages.run().await {
-        Ok(()) => Ok(stages.result),
-        Err(Halt::Ended(end)) => Ok(Reconciled { end, ..stages.result }),
-        Err(Halt::Failed(OperationError::Refused(problems))) if !stages.done.is_empty() => {
-            Err(OperationError::StageRefused { done: stages.done, problems })
+        Ok(end) => Ok(Reconciled { end, ..stages.result }),
+        Err(OperationError::Refused(problems)) if !stages.result.stages.is_empty() => {
+            Err(OperationError::StageRefused { done: stages.result.stages, problems })
         }
-        Err(Halt::Failed(error)) => Err(error),
+        Err(error) => Err(error),
     }
 }
 
 impl Stages<'_> {
-    async fn run(&mut self) -> Result<(), Halt> {
-        if has_surplus(&self.now) {
-            self.roll(RollRequest { abort: true, ..RollRequest::default() }).await?;
-        }
-        // A changed file comes first, since it may fix what stopped the last run. Otherwise the unfinished operation does,
-        // because an update would take its new machines for surplus.
-        let is_unfinished = self.now.state.is_upgrading() || (is_applied(&self.now) && self.is_rolling().await?);
-        let needs_join =
-            self.now.state.is_upgrading() && self.now.state.replaced_by_upgrade.is_empty() && !self.now.plan.is_empty();
-        if self.now.new_revision || needs_join || !is_unfinished {
-            self.update().await?;
-        }
-        if self.now.state.is_upgrading() {
-            self.upgrade(self.request.build_upgrade(&self.now)).await?;
-            if self.now.new_revision {
-                self.update().await?;
+    async fn run(&mut self) -> Result<End, OperationError> {
+        let mut races = 0;
+        while let Some((stage, task)) = next_stage(&self.now.situation, &self.passed) {
+            if task == Task::Update && self.leaves_update() {
+                self.passed.push(stage);
+                continue;
+            }
+            if self.stop.is_cancelled() || self.request.until.is_some_and(|until| self.env.clock.now() >= until) {
+                return Ok(End::Stopped);
+            }
+            (self.events)(Event::Note(format!("stage: {}", task.name())));
+            match Box::pin(self.carry_out(&task)).await {
+                Err(OperationError::Overtaken) if races < RACES => races += 1,
+                ended => {
+                    let end;
+                    (self.result.outcome, end) = ended?;
+                    self.result.stages.push(task.name());
+                    self.passed.push(stage);
+                    if end != End::Done {
+                        return Ok(end);
+                    }
+                }
+            }
+            self.read_again().await?;
+            if self.result.needs_new_plan {
+                break;
             }
         }
-        let is_upgrade = self.now.cluster.kubernetes != self.request.spec.cluster.kubernetes;
-        if self.is_rolling().await? {
-            let state = &self.now.state;
-            let instance = state.deleting.as_ref().map(|deleting| deleting.instance.clone());
-            let instance = instance.filter(|id| state.nodes.values().any(|node| node.instance == *id));
-            // The rest of a patch waits for its own schedule, and that of a roll for the new version.
-            let abort = instance.is_none() && (state.is_patching() || (is_upgrade && state.replacing.is_empty()));
-            self.roll(RollRequest { instance, abort, ..RollRequest::default() }).await?;
-        }
-        if is_upgrade {
-            // A machine that is upgraded in place must have the runtime of its group by then.
-            let plan = &self.now.plan;
-            let in_place = plan
-                .groups
-                .iter()
-                .filter(|group| group.behind > 0 && group.role != "bastion" && (plan.on_hosts || group.role != "node"));
-            let groups = Vec::from_iter(in_place.map(|group| group.name.clone()));
-            if !groups.is_empty() {
-                self.roll(RollRequest { groups, ..RollRequest::default() }).await?;
-            }
-            self.upgrade(self.request.build_upgrade(&self.now)).await?;
-        }
-        if self.now.plan.needs_roll() {
-            self.roll(RollRequest::default()).await?;
-        }
-        // It deletes what only the old machines have used.
-        if self.result.stages.iter().any(|stage| *stage != "update") {
-            self.update().await?;
-        }
-        Ok(())
+        Ok(End::Done)
     }
 
-    /// A roll that has only launched a machine, or only lacks its last launch, has left no mark but its unfinished run.
-    async fn is_rolling(&self) -> Result<bool, OperationError> {
-        let state = &self.now.state;
-        let was_interrupted = self.now.interrupted.is_some() && is_applied(&self.now) && self.now.plan.etcd_source.is_none();
-        let has_machines_open = self.now.plan.needs_roll()
-            || self.now.plan.actions.iter().any(|action| matches!(action.resource, crate::desired::ResourceId::Instance(_)));
-        Ok((was_interrupted && has_machines_open)
-            || find(Operation::RollingUpdate, &self.env.store(&state.cluster)?, state).await?.is_some())
-    }
-
-    fn begin(&mut self, stage: &'static str, kind: CommandKind) -> Result<Env, Halt> {
-        if self.stop.is_cancelled() || self.request.until.is_some_and(|until| self.env.clock.now() >= until) {
-            return Err(Halt::Ended(End::Stopped));
-        }
-        (self.events)(Event::Note(format!("stage: {stage}")));
-        self.result.stages.push(stage);
-        Ok(Env { kind, ..self.env.clone() })
-    }
-
-    async fn finish(&mut self, outcome: Outcome, end: End) -> Result<(), Halt> {
-        self.result.outcome = outcome;
-        if end != End::Done {
-            return Err(Halt::Ended(end));
-        }
-        self.done.clone_from(&self.result.stages);
-        // The lock is free between two stages, and the next one works by the stored spec.
-        let before = std::mem::replace(&mut self.now, self.request.plan_update(self.env).await?);
-        let is_update_due = before.plan.blocked_by.is_some() && before.new_revision;
-        if !is_update_due && anywhere(&self.now.state.model) != anywhere(&self.now.cluster) {
-            let refusal =
-                Diagnostic::new("another spec was stored while this command ran").next("check that your file is the newest");
-            return Err(Halt::Ended(End::Blocked(refusal)));
-        }
-        Ok(())
-    }
-
-    async fn update(&mut self) -> Result<(), Halt> {
-        if !has_work(&self.now) || (self.now.plan.blocked_by.is_some() && self.now.state.is_upgrading()) {
-            return Ok(());
-        }
-        let unreviewed = self.request.reviewed.as_ref().map(|review| review.list_unreviewed(&self.now)).unwrap_or_default();
-        if !unreviewed.is_empty() && (is_applied(&self.now) || self.now.state.is_upgrading()) {
+    /// Drift does not keep a saved plan from finishing its upgrade and its roll, and is not reverted unreviewed either.
+    fn leaves_update(&self) -> bool {
+        let Some(review) = &self.request.reviewed else { return false };
+        let unreviewed = review.list_unreviewed(&self.now.update, self.was_finished);
+        let is_left = !unreviewed.is_empty() && (self.now.situation.is_applied || self.now.situation.is_upgrading);
+        if is_left {
             (self.events)(Event::Note(format!("warning: the update is left for a new plan, because {}", unreviewed.join("; "))));
-            return Ok(());
         }
-        let (mut env, request) = (self.begin("update", CommandKind::Update)?, self.request.build_update(self.env).await?);
+        is_left
+    }
+
+    /// The lock is free between two stages, so anything may have happened.
+    async fn read_again(&mut self) -> Result<(), OperationError> {
+        let mut unplanned = vec![];
+        for look in 0..LOOKS {
+            if look > 0 {
+                tokio::select! {
+                    () = self.env.clock.wait(BETWEEN_LOOKS) => {}
+                    () = self.stop.cancelled() => break,
+                }
+            }
+            let update = self.request.plan_update(self.env).await?;
+            if !update.plan.errors.is_empty() {
+                return Err(OperationError::Refused(update.plan.errors));
+            }
+            let situation = situation::read(self.env, self.request, &update).await?;
+            self.now = Remainder::new(update, situation, &self.passed);
+            self.refuse(self.review.list_overtaking(&self.now))?;
+            if self.review.is_partial && self.request.reviewed.is_none() && !self.now.is_partial() {
+                self.result.needs_new_plan = true;
+                return Ok(());
+            }
+            unplanned = self.review.list_unreviewed_drains(&self.now, self.was_finished);
+            if unplanned.is_empty() {
+                break;
+            }
+        }
+        self.refuse(unplanned)
+    }
+
+    fn refuse(&self, differences: Vec<String>) -> Result<(), OperationError> {
+        if differences.is_empty() || self.request.reviewed.is_some() {
+            return review::refuse(differences);
+        }
+        let what = format!("the plan above does not cover what is needed now: {}", differences.join("; "));
+        let next = format!("check that your file is the newest, and read its plan:  {}", Suggest::Reconcile.of_this_spec());
+        Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]))
+    }
+
+    async fn carry_out(&mut self, task: &Task) -> Result<(Outcome, End), OperationError> {
+        let (events, stop, basis) = (self.events.clone(), self.stop.clone(), Some(&self.now.update));
+        let roll = match task {
+            Task::Update => return self.update().await,
+            Task::Upgrade(replaced) => {
+                let env = Env { kind: CommandKind::Upgrade, ..self.env.clone() };
+                let report =
+                    Box::pin(apply_upgrade(&env, &self.request.build_upgrade(replaced.clone(), basis), events, stop)).await?;
+                return Ok((report.outcome, report.end));
+            }
+            Task::Roll(groups) => RollRequest { groups: groups.clone(), ..RollRequest::default() },
+            Task::AbortRoll => RollRequest { abort: true, ..RollRequest::default() },
+            Task::DeleteInstance(instance) => RollRequest { instance: Some(instance.clone()), ..RollRequest::default() },
+        };
+        let (name, staging) = (Some(self.request.name().into()), Some(self.request.build_staging(basis)));
+        let request = RollRequest { name, force: self.request.force, until: self.request.until, staging, ..roll };
+        let env = Env { kind: CommandKind::Roll, ..self.env.clone() };
+        let report = Box::pin(apply_roll(&env, &request, events, stop)).await?;
+        self.result.moved_api |= report.moved_api;
+        Ok((report.outcome, report.end))
+    }
+
+    async fn update(&self) -> Result<(Outcome, End), OperationError> {
+        let request = self.request.build_update(self.env, Some(&self.now.update)).await?;
+        let mut env = Env { kind: CommandKind::Update, ..self.env.clone() };
         if request.create {
             // The history tells a cluster's first revision by this word.
             env.command = format!("create by {}", env.command);
@@ -171,26 +182,6 @@ impl Stages<'_> {
             None if report.outcome.failed.is_empty() => End::Stopped,
             None => End::Blocked(Diagnostic::new("the update is not complete").next("fix the first error above")),
         };
-        self.finish(report.outcome, end).await
-    }
-
-    async fn upgrade(&mut self, request: UpgradeRequest) -> Result<(), Halt> {
-        let env = self.begin("upgrade", CommandKind::Upgrade)?;
-        let report = Box::pin(apply_upgrade(&env, &request, self.events.clone(), self.stop.clone())).await?;
-        self.finish(report.outcome, report.end).await
-    }
-
-    async fn roll(&mut self, request: RollRequest) -> Result<(), Halt> {
-        if !request.abort
-            && let Some(review) = &self.request.reviewed
-        {
-            review.admit_roll(&self.now.plan)?;
-        }
-        let env = self.begin("rolling-update", CommandKind::Roll)?;
-        let request =
-            RollRequest { name: Some(self.request.name().into()), until: self.request.until, is_stage: true, ..request };
-        let report = Box::pin(apply_roll(&env, &request, self.events.clone(), self.stop.clone())).await?;
-        self.result.moved_api |= report.moved_api;
-        self.finish(report.outcome, report.end).await
+        Ok((report.outcome, end))
     }
 }

@@ -14,6 +14,8 @@ use crate::remedy::{self, Fact};
 use crate::run::OperationError;
 use crate::suggestion::Suggest;
 
+pub(in crate::operation) const REQUESTED_WITH_ALL: &str = "requested with --all";
+
 impl Rollout {
     /// Adds them to those that need an update. Returns what the state has to remember, so that a later run replaces no new machine.
     pub(super) fn add_asked(&mut self, state: &State) -> Result<Replacing, OperationError> {
@@ -31,7 +33,7 @@ impl Rollout {
             }
         }
         for instance in replacing.values().flatten().filter(|_| !self.request.dead) {
-            self.behind.entry(instance.clone()).or_default().push("requested with --all".into());
+            self.behind.entry(instance.clone()).or_default().push(REQUESTED_WITH_ALL.into());
         }
         Ok(replacing)
     }
@@ -41,6 +43,11 @@ impl Rollout {
         let is_whole = self.request.instance.is_none() && !self.request.dead;
         let is_rolled = |name: &&String| self.cluster.group(name).is_none_or(|group| is_selected(self, group));
         state.replacing.keys().filter(is_rolled).filter(|_| is_whole).cloned().collect()
+    }
+
+    /// A machine whose patch or upgrade has failed may be unfit for pods. One that waits for its replacement can take them again.
+    pub(super) fn holds_cordons(&self, state: &State) -> bool {
+        (self.request.is_repair && state.is_patching()) || (self.request.instance.is_some() && state.is_upgrading())
     }
 
     fn only(&mut self, state: &State, typed: &str) -> Result<(), OperationError> {
@@ -73,8 +80,7 @@ impl Rollout {
         }
         self.request.groups = vec![group.name.clone()];
         self.behind = [(instance.clone(), vec!["requested with delete instance".into()])].into();
-        // A machine whose patch has failed may be unfit for pods. One that waits for its replacement can take them again.
-        if self.request.is_repair && state.is_patching() {
+        if self.holds_cordons(state) {
             let others = state.nodes.values().filter(|node| node.cordoned && node.instance != instance);
             self.held = others.map(|node| node.instance.clone()).collect();
         }

@@ -27,7 +27,9 @@ mod view;
 mod way;
 
 pub use apis::{ApiUse, ApiUses};
+pub(super) use asked::REQUESTED_WITH_ALL;
 pub(super) use fetch::list_bundles;
+pub(super) use refusals::refuse_new_instances;
 pub use scaled::ScaledRoll;
 pub(super) use scaled::is_about_templates;
 pub(super) use upgrade::preview_upgrade;
@@ -47,7 +49,7 @@ use crate::diagnostic::Diagnostic;
 use crate::observed::Observed;
 use crate::operation::etcd::{Next, saving_nodes};
 use crate::operation::planning::{Purpose, make_plan};
-use crate::operation::request::UpdateRequest;
+use crate::operation::request::{Staging, UpdateRequest, refuse_overtaken};
 use crate::plan::{Plan, Work as Does, found::Found, slot_of};
 use crate::recorded::{NodePhase, State};
 use crate::rolling::{Decision, Line, Time, View, outline};
@@ -58,7 +60,7 @@ use crate::run::{Env, OperationError};
 use crate::store::Recorder;
 use crate::task::NodeTask;
 use observer::{Memory, Observer};
-use refusals::{check, refuse_hosts, refuse_other_kind, refuse_unborn};
+use refusals::{check, refuse_during_upgrade, refuse_hosts, refuse_other_kind, refuse_unborn};
 use rollout::Rollout;
 
 /// What is asked for.
@@ -85,8 +87,7 @@ pub struct RollRequest {
     pub window: Option<std::time::Duration>,
     /// From this time on the roll only finishes what it has begun, and then ends as [`End::Stopped`].
     pub until: Option<jiff::Timestamp>,
-    /// It is part of `reconcile`, which has neither --force nor --abort.
-    pub is_stage: bool,
+    pub staging: Option<Staging>,
     /// This machine alone, as it was typed.
     pub instance: Option<String>,
     /// Nobody watches the roll, and it leaves the cordons of an unfinished patch as they are.
@@ -153,11 +154,18 @@ fn of(request: &RollRequest) -> UpdateRequest {
     UpdateRequest { name: request.name.clone(), ..UpdateRequest::default() }
 }
 
-/// The dry run: looks, and asks [`crate::rolling::next_step`] what it would do if all went well.
-pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepared, OperationError> {
+async fn open_for_roll(env: &Env, request: &RollRequest) -> Result<Opened, OperationError> {
     let opened = open(env, of(request).target()).await?;
+    refuse_overtaken(request.staging.as_ref(), &opened.state)?;
+    refuse_during_upgrade(env, &opened, request.instance.as_deref()).await?;
     check(&opened.cluster, request)?;
     refuse_other_kind(&opened, request).await?;
+    Ok(opened)
+}
+
+/// The dry run: looks, and asks [`crate::rolling::next_step`] what it would do if all went well.
+pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepared, OperationError> {
+    let opened = open_for_roll(env, request).await?;
     let prepared = make_plan(env, &opened, &of(request), opened.state.clone(), Purpose::Roll).await?;
     let state = with_images(prepared.state, &prepared.plan);
     refuse_unborn(&state)?;
@@ -169,7 +177,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let inputs = Arc::new(NodeInputs {
         cluster: opened.cluster.clone(),
         pki: keys,
-        in_place: rollout.is_in_place() || (request.is_repair && state.is_patching()),
+        in_place: rollout.is_in_place() || rollout.holds_cordons(&state),
     });
     let observer = Observer { env, cloud: Arc::clone(&opened.cloud), nodes: env.nodes(Arc::clone(&opened.cloud)), inputs };
     let patches = Box::pin(rollout.survey_patches(&observer, &state)).await?;
@@ -208,12 +216,7 @@ pub async fn apply_roll(
     events: Sink,
     stop: CancellationToken,
 ) -> Result<RollReport, OperationError> {
-    let open = async |env: &Env| {
-        let opened = open(env, of(request).target()).await?;
-        check(&opened.cluster, request)?;
-        refuse_other_kind(&opened, request).await?;
-        Ok(opened)
-    };
+    let open = async |env: &Env| open_for_roll(env, request).await;
     env.locked(&events, &stop, open, async |run, opened| locked(run, opened, request).await).await
 }
 
@@ -290,7 +293,7 @@ async fn rolled(
     let inputs = Arc::new(NodeInputs {
         cluster: opened.cluster.clone(),
         pki,
-        in_place: rollout.is_in_place() || (request.is_repair && state.is_patching()),
+        in_place: rollout.is_in_place() || rollout.holds_cordons(&state),
     });
     let observer =
         Observer { env, cloud: Arc::clone(&opened.cloud), nodes: Arc::clone(&world.nodes), inputs: Arc::clone(&inputs) };

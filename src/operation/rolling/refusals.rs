@@ -5,13 +5,15 @@ use super::rollout::Rollout;
 use crate::cluster::{Cluster, InstanceGroup, Packages, Role, UpgradeBy};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
+use crate::operation::machine::find;
 use crate::plan::{Plan, unset_variable};
 use crate::recipe::Bundle;
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
 use crate::recorded::{NodePhase, State};
+use crate::run::control_plane::has_registered_version;
 use crate::run::opened::Opened;
 use crate::run::unfinished::refuse_during;
-use crate::run::{Operation, OperationError};
+use crate::run::{Env, Operation, OperationError};
 use crate::suggestion::Suggest;
 use crate::task::Needs;
 
@@ -21,7 +23,7 @@ pub(super) fn refuse_hosts(plan: &Plan) -> Result<(), OperationError> {
 }
 
 /// A machine must not be launched, or drained, for steps that then cannot be sent.
-pub(super) fn refuse_new_instances(cluster: &Cluster) -> Result<(), OperationError> {
+pub(in crate::operation) fn refuse_new_instances(cluster: &Cluster) -> Result<(), OperationError> {
     let mut errors = unset(cluster, &[Needs::Customization, Needs::Leaving]);
     errors.extend(find_unbundled_runtime(cluster));
     refuse(errors)
@@ -82,6 +84,21 @@ pub(super) async fn refuse_other_kind(opened: &Opened, request: &RollRequest) ->
         refuse_during(Operation::RollingUpdate, &opened.store, &opened.state).await?;
     }
     Ok(())
+}
+
+/// During an upgrade only a single worker can be replaced, and only once the control plane has the version that its successor gets.
+pub(super) async fn refuse_during_upgrade(env: &Env, opened: &Opened, machine: Option<&str>) -> Result<(), OperationError> {
+    let (Some(limit), state) = (&opened.limit, &opened.state) else { return Ok(()) };
+    // The state records no members of Auto Scaling groups, and those are workers.
+    let is_worker = |typed| find(state, typed).ok().is_none_or(|(slot, _)| Slot::role(slot, &state.model) == Some(Role::Node));
+    let mut refusal = limit.refusal.clone();
+    if machine.is_some_and(is_worker) {
+        if Box::pin(has_registered_version(env, state, None)).await {
+            return Ok(());
+        }
+        refusal.what += "; a worker can be replaced once the control plane is upgraded";
+    }
+    Err(OperationError::Unfinished(refusal))
 }
 
 /// Names and roles that the cluster has, and numbers of machines that can be rolled.

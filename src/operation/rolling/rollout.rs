@@ -10,7 +10,7 @@ use crate::desired::{ResourceId, Slot};
 use crate::observe::updates::outdated;
 use crate::observed::Observed;
 use crate::operation::planning::user_data_of;
-use crate::plan::{Action, ActionKind, Input, Plan, Work as Does, found::Found, plan_with, slot_of};
+use crate::plan::{Action, ActionKind, Input, Options, Plan, Work as Does, found::Found, plan_with, slot_of};
 use crate::recipe::runtime::upstream;
 use crate::recorded::{Deleting, State};
 use crate::run::{Env, OperationError};
@@ -33,7 +33,7 @@ pub(super) struct Rollout {
     pub behind: BTreeMap<String, Vec<String>>,
     /// Instances that were stopped when this began: somebody may start them meanwhile.
     pub stopped: BTreeSet<String>,
-    /// In a repair, the instances that an unfinished patch has cordoned.
+    /// The instances that an unfinished patch or upgrade has cordoned, if this roll leaves them so.
     pub held: BTreeSet<String>,
     /// Bastions that need an update. A rolling update does not replace them.
     pub bastions: Vec<String>,
@@ -82,7 +82,7 @@ impl Rollout {
             Does::Calls(_) => action.id == ActionKind::Replace.of(&ResourceId::KeyPair) && state.applied != state.revision,
         };
         let gains_zone = state.applied_model.as_ref().is_some_and(|applied| applied.has_zone() != cluster.has_zone());
-        if (gains_zone || plan.actions.iter().any(is_untold)) && !request.dead && !request.abort {
+        if (gains_zone || plan.actions.iter().any(is_untold)) && !request.dead && !request.abort && !state.is_upgrading() {
             return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
         }
         let found = Found::new(&rollout.observed, &state.uid, state);
@@ -170,7 +170,8 @@ impl Rollout {
             observed: &self.observed,
             catalogue: None,
             user_data: &self.user_data,
-            options: Default::default(),
+            // Whoever has made this rollout during an upgrade has checked the control plane.
+            options: Options { admits_workers: true, ..Options::default() },
             findings: &Default::default(),
         };
         plan_with(input, slots)

@@ -20,6 +20,7 @@ use crate::recorded::State;
 use crate::rolling::Time;
 use crate::rolling::scaled::{Batch, Pace, ScaledView, is_replaced_at_hop, next_batch};
 use crate::run::OperationError;
+use crate::run::control_plane::has_registered_version;
 use crate::task::NodeTask;
 
 /// What a roll would do with one Auto Scaling group.
@@ -180,13 +181,15 @@ pub(super) async fn upgrade_templates(
     }
     let groups = rollout.cluster.groups.iter().filter(|group| !group.role.joins() || group.role.serves_api()).cloned().collect();
     let mut planes = Rollout { cluster: Cluster { groups, ..rollout.cluster.clone() }, ..rollout.clone() };
-    let (mut all, end) = run::roll(&mut planes, observer, Arc::clone(world), Arc::clone(inputs)).await?;
-    if end != End::Done {
-        return Ok((all, end));
+    let (mut all, ended) = run::roll(&mut planes, observer, Arc::clone(world), Arc::clone(inputs)).await?;
+    // If a window ends with the last control-plane node, the groups must still be able to launch machines until the next one.
+    let is_paused = ended == End::Stopped && !all.stopped;
+    if ended != End::Done && !(is_paused && has_registered_version(observer.env, &world.record.state(), None).await) {
+        return Ok((all, ended));
     }
     let actions = rollout.plan(&world.record.state(), &BTreeSet::new()).select_actions(is_about_templates);
     let end = carry_out(world, inputs, rollout, actions, &mut all).await;
-    Ok((all, end))
+    Ok((all, if end == End::Done { ended } else { end }))
 }
 
 /// Whether an action changes what Auto Scaling groups launch.

@@ -18,8 +18,10 @@ use crate::diagnostic::Diagnostic;
 use crate::observe::account::observe_settled;
 use crate::observed::Observed;
 use crate::operation::forecast::warn_of_drains;
-use crate::operation::planning::{Purpose, make_plan, user_data_of};
-use crate::operation::request::UpdateRequest;
+use crate::operation::planning::{Purpose, check_packages, make_plan, user_data_of};
+use crate::operation::request::{Staging, UpdateRequest, refuse_overtaken};
+use crate::plan::checks::CheckResult;
+use crate::plan::scaling::warn_of_karpenter_drift;
 use crate::recipe::upgrade::restarts_once;
 use crate::recorded::State;
 use crate::rolling::upgrade::{blocks, changes, images};
@@ -51,8 +53,7 @@ pub struct UpgradeRequest {
     pub replaced: BTreeSet<String>,
     /// As [`RollRequest::until`].
     pub until: Option<jiff::Timestamp>,
-    /// It is part of `reconcile`, which has neither --force nor --abort.
-    pub is_stage: bool,
+    pub staging: Option<Staging>,
 }
 
 impl UpgradeRequest {
@@ -181,7 +182,15 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         changes.append(&mut losses.warnings);
         let gone = way.apis.gone(&way.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
-        if number == 0 && !request.is_stage {
+        // `reconcile` says these for all of its stages together, also where it cannot ask the machines.
+        if request.staging.is_none() {
+            let cluster = &opened.cluster;
+            changes.extend(warn_of_karpenter_drift(&cluster.with_version(from, None), &cluster.with_version(to, None)));
+            if let CheckResult::Failed(missing) = check_packages(env, cluster, to).await {
+                changes.push(format!("warning: {missing}"));
+            }
+        }
+        if number == 0 && request.staging.is_none() {
             let rollout = rollout(&opened.cluster, request, (request.to, None), observed.clone())?;
             let drained = super::drains::list_drained(&rollout, &View { to: Some(request.to), ..way.view.clone() }, &lines);
             let warnings = warn_of_drains(env, &opened.state, &observed, &opened.cluster, drained).await;
@@ -239,7 +248,7 @@ pub(super) fn rollout(
     observed: Observed,
 ) -> Result<Rollout, OperationError> {
     let cluster = &request.adapt(cluster);
-    if replaces(cluster) {
+    if replaces(cluster) && !request.staging.as_ref().is_some_and(|staging| staging.defers_variables) {
         super::refusals::refuse_new_instances(cluster)?;
     }
     Ok(Rollout {
@@ -249,7 +258,7 @@ pub(super) fn rollout(
             name: request.name.clone(),
             force: request.force,
             until: request.until,
-            is_stage: request.is_stage,
+            staging: request.staging.clone(),
             ..RollRequest::default()
         },
         to: Some(to),
@@ -278,7 +287,10 @@ pub async fn apply_upgrade(
     events: Sink,
     stop: CancellationToken,
 ) -> Result<UpgradeReport, OperationError> {
-    let open = async |env: &Env| open(env, of(request).target()).await;
+    let open = async |env: &Env| {
+        let opened = open(env, of(request).target()).await?;
+        refuse_overtaken(request.staging.as_ref(), &opened.state).map(|()| opened)
+    };
     env.locked(&events, &stop, open, async |run, opened| locked(run, opened, request).await).await
 }
 

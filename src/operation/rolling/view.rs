@@ -58,7 +58,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         restarts_once: rollout.restarts_once,
         refreshes: rollout.refreshes(),
         balanced: rollout.observed.behind_balancer().is_some(),
-        in_update: (rollout.request.dead || rollout.request.is_stage).then(|| rollout.cluster.name.clone()),
+        in_update: (rollout.request.dead || rollout.request.staging.is_some()).then(|| rollout.cluster.name.clone()),
         ..View::default()
     };
     for (slot, instance, node) in machines(rollout, state) {

@@ -18,6 +18,8 @@ use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 use crate::observed::Observed;
 use crate::pki::Pki;
+use crate::plan::limited::with_permitted;
+use crate::plan::limited_workers::with_worker_counts;
 use crate::recorded::State;
 use crate::rolling::View;
 use crate::rolling::upgrade::course;
@@ -82,7 +84,7 @@ pub(super) async fn way(
     };
     // An upgrade moves these two, and what it has begun it finishes.
     let same = Cluster { kubernetes: cluster.kubernetes, packages: cluster.packages.clone(), ..applied.clone() };
-    let same = if state.is_upgrading() { crate::plan::limited::with_permitted(&same, cluster) } else { same };
+    let same = if state.is_upgrading() { with_worker_counts(&with_permitted(&same, cluster), cluster) } else { same };
     if same != *cluster {
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
     }

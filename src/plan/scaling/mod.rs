@@ -11,9 +11,9 @@ pub mod strays;
 mod template;
 
 use crate::change::{Asg, Change, GroupRequest, Ref, Tags};
-use crate::cluster::{Federation, InstanceGroup, Launch, Role, Scaling};
+use crate::cluster::{Cluster, Federation, InstanceGroup, Launch, Role, Scaling};
 use crate::desired::network::choose_audience;
-use crate::desired::scaling::{LAUNCH, REBALANCE, autoscaler_tags, bootstrap_digest, name, role_arn};
+use crate::desired::scaling::{LAUNCH, REBALANCE, autoscaler_tags, bootstrap_digest, build_drift_tag, name, role_arn};
 use crate::desired::{ResourceId, tags};
 use crate::observed::ScalingGroup;
 use crate::plan::action::{Action, Call, Capacity};
@@ -70,10 +70,24 @@ fn bootstrap_data(builder: &mut Builder<'_>, after: Vec<ActionId>) -> Option<Act
             return None;
         }
         action.details = vec!["the steps of new machines have changed; running machines stay as they are".into()];
+    } else if let Some(applied) = builder.input.previous {
+        action.details = warn_of_karpenter_drift(applied, builder.input.cluster);
     }
     let id = action.id.clone();
     builder.add(action);
     Some(id)
+}
+
+/// A sentence for each group whose exported EC2NodeClass gets another tag. Only the cluster knows whether it has such a class.
+pub fn warn_of_karpenter_drift(applied: &Cluster, cluster: &Cluster) -> Vec<String> {
+    let drifts = |group: &&InstanceGroup| {
+        let before = applied.group(&group.name).filter(|before| before.scaling().is_some());
+        before.is_some_and(|before| build_drift_tag(applied, before) != build_drift_tag(cluster, group))
+    };
+    let describe = |InstanceGroup { name, .. }: &InstanceGroup| {
+        format!("if Karpenter uses the EC2NodeClass of {name}, it drains and replaces all of its machines, at its own pace")
+    };
+    cluster.scaled().map(|(group, ..)| group).filter(drifts).map(describe).collect()
 }
 
 fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch, scaling: &Scaling, before: &[ActionId]) {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 
 use crate::cloud::CloudReader;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, KubernetesVersion, Packages};
 use crate::desired::ResourceId;
 use crate::observed::{Catalogue, MachineType};
 use crate::plan::checks::{Check, CheckResult};
@@ -59,14 +59,24 @@ pub(super) async fn run_all(env: &Env, opened: &Opened, plan: &Plan, catalogue: 
     let pending = [quotas::list_checks, rules::list_checks, packages::list_checks].map(|list| list(subject));
     let mut running = vec![];
     for (name, check) in pending.into_iter().flatten() {
-        running.push(async move {
-            let result = match tokio::time::timeout(LIMIT, check).await {
-                Ok(Ok(fault)) => fault.map_or(CheckResult::Passed, CheckResult::Failed),
-                Ok(Err(why)) => CheckResult::NotChecked(why.to_string()),
-                Err(_) => CheckResult::NotChecked(format!("no answer within {} s", LIMIT.as_secs())),
-            };
-            Check { name: name.into(), result }
-        });
+        running.push(async move { Check { name: name.into(), result: run(check).await } });
     }
     join_all(running).await
+}
+
+/// Whether the cluster's repository has a version that an upgrade goes to.
+pub(in crate::operation) async fn check_packages(env: &Env, cluster: &Cluster, version: KubernetesVersion) -> CheckResult {
+    match &cluster.packages {
+        Packages::Apt { mirror, .. } => run(Box::pin(packages::check_version(env, version, mirror.as_deref()))).await,
+        // A bundle without that version is refused.
+        Packages::Bundle(_) => CheckResult::Passed,
+    }
+}
+
+async fn run(check: BoxFuture<'_, Finding>) -> CheckResult {
+    match tokio::time::timeout(LIMIT, check).await {
+        Ok(Ok(fault)) => fault.map_or(CheckResult::Passed, CheckResult::Failed),
+        Ok(Err(why)) => CheckResult::NotChecked(why.to_string()),
+        Err(_) => CheckResult::NotChecked(format!("no answer within {} s", LIMIT.as_secs())),
+    }
 }

@@ -7,13 +7,17 @@ use crate::cluster::policy::REPOSITORY_KEY;
 use crate::cluster::{Image, ImageAlias, KubernetesVersion, Packages};
 use crate::inspect::releases::list_kubeadm_versions;
 use crate::recipe::locate_repository;
+use crate::run::Env;
 
 pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
     let mut pending: Pending<'_> = vec![];
     if let Packages::Apt { mirror, signing_key, key_text } = &subject.cluster.packages
         && subject.adds_machines()
     {
-        pending.push((crate::plan::checks::PACKAGES, Box::pin(check_version(subject, mirror.as_deref()))));
+        pending.push((
+            crate::plan::checks::PACKAGES,
+            Box::pin(check_version(subject.env, subject.cluster.kubernetes, mirror.as_deref())),
+        ));
         if key_text.is_none() {
             let pinned = signing_key.as_deref().unwrap_or(REPOSITORY_KEY);
             pending.push(("their signing key", Box::pin(check_key(subject, mirror.as_deref(), pinned))));
@@ -22,12 +26,12 @@ pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
     pending
 }
 
-async fn check_version(Subject { env, cluster, .. }: Subject<'_>, mirror: Option<&str>) -> Finding {
-    let (wanted, url) = (cluster.kubernetes, locate_repository(cluster.kubernetes.minor, mirror, "deb"));
+pub(super) async fn check_version(env: &Env, wanted: KubernetesVersion, mirror: Option<&str>) -> Finding {
+    let url = locate_repository(wanted.minor, mirror, "deb");
     let versions = list_kubeadm_versions(&env.web.get(&format!("{url}Packages")).await?.unwrap_or_default());
     let newest = versions.iter().max().ok_or_else(|| format!("{url} has no plain index that lists kubeadm"))?;
     Ok((!versions.contains(&wanted))
-        .then(|| format!("{url} has no kubeadm {wanted}, so no machine could join; its newest is {newest}")))
+        .then(|| format!("no machine could install Kubernetes {wanted}: {url} has no kubeadm {wanted}; its newest is {newest}")))
 }
 
 /// As on the machines, a copy in the repository of a later minor may extend the key.

@@ -17,11 +17,11 @@ use jiff::SignedDuration;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use super::{End, prepare_roll, refuse_unborn};
+use super::{End, prepare_roll, refuse_during_upgrade, refuse_unborn};
 use crate::apply::{Event, Outcome, Sink};
 use crate::change::{Change, Ref};
 use crate::cloud::ErrorClass;
-use crate::cluster::Role;
+use crate::cluster::{Cluster, Role};
 use crate::diagnostic::Diagnostic;
 use crate::recorded::State;
 use crate::remedy::Fact;
@@ -84,6 +84,7 @@ fn is_bastion(state: &State, finding: &Finding) -> bool {
 fn read_refusal(error: OperationError) -> Result<Diagnostic, OperationError> {
     match &error {
         OperationError::Refused(refusals) => refusals.first().cloned().ok_or(error),
+        OperationError::Unfinished(refusal) => Ok(refusal.clone()),
         OperationError::NotApplied { .. } => Ok(Diagnostic::new(error.to_string()).maybe_next(error.next())),
         _ => Err(error),
     }
@@ -149,11 +150,12 @@ async fn find_obstacle(
     state: &State,
     finding: &Finding,
 ) -> Result<Option<Diagnostic>, OperationError> {
-    if let Some(limit) = &opened.limit {
-        return Ok(Some(limit.refusal.clone()));
+    if let Err(refusal) = refuse_during_upgrade(env, opened, Some(&finding.instance)).await {
+        return read_refusal(refusal).map(Some);
     }
-    // A roll would give the group its new size and machine type.
-    if state.applied_model.as_ref().is_some_and(|applied| applied.group(&finding.group) != state.model.group(&finding.group)) {
+    // A roll would give the group its new size and machine type. An upgrade applies those only at its end.
+    let is_changing = |applied: &Cluster| applied.group(&finding.group) != state.model.group(&finding.group);
+    if !state.is_upgrading() && state.applied_model.as_ref().is_some_and(is_changing) {
         return Ok(Some(
             Diagnostic::new("an unfinished update changes its instance group").next(Suggest::Update.of(&state.cluster)),
         ));
