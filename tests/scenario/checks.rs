@@ -108,7 +108,7 @@ async fn a_missing_version_and_a_key_that_machines_would_refuse_are_named() {
     let [valid, expired] = ["4000000000", "86400"].map(|expiry| key(expiry, REPOSITORY_KEY));
     for (version, own_key, later_key, text) in [
         ("1.34.2", &expired, &valid, "packages, their signing key."),
-        ("1.34.20", &valid, &valid, "has no kubeadm 1.34.2, so"),
+        ("1.34.20", &valid, &valid, "has no kubeadm 1.34.2; its newest"),
         ("1.34.2", &expired, &expired, "expired on 1970-01-02"),
         ("1.34.2", &key("", "AB"), &key("", "AB"), "the repository's key is AB"),
     ] {
