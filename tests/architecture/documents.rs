@@ -80,10 +80,12 @@ fn each_feature_that_has_run_names_a_test_that_exists() {
     let rows: Vec<Vec<&str>> = page.lines().map(|line| line.split('|').map(str::trim).collect()).collect();
     let features: Vec<&Vec<&str>> = rows.iter().filter(|cells| cells.len() == 7).skip(2).collect();
     assert!(features.len() > 40, "the table has another shape");
-    assert!(page.contains(concat!("| ran for ", env!("CARGO_PKG_VERSION"), " |")), "the table is of another release");
+    assert!(page.contains("| last passed |"), "the table has another shape");
+    let changelog = read("CHANGELOG.md");
+    let is_release = |cell: &str| cell == "not recorded" || changelog.contains(&format!("\n## {cell} ("));
     let is_wrong = |cells: &&&Vec<&str>| match (cells[2], cells[3].trim_matches('`')) {
-        ("real" | "stand-ins" | "memory", name) => name.is_empty() || !exists(name) || !["yes", "no"].contains(&cells[4]),
-        (level, name) => level != "not run" || !name.is_empty(),
+        ("real" | "stand-ins" | "memory", name) => name.is_empty() || !exists(name) || !is_release(cells[4]),
+        (level, name) => level != "not run" || !name.is_empty() || cells[4] != "never",
     };
     none(features.iter().filter(is_wrong).map(|cells| cells[1..4].join(" | ")).collect(), "rows of docs/tested.md");
 }
