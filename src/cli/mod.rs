@@ -147,7 +147,15 @@ impl Parsed {
     pub async fn run(self, outside: &dyn Outside) -> u8 {
         let Self { cli, ui, command, mut typed } = self;
         let resolved = typed.resolve(cli.command.cluster());
-        let session = Session { global: cli.global, ui, outside, command, kind: kind::classify(&cli.command), typed };
+        let session = Session {
+            global: cli.global,
+            ui,
+            outside,
+            command,
+            kind: kind::classify(&cli.command),
+            typed,
+            stop: Default::default(),
+        };
         session.ui.mean(|meant| *meant = session.meant());
         let done = match resolved {
             Ok(()) => own_file::keep_current(&session, boxed(|| dispatch(&session, cli.command))).await,

@@ -9,7 +9,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{Global, Output, SharedFiles};
 use crate::cli::outside::Outside;
-use crate::cli::progress::Progress;
 use crate::cli::render::metrics::{Measured, encode};
 use crate::cli::render::{diagnostic, outcome};
 use crate::cli::spec_files::{self, OwnFiles};
@@ -29,6 +28,8 @@ pub enum Refusal {
     Spec(Problems),
     Operation(OperationError),
     Diagnostic(Diagnostic),
+    /// By a second interrupt, which has been reported.
+    Interrupted,
 }
 
 impl From<OperationError> for Refusal {
@@ -50,6 +51,7 @@ impl Refusal {
             Self::Spec(_) => exit::BAD_SPEC,
             Self::Operation(error) => error.exit_code(),
             Self::Diagnostic(_) => exit::ERROR,
+            Self::Interrupted => exit::INTERRUPTED,
         }
     }
 }
@@ -104,6 +106,8 @@ pub struct Session<'a> {
     pub command: String,
     pub kind: CommandKind,
     pub typed: Named,
+    /// The first interrupt cancels it, also for the later runs of the same command.
+    pub stop: CancellationToken,
 }
 
 impl Session<'_> {
@@ -327,28 +331,9 @@ impl Session<'_> {
                 return self.ui.status_as_is(&problems.render(self.ui.width(), self.ui.colour_of_status()));
             }
             Refusal::Operation(error) => diagnostic::diagnostic(&mut page, &Diagnostic::from(error)),
+            Refusal::Interrupted => return,
             Refusal::Diagnostic(what) => diagnostic::diagnostic(&mut page, what),
         }
         self.ui.status(&page);
-    }
-
-    /// Runs work that the first interrupt stops gently and the second at once; `None`: stopped at once.
-    pub async fn interruptible<T>(
-        &self,
-        progress: &Progress,
-        stop: &CancellationToken,
-        work: impl Future<Output = T>,
-    ) -> Option<T> {
-        tokio::pin!(work);
-        tokio::select! {
-            done = &mut work => return Some(done),
-            () = self.outside.interrupted() => {}
-        }
-        stop.cancel();
-        progress.stopping();
-        tokio::select! {
-            done = &mut work => Some(done),
-            () = self.outside.interrupted() => None,
-        }
     }
 }

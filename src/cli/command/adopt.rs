@@ -3,11 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::{AdoptArgs, UnmanageArgs};
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Page, count};
 use crate::operation::{Adoption, Unmanaged, apply_adoption, apply_unmanage, prepare_adoption, prepare_unmanage};
@@ -22,11 +18,8 @@ pub async fn adopt(session: &Session<'_>, args: AdoptArgs) -> Result<u8, Refusal
     let (env, name) = (session.env().await?, &spec.cluster.name);
     let again = Suggest::Adopt.unnamed().option("-f", args.file.display()).yes();
     let adoption = if args.yes {
-        let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-        let done = session.interruptible(&progress, &stop, apply_adoption(&env, &spec, progress.sink(), stop.clone())).await;
-        progress.end();
-        let Some(done) = done else { return Ok(stopped_at_once(session, &env, name, &again).await) };
-        done?
+        let work = |events, stop| apply_adoption(&env, &spec, events, stop);
+        session.run_interruptible((&env, name, &again), work).await?
     } else {
         prepare_adoption(&env, &spec).await?
     };
@@ -108,11 +101,8 @@ pub async fn unmanage(session: &Session<'_>, args: UnmanageArgs) -> Result<u8, R
         session.next("Nothing was changed. To stop managing it:", &again, None);
         return Ok(exit::DONE);
     }
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let done = session.interruptible(&progress, &stop, apply_unmanage(&env, &name, abandon, progress.sink(), stop.clone())).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let outline = done?;
+    let work = |events, stop| apply_unmanage(&env, &name, abandon, events, stop);
+    let outline = session.run_interruptible((&env, &name, &again), work).await?;
     session.show(&outline, || describe_unmanaged(session.ui.page(), &outline, true))?;
     Ok(exit::DONE)
 }

@@ -1,10 +1,6 @@
 //! `bake`.
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::BakeArgs;
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::Page;
 use crate::operation::{Baked, apply_bake, prepare_bake};
@@ -21,12 +17,8 @@ pub async fn run(session: &Session<'_>, BakeArgs { group, yes }: BakeArgs) -> Re
         session.next("Nothing was changed. To make it:", &again, None);
         return Ok(exit::DONE);
     }
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let work = Box::pin(apply_bake(&env, &name, &group, progress.sink(), stop.clone()));
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let mut baked = done?;
+    let work = |events, stop| apply_bake(&env, &name, &group, events, stop);
+    let mut baked = session.run_interruptible((&env, &name, &again), work).await?;
     if let Some(failure) = baked.failure.take() {
         let next = failure.next.clone().unwrap_or_else(|| again.into());
         return Err(Refusal::Diagnostic(failure.next(next)));

@@ -1,11 +1,8 @@
 //! `certs status`, `certs renew`, `certs rotate`.
 
 use jiff::Timestamp;
-use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{CertsCommand, CertsRenewArgs, CertsRotateArgs, CertsStatusArgs, Output, Rotated};
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::render::etcd::age;
 use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
@@ -96,11 +93,8 @@ fn steps(report: &CertsReport, now: Timestamp, width: usize) -> Page {
 }
 
 async fn apply(session: &Session<'_>, env: &Env, name: &str, again: &Suggestion) -> Result<u8, Refusal> {
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let done = session.interruptible(&progress, &stop, renew_certs(env, name, progress.sink(), stop.clone())).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, env, name, again).await) };
-    let report = done?;
+    let work = |events, stop| renew_certs(env, name, events, stop);
+    let report = session.run_interruptible((env, name, again), work).await?;
     session.show(&report, || {
         let mut page = Page::new(session.ui.width());
         let text = format!("{} in {}.", count(report.renewed.len(), "machine"), in_words(report.seconds));
@@ -135,11 +129,8 @@ async fn rotate(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Refu
         session.next("Nothing was changed. To rotate it:", rotating(&name), None);
         return Ok(exit::DONE);
     }
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let done = session.interruptible(&progress, &stop, apply_rotation(&env, &name, progress.sink(), stop.clone())).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &rotating(&name)).await) };
-    let (rotation, seconds) = done?;
+    let work = |events, stop| apply_rotation(&env, &name, events, stop);
+    let (rotation, seconds) = session.run_interruptible((&env, &name, &rotating(&name)), work).await?;
     session.show(&rotation, || {
         let mut page = Page::new(session.ui.width());
         let text = format!(" in {}: {} encrypts every Secret.", in_words(seconds), rotation.key);

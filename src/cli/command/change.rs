@@ -4,8 +4,6 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio_util::sync::CancellationToken;
-
 use crate::apply::Failure;
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
@@ -13,7 +11,6 @@ use crate::cli::command::recording::Recording;
 use crate::cli::command::rotate_ca::own_cas;
 use crate::cli::command::{rolling, saved, set};
 use crate::cli::estimate::{describe_cost, estimate};
-use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session, read_edited};
@@ -289,8 +286,6 @@ async fn apply(
     notice: &(dyn Fn() + Sync),
 ) -> Result<u8, Refusal> {
     let recording = Recording::begin(session.outside.clock(), args.timeline.as_deref())?;
-    let progress = Progress::begin(&session.ui, session.outside.clock());
-    let stop = CancellationToken::new();
     let (planned, has_run) = (Mutex::new(None), AtomicBool::new(false));
     let on_plan = |prepared: &Prepared| {
         if session.is_for_people() && prepared.plan.errors.is_empty() {
@@ -307,9 +302,7 @@ async fn apply(
             *planned = Some((prepared.plan.clone(), prepared.location.clone(), prepared.calls.reads, prepared.revision_before()));
         }
     };
-    let work = apply_update(env, request, recording.sink(progress.sink()), stop.clone(), &on_plan);
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
+    let done = session.run_with_progress(|events, stop| apply_update(env, request, recording.sink(events), stop, &on_plan)).await;
     let timeline = recording.end(session, &name(request));
     let planned = planned.into_inner().unwrap_or_default();
     let again = Suggest::Update
@@ -318,7 +311,7 @@ async fn apply(
         .flag_if(request.all_addons, "--all-addons")
         .yes();
     let Some(done) = done else {
-        return Ok(stopped_at_once(session, env, &name(request), &again).await);
+        return Err(stopped_at_once(session, env, &name(request), &again).await);
     };
     let report = done?;
     let width = session.ui.width();

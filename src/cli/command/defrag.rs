@@ -1,10 +1,6 @@
 //! `etcd defrag`.
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::DefragArgs;
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::render::etcd::bytes;
 use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
@@ -24,11 +20,8 @@ pub async fn run(session: &Session<'_>, args: DefragArgs) -> Result<u8, Refusal>
         session.next("Nothing was changed. To defragment:", &again, None);
         return Ok(exit::DONE);
     }
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let done = session.interruptible(&progress, &stop, apply_defrag(&env, &name, progress.sink(), stop.clone())).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let defrag = done?;
+    let work = |events, stop| apply_defrag(&env, &name, events, stop);
+    let defrag = session.run_interruptible((&env, &name, &again), work).await?;
     session.show(&defrag, || page(&defrag, session.ui.width()))?;
     if defrag.space.is_full {
         let problem = Diagnostic::new(format!("etcd of {name} is still full"))

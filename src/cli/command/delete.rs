@@ -2,12 +2,8 @@
 
 use std::sync::Mutex;
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::{DeleteArgs, names_group};
-use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::kubeconfig;
-use crate::cli::progress::Progress;
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session};
@@ -137,8 +133,6 @@ async fn list_kubeconfig_removals(session: &Session<'_>, env: &Env, name: &str) 
 
 async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command: &Suggestion) -> Result<u8, Refusal> {
     let removals = list_kubeconfig_removals(session, env, name).await;
-    let progress = Progress::begin(&session.ui, session.outside.clock());
-    let stop = CancellationToken::new();
     let planned = Mutex::new(None);
     let on_plan = |prepared: &DeletePrepared| {
         if session.is_for_people() {
@@ -149,13 +143,8 @@ async fn apply(session: &Session<'_>, env: &Env, name: &str, also: Also, command
         }
     };
     let open_store = open_store(session);
-    let work = apply_delete(env, name, also, &open_store, progress.sink(), stop.clone(), &on_plan);
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else {
-        return Ok(stopped_at_once(session, env, name, command).await);
-    };
-    let report = done?;
+    let work = |events, stop| apply_delete(env, name, also, &open_store, events, stop, &on_plan);
+    let report = session.run_interruptible((env, name, command), work).await?;
     let width = session.ui.width();
     let failures = outcome::failures(&report.outcome, width);
     if !failures.is_empty() {

@@ -1,10 +1,6 @@
 //! `etcd status`, `etcd snapshot`, `etcd list`, `etcd import`, `etcd restore`.
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::{ApplyArgs, EtcdCommand, EtcdImportArgs, EtcdListArgs, EtcdStatusArgs, Output, RestoreArgs, SnapshotArgs};
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::render::etcd as render;
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
@@ -71,12 +67,8 @@ async fn snapshot(session: &Session<'_>, args: SnapshotArgs) -> Result<u8, Refus
     let env = session.env().await?;
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
     let again = Suggest::EtcdSnapshot.of(&name);
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let work = etcd_snapshot(&env, Some(&name), args.keep, progress.sink(), stop.clone());
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let report = done?;
+    let work = |events, stop| etcd_snapshot(&env, Some(&name), args.keep, events, stop);
+    let report = session.run_interruptible((&env, &name, &again), work).await?;
     session.show(&render::taken_json(&report), || render::taken(&report, session.ui.width()))?;
     session.next("Next:", Suggest::EtcdList.of(&name), None);
     Ok(exit::DONE)
@@ -109,12 +101,8 @@ async fn import(session: &Session<'_>, args: EtcdImportArgs) -> Result<u8, Refus
     let (env, from) = (session.env().await?, session.outside.env(&args.from, &session.command).await?);
     let name = env.name(session.cluster(args.cluster.as_deref()).as_deref()).await?;
     let again = Suggest::EtcdImport.of(&name).operand(&args.from).each("--snapshot", &args.snapshot);
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let work = etcd_import(&env, &from, &name, args.snapshot.as_deref(), progress.sink(), stop.clone());
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let snapshot = done?;
+    let work = |events, stop| etcd_import(&env, &from, &name, args.snapshot.as_deref(), events, stop);
+    let snapshot = session.run_interruptible((&env, &name, &again), work).await?;
     session.show(&snapshot, || {
         let mut page = session.ui.page();
         page.flow(0, 2, vec![format!("Imported snapshot {}.", snapshot.id).into()]);
@@ -147,12 +135,8 @@ async fn restore(session: &Session<'_>, args: RestoreArgs) -> Result<u8, Refusal
 }
 
 async fn apply(session: &Session<'_>, env: &Env, name: &str, id: &str, again: &Suggestion) -> Result<u8, Refusal> {
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let work = apply_restore(env, Some(name), id, progress.sink(), stop.clone());
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, env, name, again).await) };
-    let report = done?;
+    let work = |events, stop| apply_restore(env, Some(name), id, events, stop);
+    let report = session.run_interruptible((env, name, again), work).await?;
     session.show(&render::restored_json(&report), || render::restored(&report, session.ui.width()))?;
     if report.has_older_keys {
         session.next("Next:", super::certs::rotating(name), Some("encrypts the restored Secrets with the newest key"));

@@ -6,13 +6,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::json;
-use tokio_util::sync::CancellationToken;
 
 use crate::apply::{Failure, Outcome};
 use crate::cli::args::{PowerArgs, ValidateArgs, cluster_in};
-use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::{change, rolling, validate};
-use crate::cli::progress::Progress;
 use crate::cli::render::outcome;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, count, ink};
@@ -40,12 +37,8 @@ pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Resul
     if !args.yes {
         return dry_run(session, &env, &name, running, &again).await;
     }
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let work = Box::pin(apply_power(&env, &name, running, progress.sink(), stop.clone()));
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let (switched, outcome) = done?;
+    let work = |events, stop| apply_power(&env, &name, running, events, stop);
+    let (switched, outcome) = session.run_interruptible((&env, &name, &again), work).await?;
     if !outcome.is_complete() || outcome.stopped {
         show_failures(session, &name, &outcome)?;
         if let (true, Ok((_, held))) = (running, env.held(&name).await) {
@@ -56,7 +49,7 @@ pub async fn run(session: &Session<'_>, args: PowerArgs, running: bool) -> Resul
     }
     if running {
         session.say(&format!("Started {}.", count(switched.machines.len(), "machine")));
-        return Box::pin(update_and_validate(session, &env, &name, &again, stop)).await;
+        return Box::pin(update_and_validate(session, &env, &name, &again)).await;
     }
     session.show(&switched, || {
         let mut page = session.ui.page();
@@ -135,25 +128,15 @@ fn advise_on_stuck_instances(session: &Session<'_>, cluster: &Cluster, outcome: 
 }
 
 /// The records get the new public addresses, and machines that are gone are replaced.
-async fn update_and_validate(
-    session: &Session<'_>,
-    env: &Env,
-    name: &str,
-    again: &Suggestion,
-    stop: CancellationToken,
-) -> Result<u8, Refusal> {
-    let progress = Progress::begin(&session.ui, session.outside.clock());
+async fn update_and_validate(session: &Session<'_>, env: &Env, name: &str, again: &Suggestion) -> Result<u8, Refusal> {
     let request = UpdateRequest { name: Some(name.to_owned()), ..UpdateRequest::default() };
     let is_empty = AtomicBool::new(false);
     let on_plan = |update: &Prepared| {
         show_update(session, update);
         is_empty.store(update.applied().is_some() && begins_empty_etcd(&update.plan, &update.cluster), Ordering::Relaxed);
     };
-    let work = Box::pin(apply_update(env, &request, progress.sink(), stop.clone(), &on_plan));
-    let done = session.interruptible(&progress, &stop, work).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, env, name, again).await) };
-    let report = done?;
+    let work = |events, stop| apply_update(env, &request, events, stop, &on_plan);
+    let report = session.run_interruptible((env, name, again), work).await?;
     if let Some(end @ (End::Blocked(_) | End::Stopped)) = &report.rolled {
         show_failures(session, name, &report.outcome)?;
         if let End::Blocked(stop) = end {

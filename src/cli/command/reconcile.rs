@@ -6,13 +6,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::json;
-use tokio_util::sync::CancellationToken;
 
-use super::interrupt::stopped_at_once;
 use super::{change, rolling, saved, set, validate};
 use crate::cli::args::{ReconcileArgs, ValidateArgs};
 use crate::cli::estimate::{describe_cost, estimate};
-use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, stages};
 use crate::cli::session::{Refusal, Session, read_edited};
 use crate::cli::text::Page;
@@ -44,7 +41,7 @@ pub async fn run(session: &Session<'_>, args: ReconcileArgs) -> Result<u8, Refus
         .flag_if(args.new_images && args.plan_out.is_none(), "--new-images")
         .flag_if(args.force, "--force")
         .each("--for", args.window.map(|window| format!("{}s", window.as_secs())));
-    let (stop, again) = (CancellationToken::new(), command.clone().yes());
+    let again = command.clone().yes();
     let (mut stages, mut moved_api) = (vec![], false);
     // A second plan follows if an unfinished operation has kept some edits out of the first.
     let (review, outcome, end) = loop {
@@ -59,12 +56,8 @@ pub async fn run(session: &Session<'_>, args: ReconcileArgs) -> Result<u8, Refus
         if let Some(downgrade) = &plan.downgrade {
             session.say(&format!("warning: {downgrade}"));
         }
-        let progress = Progress::begin(&session.ui, session.outside.clock());
-        let work = Box::pin(apply_reconcile(&env, &request, (plan.rest, &review), progress.sink(), stop.clone()));
-        let done = session.interruptible(&progress, &stop, work).await;
-        progress.end();
-        let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-        let done = done?;
+        let work = |events, stop| apply_reconcile(&env, &request, (plan.rest, &review), events, stop);
+        let done = session.run_interruptible((&env, &name, &again), work).await?;
         stages.extend(done.stages);
         moved_api |= done.moved_api;
         if !done.needs_new_plan {
@@ -89,7 +82,7 @@ pub async fn run(session: &Session<'_>, args: ReconcileArgs) -> Result<u8, Refus
     session.show(&json!({"plan": review, "stages": stages, "finished": false}), || session.ui.page())?;
     match (&end, deadline) {
         (End::Blocked(stop), _) => session.say(&format!("Stopped: {}.", stop.what.trim_end_matches('.'))),
-        (End::Stopped, Some((_, why))) if !stop.is_cancelled() => {
+        (End::Stopped, Some((_, why))) if !session.stop.is_cancelled() => {
             session.say(&format!("Nothing more is begun, because {why}."));
             session.next("Next:", &again, Some("continues where this run stopped"));
             return Ok(exit::CHANGES_PENDING);

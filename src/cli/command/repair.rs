@@ -1,12 +1,9 @@
 //! `repair`.
 
 use jiff::SignedDuration;
-use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{Output, RepairArgs, cluster_in};
-use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::rolling::{ended, planned};
-use crate::cli::progress::Progress;
 use crate::cli::render::outcome;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, ink};
@@ -25,11 +22,8 @@ pub async fn run(session: &Session<'_>, args: RepairArgs) -> Result<u8, Refusal>
     let after = args.after.map_or(AFTER, |after| after.try_into().unwrap_or(SignedDuration::MAX));
     let command = Suggest::Repair.of(&name).each("--after", args.after.map(|after| format!("{}s", after.as_secs())));
     let report = if args.yes {
-        let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-        let done = session.interruptible(&progress, &stop, apply_repair(&env, &name, after, progress.sink(), stop.clone())).await;
-        progress.end();
-        let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &command.yes()).await) };
-        done?
+        let work = |events, stop| apply_repair(&env, &name, after, events, stop);
+        session.run_interruptible((&env, &name, &command.clone().yes()), work).await?
     } else {
         prepare_repair(&env, &name, after).await?
     };

@@ -1,11 +1,7 @@
 //! `rolling-update`.
 
-use tokio_util::sync::CancellationToken;
-
 use crate::apply::Outcome;
 use crate::cli::args::{RollingArgs, cluster_in};
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, rolling};
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
@@ -83,15 +79,9 @@ async fn dry_run(
 }
 
 async fn apply(session: &Session<'_>, env: &Env, request: &RollRequest, command: &Suggestion) -> Result<u8, Refusal> {
-    let progress = Progress::begin(&session.ui, session.outside.clock());
-    let stop = CancellationToken::new();
-    let done = session.interruptible(&progress, &stop, apply_roll(env, request, progress.sink(), stop.clone())).await;
-    progress.end();
     let again = command.clone().yes();
-    let Some(done) = done else {
-        return Ok(stopped_at_once(session, env, request.name.as_deref().unwrap_or_default(), &again).await);
-    };
-    let report = done?;
+    let work = |events, stop| apply_roll(env, request, events, stop);
+    let report = session.run_interruptible((env, request.name.as_deref().unwrap_or_default(), &again), work).await?;
     let width = session.ui.width();
     let failures = outcome::failures(&report.outcome, width);
     if !failures.is_empty() {

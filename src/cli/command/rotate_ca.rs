@@ -3,11 +3,7 @@
 use std::io::{ErrorKind, Read as _};
 use std::path::Path;
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::CertsRotateArgs;
-use crate::cli::command::interrupt::stopped_at_once;
-use crate::cli::progress::Progress;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, count, ink};
 use crate::clock::in_words;
@@ -59,11 +55,8 @@ pub async fn run(session: &Session<'_>, args: CertsRotateArgs) -> Result<u8, Ref
         }
         return Ok(exit::DONE);
     }
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let done = session.interruptible(&progress, &stop, apply_ca_rotation(&env, &request, progress.sink(), stop.clone())).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, &env, &name, &again).await) };
-    let (rotation, seconds) = done?;
+    let work = |events, stop| apply_ca_rotation(&env, &request, events, stop);
+    let (rotation, seconds) = session.run_interruptible((&env, &name, &again), work).await?;
     let waits = rotation.phases.last() == Some(&CaPhase::Wait);
     session.show(&rotation, || {
         let mut page = Page::new(session.ui.width());

@@ -1,10 +1,6 @@
 //! `upgrade --trial` and `upgrade --abort`.
 
-use tokio_util::sync::CancellationToken;
-
-use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::rolling::planned;
-use crate::cli::progress::Progress;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, ink};
 use crate::cluster::policy::support::warn_of_untested_version;
@@ -36,11 +32,8 @@ pub async fn apply(
     request: &TrialRequest,
     command: &Suggestion,
 ) -> Result<u8, Refusal> {
-    let (progress, stop) = (Progress::begin(&session.ui, session.outside.clock()), CancellationToken::new());
-    let done = session.interruptible(&progress, &stop, apply_trial(env, name, request, progress.sink(), stop.clone())).await;
-    progress.end();
-    let Some(done) = done else { return Ok(stopped_at_once(session, env, name, &command.clone().yes()).await) };
-    let plan = done?;
+    let work = |events, stop| apply_trial(env, name, request, events, stop);
+    let plan = session.run_interruptible((env, name, &command.clone().yes()), work).await?;
     session.show(&plan, || show_result(session, &plan))?;
     match request {
         TrialRequest::Abort => session.next("Next:", Suggest::Validate.of(name).option("--wait", "10m"), None),

@@ -1,11 +1,7 @@
 //! `upgrade`.
 
-use tokio_util::sync::CancellationToken;
-
 use crate::cli::args::{UpgradeArgs, cluster_in};
-use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::rolling::{ended, planned};
-use crate::cli::progress::Progress;
 use crate::cli::render::{outcome, upgrade};
 use crate::cli::session::{Refusal, Session};
 use crate::cluster::KubernetesVersion;
@@ -112,15 +108,9 @@ async fn dry_run(
 }
 
 async fn apply(session: &Session<'_>, env: &Env, request: &UpgradeRequest, command: &Suggestion) -> Result<u8, Refusal> {
-    let progress = Progress::begin(&session.ui, session.outside.clock());
-    let stop = CancellationToken::new();
-    let done = session.interruptible(&progress, &stop, apply_upgrade(env, request, progress.sink(), stop.clone())).await;
-    progress.end();
     let again = command.clone().yes();
-    let Some(done) = done else {
-        return Ok(stopped_at_once(session, env, request.name.as_deref().unwrap_or_default(), &again).await);
-    };
-    let report = done?;
+    let work = |events, stop| apply_upgrade(env, request, events, stop);
+    let report = session.run_interruptible((env, request.name.as_deref().unwrap_or_default(), &again), work).await?;
     let width = session.ui.width();
     let failures = outcome::failures(&report.outcome, width);
     if !failures.is_empty() {
