@@ -17,6 +17,56 @@ pub trait Clock: Send + Sync {
     async fn wait(&self, duration: Duration);
 }
 
+impl dyn Clock + '_ {
+    /// Begins a wait that ends after this time at the latest.
+    pub fn poll(&self, limit: Duration) -> Poll<'_> {
+        Poll { clock: self, begun: self.now(), limit }
+    }
+
+    /// Repeats a call after each of these pauses, for as long as it fails in a way that may pass.
+    pub async fn retry<T, E, F: Future<Output = Result<T, E>>>(
+        &self,
+        pauses: &[Duration],
+        may_pass: impl Fn(&E) -> bool,
+        call: impl Fn() -> F,
+    ) -> Result<T, E> {
+        for pause in pauses {
+            match call().await {
+                Err(error) if may_pass(&error) => {}
+                result => return result,
+            }
+            self.wait(*pause).await;
+        }
+        call().await
+    }
+}
+
+/// The deadline of a loop that looks at something until it is as wanted.
+pub struct Poll<'a> {
+    clock: &'a dyn Clock,
+    begun: Timestamp,
+    limit: Duration,
+}
+
+impl Poll<'_> {
+    pub fn waited(&self) -> Duration {
+        self.clock.now().duration_since(self.begun).try_into().unwrap_or_default()
+    }
+
+    pub fn is_over(&self) -> bool {
+        self.waited() >= self.limit
+    }
+
+    /// Pauses until the next look. Returns false at once if the time is over.
+    pub async fn await_next_look(&self, pause: Duration) -> bool {
+        let has_time = !self.is_over();
+        if has_time {
+            self.clock.wait(pause).await;
+        }
+        has_time
+    }
+}
+
 /// Source of ids that must never repeat: attempt ids, client tokens, write ids, cluster uids.
 pub trait Ids: Send + Sync {
     /// 32 lower-case hexadecimal characters.

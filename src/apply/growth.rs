@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use crate::apply::call::elapsed;
 use crate::apply::event::Failure;
 use crate::apply::wait::polled;
 use crate::apply::work::Performed;
@@ -24,11 +23,11 @@ pub(super) async fn await_size(
         Some(other) => return Err(other),
         None => None,
     };
-    let begun = world.clock.now();
+    let poll = world.clock.poll(LIMIT);
     let look = || async {
         let listed = world.cloud.etcd_volumes(&world.uid).await?;
         let has_grown = listed.iter().any(|one| one.id == volume && one.size_gib >= Some(size_gib));
-        let is_over = has_grown || elapsed(begun, world.clock.now()) > LIMIT;
+        let is_over = has_grown || poll.is_over();
         Ok(if is_over { Ok(has_grown) } else { Err(format!("{volume} to be listed with {size_gib} GiB")) })
     };
     // A run that was killed may have begun this very change. Older policies deny it, and EC2 limits how often a volume changes.

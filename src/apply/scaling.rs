@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::apply::call::{elapsed, is_young};
-use crate::apply::event::{Event, Failure};
+use crate::apply::event::Failure;
 use crate::apply::wait::{DEADLINE, Watch, pause};
 use crate::apply::work::forget;
 use crate::apply::world::World;
@@ -26,12 +26,11 @@ const ONE_ATTEMPT: Duration = Duration::from_secs(30);
 /// The deadline counts from the last progress, so that a large group may take long.
 pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &str, until: Capacity) -> Result<(), Failure> {
     let (scope, factor) = (Scope::Uid(world.uid.clone()), world.record.state().model.timeout_factor);
-    let (mut progressed, mut fewest, mut paused) = (world.clock.now(), u32::MAX, Duration::ZERO);
+    let (mut poll, mut fewest, mut paused) = (world.clock.poll(DEADLINE * factor), u32::MAX, Duration::ZERO);
     let mut launches = Launches::default();
     loop {
-        let now = world.clock.now();
-        let waited = elapsed(progressed, now);
-        let mut what = match watch.groups.after(world, now - paused / 2, world.cloud.scaling_groups(&scope)).await {
+        let (now, waited) = (world.clock.now(), poll.waited());
+        let what = match watch.groups.after(world, now - paused / 2, world.cloud.scaling_groups(&scope)).await {
             Ok(listing) => match (listing.iter().find(|group| group.name == name), until) {
                 (None, Capacity::Serving { .. }) => format!("{name} to be listed"),
                 (None, _) if is_young(world, name) && waited < SETTLE && fewest == u32::MAX => format!("{name} to be listed"),
@@ -42,7 +41,7 @@ pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &
                         return Ok(());
                     }
                     if left < fewest {
-                        (progressed, fewest) = (now, left);
+                        (poll, fewest) = (world.clock.poll(DEADLINE * factor), left);
                     }
                     if let Capacity::Serving { .. } = until {
                         refuse_failed(world, group, &mut launches).await?;
@@ -53,13 +52,10 @@ pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &
             Err(error) if error.class.is_transient() => format!("an answer ({error})"),
             Err(error) => return Err(Failure::Cloud(error)),
         };
-        if elapsed(progressed, now) > DEADLINE * factor {
-            what = format!("waited {} min for {what}", waited.as_secs() / 60);
-            return Err(Failure::Timeout(what));
-        }
-        (world.events)(Event::Waiting { action: action.id.to_string(), what });
         paused = pause(BETWEEN_READS, waited / 2);
-        world.pause(paused).await?;
+        if !world.await_next_look(&poll, action.id.as_str(), &what, paused).await? {
+            return Err(Failure::Timeout(format!("waited {} min for {what}", waited.as_secs() / 60)));
+        }
     }
 }
 

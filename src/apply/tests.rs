@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::resume::{adopt, look_up, settle};
 use super::{MemoryRecord, NodeInputs, Outcome, Record, World, run};
-use crate::bootstrap::{Events, NodeError, Nodes};
+use crate::bootstrap::{Events, NodeError, NodeReader, Nodes};
 use crate::change::{Change, Ref, Tags};
 use crate::clock::{CountingIds, VirtualClock};
 use crate::cloud::fake::{FakeCloud, Fault, When};
@@ -35,8 +35,8 @@ struct Tasks {
 
 #[async_trait]
 impl Nodes for Tasks {
-    async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
-        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
     }
 
     async fn etcd(&self, _: &crate::bootstrap::EtcdWork, _: &str, _: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {
@@ -69,6 +69,13 @@ impl Nodes for Tasks {
             });
         }
         Ok(())
+    }
+}
+
+#[async_trait]
+impl NodeReader for Tasks {
+    async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
+        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
     }
 }
 

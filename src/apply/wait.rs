@@ -84,14 +84,13 @@ impl Watch {
 
 /// Waits for an object; gives the instance's addresses where it waited for one to run.
 pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id: &str) -> Result<Option<Instance>, Failure> {
-    let begun = world.clock.now();
-    let mut paused = Duration::ZERO;
+    let (poll, mut paused) = (world.clock.poll(DEADLINE), Duration::ZERO);
     let mut may_force = matches!(until, Until::InstanceTerminated | Until::InstanceTerminatedFirst);
     loop {
-        let since = world.clock.now();
+        let (since, waited) = (world.clock.now(), poll.waited());
         // What another one saw during the second half of the pause is new enough: machines that start together are looked at together.
         let what = match look(world, watch, since - paused / 2, until, id).await {
-            Ok(Looked::Gone) if elapsed(begun, since) >= SETTLE || !is_young(world, id) => return Ok(None),
+            Ok(Looked::Gone) if waited >= SETTLE || !is_young(world, id) => return Ok(None),
             Ok(Looked::Gone) => "not listed".into(),
             Ok(Looked::Done(instance)) => return Ok(instance.map(|instance| *instance)),
             Ok(Looked::NotYet(what)) => what,
@@ -100,19 +99,17 @@ pub async fn until(world: &World, watch: &Watch, action: &str, until: Until, id:
             Err(error) if error.class.is_transient() => error.to_string(),
             Err(error) => return Err(Failure::Cloud(error)),
         };
-        if elapsed(begun, world.clock.now()) > DEADLINE {
-            return Err(Failure::Timeout(format!("{id}: {what} after {} min", DEADLINE.as_secs() / 60)));
-        }
         // Somebody else may have terminated it without `Force`. If EC2 refuses, the wait continues.
-        if may_force && elapsed(begun, world.clock.now()) > SHUTDOWN {
+        if may_force && poll.waited() > SHUTDOWN {
             may_force = false;
             if let Err(error) = world.cloud.change(&Change::TerminateInstance { instance: Ref::Known(id.to_owned()) }).await {
                 (world.events)(Event::Note(format!("{id} cannot be forced off: {error}")));
             }
         }
-        (world.events)(Event::Waiting { action: action.to_owned(), what });
-        paused = pause(BETWEEN_READS, elapsed(begun, world.clock.now()));
-        world.pause(paused).await?;
+        paused = pause(BETWEEN_READS, poll.waited());
+        if !world.await_next_look(&poll, action, &what, paused).await? {
+            return Err(Failure::Timeout(format!("{id}: {what} after {} min", DEADLINE.as_secs() / 60)));
+        }
     }
 }
 
@@ -168,7 +165,7 @@ pub(super) async fn polled<T, F>(world: &World, action: &str, look: impl Fn() ->
 where
     F: Future<Output = Result<Result<T, String>, CloudError>>,
 {
-    let begun = world.clock.now();
+    let poll = world.clock.poll(DEADLINE);
     loop {
         let what = match look().await {
             Ok(Ok(answer)) => return Ok(answer),
@@ -176,12 +173,9 @@ where
             Err(error) if error.class.is_transient() => format!("an answer ({error})"),
             Err(error) => return Err(Failure::Cloud(error)),
         };
-        let waited = elapsed(begun, world.clock.now());
-        if waited > DEADLINE {
-            return Err(Failure::Timeout(format!("waited {} min for {what}", waited.as_secs() / 60)));
+        if !world.await_next_look(&poll, action, &what, pause(3 * BETWEEN_READS, poll.waited())).await? {
+            return Err(Failure::Timeout(format!("waited {} min for {what}", poll.waited().as_secs() / 60)));
         }
-        (world.events)(Event::Waiting { action: action.to_owned(), what });
-        world.pause(pause(3 * BETWEEN_READS, waited)).await?;
     }
 }
 

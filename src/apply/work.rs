@@ -163,21 +163,15 @@ async fn perform_call(shared: &Shared, action: &Action, call: &Call) -> Result<O
 
 /// Every VPC has a default group; of a new one it may be listed late.
 async fn default_group(world: &World, action: &str, vpc: String) -> Result<SecurityGroup, Failure> {
-    let scope = Scope::Vpc(vpc);
-    let begun = world.clock.now();
+    let (scope, poll) = (Scope::Vpc(vpc), world.clock.poll(Duration::from_secs(60)));
     loop {
         let groups = world.cloud.security_groups(&scope).await.map_err(Failure::Cloud)?;
         if let Some(group) = groups.into_iter().find(|group| group.name == "default") {
             return Ok(group);
         }
-        if call::elapsed(begun, world.clock.now()) > Duration::from_secs(60) {
+        if !world.await_next_look(&poll, action, "the VPC's default security group to be listed", Duration::from_secs(2)).await? {
             return Err(Failure::Timeout("the default security group of the VPC is not listed after 60 s".into()));
         }
-        (world.events)(Event::Waiting {
-            action: action.to_owned(),
-            what: "the VPC's default security group to be listed".into(),
-        });
-        world.pause(Duration::from_secs(2)).await?;
     }
 }
 

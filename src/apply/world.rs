@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::event::{Failure, Sink};
+use crate::apply::event::{Event, Failure, Sink};
 use crate::apply::record::Record;
-use crate::bootstrap::Nodes;
-use crate::clock::{Clock, Ids};
+use crate::bootstrap::{Connection, Nodes};
+use crate::clock::{Clock, Ids, Poll};
 use crate::cloud::Cloud;
 use crate::cluster::Cluster;
 use crate::desired::ResourceId;
 use crate::pki::Pki;
+use crate::recipe::Fleet;
 
 /// The outside of one run.
 pub struct World {
@@ -49,6 +50,10 @@ impl World {
         self.record.state().resources.get(&ResourceId::Vpc).map(|record| record.id.clone())
     }
 
+    pub fn reach(&self, fleet: &Arc<Fleet>) -> Connection {
+        Connection { nodes: Arc::clone(&self.nodes), fleet: Arc::clone(fleet) }
+    }
+
     /// Before something is asked again. Nothing is in flight meanwhile, so the first interrupt ends it.
     pub async fn pause(&self, pause: Duration) -> Result<(), Failure> {
         tokio::select! {
@@ -56,5 +61,14 @@ impl World {
             () = self.stop.cancelled() => Err(Failure::Stopped),
             () = self.clock.wait(pause) => Ok(()),
         }
+    }
+
+    /// As [`Poll::await_next_look`], for an action: it reports what it waits for, and the first interrupt ends it.
+    pub async fn await_next_look(&self, poll: &Poll<'_>, action: &str, what: &str, pause: Duration) -> Result<bool, Failure> {
+        if poll.is_over() {
+            return Ok(false);
+        }
+        (self.events)(Event::Waiting { action: action.to_owned(), what: what.to_owned() });
+        self.pause(pause).await.map(|()| true)
     }
 }

@@ -23,7 +23,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use super::fake_etcd::FakeEtcd;
-use super::{EtcdWork, Events, NodeError, NodeEvent, Nodes, OVERDUE};
+use super::{EtcdWork, Events, NodeError, NodeEvent, NodeReader, Nodes, OVERDUE};
 use crate::clock::Clock;
 use crate::cluster::policy::{etcd::bridge, etcd_version};
 use crate::cluster::{KubernetesVersion, Peers, policy};
@@ -183,6 +183,93 @@ fn made_up(slot: &str, step: &str, cause: &str) -> NodeError {
 
 #[async_trait]
 impl Nodes for FakeNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
+    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {
+        tokio::task::yield_now().await;
+        let mut inner = self.lock();
+        inner.works.push((work.as_str().into(), slot.into()));
+        let of = |fault: &(String, String, String)| fault.0 == work.as_str() && fault.1 == slot;
+        if let Some(at) = inner.etcd_faults.iter().position(of) {
+            let (.., cause) = inner.etcd_faults.remove(at);
+            return Err(made_up(slot, work.as_str(), &cause));
+        }
+        let members = fleet.members().iter().filter_map(|slot| fleet.machines.get(slot));
+        let planes: Vec<(String, String)> = members.map(|machine| (machine.slot.clone(), machine.instance.clone())).collect();
+        if matches!(work, EtcdWork::Swap { .. })
+            && planes.iter().any(|(member, _)| member == slot)
+            && fleet.ready_control_planes.iter().any(|plane| !inner.etcd.stopped.contains(plane))
+        {
+            inner.etcd.violations.push(format!("{slot} gets other data while an API server runs"));
+        }
+        inner.etcd.work(work, slot, &planes).map_err(|cause| made_up(slot, work.as_str(), &cause))
+    }
+
+    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
+        let machine = fleet.machines.get(slot);
+        let (number, duration) = {
+            let mut inner = self.lock();
+            inner.tasks.push(Asked::of(task, slot, &fleet));
+            // A restore has stopped the slot's earlier machine.
+            inner.etcd.stopped.retain(|stopped| stopped != slot || task != NodeTask::JoinControlPlane);
+            inner.working += 1;
+            inner.most_at_once = inner.most_at_once.max(inner.working);
+            (inner.tasks.len() - 1, inner.durations.get(&task).copied().unwrap_or_default())
+        };
+        if let Some(machine) = machine.filter(|machine| machine.host_keys.is_empty() && task != NodeTask::Drain) {
+            events(NodeEvent::HostKeys(vec![format!("ssh-ed25519 FAKE{}", machine.instance)]));
+        }
+        let step = format!("{task:?}").to_lowercase();
+        events(NodeEvent::StepStarted { step: step.clone(), index: 0, total: 1 });
+        // The etcd member votes halfway through a join. Only a fault of the step `api` comes later.
+        let failing_step = self.lock().faults.get(&(task, slot.to_string())).and_then(|all| Some(all.first()?.step.clone()));
+        if task == NodeTask::JoinControlPlane && failing_step.is_none_or(|step| step == "api") {
+            self.pass(duration / 2).await;
+            events(NodeEvent::MemberVotes);
+            self.pass(duration / 2).await;
+        } else {
+            self.pass(duration).await;
+        }
+        let mut inner = self.lock();
+        inner.working -= 1;
+        let faults = inner.faults.get_mut(&(task, slot.to_string()));
+        let fault = faults.filter(|faults| !faults.is_empty()).map(|faults| faults.remove(0));
+        if let Some(machine) = machine.filter(|_| task == NodeTask::starting_etcd(&fleet.cluster) && fault.is_none())
+            && !inner
+                .tasks
+                .iter()
+                .rev()
+                .filter(|asked| asked.instance == machine.instance && asked.succeeded == Some(true))
+                .take_while(|asked| asked.task != NodeTask::Reset)
+                .any(|asked| asked.task.joins())
+        {
+            inner.etcd.start_first(slot, &machine.node);
+        }
+        if let Some(asked) = inner.tasks.get_mut(number) {
+            asked.succeeded = Some(fault.is_none());
+        }
+        if let Some(machine) = machine.filter(|machine| machine.host.is_some() && fault.is_none()) {
+            inner.hosts.entry(machine.instance.clone()).or_default().write(task, &fleet, machine);
+        }
+        if fault.is_none() {
+            inner.keys.write(task, &fleet, slot);
+            machine.into_iter().for_each(|machine| inner.journals.write(task, &fleet, machine));
+        }
+        drop(inner);
+        match fault {
+            Some(error) => Err(error),
+            None => {
+                events(NodeEvent::StepDone { step, skipped: false });
+                Ok(())
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl NodeReader for FakeNodes {
     /// Every control plane answers, and every machine that joined is a Ready node.
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         let mut inner = self.lock();
@@ -276,85 +363,5 @@ impl Nodes for FakeNodes {
             Query::Deprecated => "process_start_time_seconds 1.7672256e+09\n".into(),
             Query::Budgets => "{\"items\":[]}\n{\"items\":[]}".into(),
         })
-    }
-
-    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {
-        tokio::task::yield_now().await;
-        let mut inner = self.lock();
-        inner.works.push((work.as_str().into(), slot.into()));
-        let of = |fault: &(String, String, String)| fault.0 == work.as_str() && fault.1 == slot;
-        if let Some(at) = inner.etcd_faults.iter().position(of) {
-            let (.., cause) = inner.etcd_faults.remove(at);
-            return Err(made_up(slot, work.as_str(), &cause));
-        }
-        let members = fleet.members().iter().filter_map(|slot| fleet.machines.get(slot));
-        let planes: Vec<(String, String)> = members.map(|machine| (machine.slot.clone(), machine.instance.clone())).collect();
-        if matches!(work, EtcdWork::Swap { .. })
-            && planes.iter().any(|(member, _)| member == slot)
-            && fleet.ready_control_planes.iter().any(|plane| !inner.etcd.stopped.contains(plane))
-        {
-            inner.etcd.violations.push(format!("{slot} gets other data while an API server runs"));
-        }
-        inner.etcd.work(work, slot, &planes).map_err(|cause| made_up(slot, work.as_str(), &cause))
-    }
-
-    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
-        let machine = fleet.machines.get(slot);
-        let (number, duration) = {
-            let mut inner = self.lock();
-            inner.tasks.push(Asked::of(task, slot, &fleet));
-            // A restore has stopped the slot's earlier machine.
-            inner.etcd.stopped.retain(|stopped| stopped != slot || task != NodeTask::JoinControlPlane);
-            inner.working += 1;
-            inner.most_at_once = inner.most_at_once.max(inner.working);
-            (inner.tasks.len() - 1, inner.durations.get(&task).copied().unwrap_or_default())
-        };
-        if let Some(machine) = machine.filter(|machine| machine.host_keys.is_empty() && task != NodeTask::Drain) {
-            events(NodeEvent::HostKeys(vec![format!("ssh-ed25519 FAKE{}", machine.instance)]));
-        }
-        let step = format!("{task:?}").to_lowercase();
-        events(NodeEvent::StepStarted { step: step.clone(), index: 0, total: 1 });
-        // The etcd member votes halfway through a join. Only a fault of the step `api` comes later.
-        let failing_step = self.lock().faults.get(&(task, slot.to_string())).and_then(|all| Some(all.first()?.step.clone()));
-        if task == NodeTask::JoinControlPlane && failing_step.is_none_or(|step| step == "api") {
-            self.pass(duration / 2).await;
-            events(NodeEvent::MemberVotes);
-            self.pass(duration / 2).await;
-        } else {
-            self.pass(duration).await;
-        }
-        let mut inner = self.lock();
-        inner.working -= 1;
-        let faults = inner.faults.get_mut(&(task, slot.to_string()));
-        let fault = faults.filter(|faults| !faults.is_empty()).map(|faults| faults.remove(0));
-        if let Some(machine) = machine.filter(|_| task == NodeTask::starting_etcd(&fleet.cluster) && fault.is_none())
-            && !inner
-                .tasks
-                .iter()
-                .rev()
-                .filter(|asked| asked.instance == machine.instance && asked.succeeded == Some(true))
-                .take_while(|asked| asked.task != NodeTask::Reset)
-                .any(|asked| asked.task.joins())
-        {
-            inner.etcd.start_first(slot, &machine.node);
-        }
-        if let Some(asked) = inner.tasks.get_mut(number) {
-            asked.succeeded = Some(fault.is_none());
-        }
-        if let Some(machine) = machine.filter(|machine| machine.host.is_some() && fault.is_none()) {
-            inner.hosts.entry(machine.instance.clone()).or_default().write(task, &fleet, machine);
-        }
-        if fault.is_none() {
-            inner.keys.write(task, &fleet, slot);
-            machine.into_iter().for_each(|machine| inner.journals.write(task, &fleet, machine));
-        }
-        drop(inner);
-        match fault {
-            Some(error) => Err(error),
-            None => {
-                events(NodeEvent::StepDone { step, skipped: false });
-                Ok(())
-            }
-        }
     }
 }

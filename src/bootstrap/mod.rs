@@ -1,5 +1,6 @@
 //! Facts, steps per node, and the SSH that carries them out. [`ssh`] is the only place that names `ssh2`.
 
+mod connection;
 pub mod console;
 pub mod etcd;
 pub mod facts;
@@ -24,6 +25,7 @@ mod short;
 pub mod ssh;
 mod unit;
 
+pub use connection::Connection;
 pub use etcd::{EtcdWork, Saved, Stage};
 #[cfg(any(test, feature = "stand-ins"))]
 pub use fake::{FakeNodes, KubeletFault};
@@ -185,11 +187,33 @@ pub struct Barred {
     pub only_new: bool,
 }
 
-/// Carries tasks out. The real one speaks SSH; tests have one that remembers.
+/// Carries tasks out: over SSH, or in memory for tests. Guards wrap only these changes, and pass the reader through.
 #[async_trait]
 pub trait Nodes: Send + Sync {
+    fn reader(&self) -> &(dyn NodeReader + 'static);
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError>;
 
+    /// Saves or restores a control plane's etcd, one piece of work at a time; the answer is what its script printed.
+    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError>;
+
+    /// Comes before a query that edits the cluster. A guard refuses it here.
+    async fn permit_edit(&self, _slot: &str) -> Result<(), NodeError> {
+        Ok(())
+    }
+}
+
+impl std::ops::Deref for dyn Nodes + '_ {
+    type Target = dyn NodeReader;
+
+    fn deref(&self) -> &Self::Target {
+        self.reader()
+    }
+}
+
+/// Asks machines, and knows the way to them.
+#[async_trait]
+pub trait NodeReader: Send + Sync {
     /// What keeps whoever runs this from logging in, as far as it is known before there is a machine.
     async fn barred(&self, _: &Ssh) -> Option<Barred> {
         None
@@ -229,9 +253,6 @@ pub trait Nodes: Send + Sync {
         bastion.public_address.as_ref().unwrap_or(&bastion.private_address).clone()
     }
 
-    /// Asks a control plane; the answer is `kubectl`'s output as it came.
+    /// The answer is the script's output as it came. Commands ask through a [`Connection`].
     async fn ask(&self, query: inspect::Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError>;
-
-    /// Saves or restores a control plane's etcd, one piece of work at a time; the answer is what its script printed.
-    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError>;
 }

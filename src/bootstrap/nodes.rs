@@ -20,7 +20,7 @@ use super::failure::Failure;
 use super::line::Line;
 use super::run::Run;
 use super::ssh::{Address, Known, Limits, SshError, Target, usable};
-use super::{Barred, Consoles, EtcdWork, Events, NodeError, NodeEvent, Nodes, Permission, UNPINNED};
+use super::{Barred, Consoles, EtcdWork, Events, NodeError, NodeEvent, NodeReader, Nodes, Permission, UNPINNED};
 use crate::clock::{Clock, Ids};
 use crate::cluster::{HostKeys, Role, Ssh, SshAddress};
 use crate::inspect::Query;
@@ -304,6 +304,30 @@ impl SshNodes {
 
 #[async_trait]
 impl Nodes for SshNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
+    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
+        self.work_on_etcd(work, slot, &fleet, &events).await
+    }
+
+    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
+        let begun = self.clock.now();
+        let result = match fleet.machines.get(slot) {
+            Some(machine) => self.attempt(task, machine, &fleet, &events).await,
+            None => Err(Failure::plain(format!("there is no machine in slot {slot}"))),
+        };
+        let seconds = u64::try_from(self.clock.now().duration_since(begun).as_secs()).unwrap_or_default();
+        result.map_err(|failure| {
+            let address = fleet.machines.get(slot).map(|machine| machine.private_address.clone()).unwrap_or_default();
+            failure.into_error(task, slot, address, seconds)
+        })
+    }
+}
+
+#[async_trait]
+impl NodeReader for SshNodes {
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         let result = match fleet.machines.get(slot) {
             Some(machine) => self.question(query, machine, &fleet).await,
@@ -313,10 +337,6 @@ impl Nodes for SshNodes {
             let address = fleet.machines.get(slot).map(|machine| machine.private_address.clone()).unwrap_or_default();
             NodeError { left: "nothing was changed".into(), ..failure.into_error(NodeTask::Prepare, slot, address, 0) }
         })
-    }
-
-    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
-        self.work_on_etcd(work, slot, &fleet, &events).await
     }
 
     async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
@@ -342,19 +362,6 @@ impl Nodes for SshNodes {
             Some(public) => self.door(public, &bastion.private_address).to_string(),
             None => bastion.private_address.clone(),
         }
-    }
-
-    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
-        let begun = self.clock.now();
-        let result = match fleet.machines.get(slot) {
-            Some(machine) => self.attempt(task, machine, &fleet, &events).await,
-            None => Err(Failure::plain(format!("there is no machine in slot {slot}"))),
-        };
-        let seconds = u64::try_from(self.clock.now().duration_since(begun).as_secs()).unwrap_or_default();
-        result.map_err(|failure| {
-            let address = fleet.machines.get(slot).map(|machine| machine.private_address.clone()).unwrap_or_default();
-            failure.into_error(task, slot, address, seconds)
-        })
     }
 }
 

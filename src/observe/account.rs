@@ -339,7 +339,7 @@ pub async fn observe_settled(
     zone: &str,
     recorded: &State,
 ) -> Result<Observed, CloudError> {
-    let deadline = clock.now() + SETTLE;
+    let poll = clock.poll(SETTLE);
     loop {
         let observed = observe(cloud, scope, zone, &recorded.cluster, Some(recorded)).await?;
         let now = clock.now();
@@ -350,10 +350,9 @@ pub async fn observe_settled(
                 .is_ok_and(|created| now.duration_since(created) < jiff::SignedDuration::from_secs(60));
             young && !ids(&observed).contains(record.id.as_str())
         });
-        if !unseen || now >= deadline {
+        if !unseen || !poll.await_next_look(BETWEEN_READS).await {
             return Ok(observed);
         }
-        clock.wait(BETWEEN_READS).await;
     }
 }
 

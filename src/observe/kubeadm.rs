@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 
 use super::hosts::{AT_ONCE, with_keys};
-use crate::bootstrap::NodeError;
+use crate::bootstrap::{Connection, NodeError};
 use crate::clean;
 use crate::cloud::none::NoAccount;
 use crate::cluster::{Cluster, Host, SshServer};
@@ -125,9 +125,9 @@ async fn ask_hosts(env: &Env, spec: &Cluster, hosts: Vec<Host>) -> Result<Vec<An
         ready_control_planes: vec![],
         etcd_machines: vec![],
     });
-    let nodes = env.nodes(Arc::new(NoAccount));
+    let live = Connection { nodes: env.nodes(Arc::new(NoAccount)), fleet };
     let asked = futures::stream::iter(hosts).map(async |host| {
-        let answer = nodes.ask(Query::Kubeadm, &host.name, Arc::clone(&fleet)).await;
+        let answer = live.ask(Query::Kubeadm, &host.name).await;
         (host, answer.map(|text| KubeadmHost::parse(&text)))
     });
     Ok(asked.buffered(AT_ONCE).collect().await)

@@ -1,10 +1,9 @@
 //! What only machines know, told below a plan: when certificates end, and what has a newer release. No plan depends on it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::apply::NodeInputs;
 use crate::cluster::{Cluster, Cni, Platform, Runtime};
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
@@ -82,11 +81,10 @@ pub(crate) async fn outdated(
 async fn ask(env: &Env, state: &State, observed: &Observed, patience: Duration) -> Result<Vec<String>, OperationError> {
     let Some(pki) = stored_pki(&env.store(&state.cluster)?).await? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(state, &observed.instances)));
-    let nodes = env.nodes(env.cloud_of(state).await?);
-    let each = fleet.ready_control_planes.iter().chain(&fleet.etcd_machines).map(async |slot| {
+    let live = env.reach(env.cloud_of(state).await?, state, &inputs, &observed.instances);
+    let each = live.fleet.ready_control_planes.iter().chain(&live.fleet.etcd_machines).map(async |slot| {
         tokio::select! {
-            said = nodes.ask(Query::News, slot, Arc::clone(&fleet)) => said.ok(),
+            said = live.ask(Query::News, slot) => said.ok(),
             () = env.clock.wait(patience) => None,
         }
     });

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use crate::apply::with_scaled;
 use crate::bootstrap::ssh::Target;
 use crate::observe::scaling;
-use crate::operation::etcd::LiveCluster;
+use crate::operation::live::LiveCluster;
 use crate::operation::machine::find;
 use crate::recipe::Fleet;
 use crate::recipe::steps::body;

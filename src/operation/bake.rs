@@ -214,16 +214,15 @@ async fn until<T, F>(
 where
     F: Future<Output = Result<Option<T>, CloudError>>,
 {
-    let end = world.clock.now() + limit * world.record.state().model.timeout_factor;
-    while world.clock.now() < end {
+    let poll = world.clock.poll(limit * world.record.state().model.timeout_factor);
+    loop {
         match look().await {
             Ok(Some(found)) => return Ok(found),
             Err(error) if matches!(error.class, ErrorClass::Denied | ErrorClass::Credentials | ErrorClass::Fatal) => {
                 return Err(Failure::Cloud(error));
             }
-            _ => (world.events)(Event::Waiting { action: format!("bake {resource}"), what: what.into() }),
+            _ if world.await_next_look(&poll, &format!("bake {resource}"), what, Duration::from_secs(5)).await? => {}
+            _ => return Err(Failure::Timeout(format!("waited too long for {what}"))),
         }
-        world.pause(Duration::from_secs(5)).await?;
     }
-    Err(Failure::Timeout(format!("waited too long for {what}")))
 }

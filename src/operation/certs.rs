@@ -1,7 +1,5 @@
 //! Certificates of a cluster's machines: when each ends, and new ones for all that kubeadm has signed.
 
-use std::sync::Arc;
-
 use indexmap::IndexSet;
 use jiff::Timestamp;
 use serde::Serialize;
@@ -10,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::Sink;
 use crate::inspect::{Query, certificates};
 use crate::observe::unreachable::refuse_blind;
-use crate::operation::etcd::LiveCluster;
+use crate::operation::live::LiveCluster;
 use crate::pki::{CaPhase, Phase};
 use crate::run::locked::LockedRun;
 use crate::run::{Env, OperationError};
@@ -92,8 +90,7 @@ async fn look(site: &LiveCluster) -> Result<CertsReport, OperationError> {
     let planes = [site.fleet.etcd_machines.as_slice(), site.planes()].concat();
     let is_node = |slot: &&String| site.role(slot).is_some_and(|role| role.joins() && !role.serves_api());
     let slots: Vec<&String> = planes.iter().chain(site.fleet.machines.keys().filter(is_node)).collect();
-    let asked = slots.iter().map(|slot| site.nodes.ask(Query::Certificates, slot, Arc::clone(&site.fleet)));
-    let answers = futures::future::join_all(asked).await;
+    let answers = site.ask_all(Query::Certificates, &slots).await;
     refuse_blind(&site.state.cluster, &answers)?;
     let machine = |(slot, said): (&&String, Result<String, _>)| {
         let (found, silent) = match said {

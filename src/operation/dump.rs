@@ -1,7 +1,5 @@
 //! `dump`: the files of a support archive. Every text is searched for the cluster's secrets before it is handed out.
 
-use std::sync::Arc;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt;
@@ -9,7 +7,7 @@ use serde::Serialize;
 
 use crate::clean;
 use crate::inspect::{DUMP_MARK, Query};
-use crate::operation::etcd::LiveCluster;
+use crate::operation::live::LiveCluster;
 use crate::recipe::secrets::hidden;
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
@@ -47,9 +45,9 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
         }
     }
     let cloud = env.cloud_of(&live.state).await?;
-    let (nodes, fleet) = (&live.nodes, &live.fleet);
+    let (connection, fleet) = (&live.connection, &live.fleet);
     let slots: Vec<String> = fleet.machines.keys().cloned().collect();
-    let ask = |slot: String| async move { (nodes.ask(Query::Dump, &slot, Arc::clone(fleet)).await, slot) };
+    let ask = |slot: String| async move { (connection.ask(Query::Dump, &slot).await, slot) };
     let mut answers = futures::stream::iter(slots).map(ask).buffered(env.node_limit.max(1));
     let mut dumped = Dumped { cluster: name.to_owned(), machines: vec![], silent: vec![] };
     while let Some((answer, slot)) = answers.next().await {

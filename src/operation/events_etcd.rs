@@ -1,34 +1,24 @@
 //! Checks of the etcd for Events, from every control-plane node.
 
-use std::sync::Arc;
-
-use super::etcd::LiveCluster;
+use super::live::LiveCluster;
 use super::validate::Validation;
-use crate::bootstrap::{NodeError, Nodes};
+use crate::bootstrap::{Connection, NodeError};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{EventsHealth, Query};
-use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::run::OperationError;
 
 const REPAIR: &str = "repair that etcd, or remove [etcd.events] and run `update --yes`";
 
 /// Asks nobody if neither the registered nor the applied spec has the table.
-async fn ask_planes(
-    state: &State,
-    nodes: &dyn Nodes,
-    fleet: &Arc<Fleet>,
-    with_new_ca: bool,
-) -> Vec<(String, Result<EventsHealth, NodeError>)> {
+async fn ask_planes(state: &State, live: &Connection, with_new_ca: bool) -> Vec<(String, Result<EventsHealth, NodeError>)> {
     let applied = state.applied_model.as_ref().unwrap_or(&state.model);
     if state.model.components.events_etcd.is_none() && applied.components.events_etcd.is_none() {
         return vec![];
     }
-    let answers = fleet.ready_control_planes.iter().map(|slot| async move {
-        let answer = nodes.ask(Query::EventsEtcd { with_new_ca }, slot, Arc::clone(fleet)).await;
-        (slot.clone(), answer.map(|text| EventsHealth::parse(&text)))
-    });
-    futures::future::join_all(answers).await
+    let planes = &live.fleet.ready_control_planes;
+    let answers = live.ask_all(Query::EventsEtcd { with_new_ca }, planes).await;
+    planes.iter().cloned().zip(answers.into_iter().map(|answer| answer.map(|text| EventsHealth::parse(&text)))).collect()
 }
 
 fn describe_failures(slot: &str, health: &EventsHealth) -> Option<String> {
@@ -36,9 +26,9 @@ fn describe_failures(slot: &str, health: &EventsHealth) -> Option<String> {
 }
 
 /// Its problems come first, because they may be why no API server is ready.
-pub(super) async fn validate(validation: &mut Validation, state: &State, nodes: &dyn Nodes, fleet: &Arc<Fleet>) {
+pub(super) async fn validate(validation: &mut Validation, state: &State, live: &Connection) {
     let mut problems = vec![];
-    for (slot, answer) in ask_planes(state, nodes, fleet, false).await {
+    for (slot, answer) in ask_planes(state, live, false).await {
         match answer {
             Ok(health) if health.stores => validation.warnings.extend(describe_failures(&slot, &health)),
             Ok(health) => problems.extend(describe_failures(&slot, &health).map(|what| Diagnostic::new(what).next(REPAIR))),
@@ -53,7 +43,7 @@ pub(super) async fn validate(validation: &mut Validation, state: &State, nodes: 
 
 /// API servers that a restore has stopped would not start again. A node that cannot tell holds no restore back.
 pub(super) async fn refuse_dead(site: &LiveCluster) -> Result<(), OperationError> {
-    for (slot, answer) in ask_planes(&site.state, site.nodes.as_ref(), &site.fleet, false).await {
+    for (slot, answer) in ask_planes(&site.state, site, false).await {
         let health = answer.unwrap_or_default();
         if let Some(what) = describe_failures(&slot, &health).filter(|_| !health.answers) {
             let next = "no API server starts without it: repair it, or start an empty one there";
@@ -65,7 +55,7 @@ pub(super) async fn refuse_dead(site: &LiveCluster) -> Result<(), OperationError
 
 /// Every member has to accept the new etcd CA before that signs the API servers' certificates.
 pub(super) async fn refuse_old_trust(site: &LiveCluster) -> Result<(), OperationError> {
-    for (slot, answer) in ask_planes(&site.state, site.nodes.as_ref(), &site.fleet, true).await {
+    for (slot, answer) in ask_planes(&site.state, site, true).await {
         let health = answer.map_err(|error| OperationError::Node(Box::new(error)))?;
         if let Some(what) = describe_failures(&slot, &health) {
             let next = "restart its members with both CAs of that node's /etc/kubernetes/pki/etcd/ca.crt";

@@ -18,6 +18,7 @@ mod events_etcd;
 mod forecast;
 mod history;
 mod launch;
+mod live;
 mod login;
 mod machine;
 mod move_state;

@@ -264,8 +264,8 @@ async fn look(env: &Env, opened: &Opened, sources: &Sources) -> Result<Recovery,
     if opened.intact.is_none() {
         state.revision = store.number_of(&spec.bytes).await?.0;
         if let Some(keys) = &findings.keys {
-            let (nodes, fleet) = (env.nodes(Arc::clone(&opened.cloud)), running::build_fleet(&state, &keys.pki));
-            Box::pin(running::record_applied(nodes.as_ref(), &fleet, &mut state)).await;
+            let live = running::reach(env, Arc::clone(&opened.cloud), &state, keys.pki.clone());
+            Box::pin(running::record_applied(&live, &mut state)).await;
         }
     }
     let next_update = next_update::list_unmanaged_nodes(&state, &findings.running);

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use crate::apply::{Event, Sink};
 use crate::cluster::Role;
 use crate::diagnostic::Diagnostic;
-use crate::operation::etcd::LiveCluster;
+use crate::operation::live::LiveCluster;
 use crate::pki::Phase;
 use crate::run::keys::set_keyring;
 use crate::run::locked::LockedRun;
@@ -65,7 +65,7 @@ async fn rotate(run: LockedRun<'_>, mut site: LiveCluster) -> Result<(Rotation, 
 
 async fn advance(run: &LockedRun<'_>, site: &mut LiveCluster) -> Result<(), OperationError> {
     let next = site.fleet.pki.encryption.advanced().map_err(OperationError::Failed)?;
-    Arc::make_mut(&mut site.fleet).pki = set_keyring(&site.store, run.lock, &site.fleet.pki, next).await?;
+    Arc::make_mut(&mut site.connection.fleet).pki = set_keyring(&site.store, run.lock, &site.fleet.pki, next).await?;
     Ok(())
 }
 
@@ -93,7 +93,7 @@ pub(super) async fn open_whole(env: &Env, name: &str) -> Result<LiveCluster, Ope
     let site = LiveCluster::open(env, name).await?;
     refuse_incomplete(&site)?;
     // A rotation overwrites the keys on the nodes, which may have the only copy.
-    if let Some(slot) = crate::observe::keys::find_unknown_keys(site.nodes.as_ref(), &site.fleet).await? {
+    if let Some(slot) = crate::observe::keys::find_unknown_keys(&site).await? {
         return Err(OperationError::Refused(vec![crate::run::control_plane::describe_unknown_keys(&slot, name)]));
     }
     Ok(site)

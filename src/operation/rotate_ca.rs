@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use super::etcd::LiveCluster;
 use super::launch::oversized_user_data;
+use super::live::LiveCluster;
 use super::rolling::is_about_templates;
 use super::rotate::open_whole;
 use super::{UpdateRequest, prepare_update};
@@ -157,14 +157,10 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
 
 /// The first API server that answers tells it. One may be away, as a killed run has left it.
 pub(super) async fn followers(site: &LiveCluster, generation: u32) -> Result<OldCa, OperationError> {
-    let mut answer = Ok(String::new());
-    for slot in site.planes() {
-        answer = site.nodes.ask(Query::OldCa(generation), slot, Arc::clone(&site.fleet)).await;
-        if answer.is_ok() {
-            break;
-        }
+    match site.ask_first(Query::OldCa(generation), |_| false).await {
+        Ok((_, said)) => Ok(OldCa::parse(&said)),
+        Err(mut errors) => errors.pop().map_or_else(|| Ok(OldCa::parse("")), |error| Err(OperationError::Node(Box::new(error)))),
     }
-    answer.map(|said| OldCa::parse(&said)).map_err(|error| OperationError::Node(Box::new(error)))
 }
 
 /// Whoever trusts only the old CA loses the API in the next phase.
@@ -270,7 +266,7 @@ async fn spread(run: &LockedRun<'_>, site: &LiveCluster) -> Result<(), Operation
 /// Stores the keys, then what follows from them for Auto Scaling groups.
 async fn store(run: &LockedRun<'_>, site: &mut LiveCluster, next: Pki) -> Result<(), OperationError> {
     if next.to_files() != site.fleet.pki.to_files() {
-        Arc::make_mut(&mut site.fleet).pki = set_pki(&site.store, run.lock, &site.fleet.pki, next).await?;
+        Arc::make_mut(&mut site.connection.fleet).pki = set_pki(&site.store, run.lock, &site.fleet.pki, next).await?;
     }
     let trust = site.fleet.pki.trust();
     if site.state.trust != trust {

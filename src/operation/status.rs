@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
-use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::apply::NodeInputs;
 use crate::cluster::policy::support::{list_ageing, warn_of_end_of_life};
 use crate::cluster::{Platform, Role};
 use crate::desired::Slot;
@@ -237,12 +237,13 @@ async fn certificates(env: &Env, state: &State, seen: Option<&Observed>, keys: &
     let Some(observed) = seen else { return Err("the machines' addresses are not known".into()) };
     let Some(pki) = keys.clone()? else { return Ok(vec![]) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
-    let mut fleet = fleet_of(state, &inputs, &addresses(state, &observed.instances));
+    let (cloud, _) = env.account_of(&state.model.platform, &state.region).await.map_err(|error| error.to_string())?;
+    let mut live = env.reach(cloud, state, &inputs, &observed.instances);
+    let fleet = Arc::make_mut(&mut live.fleet);
     let runs = |machine: &Machine| observed.instances.iter().any(|one| one.id == machine.instance && one.runs());
     let running: BTreeSet<String> = fleet.machines.values().filter(|machine| runs(machine)).map(|one| one.slot.clone()).collect();
     fleet.ready_control_planes.retain(|slot| running.contains(slot));
-    let (cloud, _) = env.account_of(&state.model.platform, &state.region).await.map_err(|error| error.to_string())?;
-    ends(env.nodes(cloud).as_ref(), &Arc::new(fleet), env.clock.as_ref()).await
+    ends(&live, env.clock.as_ref()).await
 }
 
 fn authorities(keys: &Keys) -> Result<BTreeMap<String, Timestamp>, String> {

@@ -14,7 +14,8 @@ use crate::cluster::{Cluster, KubernetesVersion, Role};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 use crate::observe::unreachable::refuse_blind;
-use crate::operation::etcd::{LiveCluster, take_snapshot};
+use crate::operation::etcd::take_snapshot;
+use crate::operation::live::LiveCluster;
 use crate::recorded::NodePhase;
 use crate::rolling::upgrade::course;
 use crate::run::locked::LockedRun;
@@ -137,8 +138,7 @@ async fn order_nodes(live: &LiveCluster) -> Result<Vec<String>, OperationError> 
     let slots = Vec::from_iter(
         live.fleet.machines.keys().filter(|slot| live.role(slot).is_some_and(Role::serves_api)).filter(is_prepared),
     );
-    let answers =
-        futures::future::join_all(slots.iter().map(|slot| live.nodes.ask(Query::Readyz, slot, Arc::clone(&live.fleet)))).await;
+    let answers = live.ask_all(Query::Readyz, &slots).await;
     refuse_blind(&live.state.cluster, &answers)?;
     let mut nodes = Vec::from_iter(slots.into_iter().zip(answers).map(|(slot, answer)| {
         let is_unreachable = answer.as_ref().is_err_and(|error| error.retryable);
@@ -168,7 +168,7 @@ async fn apply(run: LockedRun<'_>, Planned { mut live, mut plan }: Planned) -> R
         record(None).await?;
         return Ok(plan);
     }
-    let machines = Arc::make_mut(&mut live.fleet).machines.values_mut();
+    let machines = Arc::make_mut(&mut live.connection.fleet).machines.values_mut();
     machines
         .filter(|machine| plan.control_planes.contains(&machine.slot))
         .for_each(|machine| machine.trial = Some(trial.clone()));

@@ -5,12 +5,11 @@ use std::sync::Arc;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::apply::{Addresses, NodeInputs, Sink, fleet_of};
-use crate::cloud::none::NoAccount;
+use crate::apply::{NodeInputs, Sink};
 use crate::cluster::Platform;
 use crate::diagnostic::Diagnostic;
 use crate::observe::hosts::{ask, keys};
-use crate::operation::etcd::LiveCluster;
+use crate::operation::live::LiveCluster;
 use crate::recipe::Fleet;
 use crate::recipe::kubeadm::{FOLDER, Place, patch_files};
 use crate::recorded::{Handover, Migration, State};
@@ -80,11 +79,10 @@ async fn open(env: &Env, name: &str, abandon: bool) -> Result<Opened, OperationE
     if !problems.is_empty() {
         return Err(OperationError::Refused(problems));
     }
-    let mut fleet = fleet_of(&state, &inputs, &Addresses::new());
-    outline.duties = list_duties(&state, &fleet);
-    fleet.machines.retain(|slot, _| outline.hosts.contains(slot));
-    let nodes = env.nodes(Arc::new(NoAccount));
-    let site = LiveCluster { store: store.clone(), state, nodes, fleet: Arc::new(fleet), unready: vec![] };
+    let mut connection = env.reach_hosts(&state, &inputs);
+    outline.duties = list_duties(&state, &connection.fleet);
+    Arc::make_mut(&mut connection.fleet).machines.retain(|slot, _| outline.hosts.contains(slot));
+    let site = LiveCluster { store: store.clone(), state, connection, unready: vec![] };
     Ok(Opened { store, live: Some((held, site)), outline })
 }
 

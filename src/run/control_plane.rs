@@ -1,11 +1,8 @@
 //! Questions to whichever control-plane node answers first, such as whether it works with the stored keys.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::select_ok;
-
-use crate::apply::{NodeInputs, addresses, fleet_of};
+use crate::apply::NodeInputs;
 use crate::cluster::Role;
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
@@ -30,21 +27,17 @@ pub(crate) async fn ask(
     let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
     let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
     let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-    let fleet =
-        Arc::new(fleet_of(state, &inputs, &observed.map(|observed| addresses(state, &observed.instances)).unwrap_or_default()));
-    let nodes = env.nodes(env.cloud_of(state).await.map_err(|error| error.to_string())?);
-    let planes = fleet.ready_control_planes.iter().filter_map(|slot| fleet.machines.get(slot));
-    let running = planes.filter(|machine| {
-        observed.is_none_or(|observed| observed.instances.iter().any(|one| one.id == machine.instance && one.runs()))
-    });
-    let questions: Vec<_> = running.map(|machine| nodes.ask(query.clone(), &machine.slot, Arc::clone(&fleet))).collect();
-    if questions.is_empty() {
-        return Err("no control-plane node runs".into());
-    }
+    let (cloud, instances) =
+        (env.cloud_of(state).await.map_err(|error| error.to_string())?, observed.map(|seen| &seen.instances));
+    let live = env.reach(cloud, state, &inputs, instances.map_or(&[], Vec::as_slice));
+    let planes = live.fleet.ready_control_planes.iter().filter_map(|slot| live.fleet.machines.get(slot));
+    let running =
+        planes.filter(|machine| instances.is_none_or(|all| all.iter().any(|one| one.id == machine.instance && one.runs())));
+    let slots = Vec::from_iter(running.map(|machine| &machine.slot));
     let patience = Duration::from_secs(seconds * u64::from(state.model.timeout_factor));
     tokio::select! {
         biased;
-        answer = select_ok(questions) => answer.map(|(text, _)| text).map_err(|error| error.cause),
+        answer = live.ask_fastest(query, &slots) => answer.ok_or("no control-plane node runs")?.map_err(|error| error.cause),
         () = env.clock.wait(patience) => Err("no control-plane node answered in time".into()),
     }
 }

@@ -8,14 +8,14 @@ use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 
 use super::guard::{self, GuardedNodes};
-use crate::apply::{Edit, Record};
-use crate::bootstrap::{Consoles, Nodes, Permission};
+use crate::apply::{Edit, NodeInputs, Record, addresses, fleet_of};
+use crate::bootstrap::{Connection, Consoles, Nodes, Permission};
 use crate::clock::{Clock, Ids};
 use crate::cloud::none::NoAccount;
 use crate::cloud::{Cloud, CloudError};
 use crate::cluster::Platform;
 use crate::diagnostic::Diagnostic;
-use crate::observed::Account;
+use crate::observed::{Account, Instance};
 use crate::recorded::{Origin, Run, State};
 use crate::run::{Here, OperationError, Resolver};
 use crate::store::{ClusterStore, Held, Hold, Objects, Owner, Recorder, StoreError, clusters};
@@ -97,6 +97,16 @@ impl Env {
             Some(hold) => GuardedNodes::by((self.make_nodes)(cloud, Some(guard::permission(hold.clone()))), hold.clone()),
             None => (self.make_nodes)(cloud, None),
         }
+    }
+
+    /// The recorded machines, at the addresses that these instances have now.
+    pub fn reach(&self, cloud: Arc<dyn Cloud>, state: &State, inputs: &NodeInputs, instances: &[Instance]) -> Connection {
+        Connection { nodes: self.nodes(cloud), fleet: Arc::new(fleet_of(state, inputs, &addresses(state, instances))) }
+    }
+
+    /// The recorded hosts, which need no account.
+    pub fn reach_hosts(&self, state: &State, inputs: &NodeInputs) -> Connection {
+        self.reach(Arc::new(NoAccount), state, inputs, &[])
     }
 
     /// The account that a cluster on this platform has in `region`. Hosts have none.

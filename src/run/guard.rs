@@ -9,12 +9,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 
-use crate::bootstrap::{Barred, EtcdWork, Events, NodeError, Nodes, Permission, Refusal};
+use crate::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes, Permission, Refusal};
 use crate::change::{Change, Changed};
 use crate::cloud::{Cloud, CloudError, CloudReader, ErrorClass, calls};
-use crate::cluster::Ssh;
-use crate::inspect::Query;
-use crate::recipe::{Fleet, Machine};
+use crate::recipe::Fleet;
 use crate::store::{Hold, StoreError};
 use crate::task::NodeTask;
 
@@ -99,29 +97,23 @@ impl GuardedNodes {
 
 #[async_trait]
 impl Nodes for GuardedNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self.nodes.reader()
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.hold.confirm().await.map_err(|error| untouched(slot, &error))?;
         self.nodes.run(task, slot, fleet, events).await
     }
 
-    async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
-        self.nodes.barred(ssh).await
-    }
-
-    fn reached_at(&self, bastion: &Machine) -> String {
-        self.nodes.reached_at(bastion)
-    }
-
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        if matches!(query, Query::Edit { .. }) {
-            self.hold.confirm().await.map_err(|error| untouched(slot, &error))?;
-        }
-        self.nodes.ask(query, slot, fleet).await
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.hold.confirm().await.map_err(|error| untouched(slot, &error))?;
         self.nodes.etcd(work, slot, fleet, events).await
+    }
+
+    async fn permit_edit(&self, slot: &str) -> Result<(), NodeError> {
+        self.hold.confirm().await.map_err(|error| untouched(slot, &error))?;
+        self.nodes.permit_edit(slot).await
     }
 }
 

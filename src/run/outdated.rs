@@ -3,12 +3,10 @@
 //! The cluster carries a [`Stamp`]: on EC2 as a tag of the control plane's security group, on hosts in a file. [`super::stamp`] writes it.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::apply::NodeInputs;
 use crate::bootstrap::NodeError;
 use crate::cloud::Scope;
-use crate::cloud::none::NoAccount;
 use crate::cluster::Platform;
 use crate::desired::{Slot, tags};
 use crate::inspect::Query;
@@ -148,11 +146,7 @@ impl Env {
         (env.here.bundle, env.here.insists) = (None, false);
         env.locate(&store, Some(&mut state), None).await?;
         let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-        let fleet = Arc::new(fleet_of(&state, &inputs, &Addresses::new()));
-        let nodes = self.nodes(Arc::new(NoAccount));
         let query = Query::Stamp(new.map(Stamp::to_string));
-        let asked: Vec<_> = slots.iter().map(|slot| nodes.ask(query.clone(), slot, Arc::clone(&fleet))).collect();
-        let answers = futures::future::join_all(asked).await;
-        Ok(slots.into_iter().zip(answers).collect())
+        Ok(self.reach_hosts(&state, &inputs).ask_many(query, slots, STAMPED_HOSTS).await)
     }
 }

@@ -10,13 +10,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::sync::Mutex;
 
-use crate::bootstrap::{Barred, EtcdWork, Events, NodeError, Nodes};
+use crate::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes};
 use crate::change::{Change, Ref};
-use crate::cloud::{Cloud, ErrorClass};
-use crate::cluster::{Platform, Role, Ssh};
+use crate::cloud::{Cloud, CloudError, ErrorClass};
+use crate::cluster::{Platform, Role};
 use crate::desired::{ResourceId, tags};
-use crate::inspect::Query;
-use crate::recipe::{Fleet, Machine};
+use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::run::guard::GuardedNodes;
 use crate::run::outdated::Evidence;
@@ -143,16 +142,10 @@ impl Stamper {
         let tags = [(tags::STATE, stamp.to_string()), (tags::PREVENT_DESTROY, state.model.prevent_destroy.to_string())];
         let tags = tags.map(|(key, value)| (key.to_owned(), value)).into();
         let change = Change::CreateTags { resource: Ref::Known(group.id.clone()), tags };
-        let mut pauses = PAUSES.into_iter();
-        loop {
-            let Err(error) = cloud.change(&change).await else { return Ok(()) };
-            match (error.class, pauses.next()) {
-                (class, Some(seconds)) if class.is_transient() => {
-                    self.env.clock.wait(Duration::from_secs(seconds)).await;
-                }
-                (ErrorClass::NotFound, _) => return Ok(()),
-                _ => return Err(error.into()),
-            }
+        let pauses = PAUSES.map(Duration::from_secs);
+        match self.env.clock.retry(&pauses, |error: &CloudError| error.class.is_transient(), || cloud.change(&change)).await {
+            Err(error) if error.class != ErrorClass::NotFound => Err(error.into()),
+            _ => Ok(()),
         }
     }
 }
@@ -165,28 +158,22 @@ struct StampedNodes {
 
 #[async_trait]
 impl Nodes for StampedNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self.nodes.reader()
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.stamper.stamp_before_change().await;
         self.nodes.run(task, slot, fleet, events).await
     }
 
-    async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
-        self.nodes.barred(ssh).await
-    }
-
-    fn reached_at(&self, bastion: &Machine) -> String {
-        self.nodes.reached_at(bastion)
-    }
-
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        if matches!(query, Query::Edit { .. }) {
-            self.stamper.stamp_before_change().await;
-        }
-        self.nodes.ask(query, slot, fleet).await
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.stamper.stamp_before_change().await;
         self.nodes.etcd(work, slot, fleet, events).await
+    }
+
+    async fn permit_edit(&self, slot: &str) -> Result<(), NodeError> {
+        self.stamper.stamp_before_change().await;
+        self.nodes.permit_edit(slot).await
     }
 }

@@ -37,56 +37,38 @@ pub(super) struct Settler {
     pub clock: Arc<dyn Clock>,
 }
 
+fn is_unanswered(error: &ObjectError) -> bool {
+    matches!(error, ObjectError::Ambiguous { .. })
+}
+
 impl Settler {
     pub fn error(&self, error: ObjectError) -> StoreError {
         StoreError::of_object(&self.objects.location(), error)
     }
 
-    /// Reads, asking again where there was no answer.
+    /// Repeats a read twice, if it fails in a way that may pass.
+    async fn retry<T, F: Future<Output = Result<T, ObjectError>>>(
+        &self,
+        may_pass: fn(&ObjectError) -> bool,
+        call: impl Fn() -> F,
+    ) -> Result<T, StoreError> {
+        self.clock.retry(PAUSES.split_at(2).0, may_pass, call).await.map_err(|error| self.error(error))
+    }
+
     pub async fn read(&self, key: &str) -> Result<Option<Object>, StoreError> {
-        let mut pauses = PAUSES.iter().take(2);
-        loop {
-            match (self.objects.get(key).await, pauses.next()) {
-                (Ok(object), _) => return Ok(object),
-                (Err(ObjectError::Ambiguous { .. } | ObjectError::Conflict { .. }), Some(pause)) => {
-                    self.clock.wait(*pause).await;
-                }
-                (Err(error), _) => return Err(self.error(error)),
-            }
-        }
+        self.retry(|error| is_unanswered(error) || matches!(error, ObjectError::Conflict { .. }), || self.objects.get(key)).await
     }
 
     pub async fn list(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
-        let mut pauses = PAUSES.iter().take(2);
-        loop {
-            match (self.objects.list(prefix).await, pauses.next()) {
-                (Ok(keys), _) => return Ok(keys),
-                (Err(ObjectError::Ambiguous { .. }), Some(pause)) => self.clock.wait(*pause).await,
-                (Err(error), _) => return Err(self.error(error)),
-            }
-        }
+        self.retry(is_unanswered, || self.objects.list(prefix)).await
     }
 
     pub async fn history(&self, key: &str, limit: usize) -> Result<Vec<Object>, StoreError> {
-        let mut pauses = PAUSES.iter().take(2);
-        loop {
-            match (self.objects.history(key, limit).await, pauses.next()) {
-                (Ok(objects), _) => return Ok(objects),
-                (Err(ObjectError::Ambiguous { .. }), Some(pause)) => self.clock.wait(*pause).await,
-                (Err(error), _) => return Err(self.error(error)),
-            }
-        }
+        self.retry(is_unanswered, || self.objects.history(key, limit)).await
     }
 
     pub async fn now(&self) -> Result<Timestamp, StoreError> {
-        let mut pauses = PAUSES.iter().take(2);
-        loop {
-            match (self.objects.now().await, pauses.next()) {
-                (Ok(now), _) => return Ok(now),
-                (Err(ObjectError::Ambiguous { .. }), Some(pause)) => self.clock.wait(*pause).await,
-                (Err(error), _) => return Err(self.error(error)),
-            }
-        }
+        self.retry(is_unanswered, || self.objects.now()).await
     }
 
     /// Replaces what has the version `base` (None: nothing) by `bytes`.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::FutureExt as _;
-use kubewright::bootstrap::{EtcdWork, Events, NodeError, Nodes, Permission, Refusal};
+use kubewright::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes, Permission, Refusal};
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::{Clock, CountingIds};
@@ -255,6 +255,10 @@ struct GatedNodes {
 
 #[async_trait]
 impl Nodes for GatedNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self.inner.reader()
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         if let Some(machine) = fleet.machines.get(slot)
             && task == NodeTask::Prepare
@@ -292,10 +296,6 @@ impl Nodes for GatedNodes {
                 Err(error)
             }
         }
-    }
-
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.inner.ask(query, slot, fleet).await
     }
 
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {

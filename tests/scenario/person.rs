@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use kubewright::bootstrap::{EtcdWork, Events, NodeError, Nodes};
+use kubewright::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes};
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
@@ -89,6 +89,10 @@ impl Checked {
 
 #[async_trait]
 impl Nodes for Checked {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.look(&fleet, Some(task));
         let way = self.nodes.way_to(&fleet, &fleet.machines[slot]);
@@ -96,14 +100,17 @@ impl Nodes for Checked {
         self.nodes.run(task, slot, fleet, events).await
     }
 
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.look(&fleet, None);
-        self.nodes.ask(query, slot, fleet).await
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.look(&fleet, None);
         self.nodes.etcd(work, slot, fleet, events).await
+    }
+}
+
+#[async_trait]
+impl NodeReader for Checked {
+    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.look(&fleet, None);
+        self.nodes.ask(query, slot, fleet).await
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use kubewright::bootstrap::{EtcdWork, Events, NodeError, Nodes};
+use kubewright::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes};
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
@@ -30,11 +30,22 @@ struct Meddled {
 
 #[async_trait]
 impl Nodes for Meddled {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         tokio::time::sleep(Duration::from_secs(10)).await;
         self.inner.run(task, slot, fleet, events).await
     }
 
+    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
+        self.inner.etcd(work, slot, fleet, events).await
+    }
+}
+
+#[async_trait]
+impl NodeReader for Meddled {
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         if query != Query::Nodes {
             return self.inner.ask(query, slot, fleet).await;
@@ -49,10 +60,6 @@ impl Nodes for Meddled {
             }
         }
         Ok(list.to_string())
-    }
-
-    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
-        self.inner.etcd(work, slot, fleet, events).await
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use kubewright::bootstrap::{EtcdWork, Events, FakeNodes, NodeError, Nodes};
+use kubewright::bootstrap::{EtcdWork, Events, FakeNodes, NodeError, NodeReader, Nodes};
 use kubewright::cluster::Marks;
 use kubewright::inspect::Query;
 use kubewright::recipe::Fleet;
@@ -55,6 +55,10 @@ impl Strict {
 
 #[async_trait]
 impl Nodes for Strict {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         let machine = fleet.machines.get(slot).unwrap_or_else(|| panic!("{task:?}: {slot} is not in the fleet")).clone();
         let group = fleet.group_of(&machine).unwrap_or_else(|| panic!("{task:?} {slot}: no group {}", machine.group)).marks();
@@ -83,15 +87,6 @@ impl Nodes for Strict {
         Ok(())
     }
 
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        if let Some(answer) = self.ask_kube(&query, slot, &fleet).await {
-            return answer;
-        }
-        let lists_nodes = query == Query::Nodes;
-        let answer = self.inner.ask(query, slot, fleet).await?;
-        Ok(if lists_nodes { self.complete_nodes(answer) } else { answer })
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         let hangs = self.hangs();
         if hangs == Some(false) {
@@ -106,6 +101,18 @@ impl Nodes for Strict {
             std::future::pending::<()>().await;
         }
         Ok(answer)
+    }
+}
+
+#[async_trait]
+impl NodeReader for Strict {
+    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        if let Some(answer) = self.ask_kube(&query, slot, &fleet).await {
+            return answer;
+        }
+        let lists_nodes = query == Query::Nodes;
+        let answer = self.inner.ask(query, slot, fleet).await?;
+        Ok(if lists_nodes { self.complete_nodes(answer) } else { answer })
     }
 }
 

@@ -7,7 +7,6 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::apply::World;
-use crate::bootstrap::NodeError;
 use crate::inspect::{Query, workloads};
 use crate::recipe::Fleet;
 use crate::rolling::Time;
@@ -93,14 +92,12 @@ impl<'a> Api<'a> {
     }
 
     async fn ask(&self, query: Query) -> Result<String, Unanswered> {
-        let mut last: Option<NodeError> = None;
-        for slot in &self.fleet.ready_control_planes {
-            match self.world.nodes.ask(query.clone(), slot, Arc::clone(&self.fleet)).await {
-                Ok(answer) => return Ok(answer),
-                // What a machine has answered says more than that another one is down.
-                Err(error) => last = last.filter(NodeError::is_answer).or(Some(error)),
-            }
-        }
+        let errors = match self.world.reach(&self.fleet).ask_first(query, |_| false).await {
+            Ok((_, answer)) => return Ok(answer),
+            Err(errors) => errors,
+        };
+        // What a machine has answered says more than that another one is down.
+        let last = errors.into_iter().reduce(|kept, error| if kept.is_answer() { kept } else { error });
         Err(match last {
             Some(error) => Unanswered { is_final: !error.is_answer() && !error.retryable, why: error.cause },
             None => Unanswered { why: "no control-plane node is ready".into(), is_final: true },

@@ -46,15 +46,10 @@ pub async fn wait_for_all(world: &World, fleet: &Arc<Fleet>, slot: &str) -> Resu
 
 /// On the first control-plane node that can be reached.
 async fn ask_first(world: &World, fleet: &Arc<Fleet>, query: Query) -> Result<String, String> {
-    let mut why = "no control-plane node runs".to_owned();
-    for slot in &fleet.ready_control_planes {
-        match world.nodes.ask(query.clone(), slot, Arc::clone(fleet)).await {
-            Ok(answer) => return Ok(answer),
-            Err(error) if error.exit.is_some() => return Err(error.cause),
-            Err(error) => why = error.cause,
-        }
+    match world.reach(fleet).ask_first(query, |error| error.exit.is_some()).await {
+        Ok((_, answer)) => Ok(answer),
+        Err(mut errors) => Err(errors.pop().map_or_else(|| "no control-plane node runs".into(), |error| error.cause)),
     }
-    Err(why)
 }
 
 /// What a roll decides by [`crate::rolling::next_step`], for a machine that an update removes: it goes alone if it is the first of its

@@ -17,8 +17,8 @@ struct Log(MemoryRecord, Mutex<Vec<String>>);
 
 #[async_trait]
 impl Nodes for OneTask {
-    async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
-        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
     }
 
     async fn etcd(&self, _: &crate::bootstrap::EtcdWork, _: &str, _: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {
@@ -29,6 +29,13 @@ impl Nodes for OneTask {
         self.1.1.lock().unwrap().push("RUN".into());
         let Some(retryable) = self.0 else { return Ok(()) };
         Err(NodeError { retryable, ..NodeError::lost(slot, "10.0.0.1", "step".into(), "cause".into(), 1) })
+    }
+}
+
+#[async_trait]
+impl NodeReader for OneTask {
+    async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
+        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
     }
 }
 

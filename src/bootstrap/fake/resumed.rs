@@ -38,15 +38,22 @@ impl ResumedNodes {
 
 #[async_trait]
 impl Nodes for ResumedNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.of(&fleet).run(task, slot, fleet, events).await
     }
 
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.of(&fleet).ask(query, slot, fleet).await
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.of(&fleet).etcd(work, slot, fleet, events).await
+    }
+}
+
+#[async_trait]
+impl NodeReader for ResumedNodes {
+    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.of(&fleet).ask(query, slot, fleet).await
     }
 }

@@ -1,13 +1,10 @@
 //! What the first update changes on adopted hosts, and what more hardening would refuse of the running workloads.
 
-use std::sync::Arc;
-
 use futures::StreamExt;
 
 use super::{AT_ONCE, HostReport};
-use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::apply::NodeInputs;
 use crate::clean;
-use crate::cloud::none::NoAccount;
 use crate::cluster::Hardening;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Differences, Query};
@@ -20,16 +17,11 @@ pub(crate) async fn compare_settings(env: &Env, state: &State, inputs: &NodeInpu
     if !state.is_migrating() {
         return;
     }
-    let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
     let is_dead = |slot: &str| report.observed.hosts.get(slot).is_some_and(|seen| seen.dead.is_some());
     let due = state.nodes.iter().filter(|(slot, node)| node.migration.is_some() && !is_dead(slot));
     let slots: Vec<String> = due.map(|(slot, _)| slot.clone()).collect();
-    let asked = futures::stream::iter(slots).map(async |slot| {
-        let answer = nodes.ask(Query::Differences, &slot, Arc::clone(&fleet)).await;
-        (slot, answer.map_err(|error| error.cause).and_then(|text| Differences::parse(&text)))
-    });
-    for (slot, answer) in asked.buffered(AT_ONCE).collect::<Vec<_>>().await {
-        match answer {
+    for (slot, answer) in env.reach_hosts(state, inputs).ask_many(Query::Differences, slots, AT_ONCE).await {
+        match answer.map_err(|error| error.cause).and_then(|text| Differences::parse(&text)) {
             Ok(Differences { changes, obstacles, is_api_silent }) => {
                 // An update that has begun may have caused one, and continues.
                 if state.nodes.get(&slot).is_some_and(|node| node.migration == Some(Migration::All)) {
@@ -56,9 +48,9 @@ pub(crate) async fn check_admission(env: &Env, state: &State, inputs: &NodeInput
     if !checks_pods && !checks_services {
         return;
     }
-    let fleet = Arc::new(fleet_of(state, inputs, &Addresses::new()));
-    let Some(slot) = fleet.ready_control_planes.iter().find(|slot| report.facts.contains_key(*slot)) else { return };
-    let answer = match env.nodes(Arc::new(NoAccount)).ask(Query::Admitted, slot, Arc::clone(&fleet)).await {
+    let live = env.reach_hosts(state, inputs);
+    let Some(slot) = live.fleet.ready_control_planes.iter().find(|slot| report.facts.contains_key(*slot)) else { return };
+    let answer = match live.ask(Query::Admitted, slot).await {
         Ok(answer) => answer,
         Err(error) => {
             let what = format!("it is unknown whether the new rules of [hardening] admit the running workloads: {}", error.cause);

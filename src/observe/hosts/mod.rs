@@ -6,17 +6,15 @@ mod identity;
 mod judge;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use futures::StreamExt;
 
 pub(crate) use self::adopted::{check_admission, compare_settings};
 pub(super) use self::identity::with_keys;
 use self::judge::Asked;
-use crate::apply::{Addresses, NodeInputs, fleet_of};
+use crate::apply::NodeInputs;
 use crate::bootstrap::NodeError;
 use crate::bootstrap::facts::HostFacts;
-use crate::cloud::none::NoAccount;
 use crate::cluster::{Cluster, Host, InstanceGroup, Quorum};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
@@ -155,10 +153,10 @@ fn phase(state: &State, slot: &str) -> NodePhase {
 }
 
 pub(crate) async fn ask(env: &Env, state: &State, inputs: &NodeInputs) -> Answers {
-    let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
+    let live = env.reach_hosts(state, inputs);
     let slots: Vec<String> = state.hosts.keys().filter(|slot| !Slot::is_former(slot)).cloned().collect();
     let asked = futures::stream::iter(slots).map(async |slot| {
-        let said = nodes.ask(Query::Host, &slot, Arc::clone(&fleet)).await;
+        let said = live.ask(Query::Host, &slot).await;
         (slot, said.map(|text| HostFacts::parse(&text, env.clock.now().as_duration().as_secs_f64())))
     });
     asked.buffered(AT_ONCE).collect().await

@@ -1,9 +1,6 @@
 //! Faults of a cluster that it lives with today, and that would stop its first update.
 
-use std::sync::Arc;
-
-use crate::apply::{Addresses, NodeInputs, fleet_of};
-use crate::cloud::none::NoAccount;
+use crate::apply::NodeInputs;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::etcdctl::{check_peer_urls, format_command};
 use crate::inspect::{self, Etcd, Member, Query, SeenPod};
@@ -14,11 +11,12 @@ use crate::run::Env;
 use crate::shell::word;
 
 pub(super) async fn check_health(env: &Env, state: &State, inputs: &NodeInputs, found: &KubeadmCluster, report: &mut HostReport) {
-    let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
+    let live = env.reach_hosts(state, inputs);
+    let fleet = &live.fleet;
     let Some((slot, machine)) = fleet.ready_control_planes.first().and_then(|slot| fleet.machines.get_key_value(slot)) else {
         return;
     };
-    let ask = async |query| nodes.ask(query, slot, Arc::clone(&fleet)).await;
+    let ask = |query| live.ask(query, slot);
     let (etcd, refusals, pods) = futures::join!(ask(Query::Etcd), ask(Query::Refusals), ask(Query::Pods));
     if !refusals.as_deref().is_ok_and(|text| inspect::find_undecided_dry_run(text).is_none()) {
         report.warnings.push("admission could not be tried, so it is unknown whether new pods of kube-proxy are accepted".into());

@@ -1,12 +1,9 @@
 //! All that `adopt` reads and refuses before it changes anything.
 
-use std::sync::Arc;
-
 use serde_json::Value;
 
 use super::{Adoption, refuse};
-use crate::apply::{Addresses, NodeInputs, fleet_of};
-use crate::cloud::none::NoAccount;
+use crate::apply::NodeInputs;
 use crate::cluster::{Cluster, InstanceGroup, Marks, Taint};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
@@ -171,12 +168,12 @@ async fn check_hosts(env: &Env, state: &mut State, inputs: &NodeInputs) -> Resul
 
 /// Every control-plane node has to have the same keys.
 async fn read_keys(env: &Env, state: &State, inputs: &NodeInputs, found: &KubeadmCluster) -> Result<Pki, OperationError> {
-    let (fleet, nodes) = (Arc::new(fleet_of(state, inputs, &Addresses::new())), env.nodes(Arc::new(NoAccount)));
+    let live = env.reach_hosts(state, inputs);
     let mut first: Option<(&String, Pki)> = None;
     for (slot, known) in state.hosts.iter().filter(|(_, known)| known.role.serves_api()) {
         let machine = found.machines.iter().find(|machine| machine.host.name == known.host.name);
         let encryption = machine.and_then(|machine| machine.read.encryption_path());
-        let answer = nodes.ask(Query::KubeadmKeys(encryption), slot, Arc::clone(&fleet)).await;
+        let answer = live.ask(Query::KubeadmKeys(encryption), slot).await;
         let answer = Secret::new(answer.map_err(|error| OperationError::Node(Box::new(error)))?);
         let pki = Pki::adopt(&answer).map_err(|why| {
             refuse(format!("host {slot}: its keys cannot be used: {why}"), "fix that file, then run the same command again")

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 
-use crate::bootstrap::{Barred, EtcdWork, Events, NodeError, NodeEvent, Nodes};
+use crate::bootstrap::{Connection, EtcdWork, Events, NodeError, NodeEvent, NodeReader, Nodes};
 use crate::clock::{Clock, Ids};
-use crate::cluster::{KubernetesVersion, Platform, Ssh};
-use crate::inspect::Query;
-use crate::recipe::{Fleet, Machine};
+use crate::cluster::{KubernetesVersion, Platform};
+use crate::recipe::Fleet;
 use crate::recorded::NodePhase;
 use crate::run::{Env, MakeNodes, OperationError};
 use crate::store::{ClusterStore, Hold, Lock, Recorder};
@@ -69,8 +68,7 @@ impl SavingNodes {
         let site = LiveCluster {
             store: self.store.clone(),
             state: Arc::unwrap_or_clone(self.recorder.state()),
-            nodes: Arc::clone(&self.nodes),
-            fleet,
+            connection: Connection { nodes: Arc::clone(&self.nodes), fleet },
             unready: vec![],
         };
         let why = match self.next {
@@ -139,6 +137,10 @@ fn explain_failure(task: NodeTask, slot: &str, error: OperationError) -> NodeErr
 
 #[async_trait]
 impl Nodes for SavingNodes {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self.nodes.reader()
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         match task {
             NodeTask::Snapshot | NodeTask::RestoreEtcd => {
@@ -148,19 +150,11 @@ impl Nodes for SavingNodes {
         }
     }
 
-    async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
-        self.nodes.barred(ssh).await
-    }
-
-    fn reached_at(&self, bastion: &Machine) -> String {
-        self.nodes.reached_at(bastion)
-    }
-
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.nodes.ask(query, slot, fleet).await
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.nodes.etcd(work, slot, fleet, events).await
+    }
+
+    async fn permit_edit(&self, slot: &str) -> Result<(), NodeError> {
+        self.nodes.permit_edit(slot).await
     }
 }

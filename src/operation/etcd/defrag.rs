@@ -139,13 +139,10 @@ async fn pass_gate(site: &LiveCluster) -> Result<EtcdStatus, OperationError> {
 }
 
 async fn wait_for_gate(run: &LockedRun<'_>, site: &LiveCluster) -> Result<EtcdStatus, OperationError> {
-    let clock = &run.env.clock;
-    let deadline = clock.now() + PATIENCE;
+    let poll = run.env.clock.poll(PATIENCE);
     loop {
         match pass_gate(site).await {
-            Err(OperationError::Refused(_)) if clock.now() < deadline && !run.stop.is_cancelled() => {
-                clock.wait(BETWEEN_LOOKS).await
-            }
+            Err(OperationError::Refused(_)) if !run.stop.is_cancelled() && poll.await_next_look(BETWEEN_LOOKS).await => {}
             decided => return decided,
         }
     }

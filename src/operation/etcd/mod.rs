@@ -17,13 +17,14 @@ use futures::StreamExt;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use crate::apply::{Event, Failure, NodeInputs, addresses, fleet_of};
-use crate::bootstrap::Nodes;
+use crate::apply::{Event, Failure, NodeInputs};
+use crate::bootstrap::Connection;
 use crate::cluster::{KubernetesVersion, Platform, Role};
 use crate::digest::hex;
 use crate::inspect::{self, EtcdStatus, Query};
 use crate::observe::account;
 use crate::observe::unreachable::refuse_blind;
+use crate::operation::live::LiveCluster;
 use crate::plan::node_action;
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::State;
@@ -72,90 +73,10 @@ pub struct SnapshotList {
     pub restore: Option<Restore>,
 }
 
-/// A cluster whose machines are worked on, whatever its API says.
-pub(in crate::operation) struct LiveCluster {
-    pub store: ClusterStore,
-    pub state: State,
-    pub nodes: Arc<dyn Nodes>,
-    /// The machines that live.
-    pub fleet: Arc<Fleet>,
-    /// Live control planes that have not joined, or are about to leave.
-    pub unready: Vec<String>,
-}
-
-impl Lockable for LiveCluster {
-    fn state(&self) -> Option<&State> {
-        Some(&self.state)
-    }
-
-    fn store(&self) -> &ClusterStore {
-        &self.store
-    }
-}
-
 impl LiveCluster {
-    pub async fn open(env: &Env, name: &str) -> Result<Self, OperationError> {
-        let (store, held) = env.reached(name).await?;
-        let state = held.state;
-        let cloud = env.cloud_of(&state).await?;
-        let instances = account::machines(cloud.as_ref(), &state).await?;
-        let pki = require_pki(&store, &state).await?;
-        let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-        let mut fleet = fleet_of(&state, &inputs, &addresses(&state, &instances));
-        let live: BTreeSet<&str> = instances.iter().filter(|one| one.is_live()).map(|one| one.id.as_str()).collect();
-        // A host that is to leave counts no more, so that a restore can do without a dead one.
-        let is_wanted = |machine: &Machine| match state.model.platform {
-            Platform::Ec2(_) => true,
-            Platform::Hosts => state.model.hosts().any(|(_, host)| host.name == machine.node),
-        };
-        fleet.machines.retain(|_, machine| live.contains(machine.instance.as_str()) && is_wanted(machine));
-        let there: BTreeSet<String> = fleet.machines.keys().cloned().collect();
-        fleet.ready_control_planes.retain(|slot| there.contains(slot));
-        fleet.etcd_machines.retain(|slot| there.contains(slot) && state.nodes.get(slot).is_some_and(|node| node.phase.serves()));
-        let planes = fleet.machines.values().filter(|machine| role(&fleet, &machine.slot).is_some_and(Role::has_static_pods));
-        let unready = planes
-            .map(|machine| machine.slot.clone())
-            .filter(|slot| !fleet.ready_control_planes.contains(slot) && !fleet.etcd_machines.contains(slot));
-        let unready = unready.collect();
-        Ok(Self { store, state, nodes: env.nodes(cloud), fleet: Arc::new(fleet), unready })
-    }
-
-    /// One task on one machine; nothing of it is recorded.
-    pub async fn run(&self, run: &LockedRun<'_>, task: NodeTask, slot: &str) -> Result<(), OperationError> {
-        let (events, of) = (Arc::clone(run.events), slot.to_owned());
-        let told = Arc::new(move |event| events(Event::Node { slot: of.clone(), event }));
-        let (action, begun) = (node_action(task, slot, vec![]), run.seconds());
-        (run.events)(Event::ActionStarted(action.clone()));
-        let done = run.watched(self.nodes.run(task, slot, Arc::clone(&self.fleet), told)).await;
-        (run.events)(match &done {
-            Ok(()) => Event::ActionDone { action, aws_id: None, seconds: run.seconds() - begun },
-            Err(error) => Event::ActionFailed { action, failure: Failure::Node(Box::new(error.clone())) },
-        });
-        done.map_err(|error| OperationError::Node(Box::new(error)))
-    }
-
-    /// The same on every machine, several at once. One that fails does not stop the others.
-    pub async fn run_on_all(&self, run: &LockedRun<'_>, task: NodeTask) -> Result<(), OperationError> {
-        let tasks = futures::stream::iter(self.fleet.machines.keys().cloned()).map(async |slot| {
-            if run.stop.is_cancelled() {
-                return Err(OperationError::Interrupted("the run was stopped; the same command continues it".into()));
-            }
-            self.run(run, task, &slot).await
-        });
-        tasks.buffer_unordered(crate::observe::hosts::AT_ONCE).collect::<Vec<_>>().await.into_iter().collect()
-    }
-
-    pub fn role(&self, slot: &str) -> Option<Role> {
-        role(&self.fleet, slot)
-    }
-
     /// The spec that the machines have.
     fn applied(&self) -> &crate::cluster::Cluster {
         self.state.applied_model.as_ref().unwrap_or(&self.state.model)
-    }
-
-    pub fn planes(&self) -> &[String] {
-        &self.fleet.ready_control_planes
     }
 
     fn node(&self, slot: &str) -> String {
@@ -168,8 +89,7 @@ impl LiveCluster {
 
     /// The newest Kubernetes that writes into etcd: in the middle of an upgrade not that of the spec.
     async fn version(&self) -> KubernetesVersion {
-        let asked = self.planes().iter().map(|slot| self.nodes.ask(Query::Version, slot, Arc::clone(&self.fleet)));
-        let said = futures::future::join_all(asked).await.into_iter().flatten();
+        let said = self.ask_all(Query::Version, self.planes()).await.into_iter().flatten();
         said.filter_map(|json| inspect::served_version(&json, self.applied().kubernetes))
             .max()
             .unwrap_or(self.state.model.kubernetes)
@@ -177,8 +97,7 @@ impl LiveCluster {
 
     /// Asks every member.
     async fn status(&self) -> Result<(EtcdStatus, BTreeMap<String, String>, Fact<bool>), OperationError> {
-        let asked = self.fleet.members().iter().map(|slot| self.nodes.ask(Query::EtcdStatus, slot, Arc::clone(&self.fleet)));
-        let answers = futures::future::join_all(asked).await;
+        let answers = self.ask_all(Query::EtcdStatus, self.fleet.members()).await;
         refuse_blind(&self.state.cluster, &answers)?;
         let unasked = crate::observe::unreachable::unasked(&answers);
         let (mut said, mut silent) = (vec![], BTreeMap::new());
@@ -198,10 +117,6 @@ impl LiveCluster {
         };
         Ok((status, silent, has_quorum))
     }
-}
-
-fn role(fleet: &Fleet, slot: &str) -> Option<Role> {
-    fleet.group_of(fleet.machines.get(slot)?).map(|group| group.role)
 }
 
 /// Looks, and changes nothing.

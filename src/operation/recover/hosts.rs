@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::running::{Running, build_fleet};
+use super::running::{Running, reach};
 use super::{Findings, Opened, keys};
 use crate::cloud::none::NoAccount;
 use crate::cluster::Marks;
@@ -50,7 +50,7 @@ pub(super) async fn from_hosts(env: &Env, opened: &Opened, state: &mut State) ->
     }
     state.resources.values_mut().for_each(|record| record.complete = true);
     let running = match &keys {
-        Some(keys) => Running::ask(env.nodes(Arc::new(NoAccount)).as_ref(), &build_fleet(state, &keys.pki)).await,
+        Some(keys) => Running::ask(&reach(env, Arc::new(NoAccount), state, keys.pki.clone())).await,
         None => Running::default(),
     };
     Ok(Findings { evidence: survey.evidence(), keys, running, ..Findings::default() })

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::running::{Running, build_fleet};
+use super::running::{Running, reach};
 use super::{Findings, Opened, keys, missing};
 use crate::apply::resume::reconcile;
 use crate::cloud::{Cloud, CloudError, Scope};
@@ -39,7 +39,7 @@ pub(super) async fn from_tags(
     missing::refuse_untagged(opened, state, &observed).await?;
     let keys = keys::find(env, opened, state).await?;
     let running = match &keys {
-        Some(keys) => Running::ask(env.nodes(Arc::clone(&opened.cloud)).as_ref(), &build_fleet(state, &keys.pki)).await,
+        Some(keys) => Running::ask(&reach(env, Arc::clone(&opened.cloud), state, keys.pki.clone())).await,
         None => Running::default(),
     };
     let mut left_out = BTreeMap::new();

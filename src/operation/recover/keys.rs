@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use super::Opened;
-use crate::apply::{Addresses, NodeInputs, fleet_of};
+use super::running::reach;
+use crate::apply::NodeInputs;
 use crate::inspect::Query;
+use crate::observe::keys::find_unknown_keys;
 use crate::pki::{NodeKeys, Pki};
 use crate::recorded::State;
 use crate::run::keys::read_intact_pki;
@@ -27,8 +29,7 @@ pub(super) async fn are_intact(env: &Env, store: &ClusterStore, state: &State) -
     let mut state = state.clone();
     env.locate(store, Some(&mut state), None).await?;
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
-    let fleet = Arc::new(fleet_of(&state, &inputs, &Addresses::new()));
-    Ok(crate::observe::keys::find_unknown_keys(env.nodes(env.cloud_of(&state).await?).as_ref(), &fleet).await?.is_none())
+    Ok(find_unknown_keys(&env.reach(env.cloud_of(&state).await?, &state, &inputs, &[])).await?.is_none())
 }
 
 /// `None`: the cluster has no control-plane node, and the store no keys.
@@ -37,12 +38,11 @@ pub(super) async fn find(env: &Env, opened: &Opened, state: &State) -> Result<Op
     let stored = read_intact_pki(&opened.store).await?.filter(|_| are_its_own);
     // A question sends no key, so any will do for it.
     let pki = stored.clone().map_or_else(|| Pki::generate(env.clock.now()), Ok).map_err(OperationError::Failed)?;
-    let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
-    let fleet = Arc::new(fleet_of(state, &inputs, &Addresses::new()));
+    let live = reach(env, Arc::clone(&opened.cloud), state, pki);
+    let fleet = &live.fleet;
     let planes = fleet.machines.values().filter(|machine| fleet.group_of(machine).is_some_and(|group| group.role.serves_api()));
     let slots: Vec<&String> = planes.map(|machine| &machine.slot).collect();
-    let nodes = env.nodes(Arc::clone(&opened.cloud));
-    let answers = futures::future::join_all(slots.iter().map(|slot| nodes.ask(Query::Keys, slot, Arc::clone(&fleet)))).await;
+    let answers = live.ask_all(Query::Keys, &slots).await;
     let (mut found, mut source, mut failure) = (vec![], None, None);
     for (slot, answer) in slots.into_iter().zip(answers) {
         match answer.map(|text| NodeKeys::parse(&Secret::new(text), &state.cluster)) {

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::apply::{Addresses, NodeInputs, fleet_of};
-use crate::bootstrap::Nodes;
+use crate::apply::NodeInputs;
+use crate::bootstrap::Connection;
+use crate::cloud::Cloud;
 use crate::cluster::{KubernetesVersion, Role};
 use crate::desired::authentication::digest_logins;
 use crate::desired::customization::customized;
@@ -14,6 +15,7 @@ use crate::inspect::{self, Applied, Etcd, News, Query, SeenNode};
 use crate::pki::Pki;
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::State;
+use crate::run::Env;
 use crate::task::{NodeTask, upkeep};
 
 /// Machines that are asked at the same time.
@@ -31,16 +33,16 @@ pub(super) struct Running {
     pub is_self_signed: bool,
 }
 
-pub(super) fn build_fleet(state: &State, pki: &Pki) -> Arc<Fleet> {
-    let inputs = NodeInputs { cluster: state.model.clone(), pki: pki.clone(), in_place: false };
-    Arc::new(fleet_of(state, &inputs, &Addresses::new()))
+pub(super) fn reach(env: &Env, cloud: Arc<dyn Cloud>, state: &State, pki: Pki) -> Connection {
+    env.reach(cloud, state, &NodeInputs { cluster: state.model.clone(), pki, in_place: false }, &[])
 }
 
 impl Running {
-    pub async fn ask(nodes: &dyn Nodes, fleet: &Arc<Fleet>) -> Self {
+    pub async fn ask(live: &Connection) -> Self {
+        let fleet = &live.fleet;
         let of_role =
             |role| fleet.machines.values().filter(move |one| fleet.group_of(one).is_some_and(|group| group.role == role));
-        let ask = async |query, machine: &Machine| nodes.ask(query, &machine.slot, Arc::clone(fleet)).await.ok();
+        let ask = async |query, machine: &Machine| live.ask(query, &machine.slot).await.ok();
         let mut running = Self::default();
         for machine in of_role(Role::Etcd) {
             let members = ask(Query::Etcd, machine).await.and_then(|said| Etcd::parse(&said).members);
@@ -68,15 +70,12 @@ impl Running {
 }
 
 /// Records what each joined machine has of the spec, so that the next plan does not take it for missing.
-pub(super) async fn record_applied(nodes: &dyn Nodes, fleet: &Arc<Fleet>, state: &mut State) {
-    let has_joined = |machine: &&Machine| state.nodes.get(&machine.slot).is_some_and(|node| node.phase.serves());
-    let machines: Vec<&Machine> = fleet.machines.values().filter(has_joined).collect();
-    for machines in machines.chunks(AT_ONCE) {
-        let asked: Vec<_> = machines.iter().map(|machine| nodes.ask(Query::Applied, &machine.slot, Arc::clone(fleet))).collect();
-        for (machine, answer) in machines.iter().zip(futures::future::join_all(asked).await) {
-            if let Ok(text) = answer {
-                record_machine(fleet, machine, Applied::parse(&text), state);
-            }
+pub(super) async fn record_applied(live: &Connection, state: &mut State) {
+    let joined = live.fleet.machines.keys().filter(|slot| state.nodes.get(*slot).is_some_and(|node| node.phase.serves()));
+    let slots = joined.cloned().collect();
+    for (slot, answer) in live.ask_many(Query::Applied, slots, AT_ONCE).await {
+        if let (Some(machine), Ok(text)) = (live.fleet.machines.get(&slot), answer) {
+            record_machine(&live.fleet, machine, Applied::parse(&text), state);
         }
     }
 }

@@ -1,9 +1,7 @@
 //! Which APIs that clients still ask for an upgrade takes away, as far as API servers and audit logs tell.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::apply::{addresses, fleet_of};
 use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Api, Deprecated, Query};
@@ -72,13 +70,12 @@ pub(super) fn stop(gone: &[ApiUse], to: KubernetesVersion) -> Option<Diagnostic>
 
 /// Asks every API server, since each one counts for itself.
 pub(super) async fn asked(observer: &Observer<'_>, state: &State, seen: &Seen) -> ApiUses {
-    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(state, &seen.instances)));
-    let planes = live_planes(&fleet, &seen.instances);
-    let each = planes.iter().map(|slot| async { (slot.clone(), observer.ask(Query::Deprecated, slot, &fleet).await) });
+    let live = observer.reach(state, &seen.instances);
+    let planes = live_planes(&live.fleet, &seen.instances);
     let (now, mut all) = (super::observer::now(observer.env), ApiUses::default());
     let mut uses = BTreeMap::<Api, ApiUse>::new();
-    for (slot, said) in futures::future::join_all(each).await {
-        let told = match said.and_then(|text| Deprecated::parse(&text)) {
+    for (slot, said) in planes.iter().cloned().zip(live.ask_all(Query::Deprecated, &planes).await) {
+        let told = match said.map_err(|error| error.cause).and_then(|text| Deprecated::parse(&text)) {
             Ok(told) => told,
             Err(why) => {
                 all.unread.insert(slot, why);

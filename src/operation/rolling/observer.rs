@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
-use crate::bootstrap::Nodes;
+use crate::bootstrap::{Connection, Nodes};
 use crate::cloud::Cloud;
 use crate::cluster::{InstanceGroup, KubernetesVersion, Role};
 use crate::desired::ResourceId;
@@ -90,6 +90,14 @@ pub(super) struct Observer<'a> {
 }
 
 impl Observer<'_> {
+    /// The recorded machines, at the addresses that these instances have now.
+    pub fn reach(&self, state: &State, instances: &[Instance]) -> Connection {
+        Connection {
+            nodes: Arc::clone(&self.nodes),
+            fleet: Arc::new(fleet_of(state, &self.inputs, &addresses(state, instances))),
+        }
+    }
+
     pub async fn look(&self, rollout: &Rollout, state: &State, memory: &mut Memory) -> Result<Seen, OperationError> {
         let zone = state.resources.get(&ResourceId::Records).map(|record| record.id.clone());
         let records = async {
@@ -99,9 +107,8 @@ impl Observer<'_> {
             }
         };
         let (instances, records) = futures::try_join!(account::machines(self.cloud.as_ref(), state), records)?;
-        let fleet = Arc::new(fleet_of(state, &self.inputs, &addresses(state, &instances)));
-        let planes = live_planes(&fleet, &instances);
-        let (answering, silent) = self.apis(&state.cluster, &planes, &fleet).await?;
+        let live = self.reach(state, &instances);
+        let (answering, silent) = self.apis(&state.cluster, &live_planes(&live.fleet, &instances), &live).await?;
         let now = now(self.env);
         // A drain names the PodDisruptionBudget that refuses it. Only one that keeps a drain from beginning is asked for again.
         let stale = memory.asked.is_none_or(|asked| now >= asked + BUDGETS);
@@ -113,9 +120,9 @@ impl Observer<'_> {
         let ask_cluster = async {
             for slot in &answering {
                 let (seen, members, kept) = futures::join!(
-                    self.ask(Query::Nodes, slot, &fleet),
-                    async { if control { Some(self.ask(Query::Etcd, slot, &fleet).await) } else { None } },
-                    async { if budgets { Some(self.ask(Query::Budgets, slot, &fleet).await) } else { None } },
+                    live.query(Query::Nodes, slot),
+                    async { if control { Some(live.query(Query::Etcd, slot).await) } else { None } },
+                    async { if budgets { Some(live.query(Query::Budgets, slot).await) } else { None } },
                 );
                 nodes = seen.and_then(|json| inspect::nodes(&json)).ok();
                 etcd = members.and_then(Result::ok).map(|text| Etcd::parse(&text)).filter(|etcd| etcd.members.is_some());
@@ -127,15 +134,11 @@ impl Observer<'_> {
                 }
             }
         };
-        let ((), versions) = futures::join!(ask_cluster, self.ask_versions(rollout, state, &answering, &fleet));
-        for slot in &fleet.etcd_machines {
+        let ((), versions) = futures::join!(ask_cluster, self.ask_versions(rollout, state, &answering, &live));
+        for slot in &live.fleet.etcd_machines {
             if etcd.is_none() {
-                etcd = self
-                    .ask(Query::Etcd, slot, &fleet)
-                    .await
-                    .ok()
-                    .map(|text| Etcd::parse(&text))
-                    .filter(|etcd| etcd.members.is_some());
+                etcd =
+                    live.query(Query::Etcd, slot).await.ok().map(|text| Etcd::parse(&text)).filter(|etcd| etcd.members.is_some());
             }
         }
         if etcd.iter().flat_map(|etcd| etcd.members.iter().flatten()).any(inspect::Member::is_only_full) {
@@ -144,7 +147,7 @@ impl Observer<'_> {
         if etcd.is_some() {
             memory.members_listed = Some(now);
         }
-        let cannot_forward = self.check_forwarding(rollout, &answering, &fleet, memory).await;
+        let cannot_forward = self.check_forwarding(rollout, &answering, &live, memory).await;
         Ok(Seen { instances, records, nodes, silent, etcd, kept: memory.kept.clone(), versions, cannot_forward })
     }
 
@@ -153,14 +156,14 @@ impl Observer<'_> {
         rollout: &Rollout,
         state: &State,
         answering: &[String],
-        fleet: &Arc<Fleet>,
+        live: &Connection,
     ) -> BTreeMap<String, KubernetesVersion> {
         if rollout.to.is_none() {
             return BTreeMap::new();
         }
         let applied = state.applied_model.as_ref().unwrap_or(&state.model).kubernetes;
-        let asked = answering.iter().chain(&fleet.etcd_machines).map(|slot| async move {
-            let json = self.ask(Query::Version, slot, fleet).await.ok()?;
+        let asked = answering.iter().chain(&live.fleet.etcd_machines).map(|slot| async move {
+            let json = live.query(Query::Version, slot).await.ok()?;
             Some((slot.clone(), inspect::served_version(&json, applied)?))
         });
         futures::future::join_all(asked).await.into_iter().flatten().collect()
@@ -171,14 +174,14 @@ impl Observer<'_> {
         &self,
         rollout: &Rollout,
         answering: &[String],
-        fleet: &Arc<Fleet>,
+        live: &Connection,
         memory: &mut Memory,
     ) -> BTreeSet<String> {
         if rollout.to.is_none() || answering.len() < 2 || !rollout.cluster.forwards_clients() {
             return BTreeSet::new();
         }
         let unproven = answering.iter().filter(|slot| !memory.can_forward.contains(*slot));
-        let asked = unproven.map(|slot| async move { (slot.clone(), self.ask(Query::Forwarding, slot, fleet).await) });
+        let asked = unproven.map(|slot| async move { (slot.clone(), live.query(Query::Forwarding, slot).await) });
         let mut failed = BTreeSet::new();
         for (slot, answer) in futures::future::join_all(asked).await {
             match answer {
@@ -189,19 +192,14 @@ impl Observer<'_> {
         failed
     }
 
-    pub(super) async fn ask(&self, query: Query, slot: &str, fleet: &Arc<Fleet>) -> Result<String, String> {
-        self.nodes.ask(query, slot, Arc::clone(fleet)).await.map_err(|error| error.cause)
-    }
-
     /// Control planes whose own API server is ready, and why others are not.
     async fn apis(
         &self,
         cluster: &str,
         planes: &[String],
-        fleet: &Arc<Fleet>,
+        live: &Connection,
     ) -> Result<(Vec<String>, BTreeMap<String, String>), OperationError> {
-        let asked = planes.iter().map(|slot| self.nodes.ask(Query::Readyz, slot, Arc::clone(fleet)));
-        let answers = futures::future::join_all(asked).await;
+        let answers = live.ask_all(Query::Readyz, planes).await;
         refuse_blind(cluster, &answers)?;
         let (mut answering, mut silent) = (vec![], BTreeMap::new());
         for (slot, said) in planes.iter().zip(answers) {

@@ -7,7 +7,7 @@ use futures::StreamExt as _;
 
 use super::observer::{Observer, is_selected, now};
 use super::{End, Rollout, fetch, run, steps};
-use crate::apply::{Event, Failed, Outcome, World, addresses, fleet_of};
+use crate::apply::{Event, Failed, Outcome, World};
 use crate::cluster::Role;
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
@@ -40,13 +40,13 @@ impl Rollout {
         }
         (self.behind, self.bastions) = Default::default();
         self.deadline = self.request.window.map(|window| now(observer.env).saturating_add(window.as_secs()));
-        let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(state, &self.observed.instances)));
+        let live = observer.reach(state, &self.observed.instances);
+        let fleet = &live.fleet;
         let selected = fleet.machines.values().filter_map(|machine| Some((machine.slot.clone(), fleet.group_of(machine)?)));
         let selected = selected.filter(|(_, group)| is_selected(self, group) && !self.request.abort);
-        let ask = async |slot: String| (observer.nodes.ask(Query::Patches, &slot, Arc::clone(&fleet)).await, slot);
-        let questions = Vec::from_iter(selected.map(|(slot, _)| ask(slot)));
+        let slots = selected.map(|(slot, _)| slot).collect();
         let (mut survey, mut unknown) = (PatchSurvey::default(), vec![]);
-        for (answer, slot) in futures::stream::iter(questions).buffered(AT_ONCE).collect::<Vec<_>>().await {
+        for (slot, answer) in live.ask_many(Query::Patches, slots, AT_ONCE).await {
             let Some(node) = state.nodes.get(&slot) else { continue };
             let (reasons, why_unknown) = match answer.map(|text| Patches::parse(&text)) {
                 Ok(patches) => (patches.list_reasons(), patches.unread),

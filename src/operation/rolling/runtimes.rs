@@ -1,12 +1,10 @@
 //! Whether the container runtimes of a cluster suit the kubelets of an upgrade.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use futures::StreamExt;
 
 use super::observer::{Observer, Seen};
-use crate::apply::{addresses, fleet_of};
 use crate::cluster::policy::containerd_of;
 use crate::cluster::{InstanceGroup, KubernetesVersion, Role, Runtime, UpgradeBy, policy};
 use crate::diagnostic::Diagnostic;
@@ -77,11 +75,12 @@ pub(super) async fn ask_runtimes(
         let is_old = group.image_alias().and_then(containerd_of).is_some_and(|(major, ..)| major < 2);
         if is_old { &mut support.lacking } else { &mut support.unknown }.insert(group.name.clone());
     }
-    let fleet = Arc::new(fleet_of(state, &observer.inputs, &addresses(state, &seen.instances)));
+    let live = observer.reach(state, &seen.instances);
+    let fleet = &live.fleet;
     let staying = fleet.machines.iter().filter_map(|(slot, machine)| {
         Some((slot, fleet.group_of(machine).filter(is_packaged).filter(|group| !is_replaced(group))?))
     });
-    let asked = staying.map(async |(slot, group)| (group, observer.ask(Query::RuntimeConfig, slot, &fleet).await));
+    let asked = staying.map(async |(slot, group)| (group, live.ask(Query::RuntimeConfig, slot).await));
     let answers: Vec<_> = futures::stream::iter(Vec::from_iter(asked)).buffered(AT_ONCE).collect().await;
     for (group, answer) in answers {
         match answer.unwrap_or_default() {

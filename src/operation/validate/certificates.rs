@@ -1,16 +1,14 @@
 //! When the certificates of control planes end, and which ones nobody renews.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::bootstrap::Nodes;
+use crate::bootstrap::Connection;
 use crate::clock::Clock;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Query, certificates};
-use crate::recipe::Fleet;
 use crate::suggestion::Suggest;
 
 use super::Examination;
@@ -28,11 +26,11 @@ pub struct CertificateEnd {
 }
 
 /// The first certificate to end on each control plane that tells it, the earliest first. The error says why none does.
-pub async fn ends(nodes: &dyn Nodes, fleet: &Arc<Fleet>, clock: &dyn Clock) -> Result<Vec<CertificateEnd>, String> {
-    let planes = [fleet.ready_control_planes.as_slice(), &fleet.etcd_machines].concat();
+pub async fn ends(live: &Connection, clock: &dyn Clock) -> Result<Vec<CertificateEnd>, String> {
+    let planes = [live.fleet.ready_control_planes.as_slice(), &live.fleet.etcd_machines].concat();
     let each = planes.iter().map(|slot| async move {
         tokio::select! {
-            said = nodes.ask(Query::Look, slot, Arc::clone(fleet)) => said.map_err(|error| error.cause),
+            said = live.query(Query::Look, slot) => said,
             () = clock.wait(PATIENCE) => Err(format!("no answer within {} s", PATIENCE.as_secs())),
         }
     });
@@ -60,7 +58,7 @@ const LATE: i64 = 30 * 86_400;
 impl Examination<'_> {
     /// Nobody renews a CA. One that expires within half a year is a warning, and within a month a problem.
     pub(super) fn cas(&self, problems: &mut Vec<Diagnostic>, warnings: &mut Vec<String>) {
-        let (pki, now) = (&self.fleet.pki, self.env.clock.now());
+        let (pki, now) = (&self.live.fleet.pki, self.env.clock.now());
         let rotate = Suggest::RotateCa.of(&self.state.cluster).to_string();
         let ends = pki.signers.cas().into_iter().filter_map(|(name, cert, _)| Some((crate::pki::expiry(cert).ok()?, name)));
         for (until, name) in ends {

@@ -14,7 +14,7 @@ impl Examination<'_> {
     /// `network_fails`: pods or kubelets are not reached, which a firewall would explain.
     pub(super) async fn hosts(&self, validation: &mut Validation, network_fails: bool) {
         let slots = self.state.hosts.keys().filter(|slot| self.state.nodes.get(*slot).is_some_and(|node| node.phase.serves()));
-        let asked = slots.map(async |slot| Some((slot, HostFacts::parse(&self.ask(Query::Host, slot).await.ok()?, 0.0))));
+        let asked = slots.map(async |slot| Some((slot, HostFacts::parse(&self.live.query(Query::Host, slot).await.ok()?, 0.0))));
         let answers: Vec<_> = futures::stream::iter(Vec::from_iter(asked)).buffered(AT_ONCE).collect().await;
         for (slot, facts) in answers.into_iter().flatten() {
             let runtime =

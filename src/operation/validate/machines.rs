@@ -85,11 +85,11 @@ impl Examination<'_> {
             _ => return cause("its instance is gone".into(), update.filter(|_| !row.role.serves_api())),
         }
         // The host keys of a machine that nobody has spoken to would be waited for.
-        let known = self.fleet.machines.get(&row.slot).is_some_and(|machine| !machine.host_keys.is_empty());
+        let known = self.live.fleet.machines.get(&row.slot).is_some_and(|machine| !machine.host_keys.is_empty());
         if !known && row.slot != row.instance {
             return cause("it has not been prepared".into(), update);
         }
-        let text = match self.ask(Query::Look, &row.slot).await {
+        let text = match self.live.query(Query::Look, &row.slot).await {
             Ok(text) => text,
             Err(error) => return cause(format!("{UNREACHABLE}: {error}"), Some(self.way_in(row).await)),
         };
@@ -114,7 +114,7 @@ impl Examination<'_> {
     }
 
     pub(super) fn runs(&self, slot: &str) -> bool {
-        let instance = self.fleet.machines.get(slot).map(|machine| &machine.instance);
+        let instance = self.live.fleet.machines.get(slot).map(|machine| &machine.instance);
         self.observed.instances.iter().any(|one| Some(&one.id) == instance && one.runs())
     }
 
@@ -137,9 +137,9 @@ impl Examination<'_> {
 
     /// The whole result where every control-plane node runs and none lets the operator in.
     pub(super) async fn unknown(&self, unasked: &BTreeMap<String, String>) -> Option<Validation> {
-        let (planes, model) = (&self.fleet.ready_control_planes, &self.state.model);
+        let (planes, model) = (&self.live.fleet.ready_control_planes, &self.state.model);
         for slot in planes {
-            let instance = &self.fleet.machines.get(slot)?.instance;
+            let instance = &self.live.fleet.machines.get(slot)?.instance;
             if !unasked.contains_key(slot) || !self.runs(slot) || self.fails_status_check(instance).await == Fact::Known(true) {
                 return None;
             }
@@ -148,11 +148,11 @@ impl Examination<'_> {
         let next = match model.platform {
             Platform::Hosts => format!(
                 "check that it is on and reachable from here:  {} true",
-                self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
+                self.live.nodes.way_to(&self.live.fleet, self.live.fleet.machines.get(slot)?)
             ),
             Platform::Ec2(_) if model.ssh.proxy_command.is_some() => format!(
                 "check that ssh.proxy_command works from here:  {} true",
-                self.nodes.way_to(&self.fleet, self.fleet.machines.get(slot)?)
+                self.live.nodes.way_to(&self.live.fleet, self.live.fleet.machines.get(slot)?)
             ),
             Platform::Ec2(_) => {
                 let access: Vec<String> = model.ssh.access.iter().map(ToString::to_string).collect();
@@ -177,7 +177,7 @@ impl Examination<'_> {
 
     /// Given that no API server is ready: whether EC2 calls each control-plane node dead that could not be asked.
     pub(super) async fn is_api_down(&self, unasked: &BTreeMap<String, String>) -> bool {
-        for machine in unasked.keys().filter(|slot| self.runs(slot)).filter_map(|slot| self.fleet.machines.get(slot)) {
+        for machine in unasked.keys().filter(|slot| self.runs(slot)).filter_map(|slot| self.live.fleet.machines.get(slot)) {
             if self.fails_status_check(&machine.instance).await != Fact::Known(true) {
                 return false;
             }

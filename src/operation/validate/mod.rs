@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use tokio::sync::OnceCell;
 
-use crate::apply::{NodeInputs, addresses, fleet_of, with_scaled};
-use crate::bootstrap::Nodes;
+use crate::apply::{NodeInputs, with_scaled};
+use crate::bootstrap::Connection;
 use crate::cloud::{Cloud, Scope};
 use crate::cluster::{Cni, Role};
 use crate::desired::machines::node_name;
@@ -31,7 +31,6 @@ use crate::observe::account::observe;
 use crate::observe::unreachable::refuse_blind;
 use crate::observed::InstanceState;
 use crate::observed::{Instance, Observed};
-use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::remedy::Fact;
 use crate::run::keys::require_pki;
@@ -129,15 +128,14 @@ pub async fn validate(
 ) -> Result<Validation, OperationError> {
     let exposed = state::check(env, &env.name(name).await?).await?;
     // No wait closes a bucket.
-    let deadline = wait.filter(|_| exposed.is_none()).map(|wait| env.clock.now() + wait);
+    let poll = env.clock.poll(if exposed.is_none() { wait.unwrap_or_default() } else { Duration::ZERO });
     loop {
         let mut validation = look(env, name, network).await?;
         validation.problems.splice(0..0, exposed.clone());
         looked(&validation);
-        if validation.is_valid() || deadline.is_none_or(|deadline| env.clock.now() >= deadline) {
+        if validation.is_valid() || !poll.await_next_look(BETWEEN_LOOKS).await {
             return Ok(validation);
         }
-        env.clock.wait(BETWEEN_LOOKS).await;
     }
 }
 
@@ -159,17 +157,15 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
         // In the middle of an upgrade one is drained and serves.
         in_place: true,
     };
-    let mut fleet = fleet_of(&state, &inputs, &addresses(&state, &observed.instances));
-    with_scaled(&mut fleet, &scaled);
+    let mut live = env.reach(Arc::clone(&cloud), &state, &inputs, &observed.instances);
+    with_scaled(Arc::make_mut(&mut live.fleet), &scaled);
     observed.instances.extend(scaled);
-    let fleet = Arc::new(fleet);
-    let nodes = env.nodes(Arc::clone(&cloud));
-    let site = Examination { env, state: &state, observed: &observed, nodes, fleet, cloud, impaired: OnceCell::new() };
+    let site = Examination { env, state: &state, observed: &observed, live, cloud, impaired: OnceCell::new() };
     let mut validation = site.validation().await?;
     if validation.is_unknown {
         return Ok(validation);
     }
-    super::events_etcd::validate(&mut validation, &state, site.nodes.as_ref(), &site.fleet).await;
+    super::events_etcd::validate(&mut validation, &state, &site.live).await;
     site.scaling(&mut validation).await?;
     validation.problems.extend(Box::pin(crate::run::control_plane::compare_keys(env, &state)).await);
     let before = validation.problems.len();
@@ -187,8 +183,7 @@ struct Examination<'a> {
     env: &'a Env,
     state: &'a State,
     observed: &'a Observed,
-    nodes: Arc<dyn Nodes>,
-    fleet: Arc<Fleet>,
+    live: Connection,
     cloud: Arc<dyn Cloud>,
     /// Instances that fail AWS's status check; asked for once, and only if a machine does not answer.
     impaired: OnceCell<Fact<BTreeMap<String, String>>>,
@@ -196,7 +191,7 @@ struct Examination<'a> {
 
 impl Examination<'_> {
     async fn validation(&self) -> Result<Validation, OperationError> {
-        let ends = ends(self.nodes.as_ref(), &self.fleet, self.env.clock.as_ref());
+        let ends = ends(&self.live, self.env.clock.as_ref());
         let (apis, certificates) = futures::join!(self.apis(), ends);
         let (answering, silent, unasked) = apis?;
         let certificates = certificates.unwrap_or_default();
@@ -216,8 +211,11 @@ impl Examination<'_> {
         let (mut pods, mut vitals) = (vec![], Vitals::default());
         if let Some(slot) = answering.first() {
             // They share one connection.
-            let (nodes, all_pods, rest) =
-                futures::join!(self.ask(Query::Nodes, slot), self.ask(Query::Pods, slot), self.ask(Query::Vitals, slot));
+            let (nodes, all_pods, rest) = futures::join!(
+                self.live.query(Query::Nodes, slot),
+                self.live.query(Query::Pods, slot),
+                self.live.query(Query::Vitals, slot)
+            );
             match nodes.and_then(|json| inspect::nodes(&json)) {
                 Ok(seen) => {
                     rows = self.rows(Some(&seen));
@@ -287,15 +285,10 @@ impl Examination<'_> {
         Ok(validation)
     }
 
-    async fn ask(&self, query: Query, slot: &str) -> Result<String, String> {
-        self.nodes.ask(query, slot, Arc::clone(&self.fleet)).await.map_err(|error| error.cause)
-    }
-
     /// Control planes whose own API server is ready, what the others say, and why some of those could not be asked.
     async fn apis(&self) -> Result<(Vec<String>, Vec<(String, String)>, BTreeMap<String, String>), OperationError> {
-        let planes = &self.fleet.ready_control_planes;
-        let asked = planes.iter().map(|slot| self.nodes.ask(Query::Readyz, slot, Arc::clone(&self.fleet)));
-        let answers = futures::future::join_all(asked).await;
+        let planes = &self.live.fleet.ready_control_planes;
+        let answers = self.live.ask_all(Query::Readyz, planes).await;
         refuse_blind(&self.state.cluster, &answers)?;
         let (mut answering, mut silent, mut unasked) = (vec![], vec![], BTreeMap::new());
         for (slot, said) in planes.iter().zip(answers) {
@@ -343,8 +336,8 @@ impl Examination<'_> {
     /// `None`: no API server has listed the Nodes.
     fn rows(&self, seen: Option<&[SeenNode]>) -> Vec<NodeRow> {
         let mut rows = vec![];
-        for (slot, machine) in &self.fleet.machines {
-            let Some(group) = self.fleet.group_of(machine).filter(|group| group.role.joins()) else { continue };
+        for (slot, machine) in &self.live.fleet.machines {
+            let Some(group) = self.live.fleet.group_of(machine).filter(|group| group.role.joins()) else { continue };
             let node = seen.into_iter().flatten().find(|node| node.name == machine.node);
             let message = |node: &SeenNode| match node.pressure.as_slice() {
                 [] => node.message.clone(),
@@ -362,7 +355,7 @@ impl Examination<'_> {
                 pressure: node.map(|node| node.pressure.clone()).unwrap_or_default(),
                 cause: None,
                 look: None,
-                ssh: self.nodes.way_to(&self.fleet, machine),
+                ssh: self.live.nodes.way_to(&self.live.fleet, machine),
             });
         }
         rows

@@ -17,13 +17,13 @@ const NEIGHBOURS: usize = 100;
 impl Examination<'_> {
     pub(super) async fn network(&self, validation: &mut Validation) {
         let rows: Vec<&NodeRow> = validation.nodes.iter().filter(|row| row.ready && row.cause.is_none()).collect();
-        let Some(plane) = rows.iter().find(|row| self.fleet.ready_control_planes.contains(&row.slot)) else {
+        let Some(plane) = rows.iter().find(|row| self.live.fleet.ready_control_planes.contains(&row.slot)) else {
             return validation.problems.push(Diagnostic::new("the network was not tested: no control-plane node is Ready"));
         };
         let names: Vec<String> = (1..=rows.len()).map(|n| format!("probe-{n}")).collect();
         let probes = names.iter().cloned().zip(rows.iter().map(|row| row.node().to_owned())).collect();
         let mut problems = vec![];
-        match self.ask(Query::Probes(probes), &plane.slot).await {
+        match self.live.query(Query::Probes(probes), &plane.slot).await {
             Err(why) => problems.push(format!("the network test pods cannot be created: {why}")),
             Ok(listed) => {
                 let mut started = vec![];
@@ -33,7 +33,7 @@ impl Examination<'_> {
                         problems.push(format!("a pod on {} does not start: {why}", row.slot));
                         continue;
                     }
-                    match list_targets(&listed, name, self.fleet.cluster.network.is_dual_stack()) {
+                    match list_targets(&listed, name, self.live.fleet.cluster.network.is_dual_stack()) {
                         Ok(targets) => started.push((row.slot.as_str(), targets)),
                         Err(family) => problems.push(format!("a pod on {} gets no {family} address", row.slot)),
                     }
@@ -45,7 +45,7 @@ impl Examination<'_> {
             }
         }
         validation.problems.extend(problems.into_iter().map(Diagnostic::new));
-        if let Err(why) = self.ask(Query::Probes(vec![]), &plane.slot).await {
+        if let Err(why) = self.live.query(Query::Probes(vec![]), &plane.slot).await {
             let what = format!("the network test pods could not be deleted: {why}");
             validation.problems.push(Diagnostic::new(what).next("kubectl delete namespace kubewright-network"));
         }
@@ -55,7 +55,7 @@ impl Examination<'_> {
     async fn reach(&self, probes: &[(&str, Vec<String>)], from: usize) -> Vec<String> {
         let others = || probes.iter().cycle().skip(from).take(probes.len().min(NEIGHBOURS));
         let Some((slot, _)) = probes.get(from) else { return vec![] };
-        let said = match self.ask(Query::Reach(others().flat_map(|(_, targets)| targets.clone()).collect()), slot).await {
+        let said = match self.live.query(Query::Reach(others().flat_map(|(_, targets)| targets.clone()).collect()), slot).await {
             Ok(said) => said,
             Err(why) => return vec![format!("the network cannot be tested from {slot}: {why}")],
         };

@@ -21,7 +21,7 @@ impl Examination<'_> {
                 self.zone().into_iter().chain(records).chain(self.balancer(answering)).collect()
             }
         };
-        for machine in self.fleet.machines.values() {
+        for machine in self.live.fleet.machines.values() {
             // A recovered state does not know the peers of a machine that did not answer.
             let known = self.state.nodes.get(&machine.slot).filter(|node| !node.adopted || node.peers != Default::default());
             if known.is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
@@ -37,7 +37,7 @@ impl Examination<'_> {
         let endpoint = self.state.model.api.endpoint.as_ref()?;
         let url = format!("https://{}:{}", endpoint.address, endpoint.port);
         for slot in self.state.served(&self.state.model, Role::Node).map(|(slot, ..)| slot).take(3).chain(answering) {
-            let error = self.nodes.ask(Query::Endpoint(url.clone()), slot, self.fleet.clone()).await.err()?;
+            let error = self.live.ask(Query::Endpoint(url.clone()), slot).await.err()?;
             if error.exit.is_some() {
                 let what = format!("api.endpoint {url} does not reach the API from {slot}: {}", error.cause);
                 let next = if ["resolve host", "no such host", "lookup "].iter().any(|sign| error.cause.contains(sign)) {
@@ -54,16 +54,17 @@ impl Examination<'_> {
     /// etcd's own machines, as the first that answers sees them.
     pub(super) async fn members(&self) -> Vec<Diagnostic> {
         let mut members = None;
-        for slot in &self.fleet.etcd_machines {
+        for slot in &self.live.fleet.etcd_machines {
             if members.is_none() {
-                members = self.ask(Query::Etcd, slot).await.ok().and_then(|text| Etcd::parse(&text).members);
+                members = self.live.query(Query::Etcd, slot).await.ok().and_then(|text| Etcd::parse(&text).members);
             }
         }
         let machines: Vec<_> = self
+            .live
             .fleet
             .machines
             .values()
-            .filter(|one| self.fleet.group_of(one).is_some_and(|group| group.role == Role::Etcd))
+            .filter(|one| self.live.fleet.group_of(one).is_some_and(|group| group.role == Role::Etcd))
             .collect();
         let ill = machines.iter().filter_map(|machine| {
             let is = match members.as_ref().map(|members| members.iter().find(|member| member.name == machine.node)) {
@@ -127,7 +128,7 @@ impl Examination<'_> {
         let records = self.observed.records.iter().filter(|record| record.name == name && record.kind == "A");
         let mut published: Vec<String> = records.flat_map(|record| record.values.clone()).collect();
         published.sort();
-        let machines = answering.iter().filter_map(|slot| self.fleet.machines.get(slot));
+        let machines = answering.iter().filter_map(|slot| self.live.fleet.machines.get(slot));
         let mut serving: Vec<String> = machines
             .filter_map(|one| if is_public { one.public_address.clone() } else { Some(one.private_address.clone()) })
             .collect();
@@ -135,7 +136,7 @@ impl Examination<'_> {
         let words = |list: &[String]| if list.is_empty() { "nothing".to_owned() } else { list.join(", ") };
         let what = format!("{name} resolves to {}, the API answers at {}", words(&published), words(&serving));
         // An update publishes those that run, whether they answer or not.
-        let next = (answering.len() == self.fleet.ready_control_planes.len())
+        let next = (answering.len() == self.live.fleet.ready_control_planes.len())
             .then(|| Suggest::Update.of(&self.state.cluster).yes().to_string());
         (published != serving).then_some(Diagnostic::new(what).maybe_next(next))
     }

@@ -25,13 +25,13 @@ impl Examination<'_> {
     /// `answering` are the control-plane nodes whose API servers are ready. `first_node` is the index of the first problem of Nodes and pods.
     pub(super) async fn check_results(&self, validation: &mut Validation, answering: &[String], first_node: usize) {
         let Some(slot) = answering.first() else { return };
-        let with_pods: Vec<&String> = answering.iter().chain(&self.fleet.etcd_machines).collect();
+        let with_pods: Vec<&String> = answering.iter().chain(&self.live.fleet.etcd_machines).collect();
         let (stuck, refusals, labels, volumes, manifests) = futures::join!(
-            self.ask(Query::Stuck, slot),
-            self.ask(Query::Refusals, slot),
-            self.ask(Query::NodeLabels, slot),
-            self.ask(Query::Volumes, slot),
-            join_all(with_pods.iter().map(|slot| self.ask(Query::Manifests, slot))),
+            self.live.query(Query::Stuck, slot),
+            self.live.query(Query::Refusals, slot),
+            self.live.query(Query::NodeLabels, slot),
+            self.live.query(Query::Volumes, slot),
+            join_all(with_pods.iter().map(|slot| self.live.query(Query::Manifests, slot))),
         );
         let stuck = validation.read_answer(stuck, "APIServices and Terminating objects");
         let refusals = validation.read_answer(refusals, "the admission of pods");
@@ -65,7 +65,7 @@ impl Examination<'_> {
     /// A mirror pod turns Ready up to a minute after its process serves. So one that names no fault is asked itself.
     pub(super) async fn correct_mirror_pods(&self, pods: &mut [SeenPod], answering: &[String]) {
         for slot in answering {
-            let Some(node) = self.fleet.machines.get(slot).map(|machine| &machine.node) else { continue };
+            let Some(node) = self.live.fleet.machines.get(slot).map(|machine| &machine.node) else { continue };
             let is_late = |pod: &&mut SeenPod| {
                 let is_mirror = pod.namespace == "kube-system" && pod.name.ends_with(node.as_str());
                 is_mirror && ["Pending", "Running"].contains(&pod.reason.as_str())
@@ -74,7 +74,7 @@ impl Examination<'_> {
             if late.is_empty() {
                 continue;
             }
-            let healthy = Manifests::parse(&self.ask(Query::Manifests, slot).await.unwrap_or_default()).healthy;
+            let healthy = Manifests::parse(&self.live.query(Query::Manifests, slot).await.unwrap_or_default()).healthy;
             for pod in late {
                 pod.ready = healthy.iter().any(|component| pod.name == format!("{component}-{node}"));
             }
@@ -96,9 +96,9 @@ impl Examination<'_> {
     }
 
     fn find_lost_labels(&self, seen: &NodeLabels) -> Vec<Diagnostic> {
-        let joined = self.fleet.machines.values().filter(|machine| self.has_joined(&machine.slot));
+        let joined = self.live.fleet.machines.values().filter(|machine| self.has_joined(&machine.slot));
         let problems = joined.filter_map(|machine| {
-            let group = self.fleet.group_of(machine).filter(|group| group.scaling().is_none())?;
+            let group = self.live.fleet.group_of(machine).filter(|group| group.scaling().is_none())?;
             let lost = seen.lost_labels(&machine.node, group, &machine.marks.labels);
             let what = format!("the Node of {} has lost labels: {}", machine.slot, lost.join(", "));
             (!lost.is_empty()).then(|| Diagnostic::new(what).next(Suggest::Update.of(&self.state.cluster).yes()))
@@ -122,8 +122,8 @@ impl Examination<'_> {
     }
 
     fn check_manifests(&self, validation: &mut Validation, slot: &str, manifests: &Manifests) {
-        let Some(machine) = self.fleet.machines.get(slot) else { return };
-        let ssh = self.nodes.way_to(&self.fleet, machine);
+        let Some(machine) = self.live.fleet.machines.get(slot) else { return };
+        let ssh = self.live.nodes.way_to(&self.live.fleet, machine);
         for (component, flag) in &manifests.missing_flags {
             let what = format!("{component} of {slot} does not run with the {flag} of its manifest");
             validation.problems.push(match manifests.copies.iter().find(|(of, _)| of == component) {

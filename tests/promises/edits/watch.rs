@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use kubewright::bootstrap::{EtcdWork, Events, NodeError, Nodes};
+use kubewright::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes};
 use kubewright::change::{Change, Ref};
 use kubewright::cli::outside::Outside;
 use kubewright::clock::Clock;
@@ -218,6 +218,10 @@ fn failure(slot: &str, cause: &str) -> NodeError {
 
 #[async_trait]
 impl Nodes for Machines {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         let machine = fleet.machines.get(slot).ok_or_else(|| failure(slot, "there is no machine in this slot"))?;
         if task.is_on_machine() {
@@ -239,14 +243,17 @@ impl Nodes for Machines {
         Ok(())
     }
 
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.enter(slot, &fleet).await?;
-        self.inner.ask(query, slot, fleet).await
-    }
-
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.enter(slot, &fleet).await?;
         self.inner.etcd(work, slot, fleet, events).await
+    }
+}
+
+#[async_trait]
+impl NodeReader for Machines {
+    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.enter(slot, &fleet).await?;
+        self.inner.ask(query, slot, fleet).await
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use kubewright::bootstrap::console::Watch;
-use kubewright::bootstrap::{EtcdWork, Events, NodeError, Nodes};
+use kubewright::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes};
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
@@ -30,6 +30,10 @@ struct Machines {
 
 #[async_trait]
 impl Nodes for Machines {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self.fake.reader()
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         if let (NodeTask::Prepare, Some(machine)) = (task, fleet.machines.get(slot)) {
             let machine_type = &fleet.group_of(machine).unwrap().launch().unwrap().machine_type;
@@ -38,10 +42,6 @@ impl Nodes for Machines {
             assert!(!keys.is_empty());
         }
         self.fake.run(task, slot, fleet, events).await
-    }
-
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.fake.ask(query, slot, fleet).await
     }
 
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use kubewright::bootstrap::{Barred, EtcdWork, Events, NodeError, Nodes, SshNodes};
+use kubewright::bootstrap::{Barred, EtcdWork, Events, NodeError, NodeReader, Nodes, SshNodes};
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::{Clock, RandomIds};
@@ -32,20 +32,27 @@ struct Machines {
 
 #[async_trait]
 impl Nodes for Machines {
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.fake.run(task, slot, fleet, events).await
     }
 
+    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
+        self.fake.etcd(work, slot, fleet, events).await
+    }
+}
+
+#[async_trait]
+impl NodeReader for Machines {
     async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
         self.own.barred(ssh).await
     }
 
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         self.fake.ask(query, slot, fleet).await
-    }
-
-    async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
-        self.fake.etcd(work, slot, fleet, events).await
     }
 }
 

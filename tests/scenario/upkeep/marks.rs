@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use kubewright::bootstrap::{EtcdWork, Events, NodeError, Nodes};
+use kubewright::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes};
 use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
@@ -49,12 +49,12 @@ struct Labelling(Strict);
 
 #[async_trait]
 impl Nodes for Labelling {
-    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
-        self.0.run(task, slot, fleet, events).await
+    fn reader(&self) -> &(dyn NodeReader + 'static) {
+        self.0.reader()
     }
 
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        self.0.ask(query, slot, fleet).await
+    async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
+        self.0.run(task, slot, fleet, events).await
     }
 
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {

@@ -67,7 +67,7 @@ impl Restoring<'_> {
         if !self.site.fleet.cluster.network.is_dual_stack() {
             return Ok(());
         }
-        match self.site.nodes.ask(Query::Ipv6Address, slot, Arc::clone(&self.site.fleet)).await {
+        match self.site.ask(Query::Ipv6Address, slot).await {
             Ok(address) => drop(self.on(EtcdWork::LabelIpv6 { node: self.site.node(slot), address }, plane).await?),
             Err(error) => self.note(&format!("{slot} keeps the IPv6 label of the snapshot: {}", error.cause)),
         }
@@ -80,8 +80,7 @@ impl Restoring<'_> {
 
     /// Names of the Nodes, and whether they are Ready.
     pub(super) async fn seen(&self, plane: &str) -> Result<Vec<(String, bool)>, OperationError> {
-        let said = self.site.nodes.ask(Query::Nodes, plane, Arc::clone(&self.site.fleet)).await;
-        let said = said.map_err(|error| OperationError::Node(Box::new(error)))?;
+        let said = self.site.ask(Query::Nodes, plane).await.map_err(|error| OperationError::Node(Box::new(error)))?;
         let nodes = inspect::nodes(&said).map_err(OperationError::Failed)?;
         Ok(nodes.into_iter().map(|node| (node.name, node.ready)).collect())
     }
@@ -89,7 +88,7 @@ impl Restoring<'_> {
     /// Waits until the nodes are Ready; gives those that are not.
     pub(super) async fn settled(&self, scaled: &[String]) -> Vec<String> {
         let Some(plane) = self.site.planes().first() else { return vec![] };
-        let deadline = self.locked.env.clock.now() + READY;
+        let poll = self.locked.env.clock.poll(READY);
         let of = |slot: &&String| self.has_joined(slot) && self.site.role(slot).is_some_and(Role::joins);
         let joined: Vec<&String> = self.site.fleet.machines.keys().filter(of).chain(scaled).collect();
         loop {
@@ -98,14 +97,14 @@ impl Restoring<'_> {
             let ready = |slot: &&String| seen.contains(&(node(slot), true));
             let unready: Vec<String> = joined.iter().filter(|slot| !ready(slot)).map(|slot| (*slot).clone()).collect();
             let waits_for_nothing = self.site.state.model.network.cni == Cni::None || self.locked.stop.is_cancelled();
-            if unready.is_empty() || waits_for_nothing || self.locked.env.clock.now() >= deadline {
+            if unready.is_empty() || waits_for_nothing || poll.is_over() {
                 return unready;
             }
             (self.locked.events)(Event::Waiting {
                 action: "restore".into(),
                 what: format!("{} to be Ready", unready.join(", ")),
             });
-            self.locked.env.clock.wait(BETWEEN_LOOKS).await;
+            poll.await_next_look(BETWEEN_LOOKS).await;
         }
     }
 }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::evidence::{ClusterHealth, Fault, MachineHealth};
-use crate::apply::{NodeInputs, addresses, fleet_of, with_scaled};
+use crate::apply::{NodeInputs, with_scaled};
+use crate::bootstrap::Connection;
 use crate::cloud::optional::or_poorer;
 use crate::cluster::{Platform, Quorum, Role};
 use crate::desired::Slot;
@@ -17,7 +18,6 @@ use crate::observed::{Instance, Observed};
 use crate::operation::rolling::upgrade::look_around;
 use crate::plan::etcd_recovery::list_stranded;
 use crate::plan::etcd_volumes::list_surviving;
-use crate::recipe::Fleet;
 use crate::recorded::{NodePhase, State};
 use crate::remedy::Fact;
 use crate::run::keys::require_pki;
@@ -48,12 +48,12 @@ pub(super) async fn read_health(
     }
     let pki = require_pki(&opened.store, state).await?;
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: true };
-    let fleet = Arc::new(fleet_of(state, &inputs, &addresses(state, &observed.instances)));
-    let has_quorum = ask_cluster(env, opened, &fleet, &mut machines).await?;
+    let live = env.reach(Arc::clone(&opened.cloud), state, &inputs, &observed.instances);
+    let has_quorum = ask_cluster(&live, &mut machines).await?;
     for machine in machines.iter_mut().filter(|machine| state.nodes.get(&machine.slot).is_some_and(|node| node.is_taken_out())) {
         machine.mark.take_if(|mark| *mark == Mark::Cordon);
     }
-    find_cut_off(env, opened, state, &fleet, &mut machines).await?;
+    find_cut_off(opened, state, live, &mut machines).await?;
     for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
         machine.fault = events.get(&machine.instance).map(|event| (Fault::Retiring, format!("has the scheduled event {event}")));
     }
@@ -79,23 +79,21 @@ fn has_one_member_with_volume(state: &State, observed: &Observed) -> bool {
 
 /// A Node is not Ready both if its kubelet is dead and if it cannot reach the API. That matters only if no worker is Ready.
 async fn find_cut_off(
-    env: &Env,
     opened: &Opened,
     state: &State,
-    fleet: &Fleet,
+    mut live: Connection,
     machines: &mut [MachineHealth],
 ) -> Result<(), OperationError> {
     let is_silent = |machine: &MachineHealth| machine.role == Role::Node && machine.find_evidence() == Some(Evidence::Node);
     if !machines.iter().any(is_silent) || machines.iter().any(|machine| machine.role == Role::Node && machine.works()) {
         return Ok(());
     }
-    let mut fleet = fleet.clone();
-    with_scaled(&mut fleet, &scaling::instances(opened.cloud.as_ref(), state).await?);
-    let (ssh, fleet) = (env.nodes(Arc::clone(&opened.cloud)), Arc::new(fleet));
+    let scaled = scaling::instances(opened.cloud.as_ref(), state).await?;
+    with_scaled(Arc::make_mut(&mut live.fleet), &scaled);
     let url = format!("https://{}", crate::recipe::kubeadm::control_plane_endpoint(&state.model));
     // More of them count as a common cause anyway.
     for machine in machines.iter_mut().filter(|machine| is_silent(machine)).take(3) {
-        let answer = ssh.ask(Query::Endpoint(url.clone()), &machine.slot, Arc::clone(&fleet)).await;
+        let answer = live.ask(Query::Endpoint(url.clone()), &machine.slot).await;
         machine.is_cut_off = answer.is_err_and(|error| error.is_answer());
     }
     Ok(())
@@ -154,12 +152,8 @@ fn judge_instance(instance: Option<&Instance>) -> Faulty {
 }
 
 /// Adds the faults that the cluster sees, and returns whether etcd has its quorum.
-async fn ask_cluster(
-    env: &Env,
-    opened: &Opened,
-    fleet: &Arc<Fleet>,
-    machines: &mut [MachineHealth],
-) -> Result<Fact<bool>, OperationError> {
+async fn ask_cluster(live: &Connection, machines: &mut [MachineHealth]) -> Result<Fact<bool>, OperationError> {
+    let fleet = &live.fleet;
     let of_role = |role| machines.iter().filter(move |machine| machine.role == role);
     let running =
         |role| Vec::from_iter(of_role(role).filter(|machine| machine.fault.is_none()).map(|machine| machine.slot.clone()));
@@ -170,13 +164,8 @@ async fn ask_cluster(
     if of_role(Role::Bastion).next().is_some() && running(Role::Bastion).is_empty() {
         return Ok(Fact::Unknown("its bastion does not run".into()));
     }
-    let ssh = env.nodes(Arc::clone(&opened.cloud));
-    let ask = |query, slot: String| {
-        let (ssh, fleet) = (&ssh, Arc::clone(fleet));
-        async move { ssh.ask(query, &slot, fleet).await }
-    };
     // Each member is asked, because one that is cut off takes all others for unhealthy.
-    let answers = futures::future::join_all(members.into_iter().map(|slot| ask(Query::Etcd, slot))).await;
+    let answers = live.ask_all(Query::Etcd, &members).await;
     refuse_blind(&fleet.cluster.name, &answers)?;
     let views = answers.iter().flatten().map(|text| Etcd::parse(text)).filter(|etcd| etcd.health).filter_map(|etcd| etcd.members);
     let Some(members) = views.max_by_key(|members| count_votes(members).healthy) else {
@@ -186,7 +175,7 @@ async fn ask_cluster(
         return Ok(Fact::Known(false));
     }
     for slot in planes {
-        let Some(nodes) = ask(Query::Nodes, slot).await.ok().and_then(|json| inspect::nodes(&json).ok()) else { continue };
+        let Some(nodes) = live.ask(Query::Nodes, &slot).await.ok().and_then(|json| inspect::nodes(&json).ok()) else { continue };
         let nodes = BTreeMap::from_iter(nodes.iter().map(|node| (node.name.as_str(), node)));
         for machine in machines {
             let name = node_name(&machine.instance);
