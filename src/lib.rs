@@ -29,6 +29,7 @@
 )]
 #![cfg_attr(not(test), warn(clippy::too_many_lines))]
 
+pub mod address;
 pub mod apply;
 pub mod bootstrap;
 pub mod change;

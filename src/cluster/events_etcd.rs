@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::address::UrlParts;
 use crate::digest::sha256;
 
 pub const OVERRIDES_FLAG: &str = "etcd-servers-overrides";
@@ -26,7 +27,7 @@ impl EventsEtcd {
     }
 
     pub fn hosts(&self) -> impl Iterator<Item = &str> {
-        self.endpoints.iter().filter_map(|url| Some(url.strip_prefix("https://")?.rsplit_once(':')?.0))
+        self.endpoints.iter().filter_map(|url| Some(UrlParts::split_as("https", url)?.host))
     }
 
     /// This override comes before those of the spec, because the API server numbers their health checks.

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::address::UrlParts;
+
 /// The container runtime of an instance group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -77,8 +79,8 @@ impl Runtime {
 
     /// Why it cannot pull the images of this registry through this mirror.
     pub fn refuses_mirror(self, registry: &str, url: &str, has_password: bool) -> Option<&'static str> {
-        let path = url.split_once("://").and_then(|(_, rest)| rest.split_once('/')).map_or("", |(_, path)| path);
-        let path = path.trim_end_matches('/');
+        let url = UrlParts::split(url);
+        let path = if url.scheme.is_some() { url.path.trim_end_matches('/') } else { "" };
         match self {
             Self::Containerd | Self::UpstreamContainerd => None,
             Self::CriO => {

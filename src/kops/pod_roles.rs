@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::addons::take_enabled;
 use super::yaml::Node;
 use super::{Import, Kind, Note, Object};
+use crate::address::UrlParts;
 use crate::spec::Draft;
 
 const STORE: &str = "serviceAccountIssuerDiscovery.discoveryStore";
@@ -49,7 +50,7 @@ fn take_issuer(import: &mut Import, cluster: Object<'_>) {
     if of_kops.is_none() {
         return;
     }
-    let read_bucket = |field| Some(cluster.spec.get(field)?.text()?.strip_prefix("s3://")?.split('/').next()?.to_owned());
+    let read_bucket = |field| Some(UrlParts::split_as("s3", &cluster.spec.get(field)?.text()?)?.authority.to_owned());
     // The issuer's bucket is public, and these hold the keys of kops's CAs.
     let secret = ["configBase", "configStore", "keyStore", "secretStore"].map(read_bucket);
     let bucket = read_bucket(STORE).filter(|name| !name.contains('.') && !secret.iter().flatten().any(|other| other == name));

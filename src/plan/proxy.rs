@@ -1,5 +1,6 @@
 //! Requests that cannot take the spec's proxy. Its credentials belong neither in user data nor in a static pod.
 
+use crate::address::UrlParts;
 use crate::cluster::Proxy;
 use crate::plan::builder::Builder;
 
@@ -18,7 +19,7 @@ pub(super) fn warn_of_direct_requests(builder: &mut Builder<'_>) {
         };
         let of_account = builder.plan.federation.iter().map(|federation| federation.issuer.clone());
         let issuers = cluster.list_oidc_providers().into_iter().map(|provider| provider.issuer).chain(of_account);
-        let hosts = issuers.filter_map(|url| url.strip_prefix("https://")?.split(['/', ':']).next().map(str::to_owned)).collect();
+        let hosts = issuers.filter_map(|url| Some(UrlParts::split_as("https", &url)?.host.to_owned())).collect();
         builder.plan.warnings.extend(describe(proxy, what, hosts));
     }
 }

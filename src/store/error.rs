@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use super::envelope::Unreadable;
 use super::objects::ObjectError;
 use super::status::{Earlier, LockStatus};
+use crate::address::UrlParts;
 use crate::clean::marked;
 use crate::suggestion::Suggest;
 
@@ -258,7 +259,7 @@ pub(crate) fn describe_missing_bucket(bucket: &str) -> String {
 }
 
 fn bucket_of(location: &str) -> &str {
-    location.strip_prefix("s3://").and_then(|rest| rest.split('/').next()).unwrap_or_default()
+    UrlParts::split_as("s3", location).map_or("", |url| url.authority)
 }
 
 impl fmt::Display for StoreError {

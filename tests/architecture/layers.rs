@@ -7,12 +7,13 @@ use crate::none;
 
 /// Stages that only compute, and the modules that each may name besides `suggestion`.
 const PURE: &[(&str, &[&str])] = &[
+    ("address.rs", &[]),
     ("diagnostic.rs", &[]),
     ("suggestion.rs", &["shell"]),
-    ("cluster", &["diagnostic", "digest"]),
-    ("spec", &["cluster", "desired", "clean", "digest"]),
+    ("cluster", &["address", "diagnostic", "digest"]),
+    ("spec", &["address", "cluster", "desired", "clean", "digest"]),
     ("import.rs", &["spec"]),
-    ("kops", &["cluster", "spec", "import", "clean", "diagnostic", "shell"]),
+    ("kops", &["address", "cluster", "spec", "import", "clean", "diagnostic", "shell"]),
     ("kubeadm", &["cluster", "spec", "inspect", "import", "clean", "diagnostic"]),
     ("desired", &["cluster", "digest"]),
     ("cost.rs", &["cluster", "desired"]),
@@ -24,7 +25,10 @@ const PURE: &[(&str, &[&str])] = &[
     ("recorded", &["cluster", "desired", "change", "task"]),
     ("remedy.rs", &[]),
     ("ownership", &[]),
-    ("plan", &["health", "diagnostic", "remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"]),
+    (
+        "plan",
+        &["address", "health", "diagnostic", "remedy", "cluster", "desired", "observed", "recorded", "change", "task", "digest"],
+    ),
     ("rolling", &["diagnostic", "cluster", "desired"]),
 ];
 

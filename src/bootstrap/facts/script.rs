@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::address::UrlParts;
 use crate::cluster::{Cluster, InstanceGroup, Packages, Proxy};
 use crate::recipe::packages::repository;
 use crate::recipe::runtime::containerd::containerd_configs;
@@ -36,10 +37,9 @@ pub(super) fn way_out(cluster: &Cluster) -> Option<&Proxy> {
 
 /// Host and port of a URL, for the question whether it can be reached.
 fn source_of(url: &str) -> (String, String) {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("https", url));
-    let authority = rest.split('/').next().unwrap_or_default();
+    let UrlParts { scheme, authority, .. } = UrlParts::split(url);
     match authority.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit())) {
         Some((host, port)) => (host.into(), port.into()),
-        None => (authority.into(), if scheme == "http" { "80" } else { "443" }.into()),
+        None => (authority.into(), if scheme == Some("http") { "80" } else { "443" }.into()),
     }
 }

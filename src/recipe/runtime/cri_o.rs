@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{DROP_IN, Mirrored, OPEN_FILES, Setup, file};
+use crate::address::UrlParts;
 use crate::cluster::{Cluster, InstanceGroup, pins, policy};
 use crate::recipe::kubeadm::File;
 use crate::recipe::packages::NEWEST_MINOR;
@@ -46,8 +47,8 @@ fn values(cluster: &Cluster, _: &InstanceGroup) -> Result<Value, String> {
 
 /// A mirror as an image's name begins with it: `https://harbor.example.com/v2/hub` is `harbor.example.com/hub`.
 fn location(url: &str) -> String {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest).trim_end_matches('/');
-    rest.split_once('/').map_or_else(|| rest.to_owned(), |(host, path)| host.to_owned() + path.strip_prefix("v2").unwrap_or(path))
+    let UrlParts { authority, path, .. } = UrlParts::split(url);
+    authority.to_owned() + path.strip_prefix("v2").unwrap_or(path).trim_end_matches('/')
 }
 
 fn mirrors(registries: &[Mirrored<'_>]) -> Result<Vec<File>, String> {

@@ -2,6 +2,7 @@
 
 use super::names::is_label;
 use super::{is_of, not, texts};
+use crate::address::UrlParts;
 use crate::cluster::authentication::{IAM_PREFIX, RESERVED_PREFIXES};
 use crate::spec::problem::{Code, Fault};
 use crate::spec::read::Text;
@@ -30,11 +31,9 @@ fn is_prefix(text: &str) -> bool {
 }
 
 fn is_issuer(text: &str) -> bool {
-    let Some(rest) = text.strip_prefix("https://") else { return false };
-    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-    let (host, port) = authority.split_once(':').unwrap_or((authority, "443"));
+    let Some(UrlParts { host, port, path, .. }) = UrlParts::split_as("https", text) else { return false };
     let is_host = host.to_ascii_lowercase().split('.').all(is_label);
-    let is_port = is_of(port, "") && port.parse::<u16>().is_ok_and(|port| port > 0);
+    let is_port = port.is_none_or(|port| is_of(port, "") && port.parse::<u16>().is_ok_and(|port| port > 0));
     let is_path = path.is_empty() || is_of(path, "/._~:@+=-") && !path.contains(".well-known/");
     is_name(text) && is_host && is_port && is_path
 }

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::names::{User, is_dns_name};
 use super::{is_of, texts};
+use crate::address::UrlParts;
 use crate::cluster::ProxyCommand;
 use crate::spec::problem::{Code, Fault};
 use crate::spec::public_key::fields;
@@ -36,8 +37,8 @@ texts! {
 }
 
 fn is_etcd_url(text: &str) -> bool {
-    let Some((host, port)) = text.strip_prefix("https://").and_then(|rest| rest.split_once(':')) else { return false };
-    is_address(host) && host != "0.0.0.0" && !port.starts_with(['+', '0']) && port.parse::<u16>().is_ok()
+    let Some(UrlParts { host, port: Some(port), path: "", .. }) = UrlParts::split_as("https", text) else { return false };
+    !text.ends_with('/') && is_address(host) && host != "0.0.0.0" && !port.starts_with(['+', '0']) && port.parse::<u16>().is_ok()
 }
 
 pub(crate) fn is_address(text: &str) -> bool {
@@ -59,8 +60,8 @@ fn is_unit(text: &str) -> bool {
 }
 
 fn is_url(text: &str) -> bool {
-    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")).unwrap_or_default();
-    is_of(rest, "-_.:/") && Socket::parse(rest.split('/').next().unwrap_or_default()).is_ok()
+    let url = UrlParts::split(text);
+    matches!(url.scheme, Some("https" | "http")) && is_of(text, "-_.:/") && Socket::parse(url.authority).is_ok()
 }
 
 /// Where SSH reaches a host.

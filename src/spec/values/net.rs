@@ -3,6 +3,7 @@
 use ipnet::{Ipv4Net, Ipv6Net};
 
 use super::names::is_dns_name;
+use crate::address::UrlParts;
 use crate::cluster::Clients;
 use crate::spec::problem::{Code, Fault, quoted};
 use crate::spec::read::Text;
@@ -210,17 +211,14 @@ impl Text for MirrorUrl {
 
     fn parse(text: &str) -> Result<Self, Fault> {
         let fault = |reason: &str| Fault::new(Code::Packages, format!("{} {reason}", quoted(text)));
-        let Some(rest) = text.strip_prefix("https://") else {
+        let Some(UrlParts { authority, host, port, path, .. }) = UrlParts::split_as("https", text) else {
             return Err(fault("is not an https address").help("such as \"https://mirror.example.com/kubernetes\""));
         };
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         if authority.contains('@') {
             return Err(fault("holds a user or password; a spec holds no secrets"));
         }
-        let (host, port) = authority.split_once(':').map_or((authority, None), |(host, port)| (host, Some(port)));
         let port_fits = port.is_none_or(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
-        let path_fits =
-            path.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'/' | b'-' | b'.' | b'_' | b'~' | b'+' | b':'));
+        let path_fits = path.is_empty() || super::is_of(path, "/-._~+:");
         if !is_dns_name(host) || !port_fits || !path_fits {
             return Err(
                 fault("is not a plain https address").help("a host name, and a path of letters, digits and `/ - . _ ~ + :`")
