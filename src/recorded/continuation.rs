@@ -5,7 +5,7 @@ use crate::suggestion::{Suggest, Suggestion, is_pipe};
 
 /// The verb of a recorded command line.
 pub fn read_verb(command: &str) -> Option<Suggest> {
-    let words = Vec::from_iter(command.trim_start_matches("create by ").split(' '));
+    let words = Vec::from_iter(command.trim_start_matches(super::history::CREATION_PREFIX).split(' '));
     let before = [""].into_iter().chain(words.iter().copied());
     words.iter().zip(before).filter(|(_, before)| *before != "--name").find_map(|(word, _)| Suggest::read(word))
 }

@@ -17,6 +17,14 @@ pub struct Origin {
     pub command: String,
 }
 
+/// Marks the recorded command line of a run that creates its cluster. [`State::first_revision`] looks for the word `create`.
+pub(super) const CREATION_PREFIX: &str = "create by ";
+
+/// Returns the command line to record for an `apply` or a `reconcile` that creates its cluster.
+pub fn mark_as_creation(command: &str) -> String {
+    format!("{CREATION_PREFIX}{command}")
+}
+
 impl std::fmt::Display for Origin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "revision {} ({} at {}: {})", self.revision, self.by, self.at.strftime("%F %H:%M UTC"), self.command)

@@ -16,7 +16,7 @@ pub use adoption::{Handover, Migration};
 pub use continuation::read_verb;
 pub use etcd_recovery::{EtcdRecovery, EtcdSource, Restored, SurvivingVolume};
 pub use format::{BASE_FORMAT, NEWEST_FORMAT};
-pub use history::Origin;
+pub use history::{Origin, mark_as_creation};
 pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
 pub use repairs::{Repairs, Replacement};

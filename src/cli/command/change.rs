@@ -154,8 +154,7 @@ pub(super) async fn run_with_notice(
         session.ui.mean(|meant| meant.cluster = Some(spec.cluster.name.clone()));
     }
     if request.create && command.verb() == Suggest::Apply {
-        // The history tells a cluster's first revision by this word.
-        env.command = format!("create by {}", env.command);
+        env.command = crate::recorded::mark_as_creation(&env.command);
     }
     let done = if args.yes {
         apply(session, &env, &request, &args, notice).await

@@ -172,8 +172,7 @@ impl Stages<'_> {
         let request = self.request.build_update(self.env, Some(&self.now.update)).await?;
         let mut env = Env { kind: CommandKind::Update, ..self.env.clone() };
         if request.create {
-            // The history tells a cluster's first revision by this word.
-            env.command = format!("create by {}", env.command);
+            env.command = crate::recorded::mark_as_creation(&env.command);
         }
         let report = Box::pin(apply_update(&env, &request, self.events.clone(), self.stop.clone(), &|_| {})).await?;
         let end = match report.rolled {
