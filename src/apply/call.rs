@@ -1,4 +1,4 @@
-//! Makes one change and knows what each kind of failure allows.
+//! Makes one change in the account, and decides how to react to each error.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,130 +20,139 @@ use crate::plan::{Blocker, blockers};
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
-/// How long a passing failure is put up with.
+/// How long a transient error is retried.
 const PATIENCE: Duration = Duration::from_secs(5 * 60);
 
-/// Makes a change, again where the failure says that this is safe. `resumed`: the change may have been carried out by an
-/// earlier run.
-pub async fn make(world: &World, action: &str, change: &Change, resumed: bool) -> Result<Changed, Failure> {
-    let nature = nature(change);
+/// Whether a change may have reached AWS before. If so, "it exists" may be the result of that earlier call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sent {
+    Never,
+    Possibly,
+}
+
+/// The reaction to an error. A duration limits the retries, and counts from the first call.
+enum Reaction {
+    Fail,
+    /// The error shows that the account is as the change would leave it.
+    Succeed,
+    Retry(Duration),
+    /// Reads once whether the change is in effect, and retries if it is not.
+    ReadOnce(Duration),
+    /// Reads until the listings have settled, and retries if the change is still not in effect.
+    Search(Duration),
+}
+
+/// Makes a change, and retries it where the error shows that this is safe.
+pub async fn make(world: &World, action: &str, change: &Change, mut sent: Sent) -> Result<Changed, Failure> {
     let begun = world.clock.now();
     let mut pause = FIRST_PAUSE;
-    // Once an answer was lost, "it exists" or "it is gone" may be our own doing.
-    let mut maybe_done = resumed;
     loop {
         let error = match world.cloud.change(change).await {
             Ok(changed) => return Ok(changed),
             Err(error) => error,
         };
         let waited = elapsed(begun, world.clock.now());
-        let again = match (error.class, nature) {
-            _ if error.code == ISSUER_UNREACHABLE => waited < SETTLE,
-            // EC2 refuses to repeat these, and a volume is in use until its old instance has shut down.
-            (ErrorClass::InUse | ErrorClass::Retryable | ErrorClass::NotFound, _)
-                if matches!(change, Change::AttachVolume { .. } | Change::DetachVolume { .. }) =>
-            {
-                match find_once(world, change).await.map_err(Failure::Cloud)? {
-                    Some(changed) => return Ok(changed),
-                    None => waited < PATIENCE,
-                }
-            }
-            (ErrorClass::Retryable | ErrorClass::Throttled, _) => waited < PATIENCE,
-            (ErrorClass::Ambiguous, _) => {
-                maybe_done = true;
-                if nature == Nature::Create
-                    && let Some(changed) = find(world, change, world.clock.now()).await?
-                {
-                    return Ok(changed);
-                }
-                waited < PATIENCE
-            }
-            // Route 53 refuses a whole batch where one of its records is gone, be it by a call whose answer was lost.
-            // A policy that stays attached would count as somebody else's from now on.
-            (ErrorClass::NotFound, _)
-                if matches!(
-                    change,
-                    Change::ChangeRecords { .. }
-                        | Change::DisassociateZone { .. }
-                        | Change::Iam { edit: Iam::Detach(_) | Iam::DeleteRole | Iam::DeleteProfile | Iam::DeleteProvider, .. }
-                        | Change::Asg { edit: Asg::Detach { .. } | Asg::DeleteTemplate(_), .. }
-                        | Change::Elb { edit: Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) }
-                ) =>
-            {
-                match find(world, change, world.clock.now()).await? {
-                    Some(changed) => return Ok(changed),
-                    None => waited < SETTLE,
-                }
-            }
-            // AWS deletes a target group that is gone without an error. One that stays holds no VPC, and is not found without it.
-            (ErrorClass::NotFound, _) if matches!(change, Change::DeleteLeftover { kind: Leftover::TargetGroup, .. }) => {
-                waited < SETTLE
-            }
-            // An object that is not known everywhere yet is not gone: it would stay, and nobody would know.
-            (ErrorClass::NotFound, Nature::Delete) if waited < SETTLE && names_young(world, change, &error) => true,
-            (ErrorClass::NotFound, Nature::Delete) => return Ok(Changed::default()),
-            // EC2 learns of a new instance profile later than of its own objects.
-            (ErrorClass::NotFound, _) if error.code == "InvalidParameterValue" || matches!(change, Change::Asg { .. }) => {
-                waited < 2 * SETTLE
-            }
-            // An object that this run has just made, or that a listing has just shown, is not visible everywhere yet.
-            (ErrorClass::NotFound, _) => waited < SETTLE,
-            // A private zone keeps its last VPC, also one that ends.
-            (_, Nature::Delete) if error.code == "LastVPCAssociation" => return Ok(Changed::default()),
-            (ErrorClass::Exists, Nature::Set) if serves_another(change, &error) => false,
-            (ErrorClass::Exists, Nature::Set) if !is_record_create(change) => return Ok(Changed::default()),
-            (ErrorClass::Exists, Nature::Create | Nature::Set) if maybe_done => {
-                match find(world, change, world.clock.now()).await? {
-                    Some(changed) => return Ok(changed),
-                    None => waited < SETTLE,
-                }
-            }
-            // What allows it is a tag of an object that was made a moment ago: IAM may not see that tag yet.
-            (ErrorClass::Denied, _) => waited < SETTLE && rests_on_a_new_tag(world, change),
-            (ErrorClass::InUse, Nature::Delete) => waited < PATIENCE && !blocked_for_good(world, change, waited).await,
-            _ => false,
-        };
-        if !again {
-            return Err(failure(world, change, error).await);
+        if error.class == ErrorClass::Ambiguous && error.code != ISSUER_UNREACHABLE {
+            sent = Sent::Possibly;
         }
-        (world.events)(Event::Again { action: action.to_owned(), error, in_seconds: pause.as_secs() });
+        let (found, limit) = match choose_reaction(world, change, &error, waited, sent).await {
+            Reaction::Fail => (None, Duration::ZERO),
+            Reaction::Succeed => return Ok(Changed::default()),
+            Reaction::Retry(limit) => (None, limit),
+            Reaction::ReadOnce(limit) => (find_once(world, change).await.map_err(Failure::Cloud)?, limit),
+            Reaction::Search(limit) => (find(world, change, world.clock.now()).await?, limit),
+        };
+        match found {
+            Some(changed) => return Ok(changed),
+            None if waited >= limit => return Err(explain_failure(world, change, error).await),
+            None => (world.events)(Event::Again { action: action.to_owned(), error, in_seconds: pause.as_secs() }),
+        }
         world.pause(pause).await?;
         pause = (pause * 2).min(LONGEST_PAUSE);
     }
 }
 
-/// Whether "not found" may mean that an object was made a moment ago.
-fn names_young(world: &World, change: &Change, error: &CloudError) -> bool {
+/// Three special cases take precedence. Otherwise the class of the error decides.
+async fn choose_reaction(world: &World, change: &Change, error: &CloudError, waited: Duration, sent: Sent) -> Reaction {
+    if error.code == ISSUER_UNREACHABLE {
+        return Reaction::Retry(SETTLE);
+    }
+    // EC2 refuses to repeat these, and a volume is in use until its old instance has shut down.
+    let moves_volume = matches!(change, Change::AttachVolume { .. } | Change::DetachVolume { .. });
+    if moves_volume && matches!(error.class, ErrorClass::InUse | ErrorClass::Retryable | ErrorClass::NotFound) {
+        return Reaction::ReadOnce(PATIENCE);
+    }
+    // A private zone keeps its last VPC, even one that is being deleted.
+    let nature = nature(change);
+    if nature == Nature::Delete && error.code == "LastVPCAssociation" && !error.class.is_transient() {
+        return Reaction::Succeed;
+    }
+    let retry_if = |is_worthwhile: bool, limit| if is_worthwhile { Reaction::Retry(limit) } else { Reaction::Fail };
+    match (error.class, nature) {
+        (ErrorClass::Ambiguous, Nature::Create) => Reaction::Search(PATIENCE),
+        (ErrorClass::Ambiguous | ErrorClass::Retryable | ErrorClass::Throttled, _) => Reaction::Retry(PATIENCE),
+        (ErrorClass::NotFound, _) => react_to_not_found(world, change, error, waited),
+        (ErrorClass::Exists, Nature::Set) if serves_another_zone(change, error) => Reaction::Fail,
+        (ErrorClass::Exists, Nature::Set) if !is_record_create(change) => Reaction::Succeed,
+        (ErrorClass::Exists, Nature::Create | Nature::Set) if sent == Sent::Possibly => Reaction::Search(SETTLE),
+        // IAM may not see the tags of a new object yet.
+        (ErrorClass::Denied, _) => retry_if(waited < SETTLE && depends_on_new_tag(world, change), SETTLE),
+        (ErrorClass::InUse, Nature::Delete) => {
+            retry_if(waited < PATIENCE && !stays_blocked(world, change, waited).await, PATIENCE)
+        }
+        _ => Reaction::Fail,
+    }
+}
+
+/// "Not found" means either that an object is gone, or that it is too new to be visible everywhere.
+fn react_to_not_found(world: &World, change: &Change, error: &CloudError, waited: Duration) -> Reaction {
     match change {
-        // The group is not found, rather than the rule that is to go.
+        // Route 53 refuses a whole batch if one of its records is gone, even through a call whose response was lost.
+        // A policy that stays attached would count as somebody else's from now on.
+        Change::ChangeRecords { .. }
+        | Change::DisassociateZone { .. }
+        | Change::Iam { edit: Iam::Detach(_) | Iam::DeleteRole | Iam::DeleteProfile | Iam::DeleteProvider, .. }
+        | Change::Asg { edit: Asg::Detach { .. } | Asg::DeleteTemplate(_), .. }
+        | Change::Elb { edit: Elb::DeleteBalancer(_) | Elb::DeleteGroup(_) } => Reaction::Search(SETTLE),
+        // Deleting a target group that is gone gives no error. One that stays holds no VPC, and is not found without it.
+        Change::DeleteLeftover { kind: Leftover::TargetGroup, .. } => Reaction::Retry(SETTLE),
+        _ => match nature(change) {
+            // A new object that is taken for gone would stay, and nobody would know.
+            Nature::Delete if waited < SETTLE && concerns_new_object(world, change, error) => Reaction::Retry(SETTLE),
+            Nature::Delete => Reaction::Succeed,
+            // EC2 learns of a new instance profile later than of its own objects.
+            _ if error.code == "InvalidParameterValue" || matches!(change, Change::Asg { .. }) => Reaction::Retry(2 * SETTLE),
+            _ => Reaction::Retry(SETTLE),
+        },
+    }
+}
+
+/// Whether "not found" may refer to an object that was created a moment ago.
+fn concerns_new_object(world: &World, change: &Change, error: &CloudError) -> bool {
+    match change {
+        // The group is not found, rather than the rule to revoke.
         Change::RevokeRules { .. } => error.code.starts_with("InvalidGroup"),
-        // The tie is not found, not the object.
+        // The association is not found, not the object.
         Change::Elb { edit: Elb::Deregister { .. } } => false,
         Change::DetachInternetGateway { .. } | Change::DisassociateRouteTable { .. } | Change::DeleteKeyPair { .. } => false,
-        _ => {
-            let mut change = change.clone();
-            change.refs_mut().first().and_then(|reference| reference.known()).is_some_and(|id| is_young(world, id))
-        }
+        _ => change.clone().refs_mut().first().and_then(|reference| reference.known()).is_some_and(|id| is_young(world, id)),
     }
 }
 
 /// Whether a policy allows this change because of tags, and one of its objects is young.
-fn rests_on_a_new_tag(world: &World, change: &Change) -> bool {
-    let by_tag = matches!(
-        calls::of(change).grant,
-        Grant::Owned
-            | Grant::Tagging
-            | Grant::Apart(Part::Machines | Part::EtcdVolumes | Part::Api | Part::MakeIpv6 | Part::Ipv6)
-    );
-    if let (Change::Asg { name, .. }, Grant::Apart(Part::Scaling)) = (change, calls::of(change).grant) {
-        return is_young(world, name);
+fn depends_on_new_tag(world: &World, change: &Change) -> bool {
+    match (calls::of(change).grant, change) {
+        (Grant::Apart(Part::Scaling), Change::Asg { name, .. }) => is_young(world, name),
+        (Grant::Owned | Grant::Tagging, _)
+        | (Grant::Apart(Part::Machines | Part::EtcdVolumes | Part::Api | Part::MakeIpv6 | Part::Ipv6), _) => {
+            change.clone().refs_mut().iter().any(|reference| reference.known().is_some_and(|id| is_young(world, id)))
+        }
+        _ => false,
     }
-    let mut change = change.clone();
-    by_tag && change.refs_mut().iter().any(|reference| reference.known().is_some_and(|id| is_young(world, id)))
 }
 
-/// Whether AWS may not know an object everywhere yet (EC2 developer guide, "Eventual consistency"). Of one that is not recorded nobody
-/// knows when it was made.
+/// Whether AWS may not know an object everywhere yet (EC2 developer guide, "Eventual consistency"). An object that is not
+/// recorded counts as young, because its age is unknown.
 pub fn is_young(world: &World, id: &str) -> bool {
     let state = world.record.state();
     let created = state.resources.values().find(|record| record.id == id).and_then(|record| record.created.parse().ok());
@@ -154,9 +163,9 @@ pub fn elapsed(from: Timestamp, to: Timestamp) -> Duration {
     to.duration_since(from).try_into().unwrap_or_default()
 }
 
-/// Whether a VPC has a private zone of that name already, and it is another one. The message tells: "... has already been associated with
+/// Whether a VPC already has another private zone of that name. The message names it: "... has already been associated with
 /// the hosted zone Z0123 with the same domain name".
-fn serves_another(change: &Change, error: &CloudError) -> bool {
+fn serves_another_zone(change: &Change, error: &CloudError) -> bool {
     matches!(change, Change::AssociateZone { zone, .. } if !error.message.contains(zone.as_str()))
 }
 
@@ -173,19 +182,19 @@ fn is_record_create(change: &Change) -> bool {
     changes.iter().any(|change| change.verb == RecordVerb::Create)
 }
 
-/// An object that carries this change's attempt: made by a call whose answer was lost. `asked` is when, or a moment before.
+/// Finds the result of a call whose response was lost. `asked` is the time of that call, or a moment before.
 pub async fn find(world: &World, change: &Change, asked: Timestamp) -> Result<Option<Changed>, Failure> {
-    looked_for(world, asked, || find_once(world, change)).await
+    search(world, asked, || find_once(world, change)).await
 }
 
-/// A negative answer counts when the call is old enough, and given twice; tag listings lag behind (cluster-api-provider-aws#6131).
-/// This may still come too early for a call that was made again long after its intent was written: what it made is then a twin, and
-/// the next plan deletes it.
-async fn looked_for<F>(world: &World, asked: Timestamp, look: impl Fn() -> F) -> Result<Option<Changed>, Failure>
+/// Repeats `look` until it finds something, or has missed twice and the call is old enough: tag listings lag behind
+/// (cluster-api-provider-aws#6131). That may still be too early for a call that was retried long after its intent was written.
+/// Its object is then a duplicate, which the next plan deletes.
+async fn search<F>(world: &World, asked: Timestamp, look: impl Fn() -> F) -> Result<Option<Changed>, Failure>
 where
     F: Future<Output = Result<Option<Changed>, CloudError>>,
 {
-    // By a clock that is ahead of this one it would be of the future, and waited for until then.
+    // A time from a clock that runs ahead would be in the future, and prolong the wait.
     let asked = asked.min(world.clock.now());
     let mut misses = 0;
     loop {
@@ -205,20 +214,20 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
     let scope = Scope::Uid(world.uid.clone());
     let balancer_name = || balancer::name(&world.record.state().cluster);
     Ok(match change {
-        Change::CreateVpc { tags, .. } => carrying(&cloud.vpcs(&scope).await?, tags),
-        Change::CreateSubnet { tags, .. } => carrying(&cloud.subnets(&scope).await?, tags),
-        Change::CreateInternetGateway { tags } => carrying(&cloud.internet_gateways(&scope).await?, tags),
-        Change::AllocateAddress { tags } => carrying(&cloud.addresses(&scope).await?, tags),
-        Change::CreateSecurityGroup { tags, .. } => carrying(&cloud.security_groups(&scope).await?, tags),
-        Change::ImportKeyPair { tags, .. } => carrying(&cloud.key_pairs(&scope).await?, tags),
-        Change::Iam { name, edit: Iam::CreateRole { tags, .. } } => carrying(cloud.role(name).await?.as_slice(), tags),
-        Change::Iam { name, edit: Iam::CreateProfile { tags, .. } } => carrying(cloud.profile(name).await?.as_slice(), tags),
-        Change::Iam { name, edit: Iam::CreateProvider { tags, .. } } => carrying(cloud.provider(name).await?.as_slice(), tags),
+        Change::CreateVpc { tags, .. } => find_own(&cloud.vpcs(&scope).await?, tags),
+        Change::CreateSubnet { tags, .. } => find_own(&cloud.subnets(&scope).await?, tags),
+        Change::CreateInternetGateway { tags } => find_own(&cloud.internet_gateways(&scope).await?, tags),
+        Change::AllocateAddress { tags } => find_own(&cloud.addresses(&scope).await?, tags),
+        Change::CreateSecurityGroup { tags, .. } => find_own(&cloud.security_groups(&scope).await?, tags),
+        Change::ImportKeyPair { tags, .. } => find_own(&cloud.key_pairs(&scope).await?, tags),
+        Change::Iam { name, edit: Iam::CreateRole { tags, .. } } => find_own(cloud.role(name).await?.as_slice(), tags),
+        Change::Iam { name, edit: Iam::CreateProfile { tags, .. } } => find_own(cloud.profile(name).await?.as_slice(), tags),
+        Change::Iam { name, edit: Iam::CreateProvider { tags, .. } } => find_own(cloud.provider(name).await?.as_slice(), tags),
         Change::Elb { edit: Elb::CreateBalancer { name, tags, .. } } => {
-            carrying(cloud.load_balancer(name).await?.as_slice(), tags)
+            find_own(cloud.load_balancer(name).await?.as_slice(), tags)
         }
-        Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => carrying(cloud.target_group(name).await?.as_slice(), tags),
-        Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => carrying(&cloud.launch_templates(&scope).await?, tags),
+        Change::Elb { edit: Elb::CreateGroup { name, tags, .. } } => find_own(cloud.target_group(name).await?.as_slice(), tags),
+        Change::Asg { edit: Asg::CreateTemplate { tags, .. }, .. } => find_own(&cloud.launch_templates(&scope).await?, tags),
         Change::AttachVolume { volume, instance, .. } => is_attached(world, volume, instance).await?.then(Changed::default),
         Change::DetachVolume { volume, instance } => (!is_attached(world, volume, instance).await?).then(Changed::default),
         // Nobody looks for these once they are forgotten.
@@ -234,15 +243,12 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
         Change::Elb { edit: Elb::DeleteGroup(id) } => {
             cloud.target_group(&balancer_name()).await?.is_none_or(|one| id.known() != Some(&one.id)).then(Changed::default)
         }
-        Change::Asg { edit: Asg::Create { tags, .. }, .. } => carrying(&cloud.scaling_groups(&scope).await?, tags),
+        Change::Asg { edit: Asg::Create { tags, .. }, .. } => find_own(&cloud.scaling_groups(&scope).await?, tags),
         // The group would replace a machine that is terminated in it.
         Change::Asg { edit: Asg::Detach { instance, .. }, .. } => {
             let groups = cloud.scaling_groups(&scope).await?;
-            groups
-                .iter()
-                .flat_map(|group| &group.members)
-                .all(|member| member.id != *instance || !member.serves())
-                .then(Changed::default)
+            let mut members = groups.iter().flat_map(|group| &group.members);
+            members.all(|member| member.id != *instance || !member.serves()).then(Changed::default)
         }
         Change::Iam { name, edit: Iam::Detach(arn) } => {
             cloud.role(name).await?.is_none_or(|role| !role.managed.contains(arn)).then(Changed::default)
@@ -256,20 +262,18 @@ async fn find_once(world: &World, change: &Change) -> Result<Option<Changed>, Cl
             };
             let done = changes.iter().all(|change| {
                 let set = change.routing.as_ref().and_then(|routing| routing.set_identifier.as_deref());
-                let have = records
-                    .iter()
-                    .find(|record| record.name == change.name && record.kind == change.kind && record.set_identifier() == set);
+                let mut named = records.iter().filter(|record| record.name == change.name && record.kind == change.kind);
+                let have = named.find(|record| record.set_identifier() == set);
+                let have = have.map(|record| BTreeSet::from_iter(record.values.iter().map(String::as_str)));
                 let want: BTreeSet<&str> = change.values.iter().filter_map(Ref::known).collect();
                 match change.verb {
                     RecordVerb::Delete => have.is_none(),
-                    RecordVerb::Create | RecordVerb::Upsert => {
-                        have.is_some_and(|record| record.values.iter().map(String::as_str).collect::<BTreeSet<_>>() == want)
-                    }
+                    RecordVerb::Create | RecordVerb::Upsert => have == Some(want),
                 }
             });
             done.then(Changed::default)
         }
-        // A VPC that is gone stays among those of the zone, and nobody could take it away then.
+        // A VPC that is gone stays among those of the zone, and could not be disassociated then.
         Change::DisassociateZone { zone, vpc } => {
             let (zones, _) = or_poorer(cloud.hosted_zones(zone).await)?;
             let serves = zones.first().zip(vpc.known()).and_then(|(zone, vpc)| zone.serves(vpc));
@@ -283,20 +287,20 @@ async fn is_attached(world: &World, volume: &str, instance: &Ref) -> Result<bool
     Ok(world.cloud.etcd_volumes(&world.uid).await?.iter().any(|one| one.id == volume && one.instance() == instance.known()))
 }
 
-/// The live object with the attempt of these tags.
-fn carrying<T: Tagged>(objects: &[T], own: &Tags) -> Option<Changed> {
+/// Finds the live object whose attempt tag equals that of `own`.
+fn find_own<T: Tagged>(objects: &[T], own: &Tags) -> Option<Changed> {
     let attempt = own.get(tags::ATTEMPT)?;
     let found = objects.iter().find(|object| object.live() && object.tags().get(tags::ATTEMPT) == Some(attempt))?;
     Some(Changed { id: Some(found.id().to_owned()), ..Changed::default() })
 }
 
-/// Gives up early where something that is not the cluster's holds the object: waiting does not help.
-async fn blocked_for_good(world: &World, change: &Change, waited: Duration) -> bool {
-    waited > Duration::from_secs(30) && matches!(blocker(world, change).await, Ok(Some(_)))
+/// Whether something that is not the cluster's holds the object, so that waiting does not help.
+async fn stays_blocked(world: &World, change: &Change, waited: Duration) -> bool {
+    waited > Duration::from_secs(30) && matches!(find_blocker(world, change).await, Ok(Some(_)))
 }
 
-/// What of others holds an object, and whose it is.
-async fn blocker(world: &World, change: &Change) -> Result<Option<(String, String)>, CloudError> {
+/// Finds what keeps an object from being deleted. Returns its description and its owner.
+async fn find_blocker(world: &World, change: &Change) -> Result<Option<(String, String)>, CloudError> {
     let held = match change {
         Change::DeleteSubnet { subnet: held }
         | Change::DeleteSecurityGroup { group: held }
@@ -307,7 +311,7 @@ async fn blocker(world: &World, change: &Change) -> Result<Option<(String, Strin
     let (Some(held), Some(vpc)) = (held, world.vpc_id()) else { return Ok(None) };
     let (around, _) = around(world.cloud.as_ref(), &vpc, &world.record.state().cluster).await?;
     if held == vpc {
-        // Everything of the cluster has gone before it.
+        // All other resources of the cluster are deleted before the VPC.
         let state = world.record.state();
         let own = state.resources.values().map(|record| record.id.clone()).collect();
         let first = blockers(&state, &own, &around, &vpc).into_iter().next();
@@ -327,14 +331,13 @@ async fn blocker(world: &World, change: &Change) -> Result<Option<(String, Strin
     }))
 }
 
-async fn failure(world: &World, change: &Change, mut error: CloudError) -> Failure {
+async fn explain_failure(world: &World, change: &Change, mut error: CloudError) -> Failure {
     if error.class != ErrorClass::InUse {
         return Failure::Cloud(error);
     }
-    match blocker(world, change).await {
+    match find_blocker(world, change).await {
         Ok(Some((blocker, owner))) => {
-            let mut change = change.clone();
-            let resource = change.refs_mut().first().and_then(|reference| reference.known()).unwrap_or("it").to_owned();
+            let resource = change.clone().refs_mut().first().and_then(|reference| reference.known()).unwrap_or("it").to_owned();
             return Failure::Blocked { resource, blocker, owner };
         }
         Ok(None) => {}
@@ -343,18 +346,17 @@ async fn failure(world: &World, change: &Change, mut error: CloudError) -> Failu
     Failure::Cloud(error)
 }
 
-/// An object of a kind with client token that carries an attempt, found by tag: where sending again is not wanted or not
-/// possible any more.
+/// Finds an object by its attempt tag, for a call with a client token that must not or cannot be sent again.
 pub async fn find_by_token(world: &World, change: &Change, attempt: &str, asked: Timestamp) -> Result<Option<Changed>, Failure> {
     let scope = &Scope::Uid(world.uid.clone());
     let own = &Tags::from([(tags::ATTEMPT.to_owned(), attempt.to_owned())]);
     let cloud = world.cloud.as_ref();
     let look = || async move {
         match change {
-            Change::RunInstance { .. } => cloud.instances(scope).await.map(|all| carrying(&all, own)),
-            Change::CreateNatGateway { .. } => cloud.nat_gateways(scope).await.map(|all| carrying(&all, own)),
-            _ => cloud.route_tables(scope).await.map(|all| carrying(&all, own)),
+            Change::RunInstance { .. } => cloud.instances(scope).await.map(|all| find_own(&all, own)),
+            Change::CreateNatGateway { .. } => cloud.nat_gateways(scope).await.map(|all| find_own(&all, own)),
+            _ => cloud.route_tables(scope).await.map(|all| find_own(&all, own)),
         }
     };
-    looked_for(world, asked, look).await
+    search(world, asked, look).await
 }

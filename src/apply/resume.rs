@@ -49,7 +49,7 @@ async fn one(world: &World, attempt: String, intent: Intent, send: bool) -> Resu
         (Some(answer), _) => Some(answer.clone()),
         (None, false) => None,
         (None, true) if with_token && !send => call::find_by_token(world, &intent.change, &attempt, written).await?,
-        (None, true) if with_token => match call::make(world, &settled.action, &intent.change, true).await {
+        (None, true) if with_token => match call::make(world, &settled.action, &intent.change, call::Sent::Possibly).await {
             Ok(changed) => Some(changed),
             // The instance of that token was terminated, or a subnet that it names is gone: nothing of it is left.
             Err(Failure::Cloud(error))

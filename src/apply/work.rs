@@ -99,7 +99,7 @@ async fn perform_call(shared: &Shared, action: &Action, call: &Call) -> Result<O
                 if !rules.is_empty() {
                     let target = Ref::Known(group.id.clone());
                     let change = Change::RevokeRules { group: target, egress, rules, groups: Default::default() };
-                    call::make(world, &action.id, &change, false).await?;
+                    call::make(world, &action.id, &change, call::Sent::Never).await?;
                 }
             }
             Ok(None)
@@ -194,7 +194,7 @@ async fn change_one(shared: &Shared, action: &Action, mut change: Change) -> Res
         world.record.update(Box::new(move |state| drop(state.intents.insert(key, intent)))).await.map_err(Failure::Record)?;
     }
     let is_first_document = issuers::announce(world, &action.resource, &change).await?;
-    let answer = call::make(world, &action.id, &change, false).await;
+    let answer = call::make(world, &action.id, &change, call::Sent::Never).await;
     let is_refused = answer.as_ref().is_err_and(refused);
     if !is_refused {
         shared.effective.write().await.insert(action.id.to_string());
