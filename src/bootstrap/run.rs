@@ -359,7 +359,7 @@ impl<'a> Run<'a> {
 
     /// What no output of a machine may show.
     pub(super) fn secrets(&self) -> Vec<Secret> {
-        self.pki.secrets().into_iter().chain(crate::recipe::secrets::hidden(self.place.cluster)).collect()
+        self.pki.secrets().into_iter().chain(crate::recipe::secrets::list_for_redaction(self.place.cluster)).collect()
     }
 
     pub(super) fn explain(&self, step: &str, command: Option<&'static str>, output: &Output, mut log: Vec<String>) -> Failure {

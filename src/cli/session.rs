@@ -17,7 +17,7 @@ use crate::cli::ui::Ui;
 use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
-use crate::spec::{Assignment, Code, Loaded, Problems, Typed, assign, place};
+use crate::spec::{Assignment, Code, Loaded, Problems, SpecPaths, assign, place};
 use crate::suggestion::{Meant, Suggestion, unmarked};
 
 /// Why a command ended early.
@@ -84,7 +84,7 @@ impl Named {
         let mut names = Vec::from_iter(word.map(|word| (word.to_owned(), word.to_owned())));
         names.extend(self.option.clone().map(|name| (format!("--name {name}"), name)));
         for file in self.files.naming.iter().chain(&self.files.written) {
-            let name = Typed::of(&read_edited(file, &[])?).and_then(|typed| typed.cluster);
+            let name = SpecPaths::of(&read_edited(file, &[])?).and_then(|paths| paths.cluster);
             let name = name.ok_or_else(|| Refusal::Usage(format!("{} is no spec with a cluster's name", file.display())))?;
             names.push((format!("{name} in {}", file.display()), name.clone()));
             self.option = Some(name);
@@ -188,7 +188,7 @@ impl Session<'_> {
             problems.list.iter().any(|one| matches!(one.code, Code::PublicKey | Code::Packages | Code::Component))
         };
         if loaded.as_ref().err().is_some_and(lacks)
-            && let Some(name) = Typed::of(&bytes).and_then(|typed| typed.cluster)
+            && let Some(name) = SpecPaths::of(&bytes).and_then(|paths| paths.cluster)
             && let Ok(env) = self.env().await
             && let Ok(registered) = registered_files(&env, &name).await
         {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::policy::names::unknown;
+use super::policy::names::list_unknown;
 use super::{Cluster, KubernetesVersion};
 
 /// The oldest minor that may be emulated.
@@ -42,8 +42,8 @@ pub fn list_conflicts(cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
     let of = &cluster.components;
     let tables =
         [("[api_server]", &of.api_server), ("[controller_manager]", &of.controller_manager), ("[scheduler]", &of.scheduler)];
-    let unknown_before = unknown(cluster, cluster.kubernetes);
-    let removed = Vec::from_iter(unknown(cluster, to).into_iter().filter(|name| !unknown_before.contains(name)));
+    let unknown_before = list_unknown(cluster, cluster.kubernetes);
+    let removed = Vec::from_iter(list_unknown(cluster, to).into_iter().filter(|name| !unknown_before.contains(name)));
     let mut conflicts = vec![];
     for (table, component) in tables {
         for flag in RESERVED_FLAGS.into_iter().filter(|flag| component.extra_args.contains_key(*flag)) {

@@ -1,4 +1,4 @@
-//! InstanceGroup objects.
+//! Converts kops's InstanceGroup objects. A function named `take_*` marks the fields that it reads as carried over.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ pub(super) fn carry_over<'a>(
     layout: &Layout,
 ) -> Vec<Named<'a>> {
     let (mut groups, named): (Vec<Value>, Vec<Named<'a>>) =
-        objects.iter().filter_map(|object| group(import, cluster, *object, layout)).unzip();
+        objects.iter().filter_map(|object| take_group(import, cluster, *object, layout)).unzip();
     if !named.iter().any(|group| group.role == "control-plane") {
         let stores = cluster.spec.get("etcdClusters").into_iter().flat_map(Node::items);
         let count = stores.filter_map(|store| Some(store.get("etcdMembers")?.items().len())).fold(1, usize::max);
@@ -39,7 +39,7 @@ pub(super) fn carry_over<'a>(
     if !named.iter().any(|group| group.role == "bastion") {
         cluster.spec.mark_fields("externalPolicies.bastion additionalPolicies.bastion");
     }
-    runtime(import, cluster, &mut groups);
+    assign_runtime(import, cluster, &mut groups);
     for (keys, group) in groups.iter_mut().zip(&named) {
         super::gpu::carry_over(import, cluster, group, keys);
     }
@@ -53,8 +53,8 @@ pub(super) fn carry_over<'a>(
     named
 }
 
-/// kops has one runtime for the cluster. A group whose image does not go with it keeps containerd.
-fn runtime(import: &mut Import, cluster: Object<'_>, groups: &mut [Value]) {
+/// Gives each group the one runtime of the kops cluster. A group whose image does not support it keeps containerd.
+fn assign_runtime(import: &mut Import, cluster: Object<'_>, groups: &mut [Value]) {
     let read = |node: &Node| match node.text()?.as_str() {
         "docker" => Some(Runtime::Docker),
         "crio" | "cri-o" => Some(Runtime::CriO),
@@ -72,7 +72,7 @@ fn runtime(import: &mut Import, cluster: Object<'_>, groups: &mut [Value]) {
     let mut kept = vec![];
     for group in groups.iter_mut().filter_map(Value::as_object_mut).filter(|group| group.get("role") != Some(&json!("bastion"))) {
         let image = group.get("image").and_then(Value::as_str).unwrap_or(ImageAlias::Debian13.as_str());
-        // Nothing is known of an AMI.
+        // An AMI has no alias, so it is not known which runtimes it supports.
         let alias = ImageAlias::ALL.into_iter().find(|alias| alias.as_str() == image);
         match alias.filter(|alias| runtime.needs((*alias).into()).is_none()) {
             Some(_) => drop(group.insert("runtime".into(), runtime.as_str().into())),
@@ -87,7 +87,7 @@ fn runtime(import: &mut Import, cluster: Object<'_>, groups: &mut [Value]) {
     }
 }
 
-fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layout: &Layout) -> Option<(Value, Named<'a>)> {
+fn take_group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layout: &Layout) -> Option<(Value, Named<'a>)> {
     let spec = object.spec;
     let (role, default_count, default_gib) = match spec.take("role", Node::text).unwrap_or_default().to_lowercase().as_str() {
         "master" | "controlplane" | "control-plane" => ("control-plane", 1, 64),
@@ -110,24 +110,25 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
     note_lost_permissions(import, cluster, object, role);
     let (image, ssh_user) = take_image(import, object);
     let is_public = layout.is_private && role != "bastion" && layout.keeps_public_address(spec, role);
-    let (zones, subnets) = place(import, object, layout, role, is_public);
+    let (zones, subnets) = take_placement(import, object, layout, role, is_public);
     let is_node = role != "bastion";
     let read_amount = |node: &Node| Some(node.json()).filter(|value| value.is_u64() || value.is_string());
     let amount = |field| spec.take(field, read_amount).or(cluster.spec.take(field, read_amount));
-    let name = name(import, object);
+    let name = convert_name(import, object);
     let keys = json!({
         "name": name,
         "role": role,
-        "count": count(import, object, default_count, role),
+        "count": take_count(import, object, default_count, role),
         "zones": zones,
         "subnets": subnets,
         "public": is_public.then_some(true),
-        "machine_type": machine_type(object),
+        "machine_type": take_machine_type(object),
         "image": image,
         "ssh_user": ssh_user,
         "volume": take_root_volume(spec, default_gib),
-        "labels": Some(take_labels(spec)).filter(|_| is_node),
-        "taints": spec.take("taints", Node::texts).filter(|_| is_node),
+        // These two are taken for a bastion too, so that they are not reported as missing.
+        "labels": is_node.then_some(take_labels(spec)),
+        "taints": is_node.then_some(spec.take("taints", Node::texts)),
         "tags": cluster::tags(spec),
         "security_groups": spec.take("additionalSecurityGroups", Node::texts),
         "instance_profile": spec.take("iam.profile", |arn| arn.text()?.rsplit('/').next().map(str::to_owned)),
@@ -146,11 +147,8 @@ fn group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, layou
 /// kops also gives Nodes the labels that their tags promise to cluster-autoscaler.
 fn take_labels(spec: &Node) -> Map<String, Value> {
     let read_label = |(key, value): (String, Value)| Some((key.strip_prefix(LABEL_TAG)?.to_owned(), value));
-    cluster::tags(spec)
-        .into_iter()
-        .filter_map(read_label)
-        .chain(spec.take("nodeLabels", Node::pairs).unwrap_or_default())
-        .collect()
+    let from_tags = cluster::tags(spec).into_iter().filter_map(read_label);
+    from_tags.chain(spec.take("nodeLabels", Node::pairs).unwrap_or_default()).collect()
 }
 
 fn is_internal_bastion(cluster: Object<'_>, group: Object<'_>) -> bool {
@@ -171,7 +169,7 @@ fn note_lost_permissions(import: &mut Import, cluster: Object<'_>, object: Objec
     }
 }
 
-/// That was kops's default before Kubernetes 1.27.
+/// kops allows IMDSv1 by default before Kubernetes 1.27.
 fn allows_imdsv1(cluster: &Node, group: &Node) -> bool {
     let read_minor = || cluster.get("kubernetesVersion")?.text()?.rsplit('/').next()?.split('.').nth(1)?.parse::<u32>().ok();
     let tokens = group.get("instanceMetadata.httpTokens").and_then(Node::text);
@@ -199,52 +197,52 @@ fn merge_kubelet(import: &mut Import, cluster: Object<'_>, group: Object<'_>, ro
     fields
 }
 
-fn name(import: &mut Import, object: Object<'_>) -> String {
+fn convert_name(import: &mut Import, object: Object<'_>) -> String {
     let node = object.root.get("metadata.name");
     let given = node.and_then(Node::text).unwrap_or_default();
-    let plain = given
-        .to_lowercase()
-        .chars()
-        .map(|c| if c.is_ascii_alphanumeric() { c } else { '-' })
-        .take(LONGEST_NAME)
-        .collect::<String>();
+    let lower = given.to_lowercase();
+    let plain: String = lower.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).take(LONGEST_NAME).collect();
     let name = plain.trim_matches('-').to_owned();
-    if let Some(node) = node.filter(|_| name != given) {
+    if let Some(node) = node
+        && name != given
+    {
         import.note_at(Kind::Differs, object.file, node.line, "metadata.name", &format!("the group is named {name}"));
     }
     name
 }
 
-fn count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u64 {
-    let (least, most) = (object.spec.take("minSize", Node::number), object.spec.take("maxSize", Node::number));
+fn take_count(import: &mut Import, object: Object<'_>, default: u64, role: &str) -> u64 {
+    let (min, max) = (object.spec.take("minSize", Node::number), object.spec.take("maxSize", Node::number));
     let default = if object.spec.get("manager").and_then(Node::text).as_deref() == Some("Karpenter") { 0 } else { default };
-    let count = least.unwrap_or(default.min(most.unwrap_or(default)));
+    let count = min.unwrap_or(default.min(max.unwrap_or(default)));
     if count == 0 && role == "control-plane" {
-        import.note(
-            Kind::Differs,
-            object,
-            "minSize",
-            format!("the group has 1 machine; `{}` parks a cluster", Suggest::Stop.of_this_cluster()),
-        );
+        let text = format!("the group has 1 machine; `{}` parks a cluster", Suggest::Stop.of_this_cluster());
+        import.note(Kind::Differs, object, "minSize", text);
         return 1;
     }
     count
 }
 
-/// The first one.
-fn machine_type(object: Object<'_>) -> String {
+/// Takes the first machine type if the group has several.
+fn take_machine_type(object: Object<'_>) -> String {
     let mixed = || object.spec.get("mixedInstancesPolicy.instances")?.texts()?.into_iter().next();
     let given = object.spec.take("machineType", Node::text).or_else(mixed).unwrap_or_else(|| "t3.medium".into());
     given.split(',').next().unwrap_or_default().to_owned()
 }
 
-/// Its zones and its subnets, where they are not the cluster's.
-fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str, is_public: bool) -> (Vec<String>, Vec<String>) {
+/// Takes a group's zones and subnet ids. Each list is empty if the group uses those of the cluster.
+fn take_placement(
+    import: &mut Import,
+    object: Object<'_>,
+    layout: &Layout,
+    role: &str,
+    is_public: bool,
+) -> (Vec<String>, Vec<String>) {
     let known = |names: Vec<String>| names.iter().map(|name| layout.subnets.get(name)).collect::<Option<Vec<_>>>();
     let subnets = object.spec.take("subnets", |node| known(node.texts()?)).unwrap_or_default();
     let mut zones: BTreeSet<String> = subnets.iter().map(|subnet| subnet.zone.clone()).collect();
     zones.extend(object.spec.take("zones", Node::texts).unwrap_or_default());
-    let is_elsewhere = !is_public && subnets.iter().any(|subnet| subnet.is_private != layout.has_private_subnets);
+    let changes_topology = !is_public && subnets.iter().any(|subnet| subnet.is_private != layout.has_private_subnets);
     let loses_public_subnet =
         role != "bastion" && !is_public && layout.is_private && subnets.iter().any(|subnet| !subnet.is_private);
     object.spec.take("associatePublicIp", Node::flag);
@@ -252,20 +250,19 @@ fn place(import: &mut Import, object: Object<'_>, layout: &Layout, role: &str, i
         let text = "the topology is private, so that the group gets no public address; new subnets get NAT gateways";
         import.note(Kind::Differs, object, "associatePublicIp", text);
     } else if loses_public_subnet {
-        import.note(
-            Kind::Missing,
-            object,
-            "subnets",
-            "it becomes private: a group, and the whole control plane, is either public or private",
-        );
+        let text = "it becomes private: a group, and the whole control plane, is either public or private";
+        import.note(Kind::Missing, object, "subnets", text);
     }
     let ids: Vec<String> = subnets.iter().filter_map(|subnet| subnet.id.clone()).collect();
-    let has_own =
-        role != "bastion" && !is_elsewhere && !layout.shared.is_empty() && ids.iter().any(|id| !layout.shared.contains(id));
-    (if zones.len() == layout.zones.len() { vec![] } else { zones.into_iter().collect() }, if has_own { ids } else { vec![] })
+    let has_own_subnets =
+        role != "bastion" && !changes_topology && !layout.shared.is_empty() && ids.iter().any(|id| !layout.shared.contains(id));
+    (
+        if zones.len() == layout.zones.len() { vec![] } else { zones.into_iter().collect() },
+        if has_own_subnets { ids } else { vec![] },
+    )
 }
 
-/// v1alpha3 has these fields in a table.
+/// v1alpha2 has flat fields for the root volume, and v1alpha3 has them in the table `rootVolume`.
 fn take_root_volume(spec: &Node, default_gib: u64) -> Value {
     let number = |flat, nested| spec.take(flat, Node::number).or_else(|| spec.take(nested, Node::number));
     let text = |flat, nested| spec.take(flat, Node::text).or_else(|| spec.take(nested, Node::text));

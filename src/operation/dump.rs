@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::clean;
 use crate::inspect::{DUMP_MARK, Query};
 use crate::operation::live::LiveCluster;
-use crate::recipe::secrets::hidden;
+use crate::recipe::secrets::list_for_redaction;
 use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::store::RunRecord;
@@ -77,6 +77,6 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
 
 /// Each as it is, and in base64, as kubeconfigs and HTTP headers have it.
 fn secrets(live: &LiveCluster) -> Vec<Secret> {
-    let plain = live.fleet.pki.secrets().into_iter().chain(hidden(&live.state.model));
+    let plain = live.fleet.pki.secrets().into_iter().chain(list_for_redaction(&live.state.model));
     plain.flat_map(|secret| [Secret::new(STANDARD.encode(secret.expose())), secret]).collect()
 }

@@ -12,7 +12,7 @@ use crate::cluster::KubernetesVersion;
 use crate::diagnostic::Diagnostic;
 use crate::recorded::State;
 use crate::run::{Env, OperationError, SpecFile};
-use crate::spec::{Typed, tree, with_version};
+use crate::spec::{SpecPaths, tree, with_version};
 use crate::store::ClusterStore;
 use crate::suggestion::Suggest;
 
@@ -175,8 +175,8 @@ pub async fn earlier_spec(env: &Env, name: Option<&str>, to: Option<u32>) -> Res
     let had = read_version(&spec);
     let kept_version = Some(version).filter(|version| had != Some(*version));
     if kept_version.is_some() {
-        let has_bundle = Typed::of(&spec).is_some_and(|typed| typed.bundle.is_some());
-        let bundle = Typed::of(&store.revision(current).await?).and_then(|typed| typed.bundle).filter(|_| has_bundle);
+        let has_bundle = SpecPaths::of(&spec).is_some_and(|paths| paths.bundle.is_some());
+        let bundle = SpecPaths::of(&store.revision(current).await?).and_then(|paths| paths.bundle).filter(|_| has_bundle);
         let unfit = |why| OperationError::Failed(format!("revision {revision} of the spec cannot be edited: {why}"));
         spec = with_version(&spec, version, bundle.as_deref().map(Path::new)).map_err(unfit)?;
     }

@@ -111,7 +111,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     machines::live_tags(builder);
     zone::association(builder);
     dns::ownership(builder);
-    dead::workers(builder, lost);
+    dead::remove_workers(builder, lost);
     departures::dead_control_planes(builder);
     super::etcd_volumes::follow_spec(builder);
     machines::instances(builder, &lost.stranded);

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::cluster::components::AUDIT_LOGS;
 use crate::cluster::policy::fields::FieldTypes;
-use crate::cluster::policy::names::unknown;
+use crate::cluster::policy::names::list_unknown;
 use crate::cluster::trial::list_conflicts;
 use crate::cluster::{Cluster, Hardening, HookAction, PatchTarget, Role};
 use crate::plan::builder::Builder;
@@ -52,7 +52,7 @@ pub fn warn_of_wrong_values(cluster: &Cluster) -> Vec<String> {
 
 /// `minor` is only for the messages, which have to be equal before and after an upgrade.
 fn find_wrong(cluster: &Cluster, minor: &str) -> Vec<WrongValue> {
-    let unknown_names = unknown(cluster, cluster.kubernetes).into_iter().map(|name| WrongValue {
+    let unknown_names = list_unknown(cluster, cluster.kubernetes).into_iter().map(|name| WrongValue {
         what: format!("Kubernetes {minor} has no {}, which {} sets", name.what, name.place),
         advice: "correct it, or remove it".into(),
     });

@@ -16,7 +16,7 @@ use super::members;
 use super::packages::{add_repository_values, apt_packages, bundled, pull};
 use super::runtime::InstalledRelease;
 use super::steps::{List, MINUTE, Work, body, kubelet};
-use crate::cluster::policy::names::lost;
+use crate::cluster::policy::names::list_removed_flags;
 use crate::cluster::{Cluster, Cni, Hardening, KubernetesVersion, Packages, Role, policy};
 
 /// Programs that follow kubeadm.
@@ -69,8 +69,8 @@ fn list_values(place: Place<'_>, bundle: Option<&Bundle>, first: bool, restarts_
         ignored.push("createjob".into());
     }
     let previous = KubernetesVersion { minor: cluster.kubernetes.minor.saturating_sub(1), ..cluster.kubernetes };
-    let removed_flags =
-        lost(previous, cluster.kubernetes).into_iter().find(|(component, _)| *component == "kubelet").unwrap_or_default().1;
+    let removed = list_removed_flags(previous, cluster.kubernetes);
+    let (_, removed_flags) = removed.into_iter().find(|(component, _)| *component == "kubelet").unwrap_or_default();
     let values = json!({
         "removed_flags": removed_flags.join("|"),
         "version": format!("v{}", cluster.kubernetes), "apt": cluster.has_apt(), "first": first, "restarts_once": restarts_once,

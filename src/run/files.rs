@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use crate::cluster::{Bucket, ChartSource, Cluster, Content, HookAction, MachineFile, Manifest, Packages, SshAuth};
 use crate::recorded::State;
 use crate::run::{Env, OperationError};
-use crate::spec::Typed;
+use crate::spec::SpecPaths;
 use crate::store::{ClusterStore, Held, StoreError};
 
 /// A spec that was read and checked.
@@ -25,9 +25,9 @@ fn names_files(model: &Cluster) -> bool {
 }
 
 /// What a revision says of files; `None`: it is gone, or not to be understood any more.
-async fn typed(store: &ClusterStore, revision: u32) -> Result<Option<Typed>, OperationError> {
+async fn typed(store: &ClusterStore, revision: u32) -> Result<Option<SpecPaths>, OperationError> {
     match store.revision(revision).await {
-        Ok(bytes) => Ok(Typed::of(&bytes)),
+        Ok(bytes) => Ok(SpecPaths::of(&bytes)),
         Err(StoreError::NoRevision { .. }) => Ok(None),
         Err(error) => Err(error.into()),
     }
@@ -44,7 +44,7 @@ pub(crate) struct Given {
 
 impl Given {
     /// What is typed as before means what it meant, wherever everybody has it.
-    fn compare(&mut self, is: &Typed, was: &Typed, state: &State) {
+    fn compare(&mut self, is: &SpecPaths, was: &SpecPaths, state: &State) {
         let (Some(cluster), registered) = (&mut self.cluster, &state.model) else { return };
         match (is.private_key == was.private_key, cluster.ssh.auth == registered.ssh.auth) {
             (true, _) => cluster.ssh.auth.clone_from(&registered.ssh.auth),
@@ -102,7 +102,7 @@ impl Env {
         if let Some(cluster) = &mut given.cluster {
             cluster.follow(state.applied_model.as_ref().unwrap_or(&state.model));
         }
-        let is = spec.and_then(|spec| Typed::of(&spec.bytes));
+        let is = spec.and_then(|spec| SpecPaths::of(&spec.bytes));
         let names_key = is.as_ref().is_some_and(|typed| typed.public_key.is_some());
         let was = match names_key || names_files(&state.model) || given.cluster.as_ref().is_some_and(names_files) {
             true => typed(store, state.revision).await?,
@@ -151,7 +151,7 @@ pub async fn registered_files(env: &Env, cluster: &str) -> Result<BTreeMap<Strin
 }
 
 /// What the files that a spec names hold according to its model, by their names in it.
-pub fn list_named_files(typed: Typed, model: &Cluster) -> BTreeMap<String, Vec<u8>> {
+pub fn list_named_files(typed: SpecPaths, model: &Cluster) -> BTreeMap<String, Vec<u8>> {
     let mut files = BTreeMap::new();
     files.extend(typed.public_key.map(|name| (name, model.ssh.public_key.clone())));
     files.extend(typed.bundle.map(|folder| (format!("{folder}/VERSION"), format!("v{}\n", model.kubernetes))));

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::cluster::{Cluster, Packages, SshAuth};
 use crate::run::{OperationError, SpecFile};
-use crate::spec::{Typed, place};
+use crate::spec::{SpecPaths, place};
 
 /// The machine at which a command was typed.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +36,7 @@ impl Here {
     }
 
     /// Puts the files of this machine into the model of a spec; `typed` is what that spec says of them, if it is known.
-    pub(crate) fn locate(&self, model: &mut Cluster, typed: Option<&Typed>) {
+    pub(crate) fn locate(&self, model: &mut Cluster, typed: Option<&SpecPaths>) {
         model.ssh.auth = match (&self.key, typed.map(|typed| &typed.private_key), &model.ssh.auth) {
             (Some(named), ..) => SshAuth::KeyFile(named.clone()),
             (None, Some(None), _) => SshAuth::Agent,

@@ -40,7 +40,7 @@ pub use problem::{Code, Problem, Problems, Severity};
 pub(crate) use rules::components::why_reserved;
 pub use schema::{schema, schema_text};
 pub use source::too_large;
-pub use typed::{Typed, place};
+pub use typed::{SpecPaths, SpecPaths as Typed, place};
 pub(crate) use values::hosts::is_address;
 pub(crate) use values::kube::is_reserved as is_reserved_label;
 

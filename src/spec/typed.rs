@@ -1,4 +1,4 @@
-//! The files that a spec names, as they are typed in it: everybody has them in a place of his own.
+//! The file paths in a spec, as they are written there. They resolve differently for each user.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,12 +11,12 @@ use super::source;
 use super::table::Ground;
 use super::values::machine::KeyText;
 
-/// Names of files in a spec.
+/// The unresolved file paths in a spec, with the cluster's name and platform.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Typed {
+pub struct SpecPaths {
     pub cluster: Option<String>,
     pub is_on_hosts: bool,
-    /// `None`: the key itself stands there.
+    /// `None`: the spec holds the key itself.
     pub public_key: Option<String>,
     /// `None`: the agent is used.
     pub private_key: Option<String>,
@@ -25,9 +25,9 @@ pub struct Typed {
     pub signing_key: Option<String>,
     /// The patches of the whole cluster, in the order of the spec.
     pub patches: Vec<String>,
-    /// By instance group.
+    /// The patches of each instance group, by its name.
     pub group_patches: BTreeMap<String, Vec<String>>,
-    /// Those of API server, controller manager and scheduler, by their names in the pod.
+    /// The files of the API server, the controller manager and the scheduler, by their names in the pod.
     pub files: [BTreeMap<String, String>; 3],
     /// Manifests and packaged charts, by add-on.
     pub addons: BTreeMap<String, String>,
@@ -42,8 +42,8 @@ pub struct Typed {
     pub oidc_cas: BTreeMap<String, String>,
 }
 
-impl Typed {
-    /// Reads nothing else, so that a spec which is refused for other reasons still tells them; `None` where it is not to be understood.
+impl SpecPaths {
+    /// Reads the paths without validating the spec, so an invalid spec gives them too. Returns `None` if it cannot be parsed.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         let text = source::text("", bytes).ok()?;
         let mut findings = Findings::new(&text);
@@ -71,7 +71,7 @@ impl Typed {
                 files.map(|(name, path)| (name.value.0.clone(), path.value.0.clone())).collect()
             }),
             signing_key: spec.packages.as_ref().and_then(|keys| value(&keys.value.signing_key_file)).map(|path| path.0),
-            patches: files(&spec.patches),
+            patches: list_files(&spec.patches),
             addons: addons().filter_map(|keys| Some((value(&keys.name)?.0, source(keys)?))).collect(),
             values: addons().filter_map(|keys| Some((value(&keys.name)?.0, value(&keys.values_file)?.0))).collect(),
             cilium_values: spec.cilium.as_ref().and_then(|keys| value(&keys.value.values_file)).map(|path| path.0),
@@ -79,22 +79,24 @@ impl Typed {
             events_ca: spec.etcd.as_ref().and_then(|keys| value(&keys.value.events.as_ref()?.value.ca)).map(|path| path.0),
             oidc_cas: providers.filter_map(|keys| Some((value(&keys.issuer)?.0, value(&keys.ca)?.0))).collect(),
             proxy_ca: spec.proxy.as_ref().and_then(|keys| value(&keys.value.ca)).map(|path| path.0),
-            group_patches: groups.filter_map(|keys| Some((keys.name.as_ref()?.value.0.clone(), files(&keys.patches)))).collect(),
+            group_patches: groups
+                .filter_map(|keys| Some((keys.name.as_ref()?.value.0.clone(), list_files(&keys.patches))))
+                .collect(),
         })
     }
 }
 
-fn files(patches: &Option<At<List<PatchKeys>>>) -> Vec<String> {
+fn list_files(patches: &Option<At<List<PatchKeys>>>) -> Vec<String> {
     let patches = patches.iter().flat_map(|patches| patches.value.values());
     // A patch with `content` keeps its position, with an empty name.
     patches.map(|patch| value(&patch.file).map(|file| file.0).unwrap_or_default()).collect()
 }
 
-/// Where a path leads that somebody has typed: `~` is the home folder of whoever runs the command, and other paths start at `folder`. `None`:
-/// it needs a home folder, and none is known.
-pub fn place(typed: &str, folder: &Path, home: Option<&Path>) -> Option<PathBuf> {
-    match typed.strip_prefix('~') {
-        None => Some(folder.join(typed)),
+/// Resolves a path from a spec: `~` is `home`, and a relative path starts at `directory`. Returns `None` if the path needs a home
+/// directory and none is known.
+pub fn place(path: &str, directory: &Path, home: Option<&Path>) -> Option<PathBuf> {
+    match path.strip_prefix('~') {
+        None => Some(directory.join(path)),
         Some(rest) => home.map(|home| home.join(rest.trim_start_matches('/'))),
     }
 }
@@ -119,21 +121,18 @@ file = "kubelet.yaml"
 
     #[test]
     fn names_are_found_however_the_spec_is_laid_out_and_whatever_else_is_wrong_with_it() {
-        let typed = Typed::of(SPEC.as_bytes()).unwrap();
-        assert_eq!(
-            typed,
-            Typed {
-                cluster: Some("demo.k8s.example.com".into()),
-                public_key: Some("~/.ssh/id.pub".into()),
-                private_key: Some("~/.ssh/id".into()),
-                bundle: Some("../b".into()),
-                patches: vec!["etcd.yaml".into()],
-                group_patches: [("nodes".to_owned(), vec!["kubelet.yaml".to_owned()])].into(),
-                ..Typed::default()
-            }
-        );
-        assert_eq!(Typed::of(b"ssh = 1"), None);
-        assert_eq!(Typed::of(b"\xff"), None);
+        let expected = SpecPaths {
+            cluster: Some("demo.k8s.example.com".into()),
+            public_key: Some("~/.ssh/id.pub".into()),
+            private_key: Some("~/.ssh/id".into()),
+            bundle: Some("../b".into()),
+            patches: vec!["etcd.yaml".into()],
+            group_patches: [("nodes".to_owned(), vec!["kubelet.yaml".to_owned()])].into(),
+            ..SpecPaths::default()
+        };
+        assert_eq!(SpecPaths::of(SPEC.as_bytes()), Some(expected));
+        assert_eq!(SpecPaths::of(b"ssh = 1"), None);
+        assert_eq!(SpecPaths::of(b"\xff"), None);
     }
 
     #[test]

@@ -236,7 +236,7 @@ impl ClusterStore {
         match self.read(&object) {
             Ok(document) => Ok(Some((document, object.version))),
             Err(StoreError::State { cluster, location, why, .. }) if why.is_damage() => {
-                Err(StoreError::State { cluster, location, why, earlier: self.last_good().await })
+                Err(StoreError::State { cluster, location, why, earlier: self.find_newest_intact().await })
             }
             Err(error) => Err(error),
         }

@@ -9,7 +9,7 @@ use crate::apply::{Event, Failure, World};
 use crate::clean;
 use crate::inspect::{self, Query};
 use crate::recipe::Fleet;
-use crate::recipe::secrets::hidden;
+use crate::recipe::secrets::list_for_redaction;
 
 const PAUSE: Duration = Duration::from_secs(10);
 
@@ -28,7 +28,7 @@ pub async fn wait_for_all(world: &World, fleet: &Arc<Fleet>, slot: &str) -> Resu
         let limit = i64::from(script.timeout) * i64::from(cluster.timeout_factor);
         let mut told = None;
         while let Err(why) = ask_first(world, fleet, Query::DrainCheck { script: name.clone(), slot: slot.to_owned() }).await {
-            let why = clean::redacted(&why, &hidden(cluster));
+            let why = clean::redacted(&why, &list_for_redaction(cluster));
             if world.clock.now().duration_since(begun).as_secs() >= limit {
                 return Err(format!("script {name} (before-drain) has not passed within its timeout of {limit} s: {why}"));
             }

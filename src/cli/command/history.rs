@@ -10,7 +10,7 @@ use crate::cli::spec_files;
 use crate::cli::text::{Ink, Page, cut, ink};
 use crate::operation::{RevisionRow, UpdateRequest, earlier_spec, history, registered};
 use crate::report::exit;
-use crate::spec::Typed;
+use crate::spec::SpecPaths;
 use crate::suggestion::Suggest;
 
 pub async fn list(session: &Session<'_>, args: HistoryArgs) -> Result<u8, Refusal> {
@@ -43,7 +43,7 @@ pub async fn diff(session: &Session<'_>, args: DiffArgs) -> Result<u8, Refusal> 
     let given = cluster_in(&args.words).map_err(Refusal::Usage)?;
     let file = args.file.as_deref().map(|path| Ok((path.display().to_string(), spec_files::read(path)?)));
     let file = file.transpose().map_err(Refusal::Spec)?;
-    let of_file = file.as_ref().and_then(|(_, bytes)| Typed::of(bytes)?.cluster);
+    let of_file = file.as_ref().and_then(|(_, bytes)| SpecPaths::of(bytes)?.cluster);
     let env = session.env().await?;
     let newer = registered(&env, session.cluster(given.or(of_file.as_deref())).as_deref(), args.to).await?;
     let from = args.from.unwrap_or(if file.is_some() { newer.revision } else { newer.revision.saturating_sub(1).max(1) });

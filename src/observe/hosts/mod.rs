@@ -139,7 +139,7 @@ pub(crate) async fn gather_facts(
         survey.observed.hosts.insert(slot.clone(), seen);
     }
     if spec.is_some() {
-        clones::find(&mut survey, cluster, state, &twice);
+        clones::report_conflicts(&mut survey, cluster, state, &twice);
         compare_settings(env, state, &inputs, &mut survey).await;
         check_admission(env, state, &inputs, &mut survey).await;
         survey.warnings.extend(endpoint(env, cluster, state).await);

@@ -79,7 +79,8 @@ pub(super) async fn survey_cluster(
     warnings
         .extend(found.nodes.is_none().then(|| "the API does not answer, so check yourself that the spec has every Node".into()));
     warnings.extend(warn_of_wrong_values(cluster));
-    warnings.extend(secrets::unset(cluster).into_iter().map(|(_, why)| format!("the first update needs a secret: {why}")));
+    let unreadable = secrets::list_unreadable(cluster);
+    warnings.extend(unreadable.into_iter().map(|(_, why)| format!("the first update needs a secret: {why}")));
     warnings.extend(list_missing(imported.notes));
     warnings
         .extend(list_limits(&found, Some(cluster.network.pods)).into_iter().map(|(subject, text)| format!("{subject}: {text}")));

@@ -4,12 +4,12 @@ use super::*;
 use crate::apply::NodeInputs;
 use crate::cluster::Platform;
 use crate::observe::hosts::{gather_facts, keys};
-use crate::spec::Typed;
+use crate::spec::SpecPaths;
 
 /// No account is asked about a cluster without a state whose last spec had none.
 pub(super) async fn was_on_hosts(store: &ClusterStore) -> Result<bool, OperationError> {
     let Some(last) = store.revisions().await?.pop() else { return Ok(false) };
-    Ok(store.revision(last).await.is_ok_and(|bytes| Typed::of(&bytes).is_some_and(|typed| typed.is_on_hosts)))
+    Ok(store.revision(last).await.is_ok_and(|bytes| SpecPaths::of(&bytes).is_some_and(|paths| paths.is_on_hosts)))
 }
 
 pub(super) async fn plan(

@@ -16,7 +16,7 @@ use crate::plan::{Findings, Plan};
 use crate::recipe::addons::unbundled;
 use crate::recipe::cni::find_unbundled_release;
 use crate::recipe::runtime::upstream::find_unbundled_runtime;
-use crate::recipe::secrets::{list_variables, unset};
+use crate::recipe::secrets::{list_unreadable, list_variables};
 use crate::recipe::{Bundle, bootstrap_revision};
 use crate::recorded::State;
 use crate::run::keys::stored_pki;
@@ -80,7 +80,7 @@ pub(super) async fn gather(
         },
         unbundled_runtime: find_unbundled_runtime(cluster),
         variables: list_variables(cluster),
-        unset_variables: if staging.is_some_and(|staging| staging.defers_variables) { vec![] } else { unset(cluster) },
+        unset_variables: if staging.is_some_and(|staging| staging.defers_variables) { vec![] } else { list_unreadable(cluster) },
         unbundled_addons: if cluster.features == Default::default() && cluster.addons.is_empty() {
             None
         } else {

@@ -8,7 +8,7 @@ use super::ReconcileRequest;
 use crate::digest::sha256;
 use crate::recipe::secrets::list_variables;
 use crate::run::list_named_files;
-use crate::spec::Typed;
+use crate::spec::SpecPaths;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -26,7 +26,7 @@ pub struct Inputs {
 impl Inputs {
     pub fn new(request: &ReconcileRequest) -> Self {
         let cluster = &request.spec.cluster;
-        let named = Typed::of(&request.spec.bytes).map(|typed| list_named_files(typed, cluster)).unwrap_or_default();
+        let named = SpecPaths::of(&request.spec.bytes).map(|paths| list_named_files(paths, cluster)).unwrap_or_default();
         // A patch that stands in the spec has no path.
         let files = named.into_iter().filter(|(path, _)| !path.is_empty()).map(|(path, bytes)| (path, sha256(bytes)));
         Self {

@@ -21,12 +21,12 @@ use super::rolling::refuse_new_instances;
 use super::{Prepared, Staging, UpdateRequest, UpgradeRequest, prepare_update, registered};
 use crate::cluster::Packages;
 use crate::plan::images::newer::Images;
-use crate::recipe::secrets::unset;
+use crate::recipe::secrets::list_unreadable;
 use crate::rolling::Time;
 use crate::rolling::stages::{Hop, Outline, Situation, Stage, outline};
 use crate::run::unfinished::{find, refuse_during};
 use crate::run::{Env, Operation, OperationError, SpecFile, Unfinished};
-use crate::spec::{Typed, with_version};
+use crate::spec::{SpecPaths, with_version};
 pub use drains::Drain;
 pub use inputs::Inputs;
 pub use review::Review;
@@ -110,7 +110,7 @@ impl ReconcileRequest {
             // A bundle holds one version, so the old one stays too.
             let mut typed = None;
             if let (Packages::Bundle(_), Packages::Bundle(_)) = (&model.packages, &spec.cluster.packages) {
-                typed = Typed::of(&registered(env, Some(self.name()), None).await?.spec).and_then(|stored| stored.bundle);
+                typed = SpecPaths::of(&registered(env, Some(self.name()), None).await?.spec).and_then(|stored| stored.bundle);
                 spec.cluster.packages = model.packages.clone();
             }
             spec.bytes =
@@ -192,7 +192,7 @@ async fn list_warnings(env: &Env, request: &ReconcileRequest, Remainder { update
         return warnings;
     }
     if request.is_dry_run {
-        let missing = BTreeSet::from_iter(unset(&update.cluster).into_iter().map(|(_, what)| what));
+        let missing = BTreeSet::from_iter(list_unreadable(&update.cluster).into_iter().map(|(_, what)| what));
         warnings.extend(missing.into_iter().map(|what| format!("{what}; export it where this plan is applied")));
     }
     if !update.is_without_keys {

@@ -22,7 +22,7 @@ use crate::store::Recorder;
 use super::fetch::{end_emulation, end_of, fetch, preinstall};
 use super::observer::Observer;
 use super::upgrade::{UpgradeRequest, arrive, look_around, replaces, rollout};
-use super::way::Way;
+use super::way::UpgradeRoute;
 use super::{End, run, scaled};
 
 /// One run on its way.
@@ -36,46 +36,46 @@ pub(super) struct UpgradeRun<'a> {
 impl UpgradeRun<'_> {
     pub async fn hops(
         &self,
-        way: &Way,
+        route: &UpgradeRoute,
         mut observed: Observed,
     ) -> Result<(Vec<KubernetesVersion>, Outcome, End), OperationError> {
         let (mut reached, mut all) = (vec![], Outcome::default());
-        let mut view = way.view.clone();
-        (view.to, view.then, view.etcd) = (way.hops.first().copied(), way.hops.get(1).copied(), way.patch(0).least);
+        let mut view = route.view.clone();
+        (view.to, view.then, view.etcd) = (route.hops.first().copied(), route.hops.get(1).copied(), route.patch(0).least);
         // What is not well is told before anything is registered.
-        if !way.hops.is_empty()
+        if !route.hops.is_empty()
             && let Decision::Blocked(stop) = next_step(&view)
         {
             return Ok((reached, all, End::Blocked(stop)));
         }
-        for (slot, why) in &way.apis.unread {
+        for (slot, why) in &route.apis.unread {
             (self.run.events)(Event::Note(format!("{slot} does not report which deprecated APIs were called: {why}")));
         }
         let registered = self.recorder.state().model.clone();
-        if let Some(stop) = (0..way.hops.len()).find_map(|number| way.lacks(number, &registered, self.request.force)) {
+        if let Some(stop) = (0..route.hops.len()).find_map(|number| route.find_blocker(number, &registered, self.request.force)) {
             return Ok((reached, all, End::Blocked(stop)));
         }
-        if let Some(stop) = way.patches.iter().find_map(|patch| patch.stop.clone()) {
+        if let Some(stop) = route.patches.iter().find_map(|patch| patch.stop.clone()) {
             return Ok((reached, all, End::Blocked(stop)));
         }
         let replaces = replaces(&self.request.adapt(&registered));
-        for (number, &to) in way.hops.iter().enumerate() {
+        for (number, &to) in route.hops.iter().enumerate() {
             if self.run.stop.is_cancelled() {
                 all.stopped = true;
                 return Ok((reached, all, End::Stopped));
             }
             (self.run.events)(Event::Note(format!("Kubernetes {to}")));
-            for gone in way.apis.gone(&way.hops, number) {
+            for gone in route.apis.gone(&route.hops, number) {
                 (self.run.events)(Event::Note(format!("not served by {to} any more: {gone}")));
             }
-            let patch = way.patch(number);
-            for text in patch.tells.into_iter().chain(way.warn(&registered, to)) {
+            let patch = route.patch(number);
+            for text in patch.tells.into_iter().chain(route.warn(&registered, to)) {
                 (self.run.events)(Event::Note(text));
             }
             if replaces && number > 0 {
                 observed = look_around(&self.run.env, self.opened, &self.recorder.state()).await?;
             }
-            let then = way.hops.get(number + 1).copied();
+            let then = route.hops.get(number + 1).copied();
             (view.to, view.then) = (Some(to), then);
             for (number, group) in view.groups.iter().enumerate() {
                 let waits = view.machines.iter().filter(|machine| machine.group == number && view.waits(machine)).count();
@@ -86,7 +86,7 @@ impl UpgradeRun<'_> {
                 }
             }
             arrive(&mut view, to);
-            let (outcome, end) = self.hop((to, then, patch.least), way.bundles.get(&to), observed.clone()).await?;
+            let (outcome, end) = self.hop((to, then, patch.least), route.bundles.get(&to), observed.clone()).await?;
             all.append(outcome);
             if end != End::Done {
                 return Ok((reached, all, end));

@@ -1,10 +1,10 @@
-//! The machines whose disks a rolling update or an upgrade gives up, and the local PVs on them.
+//! The machines that a rolling update or an upgrade replaces, and the local PVs that are lost with their disks.
 
 use std::collections::BTreeSet;
 
 use super::observer::is_selected;
 use super::rollout::Rollout;
-use super::way::Way;
+use super::way::UpgradeRoute;
 use crate::cluster::{Cluster, InstanceGroup, Role};
 use crate::desired::tags;
 use crate::observed::Observed;
@@ -12,16 +12,16 @@ use crate::operation::volumes::{Losses, find_losses};
 use crate::recorded::State;
 use crate::run::Env;
 
-fn list_instances(cluster: &Cluster, observed: &Observed, is_meant: impl Fn(&InstanceGroup) -> bool) -> BTreeSet<String> {
-    let is_meant = |name: &str| cluster.group(name).is_some_and(&is_meant);
-    let counted =
-        observed.instances.iter().filter(|one| one.is_live() && one.tags.get(tags::GROUP).is_some_and(|name| is_meant(name)));
-    let scaled = observed.scaling_groups.iter().filter(|group| is_meant(group.instance_group())).flat_map(|group| &group.members);
-    counted.map(|instance| instance.id.clone()).chain(scaled.map(|member| member.id.clone())).collect()
+fn list_instances(cluster: &Cluster, observed: &Observed, includes: impl Fn(&InstanceGroup) -> bool) -> BTreeSet<String> {
+    let includes = |name: &str| cluster.group(name).is_some_and(&includes);
+    let standalone =
+        observed.instances.iter().filter(|one| one.is_live() && one.tags.get(tags::GROUP).is_some_and(|name| includes(name)));
+    let scaled = observed.scaling_groups.iter().filter(|group| includes(group.instance_group())).flat_map(|group| &group.members);
+    standalone.map(|instance| instance.id.clone()).chain(scaled.map(|member| member.id.clone())).collect()
 }
 
-/// The plan of an update has asked about dead control-plane nodes already.
-pub(super) async fn of_roll(env: &Env, state: &State, rollout: &Rollout) -> Losses {
+/// Finds the local PVs that a rolling update loses. Those of dead control-plane nodes are left to the plan of the update.
+pub(super) async fn find_for_roll(env: &Env, state: &State, rollout: &Rollout) -> Losses {
     if rollout.refreshes() || rollout.request.abort || rollout.request.dead {
         return Losses::default();
     }
@@ -30,13 +30,14 @@ pub(super) async fn of_roll(env: &Env, state: &State, rollout: &Rollout) -> Loss
     Box::pin(find_losses(env, state, &rollout.observed, &leaving)).await
 }
 
-pub(super) async fn of_upgrade(env: &Env, state: &State, observed: &Observed, way: &Way) -> Losses {
-    let Some(to) = way.hops.last() else { return Losses::default() };
+/// Finds the local PVs that an upgrade loses by replacing workers.
+pub(super) async fn find_for_upgrade(env: &Env, state: &State, observed: &Observed, route: &UpgradeRoute) -> Losses {
+    let Some(to) = route.hops.last() else { return Losses::default() };
     let is_replaced = |group: &InstanceGroup| {
-        group.role == Role::Node && way.view.groups.iter().any(|one| one.name == group.name && one.replace)
+        group.role == Role::Node && route.view.groups.iter().any(|one| one.name == group.name && one.replace)
     };
     let mut leaving = list_instances(&state.model, observed, is_replaced);
-    for upgraded in way.view.machines.iter().filter(|machine| machine.kubelet == Some(*to)) {
+    for upgraded in route.view.machines.iter().filter(|machine| machine.kubelet == Some(*to)) {
         leaving.remove(&upgraded.instance);
     }
     Box::pin(find_losses(env, state, observed, &leaving)).await

@@ -188,7 +188,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let scaled = if patches.is_some() { vec![] } else { rollout.outline_scaled() };
     let seconds = seconds + scaled.iter().map(|roll| roll.seconds).max().unwrap_or_default();
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
-    let losses = losses::of_roll(env, &state, &rollout).await;
+    let losses = losses::find_for_roll(env, &state, &rollout).await;
     let end = losses.refusal.map_or(end, Decision::Blocked);
     let drained = drains::list_drained(&rollout, &view, &lines);
     Ok(RollPrepared {
@@ -287,7 +287,7 @@ async fn rolled(
     let mut rollout = Rollout::new(&opened.cluster, request, &state, prepared.observed)?;
     rollout.add_outdated(env, &state).await?;
     let (replacing, deleting) = (rollout.add_asked(&state)?, rollout.deleting.clone());
-    losses::of_roll(env, &state, &rollout).await.accept(run.events)?;
+    losses::find_for_roll(env, &state, &rollout).await.accept(run.events)?;
     adopt(&world, &rollout.observed).await.map_err(OperationError::Unsettled)?;
     let pki = require_pki(&opened.store, &opened.state).await?;
     let inputs = Arc::new(NodeInputs {

@@ -56,7 +56,7 @@ pub(super) fn refuse_other_runtimes(rollout: &Rollout, state: &State) -> Result<
 }
 
 fn unset(cluster: &Cluster, wanted: &[Needs]) -> Vec<Diagnostic> {
-    let unset = crate::recipe::secrets::unset(cluster).into_iter().filter(|(needs, _)| wanted.contains(needs));
+    let unset = crate::recipe::secrets::list_unreadable(cluster).into_iter().filter(|(needs, _)| wanted.contains(needs));
     unset.map(|(_, what)| unset_variable(&what)).collect()
 }
 

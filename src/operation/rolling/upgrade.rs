@@ -35,7 +35,7 @@ use crate::suggestion::Suggest;
 
 use super::apis::{ApiUse, ApiUses};
 use super::hops::UpgradeRun;
-use super::way::way;
+use super::way::find_route;
 use super::{End, RollRequest, Rollout, record_end, with_images};
 
 /// What is asked for.
@@ -143,19 +143,19 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
     let request = &request.continue_from(&opened.state);
     let keys = require_pki(&opened.store, &opened.state).await?;
     let observed = look_around(env, &opened, &opened.state).await?;
-    let way = way(env, &opened, request, keys, &observed, &opened.state).await?;
-    let mut losses = super::losses::of_upgrade(env, &opened.state, &observed, &way).await;
-    let mut view = way.view.clone();
-    let mut from = way.applied;
+    let route = find_route(env, &opened, request, keys, &observed, &opened.state).await?;
+    let mut losses = super::losses::find_for_upgrade(env, &opened.state, &observed, &route).await;
+    let mut view = route.view.clone();
+    let mut from = route.applied;
     let mut hops = vec![];
-    let scaled_seconds = super::scaled::estimate_hops(&opened.cluster, &observed.scaling_groups, &way.hops);
-    for (number, &to) in way.hops.iter().enumerate() {
-        let patch = way.patch(number);
+    let scaled_seconds = super::scaled::estimate_hops(&opened.cluster, &observed.scaling_groups, &route.hops);
+    for (number, &to) in route.hops.iter().enumerate() {
+        let patch = route.patch(number);
         let begun = number == 0 && to == opened.cluster.kubernetes;
         // Each hop saves etcd again.
         view.snapshot = view.snapshot.filter(|_| begun);
-        (view.to, view.then, view.etcd) = (Some(to), way.hops.get(number + 1).copied(), patch.least);
-        view.restarts_once = restarts_once(&opened.cluster.with_version(to, way.bundles.get(&to)));
+        (view.to, view.then, view.etcd) = (Some(to), route.hops.get(number + 1).copied(), patch.least);
+        view.restarts_once = restarts_once(&opened.cluster.with_version(to, route.bundles.get(&to)));
         let waiting =
             view.machines.iter().filter(|machine| view.waits(machine)).map(|machine| machine.slot.to_string()).collect();
         let Outline { lines, seconds, end, view: after } = outlined(&view, env.node_limit);
@@ -163,7 +163,7 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         let seconds = seconds + scaled_seconds.get(number).copied().unwrap_or_default();
         let blocked = blocks(&opened.cluster, to).first().map(|what| stop(what, &opened.cluster.name));
         let blocked = blocked.or(end.stop().cloned()).or(losses.refusal.take());
-        let blocked = blocked.or(patch.stop).or_else(|| way.lacks(number, &opened.cluster, request.force));
+        let blocked = blocked.or(patch.stop).or_else(|| route.find_blocker(number, &opened.cluster, request.force));
         let end = blocked.map_or(end, Decision::Blocked);
         let mut changes: Vec<String> = patch.tells.into_iter().chain(changes(from, to, patch.oldest)).collect();
         if matches!(opened.cluster.packages, Packages::Bundle(_)) {
@@ -174,13 +174,13 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
                 .insert(0, "the trial: the control plane stops emulating first, and cannot be rolled back from then on".into());
         }
         let when =
-            if number + 1 == way.hops.len() { "are replaced last" } else { "wait for a later hop if the version skew allows" };
+            if number + 1 == route.hops.len() { "are replaced last" } else { "wait for a later hop if the version skew allows" };
         changes.extend(opened.cluster.scaled().map(|(group, ..)| {
             format!("{}: a new launch template after the control-plane nodes; its machines {when}", group.name)
         }));
-        changes.extend(way.warn(&opened.cluster, to));
+        changes.extend(route.warn(&opened.cluster, to));
         changes.append(&mut losses.warnings);
-        let gone = way.apis.gone(&way.hops, number);
+        let gone = route.apis.gone(&route.hops, number);
         let images = images(to).into_iter().chain(patch.tag.map(|tag| format!("etcd:{tag}"))).collect();
         // `reconcile` says these for all of its stages together, also where it cannot ask the machines.
         if request.staging.is_none() {
@@ -192,7 +192,7 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         }
         if number == 0 && request.staging.is_none() {
             let rollout = rollout(&opened.cluster, request, (request.to, None), observed.clone())?;
-            let drained = super::drains::list_drained(&rollout, &View { to: Some(request.to), ..way.view.clone() }, &lines);
+            let drained = super::drains::list_drained(&rollout, &View { to: Some(request.to), ..route.view.clone() }, &lines);
             let warnings = warn_of_drains(env, &opened.state, &observed, &opened.cluster, drained).await;
             changes.extend(warnings.into_iter().map(|warning| format!("warning: {warning}")));
         }
@@ -204,8 +204,8 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         cluster: opened.cluster.name.clone(),
         to: request.to,
         hops,
-        apis: way.apis,
-        view: way.view,
+        apis: route.apis,
+        view: route.view,
         location: opened.store.location(),
         calls: opened.cloud.calls(),
     })
@@ -305,14 +305,14 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
     let request = &request.continue_from(&state);
     let observed = look_around(env, &opened, &state).await?;
     let pki = require_pki(&opened.store, &opened.state).await?;
-    let way = way(env, &opened, request, pki, &observed, &state).await?;
-    for &to in &way.hops {
+    let route = find_route(env, &opened, request, pki, &observed, &state).await?;
+    for &to in &route.hops {
         if let Some(what) = blocks(&state.model, to).first() {
             let stop = self::stop(what, &state.cluster);
             return Err(OperationError::Refused(vec![stop]));
         }
     }
-    super::losses::of_upgrade(env, &state, &observed, &way).await.accept(run.events)?;
+    super::losses::find_for_upgrade(env, &state, &observed, &route).await.accept(run.events)?;
     adopt(&world, &observed).await.map_err(OperationError::Unsettled)?;
     let mut images = state.images.clone();
     if replaces(&request.adapt(&state.model)) {
@@ -326,7 +326,7 @@ async fn locked(run: LockedRun<'_>, mut opened: Opened, request: &UpgradeRequest
 
     (run.events)(Event::Phase("apply"));
     let upgrade_run = UpgradeRun { run: &run, opened: &opened, request, recorder: &recorder };
-    let (reached, outcome, end) = run.watched(Box::pin(upgrade_run.hops(&way, observed))).await?;
+    let (reached, outcome, end) = run.watched(Box::pin(upgrade_run.hops(&route, observed))).await?;
     record_end(&recorder, &outcome, &end, Default::default()).await?;
     Ok(UpgradeReport {
         cluster: opened.cluster.name.clone(),

@@ -27,8 +27,8 @@ use crate::run::opened::Opened;
 use crate::run::unfinished::refuse_during;
 use crate::run::{Env, Operation, OperationError};
 
-/// The way, and what it was found from.
-pub(super) struct Way {
+/// The versions that an upgrade passes through, and the observations that they were chosen from.
+pub(super) struct UpgradeRoute {
     pub hops: Vec<KubernetesVersion>,
     pub applied: KubernetesVersion,
     pub bundles: BTreeMap<KubernetesVersion, PathBuf>,
@@ -42,20 +42,16 @@ pub(super) struct Way {
     pub view: View,
 }
 
-impl Way {
-    /// What runs on the machines and may not suit that version.
+impl UpgradeRoute {
+    /// Warns of software on the machines that may not support this version.
     pub fn warn(&self, cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
         let network = self.network.as_ref().and_then(|runs| crate::plan::pod_network::warn_of_untested_hop(cluster, runs, to));
-        self.runtimes
-            .warn(to)
-            .into_iter()
-            .chain(network)
-            .chain(super::addon_ranges::list_warnings(cluster, &self.charts, to))
-            .collect()
+        let addons = super::addon_ranges::list_warnings(cluster, &self.charts, to);
+        self.runtimes.warn(to).into_iter().chain(network).chain(addons).collect()
     }
 
-    /// Why the hop of this number is not begun, for the sake of clients or of kubelets. One that was begun is finished.
-    pub(super) fn lacks(&self, number: usize, registered: &Cluster, force: bool) -> Option<Diagnostic> {
+    /// Says why this hop must not begin: a removed API is in use, or a runtime is too old. A hop that has begun is never blocked.
+    pub(super) fn find_blocker(&self, number: usize, registered: &Cluster, force: bool) -> Option<Diagnostic> {
         let to = *self.hops.get(number)?;
         if force || to == registered.kubernetes {
             return None;
@@ -63,26 +59,26 @@ impl Way {
         apis::stop(&self.apis.gone(&self.hops, number), to).or_else(|| self.runtimes.refuse(&registered.name, to))
     }
 
-    /// What the hop of this number asks of etcd.
+    /// The patch of etcd that this hop requires.
     pub(super) fn patch(&self, number: usize) -> Patch {
         self.patches.get(number).cloned().unwrap_or_default()
     }
 }
 
-/// Finds the way, or says why there is none. Everything that is refused is refused here, before anything is touched.
-pub(super) async fn way(
+/// Finds the route of an upgrade, or says why there is none. It changes nothing.
+pub(super) async fn find_route(
     env: &Env,
     opened: &Opened,
     request: &UpgradeRequest,
     pki: Pki,
     observed: &Observed,
     state: &State,
-) -> Result<Way, OperationError> {
+) -> Result<UpgradeRoute, OperationError> {
     let cluster = &state.model;
     let Some(applied) = &state.applied_model else {
         return Err(OperationError::NotApplied { cluster: cluster.name.clone(), revision: state.revision });
     };
-    // An upgrade moves these two, and what it has begun it finishes.
+    // An upgrade changes the version and the packages, so these may differ from the applied spec.
     let same = Cluster { kubernetes: cluster.kubernetes, packages: cluster.packages.clone(), ..applied.clone() };
     let same = if state.is_upgrading() { with_worker_counts(&with_permitted(&same, cluster), cluster) } else { same };
     if same != *cluster {
@@ -94,7 +90,7 @@ pub(super) async fn way(
     }
     let bundles = list_bundles(state, &request.bundles).map_err(OperationError::Failed)?;
     let known: Vec<KubernetesVersion> = bundles.keys().copied().collect();
-    // Before anybody is asked: what is refused anyway is refused at once.
+    // An impossible route is refused before any machine is asked.
     let from = state.downgrading_from.unwrap_or(applied.kubernetes);
     course(cluster, from, None, request.to, &request.via, &known).map_err(no_way)?;
     let rollout = rollout(cluster, request, (cluster.kubernetes, None), observed.clone())?;
@@ -107,12 +103,13 @@ pub(super) async fn way(
     view.downgrading_from = state.downgrading_from_with(request.to);
     let oldest = view.machines.iter().flat_map(|machine| machine.kubelet.into_iter().chain(machine.api)).min();
     let mut hops = course(cluster, from, oldest, request.to, &request.via, &known).map_err(no_way)?;
-    // A way back that was itself turned round has to end too, although its versions are equal.
+    // A downgrade that was reversed must be finished too, although its versions are equal.
     hops.extend((hops.is_empty() && state.is_upgrading()).then_some(cluster.kubernetes));
     let apis = if hops.is_empty() { ApiUses::default() } else { apis::asked(&observer, state, &seen).await };
     let runtimes = ask_runtimes(&observer, state, &seen, &hops).await;
     let patches = patches(&view, cluster, &hops, &bundles, request.force);
     let network = crate::observe::updates::ask_network_release(env, state).await;
     let charts = crate::run::control_plane::ask(env, state, Some(observed), Query::Charts, 60).await;
-    Ok(Way { charts, hops, applied: view.downgrading_from.unwrap_or(from), bundles, apis, runtimes, network, patches, view })
+    let applied = view.downgrading_from.unwrap_or(from);
+    Ok(UpgradeRoute { hops, applied, bundles, apis, runtimes, network, charts, patches, view })
 }

@@ -153,7 +153,7 @@ fn encryption(keys: &Keyring) -> Value {
 mod tests {
     use super::flags;
     use crate::cluster::KubernetesVersion;
-    use crate::cluster::policy::names::unknown;
+    use crate::cluster::policy::names::list_unknown;
 
     #[test]
     fn every_minor_knows_the_flags_that_are_always_set() {
@@ -166,7 +166,7 @@ mod tests {
         let kubelet = ["node-ip", "provider-id"].map(|name| (name, String::new()));
         cluster.groups.iter_mut().for_each(|group| group.settings.kubelet_args = own(&kubelet));
         for minor in KubernetesVersion::SUPPORTED_MINORS {
-            assert_eq!(unknown(&cluster, KubernetesVersion { major: 1, minor, patch: 0 }), [], "1.{minor}");
+            assert_eq!(list_unknown(&cluster, KubernetesVersion { major: 1, minor, patch: 0 }), [], "1.{minor}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::policy::names::{lost, unknown};
+use crate::cluster::policy::names::{list_removed_flags, list_unknown};
 use crate::cluster::policy::{EtcdVersion, etcd_version, newest};
 use crate::cluster::{Cluster, KubernetesVersion, Packages, policy};
 
@@ -98,7 +98,7 @@ pub fn changes(from: KubernetesVersion, to: KubernetesVersion, running_etcd: Opt
     }
     lines.extend(moved("CoreDNS", old.coredns, new.coredns));
     lines.extend(moved("sandbox image pause", old.pause, new.pause));
-    lines.extend(lost(from, to).into_iter().map(|(component, flags)| {
+    lines.extend(list_removed_flags(from, to).into_iter().map(|(component, flags)| {
         let what = if flags.len() == 1 { "flag" } else { "flags" };
         format!("{component} loses its {what} --{}", flags.join(", --"))
     }));
@@ -114,8 +114,8 @@ pub fn changes(from: KubernetesVersion, to: KubernetesVersion, running_etcd: Opt
 /// Settings of the spec that a version does not know.
 pub fn blocks(cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
     // What the version that runs does not know either is no reason.
-    let before = unknown(cluster, cluster.kubernetes);
-    let new = unknown(cluster, to).into_iter().filter(|name| !before.contains(name));
+    let before = list_unknown(cluster, cluster.kubernetes);
+    let new = list_unknown(cluster, to).into_iter().filter(|name| !before.contains(name));
     new.map(|name| format!("Kubernetes {to} has no {}, and {} sets it", name.what, name.place)).collect()
 }
 
