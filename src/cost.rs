@@ -36,7 +36,7 @@ pub fn usage(cluster: &Cluster) -> BTreeMap<Item, f64> {
     usage_at(cluster, InstanceGroup::least)
 }
 
-/// The same with every Auto Scaling group at its maximum.
+/// How much of each item a cluster uses in a month with every Auto Scaling group at its maximum.
 pub fn most_usage(cluster: &Cluster) -> BTreeMap<Item, f64> {
     usage_at(cluster, InstanceGroup::most)
 }

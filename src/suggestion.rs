@@ -216,7 +216,7 @@ impl Meant {
         (unmarked(&whole), commands)
     }
 
-    /// The same with the marks still around each command, so that it can be laid out. A second time changes nothing.
+    /// Completes the commands in a text and keeps the marks around them, so that it can be laid out. A second call changes nothing.
     pub fn expand(&self, text: &str) -> (String, Vec<String>) {
         let mut pieces = text.split(BEGIN);
         let (mut whole, mut commands) = (pieces.next().unwrap_or_default().to_owned(), vec![]);

@@ -33,7 +33,7 @@ pub async fn settle(world: &World) -> Result<Vec<Settled>, Failure> {
     settled.into_iter().collect()
 }
 
-/// The same without sending anything again: for a delete, which takes away whatever it finds.
+/// Settles the intents of an earlier run without sending anything again: for a delete, which removes whatever it finds.
 pub async fn look_up(world: &World) -> Result<Vec<Settled>, Failure> {
     let intents = world.record.state().intents.clone();
     let settled =

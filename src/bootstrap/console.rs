@@ -15,8 +15,8 @@ const BEGIN: &str = "-----BEGIN SSH HOST KEY KEYS-----";
 const END: &str = "-----END SSH HOST KEY KEYS-----";
 /// How long an instance may take to show its keys.
 const LIMIT: Duration = Duration::from_secs(10 * 60);
-/// The same where AWS posts the console once, up to 20 minutes after the boot, as of types that run on Xen (EC2 API reference,
-/// `GetConsoleOutput`; canonical/pycloudlib#193).
+/// How long an instance may take to show its keys if AWS posts its console only once, up to 20 minutes after the boot,
+/// as on Xen (EC2 API reference, `GetConsoleOutput`; canonical/pycloudlib#193).
 const LATE_LIMIT: Duration = Duration::from_secs(30 * 60);
 const SHORTEST_PAUSE: Duration = Duration::from_secs(2);
 /// Who was looked at so shortly before another machine showed its keys is not looked at again for that.

@@ -12,7 +12,7 @@ use crate::clock::Clock;
 
 /// How long a machine may take to let us in.
 pub(super) const BOOT_LIMIT: Duration = Duration::from_secs(600);
-/// The same while its SSM agent is not connected. An agent that was denied once sleeps for up to 30 minutes.
+/// How long a login may take while the machine's SSM agent is not connected. An agent that was denied once sleeps for up to 30 minutes.
 const AGENT_LIMIT: Duration = Duration::from_secs(35 * 60);
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
@@ -119,7 +119,7 @@ impl Line {
         self.told_script(command, script, limit, waiting, None).await
     }
 
-    /// The same; `heard` is told what comes from its stderr, of each attempt.
+    /// Runs a repeatable script, again after a lost connection, and passes the stderr of each attempt to `heard`.
     pub async fn told_script(
         &self,
         command: &'static str,

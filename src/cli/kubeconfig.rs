@@ -80,7 +80,7 @@ pub fn merge(existing: &str, new: &str) -> Result<String, String> {
     serde_saphyr::to_string(&Value::Object(merged)).map_err(|error| error.to_string())
 }
 
-/// The same kubeconfig, whose user runs a credential plugin instead of holding a certificate.
+/// Rewrites a kubeconfig so that its user runs a credential plugin instead of holding a certificate.
 pub fn with_plugin(config: &Secret, exec: Value) -> Result<Secret, String> {
     let mut config = Value::Object(object(config.expose())?);
     *config.pointer_mut("/users/0/user").ok_or("the kubeconfig has no user")? = json!({"exec": exec});

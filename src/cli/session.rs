@@ -68,7 +68,7 @@ pub struct Named {
     pub state: Option<String>,
     /// By `--name`.
     pub option: Option<String>,
-    /// The same, or by a word of its own.
+    /// The cluster's name, given by `--name` or as an argument.
     pub name: Option<String>,
     /// The flags that write or edit a spec, such as `--zones` and `--set`.
     pub spec_flags: Vec<String>,
@@ -168,7 +168,7 @@ impl Session<'_> {
         self.new_spec(path, spec_files::read(path).map_err(Refusal::Spec)?)
     }
 
-    /// The same, of a text that need not be in that file yet.
+    /// Loads the spec of a new cluster from `bytes`, which need not be in the file at `path` yet.
     pub fn new_spec(&self, path: &Path, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
         let loaded = spec_files::check(path, &bytes, &OwnFiles::new(&self.here())).map_err(Refusal::Spec)?;
         self.read(path, bytes, loaded)
@@ -179,7 +179,7 @@ impl Session<'_> {
         self.next_spec_of(path, read_edited(path, &[])?).await
     }
 
-    /// The same, of a text that need not be in that file.
+    /// Loads the spec of a cluster that may be registered from `bytes`, which need not be in the file at `path`.
     pub async fn next_spec_of(&self, path: &Path, bytes: Vec<u8>) -> Result<SpecFile, Refusal> {
         self.mean_file(path);
         let here = self.here();
@@ -248,7 +248,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// The same of a result that has metrics.
+    /// Prints a result that has metrics in the requested form, which may be that of Prometheus.
     pub fn show_or_export(&self, value: &(impl Serialize + Measured), page: impl FnOnce() -> Page) -> Result<(), Refusal> {
         if self.global.output != Output::Prometheus {
             return self.show(value, page);

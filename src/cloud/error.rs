@@ -17,7 +17,7 @@ pub enum ErrorClass {
     Exists,
     /// Something else still needs the object (`DependencyViolation`, `...InUse`).
     InUse,
-    /// The same client token was used with other parameters, or for an instance that is terminated.
+    /// The client token was already used with other parameters, or for an instance that is terminated.
     TokenSpent,
     /// A service quota is used up.
     Quota,
@@ -32,7 +32,7 @@ pub enum ErrorClass {
 }
 
 impl ErrorClass {
-    /// The same call may succeed a moment later.
+    /// Whether repeating the call may succeed a moment later.
     pub fn is_transient(self) -> bool {
         matches!(self, Self::Retryable | Self::Throttled | Self::Ambiguous)
     }

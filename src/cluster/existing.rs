@@ -10,7 +10,7 @@ pub struct Existing {
     pub vpc: Selector,
     /// Together they name one subnet in each of the cluster's zones. Empty: the cluster creates its own in `network.cidr`.
     pub subnets: Vec<Selector>,
-    /// The same for the zones of a private topology's bastions, and of its public load balancer.
+    /// Together they name one subnet in each zone of a private topology's bastions and of its public load balancer.
     pub utility_subnets: Vec<Selector>,
 }
 

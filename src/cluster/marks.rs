@@ -75,7 +75,7 @@ impl TaintEffect {
 }
 
 impl InstanceGroup {
-    /// The same for one of its Nodes: a host may have labels of its own.
+    /// The labels and taints of one Node of this group. A host may have labels of its own.
     pub fn marks_of(&self, node: &str) -> Marks {
         let mut marks = self.marks();
         marks.labels.extend(self.hosts().iter().filter(|host| host.name == node).flat_map(|host| host.labels.clone()));

@@ -275,7 +275,7 @@ pub enum Packages {
 }
 
 impl Cluster {
-    /// The same with another version of Kubernetes, and with that version's bundle if it installs from one.
+    /// This cluster with another version of Kubernetes, and with that version's bundle if it installs from one.
     pub fn with_version(&self, kubernetes: KubernetesVersion, bundle: Option<&PathBuf>) -> Self {
         let packages = match (&self.packages, bundle) {
             (Packages::Bundle(_), Some(bundle)) => Packages::Bundle(bundle.clone()),

@@ -176,7 +176,7 @@ impl InstanceGroup {
         }
     }
 
-    /// The same group without any machine.
+    /// A copy of this group without any machine.
     #[must_use]
     pub fn emptied(&self) -> Self {
         let machines = match &self.machines {

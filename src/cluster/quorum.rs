@@ -13,7 +13,7 @@ impl Quorum {
         Self { voters, healthy: voters }
     }
 
-    /// The same voters while so many healthy ones are down.
+    /// The quorum that is left while `down` of the healthy voters are down.
     #[must_use]
     pub fn less(self, down: usize) -> Self {
         Self { healthy: self.healthy.saturating_sub(down), ..self }

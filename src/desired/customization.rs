@@ -77,7 +77,7 @@ pub fn hook_digest(hook: &Hook) -> String {
     digest(&what.to_string())
 }
 
-/// The same of the proxy; empty without one.
+/// The digest of the proxy's settings, without the value of its credentials. It is empty if there is no proxy.
 pub fn proxy_digest(cluster: &Cluster) -> String {
     let of = |proxy: &crate::cluster::Proxy| json!([proxy.host, proxy.port, proxy.credentials_env, cluster.no_proxy()]);
     cluster.proxy.as_deref().map(|proxy| digest(&of(proxy).to_string())).unwrap_or_default()

@@ -80,7 +80,7 @@ impl Template {
         }
     }
 
-    /// The same for machines that trust other CAs than the cluster's first one.
+    /// Adds `trust` to the digest, for machines that trust other CAs than the cluster's first one.
     pub fn trusting(self, trust: Option<&str>) -> Self {
         let Some(trust) = trust else { return self };
         Self { lasting: digest(&format!("{} {trust}", self.lasting)).chars().take(self.lasting.len()).collect(), ..self }

@@ -73,7 +73,7 @@ pub enum Query {
     Keys,
     /// What the machine has of the spec, for `recover`: [`Applied`].
     Applied,
-    /// The same as [`Self::Keys`] for `adopt`, with the EncryptionConfiguration at this path.
+    /// The key files of a control-plane node, for `adopt`, with the EncryptionConfiguration at this path. The answer is a secret.
     KubeadmKeys(Option<String>),
     /// The settings that an adopted host has, and those that it would get: [`Differences`].
     Differences,

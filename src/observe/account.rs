@@ -203,7 +203,7 @@ async fn roles(
     Ok(all)
 }
 
-/// The same for the load balancer of the API.
+/// Reads the API's load balancer, if the cluster wants or had one. Without a state it is looked for if that is permitted.
 async fn balancer(
     cloud: &dyn CloudReader,
     cluster: &str,

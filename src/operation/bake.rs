@@ -52,7 +52,7 @@ pub async fn prepare_bake(env: &Env, name: &str, group: &str) -> Result<Baked, O
     Ok(outline(env, &launched(env, name, group, Launcher::Bake).await?))
 }
 
-/// The same spec gives the same name for a day, so that a command that is run again finds its image.
+/// An unchanged spec keeps its image's name for a day, so that a command that is run again finds the image.
 fn outline(env: &Env, Launched { cluster, group, template, bootstrap_data, .. }: &Launched) -> Baked {
     let sum = digest(&format!("{} {bootstrap_data:?}", template.image));
     Baked {

@@ -45,7 +45,7 @@ pub struct CertsReport {
     pub encryption_key: String,
     /// The phase in which its rotation stands, if that is not finished.
     pub rotation: Option<Phase>,
-    /// The same of the CAs.
+    /// The phase of an unfinished rotation of the CAs.
     pub ca_rotation: Option<CaPhase>,
 }
 

@@ -124,7 +124,7 @@ impl Transfer {
         Ok(Move { cluster: name.clone(), from: old, to: new, objects, creates_bucket: !exists, needs_update, warnings })
     }
 
-    /// The same command continues a move that was killed.
+    /// Moves the state. Running it again continues a move that was killed.
     pub async fn apply_move(&self) -> Result<Move, OperationError> {
         let moved = self.prepare_move().await?;
         let (events, stop): (Sink, _) = (Arc::new(|_| {}), CancellationToken::new());

@@ -56,7 +56,7 @@ pub async fn prepare_update(env: &Env, request: &UpdateRequest) -> Result<Prepar
     plan_dry_run(env, request, &open(env, request.target()).await?).await
 }
 
-/// The same, with sentences about certificates and newer releases. The machines are asked while the account is read.
+/// The dry run of an update, with notes on certificates and newer releases. The machines are asked while the account is read.
 pub async fn prepare_update_with_news(env: &Env, request: &UpdateRequest) -> Result<(Prepared, Vec<String>), OperationError> {
     let opened = open(env, request.target()).await?;
     let asking = async { Ok(updates::ask_early(env, &opened.state).await) };

@@ -15,7 +15,7 @@ const FIRST: &str = "encryption.key";
 /// Takes its place at the first rotation, so that a kubewright without generations refuses the keys instead of handing out the first one. The phase is
 /// on the first line, then comes one key a line.
 const ALL: &str = "encryption.keys";
-/// The same of an adopted cluster, with its own configuration in the place of the first key.
+/// The file with all keys of an adopted cluster, which has its own configuration in the place of the first key.
 const ADOPTED: &str = "encryption.adopted";
 const AT_REST: &str = "done";
 

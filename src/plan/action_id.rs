@@ -111,13 +111,13 @@ impl ActionId {
         Self(format!("{} {slot}", task.as_str()))
     }
 
-    /// The same action on one of several AWS objects of a resource.
+    /// The id of this action on one of several AWS objects of a resource.
     #[must_use]
     pub fn for_object(self, aws_id: &str) -> Self {
         Self(format!("{self} {aws_id}"))
     }
 
-    /// The same action on a duplicate that an interrupted run has left.
+    /// The id of this action on a duplicate that an interrupted run has left.
     #[must_use]
     pub fn for_twin(self, aws_id: &str) -> Self {
         Self(format!("{self}{TWIN}{aws_id}"))

@@ -77,7 +77,7 @@ impl std::fmt::Debug for Work {
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 /// How long components are watched once they answer with new settings.
 pub(crate) const WATCH: Duration = Duration::from_secs(30);
-/// The same on the only control-plane node, and where another one has been watched with the same settings.
+/// How long components are watched on the only control-plane node, or once another one has been watched with these settings.
 pub(crate) const SHORT_WATCH: Duration = Duration::from_secs(10);
 
 pub(crate) struct List(pub Vec<Step>);

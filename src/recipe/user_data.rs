@@ -9,7 +9,7 @@ pub fn user_data(cluster: &Cluster, group: &InstanceGroup) -> Result<String, Str
     user_data_for(cluster, group, Launcher::Group)
 }
 
-/// The same of a machine that has the settings of an Auto Scaling group, whoever launches it.
+/// The `#cloud-config` of a machine of this group that `launcher` launches.
 pub fn user_data_for(cluster: &Cluster, group: &InstanceGroup, launcher: Launcher) -> Result<String, String> {
     // What another image does with its SSH server is its maker's business; a spec without a port of its own asks for nothing.
     let told = group.image_alias().filter(|_| cluster.ssh.port != 22);

@@ -32,7 +32,7 @@ impl State {
     }
 }
 
-/// The same file, edits and window. A saved plan may be on another machine, so then the line is a dry run.
+/// Rebuilds a recorded `reconcile` with its file, edits and window. A saved plan may be on another machine, so then the line is a dry run.
 fn read_reconcile(command: &str) -> Option<Suggestion> {
     if read_verb(command) != Some(Suggest::Reconcile) {
         return None;

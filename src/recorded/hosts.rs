@@ -24,7 +24,7 @@ impl State {
         self.hosts.insert(slot.to_owned(), known);
     }
 
-    /// The same machine in another slot.
+    /// Moves the records of a host to another slot.
     pub fn move_host(&mut self, from: &str, to: &str) {
         let id = |slot: &str| ResourceId::Instance(slot.to_owned());
         let (record, node, host) = (self.resources.remove(&id(from)), self.nodes.remove(from), self.hosts.remove(from));

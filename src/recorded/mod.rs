@@ -264,10 +264,10 @@ pub struct Node {
     /// The digest of the registries that it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registries: Option<AppliedDigest>,
-    /// The same of its proxy, files, scripts, packages and sysctls.
+    /// The digest of the proxy, files, scripts, packages and sysctls that it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub customized: Option<AppliedDigest>,
-    /// The same of the logins that its API server has loaded.
+    /// The digest of the logins that its API server has loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authentication: Option<AppliedDigest>,
     /// What its keepalived was last told. An empty one: nobody knows how far that came.
@@ -352,7 +352,7 @@ impl Node {
         self.marks.clone().or_else(|| by_revision().filter(|_| self.phase == NodePhase::Joined))
     }
 
-    /// The same at an earlier time; `None`: it has been the same since.
+    /// The labels and taints that its Node had from its group at an earlier time; `None` if they have not changed since.
     pub fn given_at(&self, time: Timestamp) -> Option<&Marks> {
         self.earlier_marks.iter().find(|(until, _)| *until > time).map(|(_, marks)| marks)
     }

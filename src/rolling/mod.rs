@@ -1,6 +1,6 @@
 //! Replacing machines that are behind, as one pure function: [`next_step`] decides from what is observed and from nothing else.
 //!
-//! The same function is shown as the list of a dry run ([`outline()`]), carried out by the runner, and beaten with random
+//! That function is shown as the list of a dry run ([`outline()`]), carried out by the runner, and tested with random
 //! schedules by `tests/rolling`. It keeps no memory: the next run continues one that was killed, because
 //! everything that it needs to know is seen again or recorded.
 //!
@@ -34,7 +34,7 @@ pub const PATIENCE: Time = 300;
 pub const READY: Time = 600;
 /// Seconds that clients may remember a withdrawn address: the records' TTL.
 pub const FORGETTING: Time = crate::desired::dns::TTL as Time;
-/// The same where the API has a load balancer.
+/// Seconds that the API's load balancer may still send new connections to a deregistered target.
 pub const DEREGISTERING: Time = crate::desired::dns::DEREGISTERING as Time;
 /// Seconds that pods which are deleted have at least, to end as they like to.
 pub const FORCED: Time = 300;

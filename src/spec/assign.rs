@@ -35,7 +35,7 @@ impl Assignment {
         }
     }
 
-    /// The same key of an instance group.
+    /// Moves the assignment's key into the table of an instance group.
     #[must_use]
     pub fn in_group(self, group: &str) -> Self {
         Self { key: ["instance_group".to_owned(), group.to_owned()].into_iter().chain(self.key).collect(), ..self }

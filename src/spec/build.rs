@@ -326,7 +326,7 @@ fn signing_key(at: &At<PathText>, around: &Surroundings, findings: &mut Findings
     None
 }
 
-/// The same of a file whose content goes into the state and onto machines. A review of the spec's directory does not show one outside of it.
+/// Resolves a file whose content goes into the state and onto machines. Warns if a review of the spec's directory would miss it.
 pub(super) fn resolve_content(path: &PathText, span: &Span, around: &Surroundings, findings: &mut Findings) -> Option<PathBuf> {
     let found = resolve(path, span, around, findings)?;
     let real = around.files.resolve_links(&found).zip(around.files.resolve_links(around.base));

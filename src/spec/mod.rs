@@ -61,7 +61,7 @@ pub trait SpecFiles {
     fn private_key(&self) -> Option<PathBuf> {
         None
     }
-    /// The same of the bundle.
+    /// The bundle that somebody has named in the place of the spec's.
     fn bundle(&self) -> Option<PathBuf> {
         None
     }

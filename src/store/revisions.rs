@@ -37,7 +37,7 @@ impl ClusterStore {
         self.number_among(&self.revisions().await?, spec).await
     }
 
-    /// The same where the revisions are known.
+    /// The number that a spec would get after these revisions, and whether it has it already. Reads only.
     pub async fn number_among(&self, revisions: &[u32], spec: &[u8]) -> Result<(u32, bool), StoreError> {
         let newest = revisions.last().copied().unwrap_or(0);
         if newest > 0 && self.revision(newest).await? == spec {
@@ -88,7 +88,7 @@ impl ClusterStore {
         Ok(self.revisions_in(&self.settler.list(&self.key(REVISIONS)).await?))
     }
 
-    /// The same, of keys that were listed.
+    /// The numbers of the revisions among these listed keys, ascending.
     pub(super) fn revisions_in(&self, keys: &[String]) -> Vec<u32> {
         let folder = format!("{}/", self.key(REVISIONS));
         let number = |key: &String| key.strip_prefix(&folder)?.strip_suffix(".toml")?.parse().ok();

@@ -267,7 +267,7 @@ impl ClusterStore {
         Ok(self.described_in(&self.settler.list(&self.key(ETCD)).await?))
     }
 
-    /// The same, of keys that were listed.
+    /// The ids of the snapshots that have a description among these listed keys.
     pub(super) fn described_in(&self, keys: &[String]) -> BTreeSet<String> {
         let folder = format!("{}/", self.key(ETCD));
         keys.iter().filter_map(|key| key.strip_prefix(&folder)?.strip_suffix(".json")).map(str::to_owned).collect()

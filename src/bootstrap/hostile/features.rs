@@ -1,4 +1,4 @@
-//! The same for the scripts that only some clusters get.
+//! Hostile strings in the scripts that only some clusters get.
 
 use super::*;
 

@@ -25,7 +25,7 @@ impl SshNodes {
         Ok(line)
     }
 
-    /// The same, not opened yet.
+    /// The line to a machine, not opened yet. Fails if its host keys are neither known nor readable in time.
     pub(super) async fn known_line(&self, fleet: &Fleet, machine: &Machine, events: &Events) -> Result<Arc<Line>, Failure> {
         tokio::select! {
             // Where the host keys are known there is nothing to wait for.

@@ -79,7 +79,7 @@ pub enum Login {
 }
 
 impl Target {
-    /// The same, logged in to with this public key alone.
+    /// Returns a copy that logs in with this public key alone.
     #[must_use]
     pub fn only_with(&self, public_key: &str) -> Self {
         let pinned = |login: &Login| match login.clone() {

@@ -1,4 +1,4 @@
-//! The same values for machines. Field names are part of the interface.
+//! Plans and results as JSON. Field names are part of the interface.
 
 use serde_json::{Value, json};
 

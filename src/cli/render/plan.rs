@@ -17,7 +17,7 @@ use crate::task::NodeTask;
 const HEADING: usize = 44;
 /// Entries of one section that are shown one by one; of more, the rest is counted.
 const SHOWN: usize = 24;
-/// The same for machines of one group, which differ by their number only.
+/// How many machines of one group are shown one by one. They differ only by their number.
 const SHOWN_MACHINES: usize = 12;
 
 /// A plan, and what is known about its making.

@@ -52,7 +52,7 @@ impl Default for Patience {
 /// Objects below a prefix of one bucket.
 pub struct S3Objects {
     client: RwLock<Client>,
-    /// The same settings without credentials.
+    /// The client's settings without credentials.
     anonymous: Option<aws_sdk_s3::config::Builder>,
     bucket: String,
     /// Empty, or with a slash at its end.

@@ -210,7 +210,7 @@ impl World {
         Ok(free)
     }
 
-    /// The same instance twice is fine, as at AWS.
+    /// Terminating an instance twice succeeds, as at AWS.
     pub(super) fn terminate_instance(&mut self, instance: &Ref) -> Answer<Changed> {
         let id = known(instance)?;
         let reads = self.options.reads_until_terminated;

@@ -1,6 +1,6 @@
 //! An account in memory that behaves like AWS and remembers: for tests, and for fault sweeps over whole runs.
 //!
-//! The same calls always give the same ids, addresses and times. A [`FakeCloud`] is a handle: its clones are the same account,
+//! Equal calls always give equal ids, addresses and times. A [`FakeCloud`] is a handle: its clones are the same account,
 //! while [`FakeCloud::fork`] gives a second account that starts equal.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -127,8 +127,7 @@ impl FakeCloud {
         fork
     }
 
-    /// The same account through a gate of its own, as another process sees it: the closure is given each action, and whether it
-    /// changes something.
+    /// Another process's handle on this account. `gate` is given each action, and whether it changes something.
     #[must_use]
     pub fn through(&self, gate: impl Fn(&str, bool) -> Option<Fault> + Send + Sync + 'static) -> Self {
         Self { gate: Some(Arc::new(gate)), pace: Arc::default(), hung: Arc::default(), ..self.clone() }

@@ -221,7 +221,7 @@ impl World {
         }
     }
 
-    /// The same association again gives the same id.
+    /// Repeating an association returns its existing id.
     pub(super) fn associate_route_table(&mut self, table: &Ref, subnet: &Ref) -> Answer<Changed> {
         let (id, subnet) = (known(table)?, known(subnet)?);
         let vpc = &self.subnets.get(subnet).ok_or_else(|| not_found(subnet))?.vpc;

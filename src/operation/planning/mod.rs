@@ -114,7 +114,7 @@ impl Prepared {
         document.sealed().map_err(|error| OperationError::Failed(format!("the plan cannot be written as JSON: {error}")))
     }
 
-    /// The same as text, for a file that `--plan` takes: of a plan that can be applied.
+    /// The plan's document as text, for a file that `--plan` takes. Fails if the plan cannot be applied.
     pub fn to_save(&self) -> Result<String, OperationError> {
         let document = self.document()?;
         settled(&document)?;

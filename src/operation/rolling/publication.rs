@@ -112,8 +112,8 @@ fn records(rollout: &Rollout, state: &State, observed: &Observed, slot: &str, pu
     Ok(action(ResourceId::Records, slot, publish, calls))
 }
 
-/// The same at the load balancer. All that stay are registered, since a killed run may have left one out. A control plane leaves only
-/// while another one is healthy there.
+/// Adds a control-plane node to the load balancer, or removes it. All that stay are registered, since a killed run
+/// may have left one out. A node leaves only while another one is healthy there.
 fn targets(group: &str, staying: Vec<Ref>, this: Option<&String>, publish: bool) -> Vec<Call> {
     let (Some(this), false) = (this, staying.is_empty()) else { return vec![] };
     let group = || Ref::Known(group.to_owned());

@@ -125,7 +125,7 @@ pub async fn prepare_upgrade(env: &Env, request: &UpgradeRequest) -> Result<Upgr
     outline_hops(env, request, open(env, of(request).target()).await?).await
 }
 
-/// The same, as if this spec were applied already and every machine had its runtime.
+/// The dry run of an upgrade, as if this spec were applied already and every machine had its runtime.
 pub(in crate::operation) async fn preview_upgrade(
     env: &Env,
     request: &UpgradeRequest,

@@ -92,7 +92,7 @@ pub struct Pod {
     pub uid: String,
     /// Empty until it is scheduled.
     pub node: String,
-    /// The same, or the Node that a DaemonSet has created it for.
+    /// The Node that it is scheduled on, or the one that a DaemonSet has created it for.
     pub target: String,
     pub kind: PodKind,
     pub controller: Option<Owner>,
