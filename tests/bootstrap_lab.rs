@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use aws_sdk_ec2::types::{IpPermission, IpRange, ResourceType, Tag, TagSpecification};
 use base64::Engine;
 use kubewright::bootstrap::ssh::{Call, Connection, Known, Limits, Login, SshError, Stdin, Target};
-use kubewright::bootstrap::{Consoles, NodeError, NodeEvent, Nodes, SshNodes};
+use kubewright::bootstrap::{Consoles, NodeError, NodeEvent, NodeReader, Nodes, SshNodes};
 use kubewright::clock::{RandomIds, SystemClock};
 use kubewright::pki::Pki;
 use kubewright::recipe::{Fleet, Machine};

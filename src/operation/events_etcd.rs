@@ -18,7 +18,7 @@ async fn ask_planes(state: &State, live: &Connection, with_new_ca: bool) -> Vec<
     }
     let planes = &live.fleet.ready_control_planes;
     let answers = live.ask_all(Query::EventsEtcd { with_new_ca }, planes).await;
-    planes.iter().cloned().zip(answers.into_iter().map(|answer| answer.map(|text| EventsHealth::parse(&text)))).collect()
+    planes.iter().zip(answers).map(|(slot, answer)| (slot.clone(), answer.map(|text| EventsHealth::parse(&text)))).collect()
 }
 
 fn describe_failures(slot: &str, health: &EventsHealth) -> Option<String> {

@@ -1,28 +1,20 @@
 //! A registered cluster with a connection to its live machines, for commands that make no plan.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-
-use futures::StreamExt;
-use serde::Serialize;
-use sha2::{Digest, Sha256};
 
 use crate::apply::{Event, Failure, NodeInputs};
 use crate::bootstrap::Connection;
-use crate::cluster::{KubernetesVersion, Platform, Role};
-use crate::digest::hex;
-use crate::inspect::{self, EtcdStatus, Query};
+use crate::cluster::{Platform, Role};
 use crate::observe::account;
-use crate::observe::unreachable::refuse_blind;
 use crate::plan::node_action;
 use crate::recipe::{Fleet, Machine};
 use crate::recorded::State;
-use crate::remedy::Fact;
 use crate::run::keys::require_pki;
 use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
-use crate::store::{ClusterStore, Listed, Restore, Snapshot};
+use crate::store::ClusterStore;
 use crate::task::NodeTask;
 
 /// A cluster whose machines are worked on, whatever its API says.

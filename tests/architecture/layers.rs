@@ -238,6 +238,6 @@ fn only_the_planner_writes_the_plan_of_an_update() {
 #[test]
 fn machines_are_asked_only_through_a_connection() {
     let outside = sources("src").into_iter().filter(|source| !source.is_in(&["src/bootstrap"]));
-    let asks = |source: Source| Vec::from_iter(positions(&source.shipped, "nodes.ask(").into_iter().map(|at| source.place(at)));
+    let asks = |source: Source| Vec::from_iter(positions(&source.shipped, "nodes.ask(").map(|at| source.place(at)));
     none(outside.flat_map(asks).collect(), "ask through `Connection`, which has the guards permit an edit first");
 }

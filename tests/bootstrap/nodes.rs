@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use kubewright::bootstrap::ssh::fingerprint;
-use kubewright::bootstrap::{Consoles, EtcdWork, NodeError, NodeEvent, Nodes, Permission, Refusal, SshNodes, Stage};
+use kubewright::bootstrap::{Consoles, EtcdWork, NodeError, NodeEvent, NodeReader, Nodes, Permission, Refusal, SshNodes, Stage};
 use kubewright::clock::{Clock, RandomIds, SystemClock, VirtualClock};
 use kubewright::cluster::{Cluster, HostKeys, InstanceGroup, Packages, Role};
 use kubewright::inspect::Query;

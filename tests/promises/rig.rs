@@ -14,7 +14,6 @@ use kubewright::cli::ui::Streams;
 use kubewright::clock::{Clock, CountingIds};
 use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::{Delays, FakeCloud, Fault, Options};
-use kubewright::inspect::Query;
 use kubewright::recipe::Fleet;
 use kubewright::run::{Env, OperationError};
 use kubewright::store::memory::MemoryObjects;

@@ -202,7 +202,8 @@ async fn the_commands_of_the_guide_work_in_their_order() {
     let world = World::new();
     let (file, plan) = (world.starter("review-6").await, world.home.path().join("plan.json").display().to_string());
     let lines = include_str!("../../docs/pipelines.md").lines().map(|line| line.trim_start().trim_start_matches("- run: "));
-    let commands = Vec::from_iter(lines.filter_map(|line| line.strip_prefix("kubewright ")?.split(" > ").next()));
+    let commands =
+        Vec::from_iter(lines.filter_map(|line| line.strip_prefix("kubewright ")?.split(['>', '|']).next().map(str::trim_end)));
     assert_eq!(commands.len(), 8);
     for command in commands.iter().chain(commands.last()) {
         // The nodes in memory have one etcd.

@@ -10,31 +10,21 @@ mod salvage;
 mod save;
 pub(in crate::operation) mod verify;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use futures::StreamExt;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use crate::apply::{Event, Failure, NodeInputs};
-use crate::bootstrap::Connection;
-use crate::cluster::{KubernetesVersion, Platform, Role};
+use crate::cluster::KubernetesVersion;
 use crate::digest::hex;
 use crate::inspect::{self, EtcdStatus, Query};
-use crate::observe::account;
 use crate::observe::unreachable::refuse_blind;
 use crate::operation::live::LiveCluster;
-use crate::plan::node_action;
-use crate::recipe::{Fleet, Machine};
-use crate::recorded::State;
 use crate::remedy::Fact;
-use crate::run::keys::require_pki;
-use crate::run::locked::LockedRun;
 use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
 use crate::store::{ClusterStore, Listed, Restore, Snapshot};
-use crate::task::NodeTask;
 
 pub(in crate::operation) use before::{Next, saving_nodes};
 pub use defrag::{Defrag, DefragMember, apply_defrag, prepare_defrag};

@@ -12,7 +12,6 @@ use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::cloud::Cloud;
 use kubewright::cloud::fake::console_text;
-use kubewright::inspect::Query;
 use kubewright::recipe::Fleet;
 use kubewright::run::{CloudConsoles, Env, OperationError};
 use kubewright::store::Location;
