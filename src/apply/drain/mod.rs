@@ -87,7 +87,7 @@ async fn empty(
             }
             Then::Done { has_proven } => {
                 if has_proven {
-                    world.drains.note_proven(&driver.request.group);
+                    world.drains.note_proven(&driver.request);
                 }
                 return Ok(Some(TaskEnd::Done));
             }
@@ -143,7 +143,7 @@ async fn settle(world: &World, fleet: &Arc<Fleet>, name: &str, request: Request)
             Err(explain_stop(&format!("after the drain of {name}, {why}"), has_recovered))
         }
         Then::Done { has_proven: true } => {
-            world.drains.note_proven(&driver.request.group);
+            world.drains.note_proven(&driver.request);
             Ok(())
         }
         _ => Ok(()),

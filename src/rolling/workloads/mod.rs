@@ -41,6 +41,8 @@ pub struct Request {
     pub drain_timeout: Time,
     /// Seconds for which new pods must stay Ready.
     pub soak: Time,
+    /// No changed machine of the group has run evicted pods yet, so a workload's last old pod stays until another one has lasted.
+    pub keeps_last_pod: bool,
     /// A Deployment with one replica gets its new pod before the old one is evicted.
     pub surges_singles: bool,
     pub successors: Successors,
