@@ -17,7 +17,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::forecast::warn_of_drains;
-use super::rolling::refuse_new_instances;
+use super::rolling::{refuse_missing_logins, refuse_new_instances};
 use super::{Prepared, Staging, UpdateRequest, UpgradeRequest, prepare_update, registered};
 use crate::cluster::Packages;
 use crate::plan::images::newer::Images;
@@ -181,6 +181,9 @@ pub async fn prepare_reconcile(env: &Env, request: &ReconcileRequest) -> Result<
     let Remainder { update, drains, .. } = &plan.rest;
     if !request.is_dry_run && update.plan.errors.is_empty() && drains.iter().any(|drain| drain.is_replaced) {
         refuse_new_instances(&update.cluster)?;
+        refuse_missing_logins(&update.cluster, |group| {
+            drains.iter().any(|drain| drain.is_replaced && drain.group == group.name)
+        })?;
     }
     Ok(plan)
 }

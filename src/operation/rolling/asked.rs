@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Rollout;
 use super::observer::is_selected;
+use super::refusals::refuse_missing_logins;
 use crate::cluster::{Platform, Role};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
@@ -19,6 +20,17 @@ pub(in crate::operation) const REQUESTED_WITH_ALL: &str = "requested with --all"
 impl Rollout {
     /// Adds them to those that need an update. Returns what the state has to remember, so that a later run replaces no new machine.
     pub(super) fn add_asked(&mut self, state: &State) -> Result<Replacing, OperationError> {
+        let replacing = self.add_to_behind(state)?;
+        if !self.request.abort && !self.refreshes() {
+            let behind = state.nodes.iter().filter(|(_, node)| self.behind.contains_key(&node.instance));
+            let groups =
+                BTreeSet::from_iter(behind.filter_map(|(slot, _)| Slot::read(slot, &state.region)).map(|slot| slot.group));
+            refuse_missing_logins(&self.cluster, |group| groups.contains(&group.name) && is_selected(self, group))?;
+        }
+        Ok(replacing)
+    }
+
+    fn add_to_behind(&mut self, state: &State) -> Result<Replacing, OperationError> {
         let mut replacing = state.replacing.clone();
         if let Some(typed) = self.request.instance.clone() {
             return self.only(state, &typed).map(|()| replacing);

@@ -29,7 +29,7 @@ mod way;
 pub use apis::{ApiUse, ApiUses};
 pub(super) use asked::REQUESTED_WITH_ALL;
 pub(super) use fetch::list_bundles;
-pub(super) use refusals::refuse_new_instances;
+pub(super) use refusals::{refuse_missing_logins, refuse_new_instances};
 pub use scaled::ScaledRoll;
 pub(super) use scaled::is_about_templates;
 pub(super) use upgrade::preview_upgrade;

@@ -2,7 +2,7 @@
 
 use super::RollRequest;
 use super::rollout::Rollout;
-use crate::cluster::{Cluster, InstanceGroup, Packages, Role, UpgradeBy};
+use crate::cluster::{Cluster, InstanceGroup, Packages, Role};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::operation::machine::find;
@@ -29,6 +29,15 @@ pub(in crate::operation) fn refuse_new_instances(cluster: &Cluster) -> Result<()
     refuse(errors)
 }
 
+/// A new machine of these groups gets the logins of registries over SSH. One of an Auto Scaling group finds them in its bootstrap data.
+pub(in crate::operation) fn refuse_missing_logins(
+    cluster: &Cluster,
+    is_replaced: impl Fn(&InstanceGroup) -> bool,
+) -> Result<(), OperationError> {
+    let needs_logins = |group: &InstanceGroup| group.role != Role::Bastion && group.slot_count() > 0 && is_replaced(group);
+    if cluster.groups.iter().any(needs_logins) { refuse(unset(cluster, &[Needs::Registries])) } else { Ok(()) }
+}
+
 /// A host that changes its runtime gets its mirrors and the images of the bundle again.
 pub(super) fn refuse_runtime_change(cluster: &Cluster) -> Result<(), OperationError> {
     let mut errors = unset(cluster, &[Needs::Registries]);
@@ -46,7 +55,7 @@ pub(super) fn refuse_other_runtimes(rollout: &Rollout, state: &State) -> Result<
     let serving = state.nodes.iter().filter(|(_, node)| node.phase.serves());
     let is_replaced = |slot: &str| {
         let group = Slot::read(slot, &state.region).and_then(|slot| rollout.cluster.group(&slot.group));
-        group.is_some_and(|group| group.role == Role::Node && group.rolling_update.upgrade == UpgradeBy::Replace)
+        group.is_some_and(super::upgrade::is_replaced)
     };
     let other = serving.map(|(slot, _)| slot).find(|slot| !is_replaced(slot) && rollout.changes_runtime(state, slot));
     refuse(Vec::from_iter(other.map(|slot| {

@@ -250,6 +250,7 @@ pub(super) fn rollout(
     let cluster = &request.adapt(cluster);
     if replaces(cluster) && !request.staging.as_ref().is_some_and(|staging| staging.defers_variables) {
         super::refusals::refuse_new_instances(cluster)?;
+        super::refusals::refuse_missing_logins(cluster, is_replaced)?;
     }
     Ok(Rollout {
         held: Default::default(),
@@ -277,7 +278,11 @@ pub(super) fn rollout(
 
 /// Whether machines of some group are replaced instead of upgraded where they stand.
 pub(super) fn replaces(cluster: &Cluster) -> bool {
-    cluster.groups.iter().any(|group| group.rolling_update.upgrade == UpgradeBy::Replace && group.role == Role::Node)
+    cluster.groups.iter().any(is_replaced)
+}
+
+pub(super) fn is_replaced(group: &crate::cluster::InstanceGroup) -> bool {
+    group.rolling_update.upgrade == UpgradeBy::Replace && group.role == Role::Node
 }
 
 /// Locks, settles what an earlier run left, and goes hop by hop until all is done, something blocks, or `stop` is cancelled.

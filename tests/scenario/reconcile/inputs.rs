@@ -37,6 +37,7 @@ async fn only_the_run_needs_a_secret_and_it_asks_before_its_first_change() {
         (World::of(SMALL).await, SMALL.replace("count = 1", "count = 3") + LOGIN),
         (World::of(SMALL).await, SMALL.replace("t3.large", "t3.xlarge") + script),
         (World::of(SMALL).await, replacing + script),
+        (World::of(SMALL).await, SMALL.replace("t3.large", "t3.xlarge") + LOGIN),
     ] {
         let (line, before) = (save(&world, &spec).await, world.everything().await);
         let ran = world.enter(&format!("reconcile -f {} -o json", world.spec(&spec))).await.expect(0);
@@ -45,5 +46,17 @@ async fn only_the_run_needs_a_secret_and_it_asks_before_its_first_change() {
         let _ = ran.says(&["export it where this plan is applied"]).silent_about("cannot be checked");
         let _ = world.enter(&line).await.expect(5).says(&["NOT_SET_ANYWHERE"]);
         assert!(before == world.everything().await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_machine_is_replaced_without_the_login_that_its_successor_needs() {
+    let spec = edit(SMALL, "machine_type = \"t3.large\"", "machine_type = \"t3.large\"\nrolling_update.upgrade = 'replace'");
+    let world = World::of(&format!("{spec}{}", LOGIN.replace("NOT_SET_ANYWHERE", "PATH"))).await;
+    let _ = world.enter(&format!("update -f {} --yes", world.spec(&format!("{spec}{LOGIN}")))).await;
+    let before = world.cloud.edit(|account| account.instances.len());
+    for line in ["rolling-update --all", "delete instance nodes-us-east-1a-1", "upgrade --to 1.34.9"] {
+        let _ = world.enter(&format!("{line} --yes")).await.expect(5).says(&["NOT_SET_ANYWHERE"]);
+        assert_eq!(world.cloud.edit(|account| account.instances.len()), before, "{line}");
     }
 }
