@@ -151,8 +151,10 @@ impl<'a> Crew<'a> {
             || self.machines.iter().copied().filter(|machine| machine.stage == Stage::Joined && !self.is_ending(machine));
         let surplus = joined().count().saturating_sub(self.count());
         let counts = self.counts();
-        let mut going: Vec<&Machine> =
-            if self.rests { vec![] } else { joined().filter(|machine| self.view.is_due(machine)).collect() };
+        let has_begun = |machine: &Machine| machine.is_behind() && machine.cordon == Cordon::Ours && !machine.is_taken_back;
+        let goes =
+            |machine: &&Machine| if self.rests { self.view.is_paused && has_begun(machine) } else { self.view.is_due(machine) };
+        let mut going = Vec::from_iter(joined().filter(goes));
         if going.len() < surplus {
             // The old ones first: what was begun is finished rather than undone.
             let mut all: Vec<&Machine> = joined().collect();

@@ -24,6 +24,8 @@ pub struct View {
     pub snapshot: Option<String>,
     /// Begin nothing, finish or undo what was begun.
     pub abort: bool,
+    /// Only the end of a maintenance window has set `abort`, so a replacement that has begun is finished rather than undone.
+    pub is_paused: bool,
     /// Go on although machines that stay were not well when the roll began. Quorum is never given up for it.
     pub force: bool,
     /// A dead control-plane node keeps its member until its successor is launched: without capacity, its return is the only cure.

@@ -10,12 +10,13 @@ const COMMANDS: [&str; 3] =
     ["rolling-update --all --instance-group-roles node --yes", "rolling-update --patch --yes", "upgrade --to 1.35.4 --yes"];
 const WORKERS: [&str; 3] = ["nodes-us-east-1a-1", "more-us-east-1a-1", "more-us-east-1a-2"];
 
+const MORE: &str = "[[instance_group]]\nname = 'more'\nrole = 'node'\ncount = 2\nmachine_type = 't3.large'\nrolling_update.max_unavailable = 2\n";
+
 async fn create() -> World {
-    let more = "[[instance_group]]\nname = 'more'\nrole = 'node'\ncount = 2\nmachine_type = 't3.large'\nrolling_update.max_unavailable = 2\n";
-    let world = World::of(&format!("{SMALL}{more}")).await;
+    let world = World::of(&format!("{SMALL}{MORE}")).await;
     let tasks = world.nodes.inner.tasks();
     let _ = world
-        .enter(&format!("update -f {} --yes", world.spec(&format!("{SMALL}{more}{CHECK}"))))
+        .enter(&format!("update -f {} --yes", world.spec(&format!("{SMALL}{MORE}{CHECK}"))))
         .await
         .expect(0)
         .says(&["from 1 to 3"]);
@@ -59,6 +60,18 @@ async fn no_machine_is_cordoned_before_the_check_passes_and_then_one_at_a_time()
         answer(&world, Ok(""));
         let _ = world.enter(command).await.expect(0);
         assert_eq!(count_cordoned(&world), 1, "{command}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_window_ends_the_wait_for_a_check() {
+    let start = create().await;
+    let file = start.spec(&format!("{SMALL}{MORE}{CHECK}"));
+    for set in ["instance_group.nodes.machine_type=t3.xlarge", "kubernetes=1.34.9"] {
+        let world = start.duplicate().await;
+        answer(&world, Err("rebuilding"));
+        let _ = world.enter(&format!("reconcile -f {file} --set {set} --for 3m --yes")).await.expect(2).says(&["rebuilding"]);
+        assert_eq!(count_cordoned(&world), 0, "{set}");
     }
 }
 

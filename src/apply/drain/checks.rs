@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use tokio::sync::MutexGuard;
 
 use crate::apply::{Event, Failure, World};
@@ -19,8 +20,8 @@ pub enum Passed {
     AfterWaiting,
 }
 
-/// After an interrupt it returns at once.
-pub async fn wait_for_all(world: &World, fleet: &Arc<Fleet>, slot: &str) -> Result<Passed, String> {
+/// After an interrupt, or at `until`, it waits no longer.
+pub async fn wait_for_all(world: &World, fleet: &Arc<Fleet>, slot: &str, until: Option<Timestamp>) -> Result<Passed, String> {
     let (mut passed, cluster) = (Passed::AtOnce, &fleet.cluster);
     let Some(machine) = fleet.machines.get(slot) else { return Ok(passed) };
     for (_, script) in cluster.list_drain_checks(&machine.group) {
@@ -36,7 +37,7 @@ pub async fn wait_for_all(world: &World, fleet: &Arc<Fleet>, slot: &str) -> Resu
                 (world.events)(Event::Note(format!("{slot} waits for script {name}: {why}")));
             }
             passed = Passed::AfterWaiting;
-            if world.pause(PAUSE).await.is_err() {
+            if world.pause(PAUSE).await.is_err() || until.is_some_and(|until| world.clock.now() >= until) {
                 return Ok(passed);
             }
         }
@@ -64,7 +65,7 @@ pub(in crate::apply) async fn await_turn<'w>(
     let goes_alone = || has_checks || world.drains.build_request(world, fleet, slot).is_some_and(|request| request.soak > 0);
     let turn = if goes_alone() { Some(world.drains.turn.lock().await) } else { None };
     if has_checks && !world.drains.is_halted() && serves(world, fleet, &machine.node).await {
-        let passed = wait_for_all(world, fleet, slot).await;
+        let passed = wait_for_all(world, fleet, slot, None).await;
         passed.inspect_err(|_| world.drains.halt()).map_err(Failure::Timeout)?;
     }
     if world.stop.is_cancelled() || world.drains.is_halted() {

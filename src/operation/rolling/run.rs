@@ -74,6 +74,7 @@ pub(super) async fn roll(
         rollout.observed.instances.clone_from(&seen.instances);
         let mut view = view::view(rollout, &state, &seen, &mut memory, now(observer.env));
         let is_late = rollout.request.until.is_some_and(|until| world.clock.now() >= until);
+        view.is_paused = is_late && !view.abort;
         view.abort |= is_late;
         drains::exchange(rollout, &world, &mut view);
         let (begun, decision) = begin(rollout, &world, &inputs, &mut view, &mut memory, &mut watchdog);
@@ -146,6 +147,8 @@ fn begin(
             return (begun, Decision::Blocked(stop));
         }
         let checked_fleet = view.is_checked(&step).then(|| Arc::new(drains::read_fleet(rollout, world, inputs)));
+        // After the window, only machines that have begun get a step, and they are finished.
+        let until = rollout.request.until.filter(|_| !view.abort);
         drains::announce(rollout, world, view, &step);
         if step.work == Work::Create {
             view.machines.push(Machine { stage: Stage::Requested, ..Machine::new(step.slot.clone(), "", step.group) });
@@ -159,7 +162,7 @@ fn begin(
         let (world, inputs) = (Arc::clone(world), Arc::clone(inputs));
         begun.push(Box::pin(async move {
             let checked = match checked_fleet {
-                Some(fleet) => checks::wait_for_all(&world, &fleet, &step.slot.to_string()).await,
+                Some(fleet) => checks::wait_for_all(&world, &fleet, &step.slot.to_string(), until).await,
                 None => Ok(Passed::AtOnce),
             };
             let ended = match (checked, plan) {

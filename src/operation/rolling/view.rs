@@ -48,6 +48,7 @@ pub(super) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         now,
         groups: groups.collect(),
         abort: rollout.request.abort,
+        is_paused: false,
         force: rollout.request.force,
         launches_first: rollout.request.is_repair,
         to: rollout.to,

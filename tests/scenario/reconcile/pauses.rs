@@ -112,3 +112,19 @@ async fn status_continues_a_reconcile_that_has_paused_in_its_roll() {
     let _ = world.enter(&line).await.expect(2);
     assert_eq!(world.enter("status").await.suggestions.last(), Some(&format!("kubewright {line}")));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_machine_that_is_being_drained_at_the_end_of_a_window_is_replaced() {
+    for surge in ["max_surge = 1, max_unavailable = 0", "max_surge = 0, max_unavailable = 1"] {
+        let old = Spec::parse(SMALL).edited("@nodes.count = 3").unwrap();
+        let old = old.edited(&format!("@nodes.rolling_update = {{ {surge} }}")).unwrap();
+        let (mut world, new) = (World::of(&old.text()).await, old.edited("@nodes.machine_type = 't3.xlarge'").unwrap());
+        world.nodes.inner = world.nodes.inner.clone().with_clock(world.clock.clone());
+        world.nodes.inner.take(NodeTask::Evict, Duration::from_secs(200));
+        let _ = world.enter(&format!("reconcile -f {} --for 3m --yes", world.spec(&new.text()))).await.expect(2);
+        let count = |task| world.nodes.inner.asked().iter().filter(|asked| asked.task == task).count();
+        assert_eq!([NodeTask::Cordon, NodeTask::Uncordon].map(count), [1, 0], "{surge}");
+        assert_eq!(world.state().nodes.len(), 4);
+        assert_finishes(&world, &new).await;
+    }
+}
