@@ -79,6 +79,10 @@ pub fn with_permitted(base: &Cluster, edited: &Cluster) -> Cluster {
 }
 
 pub(super) fn plan(builder: &mut Builder<'_>, Limit { refusal, is_of_upgrade, .. }: &Limit) {
+    if builder.input.options.is_stage {
+        // A later stage applies the rest of the file, so its warnings belong to this plan.
+        builder.plan.warnings.extend(builder.input.findings.warnings.iter().cloned());
+    }
     let admits_workers = builder.input.options.admits_workers;
     let workers = if admits_workers { limited_workers::plan(builder) } else { None };
     let is_on_hosts = match builder.input.cluster.platform {

@@ -118,5 +118,12 @@ pub fn write(path: &Path, text: &str) -> Result<(), Refusal> {
         let diagnostic = Diagnostic::new(format!("the plan {} cannot be written", path.display()));
         Refusal::Diagnostic(diagnostic.row("why", why).row("left", "nothing was changed"))
     };
+    // `--plan-out` stands close to `-f`, and a shell completes the same file for both.
+    let is_spec = |text: String| text.parse::<toml::Table>().is_ok_and(|table| table.contains_key("kubernetes"));
+    if path.metadata().is_ok_and(|file| file.is_file() && file.len() < 1 << 20)
+        && std::fs::read_to_string(path).is_ok_and(is_spec)
+    {
+        return Err(failed("that file is a spec; give --plan-out another path".into()));
+    }
     OutputFile::reserve(path, 0o600).and_then(|file| file.write(text)).map_err(|error| failed(error.to_string()))
 }

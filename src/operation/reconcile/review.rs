@@ -127,6 +127,11 @@ impl Review {
         if self.kubewright != now.kubewright {
             return refuse(vec!["another release of kubewright has made the plan".into()]);
         }
+        if self.spec != now.spec && self.inputs.edits != now.inputs.edits {
+            let what = format!("the saved plan does not cover what is needed now: {}", self.inputs.explain_change(&now.inputs));
+            let next = "repeat the command with the plan's own --set and --unset, or save and review a new plan";
+            return Err(OperationError::Refused(vec![Diagnostic::new(what).next(next)]));
+        }
         if self.spec != now.spec {
             return refuse(vec![self.inputs.explain_change(&now.inputs)]);
         }

@@ -20,7 +20,7 @@ async fn a_saved_plan_lists_its_inputs_and_names_the_one_that_has_changed() {
     assert_eq!(inputs["files"], json!({"motd": kubewright::digest::sha256("one")}));
 
     let (applies, without) = (ran.suggestions.last().unwrap(), format!("{line} --plan {} --yes", plan.display()));
-    let _ = world.enter(&without).await.expect(5).says(&["the plan was made with", set]);
+    let _ = world.enter(&without).await.expect(5).says(&["the plan was made with", set, "repeat the command"]);
     write(&motd, b"two");
     let _ = world.enter(&format!("{without} {set}")).await.expect(5).says(&["motd, which the spec names, has changed"]);
     write(&motd, b"one");
@@ -58,5 +58,15 @@ async fn no_machine_is_replaced_without_the_login_that_its_successor_needs() {
     for line in ["rolling-update --all", "delete instance nodes-us-east-1a-1", "upgrade --to 1.34.9"] {
         let _ = world.enter(&format!("{line} --yes")).await.expect(5).says(&["NOT_SET_ANYWHERE"]);
         assert_eq!(world.cloud.edit(|account| account.instances.len()), before, "{line}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_is_not_saved_over_a_spec() {
+    let world = World::new();
+    let file = world.spec(SMALL);
+    for command in ["reconcile", "apply"] {
+        let _ = world.enter(&format!("{command} -f {file} --plan-out {file}")).await.expect(1).says(&["that file is a spec"]);
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), SMALL);
     }
 }

@@ -128,3 +128,10 @@ async fn a_machine_that_is_being_drained_at_the_end_of_a_window_is_replaced() {
         assert_finishes(&world, &new).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_between_two_windows_says_that_it_undoes_a_change_of_somebody_else() {
+    let (world, spec) = pause(SMALL, "@nodes.count = 3").await;
+    let _ = world.enter("scale nodes --count 4 --yes").await.expect(0);
+    let _ = world.enter(&format!("reconcile -f {}", world.spec(&spec.text()))).await.expect(0).says(&["undoes"]);
+}
