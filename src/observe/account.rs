@@ -14,8 +14,8 @@ use crate::observed::InstanceState;
 use crate::observed::{
     Borrowed, Catalogue, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup, Unreachable, meant,
 };
+use crate::plan::aws::images::CatalogueQuery;
 use crate::plan::found::{Tagged, objects};
-use crate::plan::images::CatalogueQuery;
 use crate::recorded::{KnownHost, State};
 use crate::rolling::PATIENCE;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cloud::CloudReader;
 use crate::cluster::{Cluster, InstanceGroup};
-use crate::plan::images::key;
+use crate::plan::aws::images::key;
 use crate::recorded::State;
 use crate::suggestion::Suggest;
 

@@ -9,7 +9,7 @@ use crate::desired::Slot;
 use crate::desired::machines::node_name;
 use crate::inspect::{self, News, Query, certificates};
 use crate::observed::Observed;
-use crate::plan::pod_network::way;
+use crate::plan::nodes::pod_network::way;
 use crate::recorded::{Node, State};
 use crate::run::keys::stored_pki;
 use crate::run::{Env, OperationError};

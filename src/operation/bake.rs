@@ -14,7 +14,7 @@ use crate::desired::ResourceId;
 use crate::desired::machines::digest;
 use crate::diagnostic::Diagnostic;
 use crate::observed::{Image, Observed};
-use crate::plan::scaling::baking::{self, Progress};
+use crate::plan::aws::scaling::baking::{self, Progress};
 use crate::plan::{Action, Plan};
 use crate::recipe::Launcher;
 use crate::run::locked::LockedRun;

@@ -22,7 +22,7 @@ use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
 use crate::observe::account::{observe, observe_settled};
 use crate::observed::{Account, Observed};
-use crate::plan::external_records::list_domains;
+use crate::plan::deletion::external_records::list_domains;
 use crate::plan::{Blocker, Plan, Verb, delete};
 use crate::recorded::State;
 use crate::run::lock::unless_stopped;

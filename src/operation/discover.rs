@@ -7,7 +7,7 @@ use crate::cloud::{Cloud, CloudError, ErrorClass, Scope};
 use crate::desired::boundary;
 use crate::diagnostic::Diagnostic;
 use crate::observed::AccountPlan;
-use crate::plan::new_subnets::free_range;
+use crate::plan::aws::new_subnets::free_range;
 use crate::run::{Env, OperationError};
 
 /// Unknown without credentials, since a spec that is only printed needs none.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::cluster::{Cluster, Packages};
 use crate::inspect::release;
 use crate::inspect::releases::{find_checksum, list_kubeadm_versions};
-use crate::plan::images::newer::{to_compare, told};
+use crate::plan::aws::images::newer::{to_compare, told};
 use crate::recipe::locate_repository;
 use crate::recipe::runtime::upstream;
 use crate::run::web::Web;

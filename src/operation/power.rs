@@ -16,7 +16,7 @@ use crate::observed::Observed;
 use crate::operation::planning::{Prepared, Purpose, make_plan};
 use crate::operation::request::UpdateRequest;
 use crate::operation::volumes::{find_losses, leaving_by};
-use crate::plan::scaling::strays::is_of_karpenter;
+use crate::plan::aws::scaling::strays::is_of_karpenter;
 use crate::plan::{Plan, power};
 use crate::recorded::State;
 use crate::run::locked::LockedRun;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::cluster::KubernetesVersion;
 use crate::operation::saved::SavedPlan;
-use crate::plan::images::newer::Images;
+use crate::plan::aws::images::newer::Images;
 use crate::recorded::{Deleting, PinnedImage, Replacing, State};
 use crate::run::opened::Target;
 use crate::run::{OperationError, SpecFile};

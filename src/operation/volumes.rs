@@ -52,7 +52,7 @@ pub(super) fn leaving_by(plan: &Plan, state: &State, observed: &Observed) -> BTr
     }
     // No API server could be asked about these, and they run no workloads.
     for (_, instance) in
-        crate::plan::etcd_recovery::list_stranded(state, observed).into_iter().filter(|_| plan.etcd_source.is_some())
+        crate::plan::nodes::etcd_recovery::list_stranded(state, observed).into_iter().filter(|_| plan.etcd_source.is_some())
     {
         leaving.remove(instance.id.as_str());
     }

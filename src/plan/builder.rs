@@ -28,7 +28,7 @@ pub struct Input<'a> {
     pub revision: u32,
     pub recorded: &'a State,
     pub observed: &'a Observed,
-    /// What the region sells, where [`super::images::needs_catalogue`] asked for it.
+    /// What the region sells, where [`super::aws::images::needs_catalogue`] asked for it.
     pub catalogue: Option<&'a Catalogue>,
     /// User-data by instance group.
     pub user_data: &'a BTreeMap<String, String>,

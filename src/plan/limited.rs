@@ -9,8 +9,10 @@ use crate::desired::{Machine, ResourceId, Slot};
 use crate::diagnostic::Diagnostic;
 use crate::observed::{InstanceState, Observed};
 use crate::plan::action::{Action, Call, Plan, Until};
+use crate::plan::aws::{firewall, images, machines};
 use crate::plan::builder::{Builder, update};
-use crate::plan::{ActionKind, dead, firewall, images, limited_workers, machines};
+use crate::plan::nodes::dead;
+use crate::plan::{ActionKind, limited_workers};
 use crate::recorded::{Node, NodePhase, State};
 
 /// An unfinished operation that limits an update.

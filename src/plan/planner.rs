@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use crate::cluster::Platform;
 use crate::desired::{Slot, desired};
 use crate::plan::action::Plan;
-use crate::plan::builder::{Builder, Input, Slots};
-use crate::plan::dead::Lost;
-use crate::plan::found::Found;
-use crate::plan::{
-    addons, balancer, balancer_subnets, customization, dead, deletion, departures, dns, existing, failed_launches, firewall,
-    hosts, images, immutable, logins, machines, members, network, nodes, peers, pod_network, request, retag, roles, scaling,
-    settings, values, versions, zone,
+use crate::plan::aws::{
+    balancer, balancer_subnets, dns, existing, failed_launches, firewall, images, machines, network, retag, roles, scaling, zone,
 };
+use crate::plan::builder::{Builder, Input, Slots};
+use crate::plan::found::Found;
+use crate::plan::nodes::dead::Lost;
+use crate::plan::nodes::{addons, customization, dead, departures, hosts, logins, members, peers, pod_network, settings};
+use crate::plan::refusals::{immutable, values, versions};
+use crate::plan::{deletion, nodes, request};
 
 /// Compares desired, observed and recorded. The same input gives the same plan, byte for byte.
 pub fn plan(input: Input<'_>) -> Plan {
@@ -52,7 +53,7 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     pod_network::move_to_new_release(&mut builder);
     addons::apply_all(&mut builder);
     failed_launches::refuse(&mut builder);
-    super::etcd_recovery::warn_if_unfinished(&mut builder);
+    super::nodes::etcd_recovery::warn_if_unfinished(&mut builder);
     request::add_findings(&mut builder);
     super::checks::add_results(&mut builder);
     builder.plan
@@ -69,25 +70,25 @@ fn on_hosts(builder: &mut Builder<'_>) {
 fn kubernetes(builder: &mut Builder<'_>) -> bool {
     values::refuse_wrong(builder);
     versions::check(builder);
-    super::gpu::check_changes(builder);
+    super::nodes::gpu::check_changes(builder);
     nodes::way_in(builder);
     customization::follow(builder);
-    super::migration::migrate_hosts(builder);
-    super::registration::register_again(builder);
+    super::nodes::migration::migrate_hosts(builder);
+    super::nodes::registration::register_again(builder);
     members::follow(builder);
     let configured = settings::configure_control_plane(builder);
-    super::authentication::follow(builder);
+    super::nodes::authentication::follow(builder);
     let publishing = nodes::bootstrap(builder);
     settings::configure_workers(builder, configured);
     logins::authorize(builder);
     nodes::labels(builder);
-    super::registration::order_after(builder);
+    super::nodes::registration::order_after(builder);
     nodes::upkeep(builder);
     peers::registries(builder);
     pod_network::follow_spec(builder);
     scaling::follow(builder);
-    super::proxy::warn_of_direct_requests(builder);
-    builder.plan.warnings.extend(super::idle::list_warnings(builder.input.cluster));
+    super::refusals::proxy::warn_of_direct_requests(builder);
+    builder.plan.warnings.extend(super::refusals::idle::list_warnings(builder.input.cluster));
     addons::follow(builder);
     publishing
 }
@@ -95,7 +96,7 @@ fn kubernetes(builder: &mut Builder<'_>) -> bool {
 fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     images::resolve(builder);
     zone::check(builder);
-    super::ssh_route::check(builder);
+    super::refusals::ssh_route::check(builder);
     match &builder.input.cluster.network.existing {
         Some(theirs) => existing::network(builder, theirs),
         None => network::own(builder),
@@ -103,7 +104,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     existing::security_groups(builder);
     roles::refuse_other_path(builder);
     roles::grant(builder);
-    super::pod_roles::follow(builder);
+    super::aws::pod_roles::follow(builder);
     firewall::groups(builder);
     firewall::rules(builder);
     balancer::follow(builder);
@@ -113,7 +114,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     dns::ownership(builder);
     dead::remove_workers(builder, lost);
     departures::dead_control_planes(builder);
-    super::etcd_volumes::follow_spec(builder);
+    super::aws::etcd_volumes::follow_spec(builder);
     machines::instances(builder, &lost.stranded);
     if builder.gains_zone() {
         // Workers that join look the name up.
@@ -124,11 +125,11 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     balancer::targets(builder);
     balancer::alias(builder);
     balancer_subnets::narrow(builder);
-    super::ipv6::alias(builder);
+    super::aws::ipv6::alias(builder);
     dns::refresh(builder, publishing);
     scaling::leaving::remove(builder);
     deletion::surplus(builder);
-    builder.plan.actions.extend(super::etcd_volumes::delete_unused(builder.input.recorded, builder.input.observed));
+    builder.plan.actions.extend(super::aws::etcd_volumes::delete_unused(builder.input.recorded, builder.input.observed));
     retag::existing(builder);
     builder.strangers();
     builder.revoke_first();

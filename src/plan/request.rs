@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::diagnostic::Diagnostic;
 use crate::plan::action::{Action, Plan, Work};
-use crate::plan::addons;
 use crate::plan::builder::Builder;
+use crate::plan::nodes::addons;
 use crate::task::{Needs, NodeTask};
 
 /// The flags of `update` that change a plan. The default asks for nothing extra and refuses nothing extra.

@@ -18,9 +18,9 @@ use crate::cli::text::{Page, count};
 use crate::operation::{
     End, Prepared, Report, UpdateRequest, apply_update, prepare_update, prepare_update_with_news, registered,
 };
+use crate::plan::aws::failed_launches::is_client_reason;
+use crate::plan::aws::images::newer::Images;
 use crate::plan::document::Command;
-use crate::plan::failed_launches::is_client_reason;
-use crate::plan::images::newer::Images;
 use crate::plan::{Plan, Work};
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};

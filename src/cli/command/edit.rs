@@ -8,7 +8,7 @@ use crate::cli::command::{change, set};
 use crate::cli::session::{Refusal, Session};
 use crate::diagnostic::Diagnostic;
 use crate::operation::{Registered, UpdateRequest, registered};
-use crate::plan::images::newer::Images;
+use crate::plan::aws::images::newer::Images;
 use crate::report::exit;
 use crate::spec::group_lines;
 use crate::suggestion::Suggest;

@@ -15,8 +15,8 @@ use crate::kubeadm::{
 use crate::observe::hosts::{HostReport, ask, check_admission, compare_settings};
 use crate::observe::kubeadm::read_hosts;
 use crate::pki::Pki;
-use crate::plan::migration::list_contradictions;
-use crate::plan::values::warn_of_wrong_values;
+use crate::plan::nodes::migration::list_contradictions;
+use crate::plan::refusals::values::warn_of_wrong_values;
 use crate::recipe::secrets;
 use crate::recipe::steps::identity;
 use crate::recorded::{Handover, KnownHost, State};

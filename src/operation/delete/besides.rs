@@ -10,8 +10,9 @@ use crate::desired::addons::{CLOUD_CONTROLLER, VOLUMES, load_balancer_controller
 use crate::diagnostic::Diagnostic;
 use crate::observe::{domains, scaling};
 use crate::observed::Observed;
-use crate::plan::scaling::strays;
-use crate::plan::{InUse, Plan, blockers, external_records, foreign_rules, going, leftovers};
+use crate::plan::aws::scaling::strays;
+use crate::plan::deletion::{blockers, external_records, leftovers};
+use crate::plan::{InUse, Plan, foreign_rules, going};
 use crate::recorded::State;
 use crate::shell::word;
 

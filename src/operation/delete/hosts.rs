@@ -20,7 +20,7 @@ pub(super) async fn plan(
 ) -> Result<(DeletePrepared, Observed), OperationError> {
     let begun = env.clock.now();
     let mut survey = gather_facts(env, None, false, &mut state.clone()).await?;
-    let mut plan = crate::plan::hosts::delete(state, &survey.observed, also.dead_hosts);
+    let mut plan = crate::plan::nodes::hosts::delete(state, &survey.observed, also.dead_hosts);
     // Who does not get in is told that, not to abandon the host.
     if !also.dead_hosts && !survey.errors.is_empty() {
         plan.errors = std::mem::take(&mut survey.errors);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::apply::{Done, NodeInputs, World};
-use crate::plan::customization::{leaving, removed};
+use crate::plan::nodes::customization::{leaving, removed};
 use crate::plan::{Action, Work};
 use crate::run::keys::require_pki;
 use crate::task::NodeTask;

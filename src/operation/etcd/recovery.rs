@@ -1,4 +1,4 @@
-//! The parts of an update that bring a lost etcd back. `plan/etcd_recovery.rs` decides on its source.
+//! The parts of an update that bring a lost etcd back. `plan/nodes/etcd_recovery.rs` decides on its source.
 
 use std::sync::Arc;
 
@@ -11,8 +11,9 @@ use crate::observe::account;
 use crate::observed::Observed;
 use crate::operation::UpdateRequest;
 use crate::pki::Pki;
-use crate::plan::etcd_recovery::list_stranded;
-use crate::plan::{Findings, Plan, etcd_volumes};
+use crate::plan::aws::etcd_volumes;
+use crate::plan::nodes::etcd_recovery::list_stranded;
+use crate::plan::{Findings, Plan};
 use crate::recorded::{EtcdSource, Restored, State};
 use crate::remedy::Fact;
 use crate::run::keys::{replace_pki, require_pki};

@@ -12,8 +12,8 @@ use crate::observe::account::{catalogue, mark_unreachable, observe, observe_sett
 use crate::observe::api;
 use crate::observed::{Account, Catalogue, Observed};
 use crate::operation::request::UpdateRequest;
+use crate::plan::aws::images::needs_catalogue;
 use crate::plan::found::objects;
-use crate::plan::images::needs_catalogue;
 use crate::recorded::State;
 use crate::run::opened::Opened;
 use crate::run::outdated::{Evidence, read_tag};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cloud::Cloud;
 use crate::cluster::{Cluster, InstanceGroup};
 use crate::observe::images::missing;
-use crate::plan::images::newer::{Images, to_compare, told, unpin};
+use crate::plan::aws::images::newer::{Images, to_compare, told, unpin};
 use crate::recorded::{PinnedImage, State};
 
 /// In words, where the request wants to know it. Nothing depends on it: what cannot be asked is told as unknown.

@@ -9,7 +9,7 @@ use crate::cluster::policy::policy;
 use crate::cluster::{Cluster, KubernetesVersion, Role};
 use crate::operation::Prepared;
 use crate::operation::forecast::Drained;
-use crate::plan::scaling::warn_of_karpenter_drift;
+use crate::plan::aws::scaling::warn_of_karpenter_drift;
 use crate::rolling::scaled::Pace;
 use crate::rolling::stages::{Eviction, Fate};
 use crate::rolling::{Time, Work, estimate_upgrade};

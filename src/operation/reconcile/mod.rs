@@ -20,7 +20,7 @@ use super::forecast::warn_of_drains;
 use super::rolling::{refuse_missing_logins, refuse_new_instances};
 use super::{Prepared, Staging, UpdateRequest, UpgradeRequest, prepare_update, registered};
 use crate::cluster::Packages;
-use crate::plan::images::newer::Images;
+use crate::plan::aws::images::newer::Images;
 use crate::recipe::secrets::list_unreadable;
 use crate::rolling::Time;
 use crate::rolling::stages::{Hop, Outline, Situation, Stage, outline};

@@ -14,7 +14,7 @@ use crate::desired::{ResourceId, Slot, tags};
 use crate::observe::account::observe;
 use crate::observed::{Instance, Observed, meant};
 use crate::operation::delete::by_tags;
-use crate::plan::images;
+use crate::plan::aws::images;
 use crate::recorded::{NodePhase, PinnedImage, Recorded, State};
 use crate::run::outdated::Evidence;
 use crate::run::{Env, OperationError};

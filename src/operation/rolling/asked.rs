@@ -9,7 +9,7 @@ use crate::cluster::{Platform, Role};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
 use crate::operation::machine::find;
-use crate::plan::scaling::leaving::with_slots;
+use crate::plan::aws::scaling::leaving::with_slots;
 use crate::recorded::{Replacing, State};
 use crate::remedy::{self, Fact};
 use crate::run::OperationError;

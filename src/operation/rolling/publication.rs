@@ -9,7 +9,8 @@ use crate::cluster::Role;
 use crate::desired::dns::names;
 use crate::desired::{ResourceId, Slot};
 use crate::observed::Observed;
-use crate::plan::{Action, ActionKind, Call, Verb, Work as Does, balancer};
+use crate::plan::aws::balancer;
+use crate::plan::{Action, ActionKind, Call, Verb, Work as Does};
 use crate::recorded::{NodePhase, State};
 use crate::task::NodeTask;
 

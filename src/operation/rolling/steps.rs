@@ -36,7 +36,7 @@ pub(super) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
                 if step.work == Work::Clear && !live { one(NodeTask::Forget)?.actions } else { ended(state, &slot)? };
             actions.extend(publication::without(rollout, state, &slot, actions.last()));
             let is_drained = recorded.is_some_and(|node| node.phase >= NodePhase::Drained);
-            crate::plan::customization::insert_before_leave(&mut actions, &rollout.cluster, state, |_| is_drained);
+            crate::plan::nodes::customization::insert_before_leave(&mut actions, &rollout.cluster, state, |_| is_drained);
             Ok(of(actions))
         }
         Work::Refresh if rollout.request.patch => one(NodeTask::Patch),

@@ -45,7 +45,8 @@ pub(super) struct UpgradeRoute {
 impl UpgradeRoute {
     /// Warns of software on the machines that may not support this version.
     pub fn warn(&self, cluster: &Cluster, to: KubernetesVersion) -> Vec<String> {
-        let network = self.network.as_ref().and_then(|runs| crate::plan::pod_network::warn_of_untested_hop(cluster, runs, to));
+        let network =
+            self.network.as_ref().and_then(|runs| crate::plan::nodes::pod_network::warn_of_untested_hop(cluster, runs, to));
         let addons = super::addon_ranges::list_warnings(cluster, &self.charts, to);
         self.runtimes.warn(to).into_iter().chain(network).chain(addons).collect()
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::desired::ResourceId;
 use crate::observed::{Around, NetworkInterface, Observed, RouteTable};
 use crate::plan::action::Plan;
-use crate::plan::blockers::is_foreign_machine;
+use crate::plan::deletion::blockers::is_foreign_machine;
 use crate::plan::found::Found;
 use crate::recorded::State;
 

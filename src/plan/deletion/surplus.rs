@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use super::{Doomed, actions, leaving};
 use crate::desired::{ResourceId, Slot, pod_roles};
+use crate::plan::aws::{balancer, firewall, roles, scaling};
 use crate::plan::builder::Builder;
-use crate::plan::departures::{self, Departure};
-use crate::plan::leaving::release_id;
-use crate::plan::{Action, ActionId, ActionKind, Verb, addons, balancer, firewall, roles, scaling, zoneless};
+use crate::plan::nodes::departures::{self, Departure};
+use crate::plan::nodes::leaving::release_id;
+use crate::plan::nodes::{addons, zoneless};
+use crate::plan::{Action, ActionId, ActionKind, Verb};
 use crate::recorded::NodePhase;
 
 /// Objects with the cluster's uid that the cluster does not call for: twins of interrupted runs, machines beyond the count,

@@ -204,7 +204,7 @@ impl Part {
                 let mut terminate = steps::terminate(&finding.slot, &finding.instance);
                 // A restore plans from the record of the lost member, which a deletion would remove.
                 if matches!(finding.verdict, Verdict::Restore { .. }) {
-                    terminate = crate::plan::etcd_recovery::terminate_member(&finding.slot, &finding.instance);
+                    terminate = crate::plan::nodes::etcd_recovery::terminate_member(&finding.slot, &finding.instance);
                 }
                 Vec::from_iter(lives.then_some(terminate))
             }
