@@ -15,9 +15,8 @@ use crate::cloud::codes::ISSUER_UNREACHABLE;
 use crate::cloud::optional::or_poorer;
 use crate::cloud::{CloudError, ErrorClass, NetworkInterface, SETTLE, Scope, around};
 use crate::desired::{Leftover, balancer, tags};
-use crate::plan::Blocker;
-use crate::plan::deletion::blockers;
 use crate::plan::found::Tagged;
+use crate::plan::{Blocker, blockers};
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);

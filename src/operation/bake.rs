@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use super::launch::{Launched, launched};
+use super::show::launch::{Launched, launched};
 use crate::apply::{self, Event, Failure, Sink, World};
 use crate::cloud::aws::classify::neutral;
 use crate::cloud::{CloudError, ErrorClass, SETTLE, Scope};

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::StreamExt;
+
 use crate::apply::{Event, Failure, NodeInputs};
 use crate::bootstrap::Connection;
 use crate::cluster::{Platform, Role};

@@ -217,10 +217,7 @@ fn the_world_enters_where_it_is_said_to() {
 fn only_the_planner_writes_the_plan_of_an_update() {
     let mut findings = Vec::new();
     // A delete reads the account in rounds, and hands its plan to the planner's functions between them.
-    for source in sources("src")
-        .into_iter()
-        .filter(|source| !source.is_in(&["src/plan", "src/operation/delete.rs", "src/operation/delete"]))
-    {
+    for source in sources("src").into_iter().filter(|source| !source.is_in(&["src/plan", "src/operation/delete"])) {
         for word in [
             "&mut Plan",
             "plan.errors.push",

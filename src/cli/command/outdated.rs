@@ -9,7 +9,7 @@ use crate::cli::spec_files::{self, OwnFiles, WithAnyKey};
 use crate::cluster::Cluster;
 use crate::cluster::policy::support::list_ageing;
 use crate::diagnostic::Diagnostic;
-use crate::operation::outdated::{BRIEFLY, Freshness, Lookup, look_up_images, look_up_patches};
+use crate::operation::show::outdated::{BRIEFLY, Freshness, Lookup, look_up_images, look_up_patches};
 use crate::report::exit;
 use crate::run::Env;
 use crate::spec::assign;

@@ -7,7 +7,7 @@ use crate::cli::render::etcd::age;
 use crate::cli::render::plan::interrupted;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, Span, count, ink, need_update};
-use crate::operation::outdated::Freshness;
+use crate::operation::show::outdated::Freshness;
 use crate::operation::{GroupPhases, Pending, Status, status};
 use crate::recorded::Run;
 use crate::report::exit;

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use prometheus::{GaugeVec, Opts, Registry, Result, TextEncoder};
 
-use crate::operation::outdated::Freshness;
 use crate::operation::repair::{RepairReport, Verdict};
+use crate::operation::show::outdated::Freshness;
 use crate::operation::{NodeRow, Status, Validation};
 
 pub trait Measured {

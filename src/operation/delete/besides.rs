@@ -11,8 +11,8 @@ use crate::diagnostic::Diagnostic;
 use crate::observe::{domains, scaling};
 use crate::observed::Observed;
 use crate::plan::aws::scaling::strays;
-use crate::plan::deletion::{blockers, external_records, leftovers};
 use crate::plan::{InUse, Plan, foreign_rules, going};
+use crate::plan::{blockers, external_records, leftovers};
 use crate::recorded::State;
 use crate::shell::word;
 

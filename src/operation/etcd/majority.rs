@@ -4,7 +4,7 @@ use crate::apply::{Failed, Outcome};
 use crate::cluster::{Cluster, Platform, Quorum, Role};
 use crate::desired::{ResourceId, Slot};
 use crate::operation::UpdateRequest;
-use crate::operation::planning::{Prepared, Purpose, make_plan};
+use crate::operation::update::planning::{Prepared, Purpose, make_plan};
 use crate::plan::{Action, ActionKind, Verb, Work};
 use crate::recorded::{EtcdSource, State};
 use crate::run::OperationError;

@@ -2,6 +2,7 @@
 
 mod before;
 mod defrag;
+pub(crate) mod events_etcd;
 mod import;
 pub(in crate::operation) mod majority;
 pub(in crate::operation) mod recovery;

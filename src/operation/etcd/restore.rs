@@ -157,7 +157,7 @@ async fn chosen(site: &LiveCluster, id: &str) -> Result<(Snapshot, Option<u64>),
             format!("Kubernetes {} wrote it, and this cluster has {kubernetes}, which may not read it", snapshot.kubernetes);
         return Err(refused(&snapshot.id, why, list));
     }
-    crate::operation::events_etcd::refuse_dead(site).await?;
+    crate::operation::etcd::events_etcd::refuse_dead(site).await?;
     Ok((snapshot, status.revision))
 }
 

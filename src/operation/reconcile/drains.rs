@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::policy::policy;
 use crate::cluster::{Cluster, KubernetesVersion, Role};
 use crate::operation::Prepared;
-use crate::operation::forecast::Drained;
+use crate::operation::roll::forecast::Drained;
 use crate::plan::aws::scaling::warn_of_karpenter_drift;
 use crate::rolling::scaled::Pace;
 use crate::rolling::stages::{Eviction, Fate};

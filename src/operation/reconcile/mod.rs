@@ -16,8 +16,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::forecast::warn_of_drains;
-use super::rolling::{refuse_missing_logins, refuse_new_instances};
+use super::roll::forecast::warn_of_drains;
+use super::roll::{refuse_missing_logins, refuse_new_instances};
 use super::{Prepared, Staging, UpdateRequest, UpgradeRequest, prepare_update, registered};
 use crate::cluster::Packages;
 use crate::plan::aws::images::newer::Images;

@@ -9,7 +9,7 @@ use crate::cluster::{KubernetesVersion, Packages};
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
 use crate::operation::Prepared;
-use crate::operation::rolling::REQUESTED_WITH_ALL;
+use crate::operation::roll::REQUESTED_WITH_ALL;
 use crate::plan::document::of_cluster;
 use crate::plan::{Action, Plan, Verb, Work};
 use crate::recorded::{Run, State, read_verb};

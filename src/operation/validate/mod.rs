@@ -165,7 +165,7 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     if validation.is_unknown {
         return Ok(validation);
     }
-    super::events_etcd::validate(&mut validation, &state, &site.live).await;
+    super::etcd::events_etcd::validate(&mut validation, &state, &site.live).await;
     site.scaling(&mut validation).await?;
     validation.problems.extend(Box::pin(crate::run::control_plane::compare_keys(env, &state)).await);
     let before = validation.problems.len();

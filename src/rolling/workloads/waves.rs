@@ -119,7 +119,7 @@ impl<'a> Drain<'a> {
         let has_own_pace = tally.workload.has_budget && self.request.goal == Goal::Evict;
         let staying = if has_own_pace { 1 } else { tally.count_staying() };
         let mut size = tally.serving.saturating_sub(staying);
-        // A new pod may crash soon after it is Ready.
+        // A new pod may crash soon after it is Ready, and the last old one could not be brought back.
         let has_lasted = |pod: &Pod| pod.has_served(SOAK, self.survey.now);
         let has_returned = |pod: &Pod| pod.node == self.request.node && pod.created > self.progress.since;
         let is_other = |pod: &&Pod| !has_returned(pod) && here.iter().all(|paced| paced.uid != pod.uid);

@@ -3,7 +3,7 @@
 use super::Restoring;
 use crate::bootstrap::NodeEvent;
 use crate::cluster::Marks;
-use crate::operation::rotate_ca::followers;
+use crate::operation::certs::rotate_ca::followers;
 use crate::recipe::Fleet;
 use crate::run::OperationError;
 use crate::task::NodeTask;

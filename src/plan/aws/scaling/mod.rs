@@ -24,7 +24,7 @@ use crate::plan::nodes::{task, task_id};
 use crate::plan::{ActionId, ActionKind};
 use crate::task::NodeTask;
 
-pub(crate) use template::{is_wanted as wants_template, may_have_former_profile};
+pub(in crate::plan) use template::{is_wanted as wants_template, may_have_former_profile};
 
 pub fn call(name: &str, edit: Asg) -> Call {
     Call::Change(Change::Asg { name: name.to_owned(), edit })
