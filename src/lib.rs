@@ -1,4 +1,4 @@
-//! kubewright: a declarative provisioner for Kubernetes on AWS.
+//! kubewright: a declarative provisioner for Kubernetes on AWS. This library serves the program and its tests. The interface for users is the command line.
 //!
 //! The data flow, and the modules in its order:
 //!
@@ -9,7 +9,7 @@
 //! store remembers. [`plan`] compares the three and yields an inert, printable value. [`apply`] runs it: intents first, then
 //! calls through [`cloud`], then records through [`store`]; node tasks go to [`bootstrap`], which brings machines over SSH what
 //! [`recipe`] has for them. [`rolling`] decides the next step of a rolling update. [`observe`] reads the world, [`run`] holds the lock and
-//! the environment, [`operation`] has one module for each command, and [`cli`] one thin file.
+//! the environment, [`operation`] has whole commands, and [`cli`] one thin file.
 //!
 //! Invariants, kept by `tests/architecture`: `spec`, `cluster`, `desired`, `observed`, `recorded`, `plan`, `rolling` and `ownership` contain no
 //! `async`, no clock and no file access, and import nothing from the modules below them.

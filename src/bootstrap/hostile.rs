@@ -68,17 +68,9 @@ pub(super) fn cluster() -> Value {
 
 pub(super) fn machine(group: &str) -> Machine {
     Machine {
-        is_customized: false,
-        federation: None,
         trusts_two_cas: true,
-        restores_etcd: false,
         trial: serde_json::from_value(json!({"kubernetes": "1.35.4", "since": "2026-01-01T00:00:00Z", "phase": "running"}))
             .unwrap(),
-        spot: None,
-        virtual_ip: None,
-        login: Default::default(),
-        host: Default::default(),
-        peers: Default::default(),
         slot: format!("{group}-1"),
         group: group.into(),
         node: "i-0123456789abcdef0".into(),
@@ -86,8 +78,7 @@ pub(super) fn machine(group: &str) -> Machine {
         zone: "us-east-1a".into(),
         private_address: "10.20.0.4".into(),
         public_address: Some("203.0.113.4".into()),
-        host_keys: vec![],
-        marks: Default::default(),
+        ..Default::default()
     }
 }
 

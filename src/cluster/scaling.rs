@@ -108,15 +108,6 @@ impl InstanceGroup {
         self.scaling().map_or(self.slot_count(), |scaling| scaling.min)
     }
 
-    /// How many of those are no Spot Instances.
-    pub fn least_on_demand(&self) -> u32 {
-        match self.scaling() {
-            Some(scaling) if scaling.spot => scaling.min.min(scaling.on_demand_base),
-            None if self.uses_spot() => 0,
-            Some(_) | None => self.least(),
-        }
-    }
-
     /// The most, without those that a rolling update adds.
     pub fn most(&self) -> u32 {
         self.scaling().map_or(self.slot_count(), |scaling| scaling.max)

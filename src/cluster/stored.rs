@@ -80,32 +80,18 @@ pub(super) struct Group {
 
 impl From<Group> for InstanceGroup {
     fn from(stored: Group) -> Self {
-        let Group {
-            zones,
-            machine_type,
-            image,
-            volume,
-            tags,
-            instance_profile,
-            metadata_hop_limit,
-            security_groups,
-            subnets,
-            spot,
-            public,
-            ..
-        } = stored;
         let launch = Launch {
-            zones,
-            machine_type,
-            image,
-            volume,
-            tags,
-            instance_profile,
-            metadata_hop_limit,
-            security_groups,
-            subnets,
-            spot,
-            public,
+            zones: stored.zones,
+            machine_type: stored.machine_type,
+            image: stored.image,
+            volume: stored.volume,
+            tags: stored.tags,
+            instance_profile: stored.instance_profile,
+            metadata_hop_limit: stored.metadata_hop_limit,
+            security_groups: stored.security_groups,
+            subnets: stored.subnets,
+            spot: stored.spot,
+            public: stored.public,
         };
         let machines = match stored.scaling {
             _ if launch.machine_type.is_empty() => Machines::Hosts(stored.hosts),

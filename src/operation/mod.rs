@@ -1,6 +1,5 @@
-//! One module for each command, without a terminal. A command parses its flags, calls one of these functions and shows the result.
-//!
-//! `planning`, `request`, `saved`, `changed` and `login` are the parts of `update` that `rolling-update` and `upgrade` share.
+//! Whole commands, without a terminal. A command parses its flags, calls one of these functions and shows the result.
+//! Upgrades and repairs share the loop of `roll`, and all three share the planning of `update`.
 
 mod adopt;
 mod bake;

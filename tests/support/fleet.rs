@@ -98,25 +98,13 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
 
 pub fn machine(slot: &str, group: &str, instance: &str, address: &str) -> Machine {
     Machine {
-        is_customized: false,
-        federation: None,
-        trusts_two_cas: false,
-        restores_etcd: false,
-        trial: None,
-        spot: None,
-        virtual_ip: None,
-        login: Default::default(),
-        host: Default::default(),
-        peers: Default::default(),
         slot: slot.into(),
         group: group.into(),
         node: instance.into(),
         instance: instance.into(),
         zone: "us-east-1a".into(),
         private_address: address.into(),
-        public_address: None,
-        host_keys: vec![],
-        marks: Default::default(),
+        ..Default::default()
     }
 }
 

@@ -47,13 +47,11 @@ pub(crate) struct Rollout {
 }
 
 impl Rollout {
-    pub fn new(cluster: &Cluster, request: &RollRequest, state: &State, observed: Observed) -> Result<Self, OperationError> {
-        check(cluster, request)?;
-        super::refusals::refuse_lost_control_plane(state, &observed)?;
-        let user_data = user_data_of(cluster)?;
-        let mut rollout = Self {
+    /// A rollout in which no machine needs anything yet.
+    pub fn idle(cluster: &Cluster, request: RollRequest, observed: Observed) -> Result<Self, OperationError> {
+        Ok(Self {
             cluster: cluster.clone(),
-            request: RollRequest { patch: request.patch || (request.abort && state.is_patching()), ..request.clone() },
+            request,
             to: None,
             then: None,
             etcd: None,
@@ -65,8 +63,15 @@ impl Rollout {
             deleting: None,
             deadline: None,
             observed,
-            user_data,
-        };
+            user_data: user_data_of(cluster)?,
+        })
+    }
+
+    pub fn new(cluster: &Cluster, request: &RollRequest, state: &State, observed: Observed) -> Result<Self, OperationError> {
+        check(cluster, request)?;
+        super::refusals::refuse_lost_control_plane(state, &observed)?;
+        let patch = request.patch || (request.abort && state.is_patching());
+        let mut rollout = Self::idle(cluster, RollRequest { patch, ..request.clone() }, observed)?;
         let plan = rollout.plan(state, &BTreeSet::new());
         if !plan.errors.is_empty() {
             return Err(OperationError::Refused(plan.errors));

@@ -68,16 +68,7 @@ pub(crate) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
 }
 
 pub(crate) fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<ActionId>) -> Action {
-    Action {
-        id: ActionId::of_task(task, slot),
-        verb: Verb::Node,
-        resource: ResourceId::Instance(slot.to_owned()),
-        reasons: vec![],
-        details: vec![],
-        after,
-        disruptive: None,
-        work: Does::Node { task, slot: slot.to_owned(), instance },
-    }
+    Action { work: Does::Node { task, slot: slot.to_owned(), instance }, ..crate::plan::node_action(task, slot, after) }
 }
 
 /// A machine of etcd is retired, and then an update's plan for etcd follows: either command finishes it.

@@ -46,13 +46,6 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
             let unknown = Peers { etcd: vec!["<address of each member>".into()], ..Peers::default() };
             Machine {
                 host: host.cloned(),
-                is_customized: false,
-                virtual_ip: None,
-                federation: None,
-                trusts_two_cas: false,
-                restores_etcd: false,
-                trial: None,
-                spot: None,
                 peers: state.map_or(unknown, |state| state.peers(cluster, machine.role)),
                 node: record
                     .map(|record| node_name(&record.id))
@@ -66,10 +59,8 @@ fn machines_of(cluster: &Cluster, state: Option<&State>) -> Vec<Machine> {
                 public_address: record.and_then(|record| record.public_address.clone()),
                 group: machine.group,
                 zone: machine.slot.zone,
-                login: Default::default(),
-                host_keys: vec![],
-                marks: Default::default(),
                 slot,
+                ..Default::default()
             }
         })
         .collect()

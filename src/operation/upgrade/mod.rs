@@ -12,7 +12,7 @@ pub(crate) mod route;
 pub(crate) mod runtimes;
 pub(crate) mod trial;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::diagnostic::Diagnostic;
 use crate::observe::account::observe_settled;
 use crate::observed::Observed;
 use crate::operation::roll::forecast::warn_of_drains;
-use crate::operation::update::planning::{Purpose, check_packages, make_plan, user_data_of};
+use crate::operation::update::planning::{Purpose, check_packages, make_plan};
 use crate::operation::update::request::{Staging, UpdateRequest, refuse_overtaken};
 use crate::plan::aws::scaling::warn_of_karpenter_drift;
 use crate::plan::checks::CheckResult;
@@ -262,28 +262,9 @@ pub(crate) fn rollout(
         super::roll::refusals::refuse_new_instances(cluster)?;
         super::roll::refusals::refuse_missing_logins(cluster, is_replaced)?;
     }
-    Ok(Rollout {
-        held: Default::default(),
-        cluster: cluster.clone(),
-        request: RollRequest {
-            name: request.name.clone(),
-            force: request.force,
-            until: request.until,
-            staging: request.staging.clone(),
-            ..RollRequest::default()
-        },
-        to: Some(to),
-        then,
-        etcd: None,
-        restarts_once: restarts_once(cluster),
-        behind: BTreeMap::new(),
-        stopped: BTreeSet::new(),
-        bastions: vec![],
-        deleting: None,
-        deadline: None,
-        observed,
-        user_data: user_data_of(cluster)?,
-    })
+    let (name, staging) = (request.name.clone(), request.staging.clone());
+    let roll = RollRequest { name, force: request.force, until: request.until, staging, ..RollRequest::default() };
+    Ok(Rollout { to: Some(to), then, restarts_once: restarts_once(cluster), ..Rollout::idle(cluster, roll, observed)? })
 }
 
 /// Whether machines of some group are replaced instead of upgraded where they stand.

@@ -116,25 +116,13 @@ fn the_step_is_another_one_when_pods_or_release_change() {
     let pki = Pki::generate(jiff::Timestamp::UNIX_EPOCH).unwrap();
     let hash = |cluster: &Cluster| {
         let machine = Machine {
-            is_customized: false,
-            federation: None,
-            trusts_two_cas: false,
-            restores_etcd: false,
-            trial: None,
-            spot: None,
-            virtual_ip: None,
-            login: Default::default(),
-            host: Default::default(),
-            peers: Default::default(),
             slot: "control-plane-1".into(),
             group: "control-plane".into(),
             node: "i-1".into(),
             instance: "i-1".into(),
             zone: "us-east-1a".into(),
             private_address: "10.20.0.4".into(),
-            public_address: None,
-            host_keys: vec![],
-            marks: Default::default(),
+            ..Default::default()
         };
         let place = Place { cluster, group: &cluster.groups[0], machine: &machine };
         let steps = crate::recipe::node::steps(NodeTask::Init, place, &pki, None).unwrap();

@@ -20,25 +20,13 @@ fn cluster(version: &str) -> Cluster {
 fn steps(cluster: &Cluster, role: Role, first: bool, bundle: Option<&Bundle>) -> Vec<Step> {
     let group = cluster.groups_of(role).next().unwrap();
     let machine = Machine {
-        is_customized: false,
-        federation: None,
-        trusts_two_cas: false,
-        restores_etcd: false,
-        trial: None,
-        spot: None,
-        virtual_ip: None,
-        login: Default::default(),
-        host: Default::default(),
-        peers: Default::default(),
         slot: "x-1".into(),
         group: group.name.clone(),
         node: "i-1".into(),
         instance: "i-1".into(),
         zone: "us-east-1a".into(),
         private_address: "10.20.0.4".into(),
-        public_address: None,
-        host_keys: vec![],
-        marks: Default::default(),
+        ..Default::default()
     };
     let mut list = List(vec![]);
     upgrade(&mut list, Place { cluster, group, machine: &machine }, bundle, first).unwrap();
