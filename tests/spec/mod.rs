@@ -17,4 +17,5 @@ mod public_keys;
 mod screen;
 mod typed;
 mod types;
+mod urls;
 mod world;
