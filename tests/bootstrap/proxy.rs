@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kubewright::bootstrap::ssh::{Client, Connection, Known, SshError, Target};
-use kubewright::bootstrap::{NodeReader, SshNodes};
+use kubewright::bootstrap::{NodeReader, Nodes, SshNodes};
 use kubewright::clock::{Clock, RandomIds, SystemClock};
 use kubewright::cluster::{Packages, ProxyCommand};
 use kubewright::pki::Pki;
