@@ -72,6 +72,9 @@ async fn the_end_of_a_window_ends_the_wait_for_a_check() {
         answer(&world, Err("rebuilding"));
         let _ = world.enter(&format!("reconcile -f {file} --set {set} --for 3m --yes")).await.expect(2).says(&["rebuilding"]);
         assert_eq!(count_cordoned(&world), 0, "{set}");
+        answer(&world, Ok(""));
+        let _ = world.enter(&format!("reconcile -f {file} --set {set} --yes")).await.expect(0);
+        assert_eq!(world.state().nodes.len(), 4, "{set}");
     }
 }
 

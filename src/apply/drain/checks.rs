@@ -18,6 +18,8 @@ pub enum Passed {
     AtOnce,
     /// Another machine may have failed meanwhile, so the step has to be decided again.
     AfterWaiting,
+    /// The maintenance window has ended first.
+    NotInTime,
 }
 
 /// After an interrupt, or at `until`, it waits no longer.
@@ -36,8 +38,11 @@ pub async fn wait_for_all(world: &World, fleet: &Arc<Fleet>, slot: &str, until: 
             if told.replace(why.clone()).as_ref() != Some(&why) {
                 (world.events)(Event::Note(format!("{slot} waits for script {name}: {why}")));
             }
+            if until.is_some_and(|until| world.clock.now() >= until) {
+                return Ok(Passed::NotInTime);
+            }
             passed = Passed::AfterWaiting;
-            if world.pause(PAUSE).await.is_err() || until.is_some_and(|until| world.clock.now() >= until) {
+            if world.pause(PAUSE).await.is_err() {
                 return Ok(passed);
             }
         }

@@ -109,13 +109,14 @@ pub(crate) async fn roll(
                 if works.is_empty() && stepped_at <= looked_at + RECENT && ended.as_ref().is_ok_and(Outcome::is_complete) {
                     reused = seen.with_effect(&step, &state);
                 }
-                let stops = keep(rollout, &mut memory, &mut all, &step, ended);
-                if let Some(stop) = stops {
+                let is_out_of_time = ended.as_ref().is_ok_and(|outcome| outcome.stopped) && !world.stop.is_cancelled();
+                let stop = keep(rollout, &mut memory, &mut all, &step, ended).map(End::Blocked);
+                if let Some(end) = stop.or(is_out_of_time.then_some(End::Stopped)) {
                     while let Some((step, ended)) = works.next().await {
                         keep(rollout, &mut memory, &mut all, &step, ended);
                     }
                     drains::cordon_blamed(rollout, &world, &inputs, &view).await;
-                    return Ok((all, End::Blocked(stop)));
+                    return Ok((all, end));
                 }
             }
             () = world.clock.wait(Duration::from_secs(pause)) => {}
@@ -147,8 +148,7 @@ fn begin(
             return (begun, Decision::Blocked(stop));
         }
         let checked_fleet = view.is_checked(&step).then(|| Arc::new(drains::read_fleet(rollout, world, inputs)));
-        // After the window, only machines that have begun get a step, and they are finished.
-        let until = rollout.request.until.filter(|_| !view.abort);
+        let until = rollout.request.until;
         drains::announce(rollout, world, view, &step);
         if step.work == Work::Create {
             view.machines.push(Machine { stage: Stage::Requested, ..Machine::new(step.slot.clone(), "", step.group) });
@@ -168,6 +168,7 @@ fn begin(
             let ended = match (checked, plan) {
                 (Ok(Passed::AtOnce), Ok(plan)) => Ok(carry_out(&world, inputs, &observed, &step, plan).await),
                 (Ok(Passed::AfterWaiting), _) => Ok(Outcome::default()),
+                (Ok(Passed::NotInTime), _) => Ok(Outcome { stopped: true, ..Outcome::default() }),
                 (Err(why), _) | (_, Err(why)) => Err(why),
             };
             (step, ended)

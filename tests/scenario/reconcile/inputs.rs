@@ -53,7 +53,12 @@ async fn only_the_run_needs_a_secret_and_it_asks_before_its_first_change() {
 async fn no_machine_is_replaced_without_the_login_that_its_successor_needs() {
     let spec = edit(SMALL, "machine_type = \"t3.large\"", "machine_type = \"t3.large\"\nrolling_update.upgrade = 'replace'");
     let world = World::of(&format!("{spec}{}", LOGIN.replace("NOT_SET_ANYWHERE", "PATH"))).await;
-    let _ = world.enter(&format!("update -f {} --yes", world.spec(&format!("{spec}{LOGIN}")))).await;
+    // A colleague has the variable, and this operator lacks it.
+    let (key, state) = world.dump().await.into_iter().find(|(key, _)| key.ends_with("/state.json")).unwrap();
+    let old = serde_json::from_slice::<Value>(&state).unwrap()["checksum"].as_str().unwrap().replace("sha256:", "");
+    let zeros = "0".repeat(64);
+    let text = String::from_utf8(state).unwrap().replace("\"PATH\"", "\"NOT_SET_ANYWHERE\"").replace(&old, &zeros);
+    world.restore(&[(key, text.replacen(&zeros, &kubewright::digest::sha256(&text), 1).into_bytes())].into()).await;
     let before = world.cloud.edit(|account| account.instances.len());
     for line in ["rolling-update --all", "delete instance nodes-us-east-1a-1", "upgrade --to 1.34.9"] {
         let _ = world.enter(&format!("{line} --yes")).await.expect(5).says(&["NOT_SET_ANYWHERE"]);
