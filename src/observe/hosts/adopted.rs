@@ -1,7 +1,5 @@
 //! What the first update changes on adopted hosts, and what more hardening would refuse of the running workloads.
 
-use futures::StreamExt;
-
 use super::{AT_ONCE, HostReport};
 use crate::apply::NodeInputs;
 use crate::clean;

@@ -13,7 +13,6 @@ pub(in crate::operation) mod verify;
 
 use std::collections::BTreeMap;
 
-use futures::StreamExt;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -23,7 +22,6 @@ use crate::inspect::{self, EtcdStatus, Query};
 use crate::observe::unreachable::refuse_blind;
 use crate::operation::live::LiveCluster;
 use crate::remedy::Fact;
-use crate::run::opened::Lockable;
 use crate::run::{Env, OperationError};
 use crate::store::{ClusterStore, Listed, Restore, Snapshot};
 

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::StreamExt as _;
-
 use super::observer::{Observer, is_selected, now};
 use super::{End, Rollout, run, steps};
 use crate::apply::{Event, Failed, Outcome, World};
