@@ -135,6 +135,12 @@ impl OperationError {
         }
     }
 
+    /// AWS or the state store has not answered, or has asked for a later attempt.
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Cloud(error) if error.class.is_transient())
+            || matches!(self, Self::Store(StoreError::NoAnswer { .. }))
+    }
+
     /// The thing that was named does not exist. A cluster whose state is lost may still run.
     pub fn is_not_found(&self) -> bool {
         match self {

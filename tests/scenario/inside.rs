@@ -218,3 +218,22 @@ async fn workers_wait_for_the_api_that_replaces_a_lost_control_plane() {
         assert!(find_last(NodeTask::Init) < find_last(task), "{tasks:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_outlasts_throttling_and_ends_on_time() {
+    use kubewright::cloud::fake::{Fault, When};
+    use std::time::Duration;
+    let world = World::of(SMALL).await;
+    world.cloud.fail(When::Every("DescribeInstances".into()), Fault::throttled());
+    let _ = world.enter("validate --wait 30s").await.expect(1).says(&["RequestLimitExceeded"]);
+    let recover = async {
+        tokio::time::sleep(Duration::from_secs(300)).await;
+        world.cloud.clear_faults();
+    };
+    let _ = tokio::join!(world.enter("validate --wait 10m"), recover).0.expect(0);
+
+    world.lose(WORKER, Loss::Terminated);
+    let begun = tokio::time::Instant::now();
+    let _ = world.enter("validate --wait 11s").await.expect(1);
+    assert_eq!(begun.elapsed().as_secs(), 11);
+}

@@ -126,15 +126,23 @@ pub async fn validate(
     network: bool,
     looked: &(dyn Fn(&Validation) + Sync),
 ) -> Result<Validation, OperationError> {
-    let exposed = state::check(env, &env.name(name).await?).await?;
-    // No wait closes a bucket.
-    let poll = env.clock.poll(if exposed.is_none() { wait.unwrap_or_default() } else { Duration::ZERO });
+    let (limit, mut exposed) = (wait.unwrap_or_default(), None);
+    let poll = env.clock.poll(limit);
     loop {
-        let mut validation = look(env, name, network).await?;
-        validation.problems.splice(0..0, exposed.clone());
-        looked(&validation);
-        if validation.is_valid() || !poll.await_next_look(BETWEEN_LOOKS).await {
-            return Ok(validation);
+        let result = async {
+            if exposed.is_none() {
+                exposed = Some(state::check(env, &env.name(name).await?).await?);
+            }
+            let mut validation = look(env, name, network).await?;
+            validation.problems.splice(0..0, exposed.clone().flatten());
+            Ok(validation)
+        };
+        let result = Box::pin(result).await.inspect(looked);
+        // No wait closes a bucket.
+        let is_final = |validation: &Validation| validation.is_valid() || matches!(exposed, Some(Some(_)));
+        let may_pass = result.as_ref().map_or_else(OperationError::is_transient, |validation| !is_final(validation));
+        if !may_pass || !poll.await_next_look(BETWEEN_LOOKS.min(limit.saturating_sub(poll.waited()))).await {
+            return result;
         }
     }
 }
