@@ -11,7 +11,7 @@ use crate::store::lock::STALE;
 use crate::store::{ClusterStore, Lock, LockStatus, StoreError};
 
 /// Between two looks at a lock that is waited for.
-const PAUSE: Duration = Duration::from_secs(3);
+pub(crate) const PAUSE: Duration = Duration::from_secs(3);
 
 /// A write of the lock that was seen, and for how long no other one was.
 struct Silence {

@@ -333,3 +333,21 @@ async fn a_machine_that_returns_before_a_successor_can_be_launched_stays() {
         let _ = world.settled().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_lock_is_waited_for_if_that_is_asked() {
+    use kubewright::cli::outside::Outside;
+    let world = World::of(SMALL).await;
+    world.lose("nodes-us-east-1a-1", Loss::Terminated);
+    let env = world.env(&"file://state".parse().unwrap(), "update --yes").await.unwrap();
+    let lock = env.store(NAME).unwrap().acquire(&env.owner()).await.unwrap();
+    let _ = world.enter("repair --yes --lock-wait 30s").await.expect(0).says(&["holds the lock"]);
+    let release = async {
+        pass_minutes(2).await;
+        lock.release().await.unwrap();
+    };
+    let _ = tokio::join!(world.enter("repair --yes --lock-wait 5m"), release)
+        .0
+        .expect(0)
+        .says(&["waiting for the lock", "Replaced:"]);
+}

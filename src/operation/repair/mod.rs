@@ -177,7 +177,13 @@ pub async fn apply_repair(
     events: Sink,
     stop: CancellationToken,
 ) -> Result<RepairReport, OperationError> {
-    let report = Box::pin(prepare_repair(env, name, after)).await?;
+    let (poll, mut report) = (env.clock.poll(env.lock.wait), Box::pin(prepare_repair(env, name, after)).await?);
+    if let Some(holder) = report.locked_by.as_ref().filter(|_| !poll.is_over()) {
+        (env.lock.report)(&format!("waiting for the lock of {holder}"));
+    }
+    while report.locked_by.is_some() && !stop.is_cancelled() && poll.await_next_look(crate::run::lock::PAUSE).await {
+        report = Box::pin(prepare_repair(env, name, after)).await?;
+    }
     if !report.needs_lock {
         return Ok(report);
     }
