@@ -54,20 +54,8 @@ impl Nodes for Tasks {
         tokio::time::sleep(Duration::from_secs(5)).await;
         self.log.lock().unwrap().push((task, slot.to_owned()));
         if self.fail.lock().unwrap().contains(&(task, slot.to_owned())) {
-            return Err(NodeError {
-                slot: slot.into(),
-                address: fleet.machines[slot].private_address.clone(),
-                step: "packages".into(),
-                command: None,
-                exit: Some(1),
-                stderr: vec![],
-                log: vec![],
-                cause: "test".into(),
-                left: String::new(),
-                retryable: false,
-                here: false,
-                seconds: 5,
-            });
+            let lost = NodeError::lost(slot, &fleet.machines[slot].private_address, "packages".into(), "test".into(), 5);
+            return Err(NodeError { exit: Some(1), left: String::new(), retryable: false, ..lost });
         }
         Ok(())
     }

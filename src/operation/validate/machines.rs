@@ -164,14 +164,8 @@ impl Examination<'_> {
             cluster: self.state.cluster.clone(),
             problems: vec![Diagnostic::new(format!("SSH reaches no control-plane node: {why}")).next(next)],
             is_unknown: true,
-            is_api_up: None,
-            warnings: vec![],
             nodes: self.rows(None),
-            waits_for_network: false,
-            vitals: Default::default(),
-            certificates: vec![],
-            etcd_quota: None,
-            ways: None,
+            ..Validation::default()
         })
     }
 

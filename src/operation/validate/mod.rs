@@ -41,7 +41,7 @@ use certificates::ends;
 use findings::Seen;
 
 /// The state of a cluster, as AWS, Kubernetes and its machines tell it.
-#[derive(Clone, Debug, serde::Serialize)]
+#[derive(Clone, Debug, Default, serde::Serialize)]
 pub struct Validation {
     pub cluster: String,
     /// What is wrong, the most fundamental first: the first one blocks the others. Empty: the cluster works.
