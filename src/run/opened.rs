@@ -42,6 +42,8 @@ pub(crate) struct Opened {
     pub cloud: Arc<dyn Cloud>,
     pub account: Account,
     pub new_revision: bool,
+    /// It has no state, and the store has the revisions of an earlier cluster of its name.
+    pub has_predecessor: bool,
     /// That the plan leads to.
     pub revision: u32,
     /// What was found of the spec that was given, if one was.
@@ -92,6 +94,7 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
         return Err(OperationError::Refused(vec![Diagnostic::new(what).next("revert it, or create another cluster")]));
     }
     let revisions = if held.is_none() { Some(store.refuse_foreign().await?) } else { None };
+    let has_predecessor = revisions.as_ref().is_some_and(|revisions| !revisions.is_empty());
     let region = held.as_ref().map_or(cluster.region(), |held| &held.state.region);
     let (cloud, account) = env.account_of(&cluster.platform, region).await?;
     let state = match &held {
@@ -115,7 +118,7 @@ pub(crate) async fn open(env: &Env, request: Target<'_>) -> Result<Opened, Opera
         },
         _ => state.revision,
     };
-    Ok(Opened { store, held, cluster, state, cloud, account, new_revision, revision, given, limit })
+    Ok(Opened { store, held, cluster, state, cloud, account, new_revision, has_predecessor, revision, given, limit })
 }
 
 impl Lockable for Opened {

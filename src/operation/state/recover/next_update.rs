@@ -21,6 +21,7 @@ pub(super) async fn describe(env: &Env, opened: &Opened, recovery: &mut Recovery
     }
     let state = &recovery.state;
     let recovered = opened::Opened {
+        has_predecessor: false,
         store: opened.store.clone(),
         held: Some(Held::unsaved(state.clone())),
         cluster: state.model.clone(),

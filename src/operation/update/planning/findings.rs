@@ -45,6 +45,8 @@ pub(super) async fn gather(
     }
     if opened.held.is_none() {
         warnings.extend(warnings_of_the_store(env).await?);
+    }
+    if opened.has_predecessor {
         warnings.extend(warn_of_deleted_cluster(opened).await);
     }
     warnings.extend(domains::warn_of_missing_zones(opened.cloud.as_ref(), &cluster.features.external_dns, &state.domains).await?);
