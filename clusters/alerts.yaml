@@ -9,6 +9,20 @@ groups:
     annotations:
       summary: "No API server of {{ $labels.cluster }} is ready."
       runbook: docs/alerts.md#kubewrightapidown
+  - alert: KubewrightNoLeader
+    expr: kubewright_leader_up == 0
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.component }} of {{ $labels.cluster }} has no leader."
+      runbook: docs/alerts.md#kubewrightnoleader
+  - alert: KubewrightClusterDnsDown
+    expr: kubewright_cluster_dns_up == 0
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "The cluster DNS of {{ $labels.cluster }} does not answer."
+      runbook: docs/alerts.md#kubewrightclusterdnsdown
   - alert: KubewrightNodePressure
     expr: kubewright_node_pressure == 1
     for: 10m

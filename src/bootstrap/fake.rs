@@ -350,9 +350,12 @@ impl NodeReader for FakeNodes {
             Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
             // Every image lacks one update.
             Query::Patches => last(&instance, &[NodeTask::Patch]).map_or("package openssl\n", |_| "").into(),
-            Query::EventsEtcd { .. } | Query::NewService | Query::Stuck | Query::Charts | Query::DrainCheck { .. } => {
-                String::new()
-            }
+            Query::EventsEtcd { .. }
+            | Query::NewService
+            | Query::Stuck
+            | Query::Sandboxes
+            | Query::Charts
+            | Query::DrainCheck { .. } => String::new(),
             Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
             Query::Objects(_) | Query::Edit { .. } => answer_drain(&query).unwrap_or_default(),
             Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),

@@ -241,7 +241,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    for query in ["admitted", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "stuck"] {
+    for query in ["admitted", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "sandboxes", "stuck"] {
         scripts += &steps::body(query, json!({}))?;
     }
     scripts += &steps::body("metrics-firewall", json!({"ipv4": node, "ipv6": address}))?;

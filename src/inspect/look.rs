@@ -16,6 +16,19 @@ pub const CLOCK_LIMIT: f64 = 60.0;
 /// The units of the other runtimes. A machine's own text must not become part of a command that is suggested.
 const UNITS: [&str; 3] = ["crio", "docker", "cri-docker"];
 
+/// What etcd, bbolt and raft say, in lower case, if the data on the disk cannot be used.
+const DAMAGE: [&str; 9] = [
+    "invalid database",
+    "checksum error",
+    "crc mismatch",
+    "file size too small",
+    "freepages: failed to get all reachable pages",
+    "invalid freelist page",
+    "page expected to be",
+    "failed to recover v3 backend from snapshot",
+    "was the raft log corrupted",
+];
+
 /// What the machine said. Texts are empty and numbers `None` where it did not say.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Look {
@@ -39,7 +52,7 @@ pub struct Look {
     pub inodes_free: Option<u64>,
     /// The state of the kubelet's client certificate: `valid`, `expired`.
     pub certificate: String,
-    /// Static pods of the API that do not run, and what they said last.
+    /// Static pods of the API that do not run, each with its last fatal message.
     pub ended: BTreeMap<String, String>,
     /// Seconds that the machine's clock is ahead of ours.
     pub clock_ahead: Option<f64>,
@@ -51,15 +64,24 @@ pub struct Look {
 impl Look {
     /// `now` is our clock when the answer came, in seconds since 1970; the script reads the machine's last.
     pub fn parse(text: &str, now: f64) -> Self {
+        Self::parse_since(text, now, None)
+    }
+
+    /// If the fault of a running kubelet began `fault_age` seconds ago, its older lines are no evidence, and are left out.
+    pub fn parse_since(text: &str, now: f64, fault_age: Option<f64>) -> Self {
+        let fault_age = fault_age.filter(|_| text.lines().any(|line| line == "fact kubelet active"));
         let mut values = BTreeMap::new();
         let mut look = Self::default();
         for line in text.lines() {
             match line.split_once(' ') {
                 Some(("fact", rest)) => {
                     let (name, value) = rest.split_once(' ').unwrap_or((rest, ""));
-                    values.insert(name, clean::line(value.trim()));
+                    values.insert(name, clean::whole_line(value.trim()));
                 }
-                Some(("kubelet", rest)) => look.kubelet_log.push(clean::line(rest)),
+                Some(("kubelet", rest)) => {
+                    let (age, line) = split_age(rest);
+                    look.kubelet_log.extend(fault_age.is_none_or(|fault| age <= fault).then(|| clean::line(line)));
+                }
                 Some(("containerd", rest)) => look.containerd_log.push(clean::line(rest)),
                 _ => {}
             }
@@ -68,7 +90,7 @@ impl Look {
         let number = |name: &str| values.get(name).and_then(|value| value.parse::<u64>().ok());
         let ended = |name: &str| {
             let said = values.get(&*format!("ended_{name}")).filter(|said| !said.is_empty())?;
-            Some((name.to_owned(), said.clone()))
+            Some((name.to_owned(), extract_error(said)))
         };
         Self {
             kubelet: text("kubelet"),
@@ -104,9 +126,12 @@ impl Look {
                 .any(|word| line.contains(word))
         };
         let line = self.kubelet_log.iter().rev().find(fatal).or(self.kubelet_log.last())?;
-        // klog: what went wrong is the value of `err`, in quotes.
-        let said = line.split_once("err=\"").map_or(line.as_str(), |(_, rest)| rest.strip_suffix('"').unwrap_or(rest));
-        Some(clean::line(&said.replace("\\\"", "\"").chars().take(300).collect::<String>()))
+        Some(extract_error(line))
+    }
+
+    /// Whether etcd exits because of its data.
+    pub fn has_damaged_etcd(&self) -> bool {
+        self.ended.get("etcd").is_some_and(|said| DAMAGE.iter().any(|words| said.to_lowercase().contains(words)))
     }
 
     /// Whether the kubelet's client certificate has ended. Only `certs renew` gives it another.
@@ -162,7 +187,8 @@ impl Look {
             return cause(format!("the kubelet is {}", self.kubelet), "systemctl start kubelet");
         }
         if let Some((name, said)) = self.ended.first_key_value() {
-            return cause(format!("{name} does not run: {said}"), "crictl ps --all");
+            let because = if self.has_damaged_etcd() { ", because its data is damaged" } else { "" };
+            return cause(format!("{name} does not run{because}: {said}"), "crictl ps --all");
         }
         if self.cni == Some(0) {
             return cause("/etc/cni/net.d is empty: the pod network has not been set up here".into(), "");
@@ -172,6 +198,24 @@ impl Look {
         }
         cause::guess(&self.kubelet_log).and_then(|known| cause(known, "journalctl --unit=kubelet --lines=50"))
     }
+}
+
+/// Splits `@SECONDS LINE`.
+fn split_age(text: &str) -> (f64, &str) {
+    let dated = text.strip_prefix('@').and_then(|rest| rest.split_once(' '));
+    dated.and_then(|(age, line)| Some((age.parse().ok()?, line))).unwrap_or((0.0, text))
+}
+
+/// What went wrong, from a line of etcd's JSON or of klog.
+fn extract_error(line: &str) -> String {
+    let said = match serde_json::from_str::<serde_json::Value>(line) {
+        Ok(fields) if fields.get("msg").is_some() => {
+            Vec::from_iter(["msg", "error"].iter().filter_map(|name| fields.get(*name)?.as_str())).join(": ")
+        }
+        // klog has it as the value of `err`, in quotes.
+        _ => line.split_once("err=\"").map_or(line, |(_, rest)| rest.strip_suffix('"').unwrap_or(rest)).replace("\\\"", "\""),
+    };
+    clean::line(&said.chars().take(300).collect::<String>())
 }
 
 #[cfg(test)]
@@ -231,6 +275,18 @@ mod tests {
         assert!(Look::parse(&other, 0.0).cause().unwrap().what.contains("CRI plugin of containerd is disabled"));
         let silent = log.lines().take(4).collect::<Vec<_>>().join("\n");
         assert!(Look::parse(&silent, 0.0).cause().unwrap().what.ends_with("its log does not say why"));
+    }
+
+    #[test]
+    fn what_a_running_kubelet_logged_before_its_fault_is_no_cause() {
+        let old = format!("{WELL}kubelet @300 E0104 10:00:00.1 1 pod.go:1] failed to pull image\n");
+        let find = |text: &str, fault_age| Look::parse_since(text, 1000.0, fault_age).cause().map(|cause| cause.what);
+        assert_eq!(find(&old, Some(60.0)), None);
+        for fault_age in [None, Some(301.0)] {
+            assert!(find(&old, fault_age).unwrap().contains("cannot be pulled"));
+        }
+        let failed = old.replace("fact kubelet active", "fact kubelet failed");
+        assert!(find(&failed, Some(60.0)).unwrap().ends_with("(E0104 10:00:00.1 1 pod.go:1] failed to pull image)"));
     }
 
     #[test]

@@ -29,6 +29,7 @@ mod patches;
 mod query;
 mod refusals;
 pub mod releases;
+mod sandboxes;
 pub mod secrets;
 mod stuck;
 mod vitals;
@@ -53,8 +54,9 @@ pub use old_ca::OldCa;
 pub use patches::Patches;
 pub use query::Query;
 pub use refusals::{PodRefusal, find_undecided_dry_run, pod_refusals};
+pub use sandboxes::{Culprit, SandboxFailure, find_sandbox_failures};
 pub use stuck::Stuck;
-pub use vitals::{AddOn, Dns, Lease, Request, Vitals};
+pub use vitals::{AddOn, Dns, Leader, Lease, Request, Vitals};
 pub use volumes::{DISPOSABLE, LocalVolume, local_volumes};
 
 pub const DUMP_MARK: &str = "== kubewright dump: ";

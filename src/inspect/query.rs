@@ -19,6 +19,8 @@ pub enum Query {
     Refusals,
     /// Unavailable APIServices, and objects that are being deleted: [`Stuck`].
     Stuck,
+    /// The Events of pods that get no sandbox: [`find_sandbox_failures`].
+    Sandboxes,
     /// PVs, and what tells where their data is: [`local_volumes`].
     Volumes,
     /// Whether a machine's static pods are those of their manifests: [`Manifests`].

@@ -19,6 +19,8 @@ pub struct Vitals {
     /// Requests for certificates that nobody has decided on.
     pub pending: Vec<Request>,
     pub leases: Vec<Lease>,
+    #[serde(skip)]
+    pub leaders: Vec<Leader>,
     pub dns: Option<Dns>,
 }
 
@@ -46,6 +48,23 @@ pub struct Lease {
     pub age: f64,
 }
 
+/// The Lease of the scheduler or the controller manager.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Leader {
+    pub component: &'static str,
+    /// Seconds since its last renewal.
+    pub age: f64,
+}
+
+impl Leader {
+    const COMPONENTS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
+
+    /// The limit leaves time for the restart of the only API server, and for the election after it.
+    pub fn is_active(&self) -> bool {
+        self.age < 120.0
+    }
+}
+
 /// How `kubernetes.default.svc.cluster.local` was answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Dns {
@@ -61,10 +80,14 @@ impl Vitals {
         let asked = text.lines().any(|line| line == "asked");
         let addons: Option<Vec<AddOn>> = of("addon").filter(|line| !line.trim().is_empty()).map(addon).collect();
         let clock = of("clock").next().and_then(|clock| clock.trim().parse::<f64>().ok());
-        let leases = of("lease").filter_map(|line| {
-            let (node, renewed) = line.trim().split_once(' ')?;
+        let read_lease = |line: &str| {
+            let (name, renewed) = line.trim().split_once(' ')?;
             let renewed: Timestamp = renewed.parse().ok()?;
-            Some(Lease { node: clean(node), age: clock? - renewed.as_duration().as_secs_f64() })
+            Some((clean(name), clock? - renewed.as_duration().as_secs_f64()))
+        };
+        let leases = of("lease").filter_map(read_lease).map(|(node, age)| Lease { node, age });
+        let leaders = of("leader").filter_map(read_lease).filter_map(|(name, age)| {
+            Some(Leader { component: Leader::COMPONENTS.into_iter().find(|component| *component == name)?, age })
         });
         // A request that was decided on has a condition: a third word.
         let pending = of("csr").filter_map(|line| match line.split_whitespace().collect::<Vec<_>>().as_slice() {
@@ -78,6 +101,7 @@ impl Vitals {
             addons: addons.filter(|_| asked),
             pending: pending.collect(),
             leases: leases.collect(),
+            leaders: leaders.collect(),
             dns: of("dns").next().and_then(dns),
         }
     }

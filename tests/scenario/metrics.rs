@@ -136,3 +136,18 @@ async fn a_ready_node_that_evicts_pods_fails_the_validation() {
         export(&world, pressure, 0, &["NodePressure", "ClusterInvalid"]).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_loss_of_a_leader_or_of_cluster_dns_is_critical() {
+    for (case, vitals, alerts) in [
+        ("scheduler", "clock 600\nleader kube-scheduler 1970-01-01T00:00:00Z\n", &["NoLeader", "ClusterInvalid"][..]),
+        ("controllers", "clock 600\nleader kube-controller-manager 1970-01-01T00:00:00Z\n", &["NoLeader", "ClusterInvalid"]),
+        ("election", "clock 60\nleader kube-scheduler 1970-01-01T00:00:00Z\ndns 10.96.0.10 75 87 133 0 0 1 0 1\n", &[]),
+        ("dns", "dns 10.96.0.10\n", &["ClusterDnsDown", "ClusterInvalid"]),
+    ] {
+        let world = with_snapshot().await;
+        world.nodes.inner.answer(Query::Vitals, PLANE, Ok(vitals));
+        let _ = world.enter("validate").await.expect(u8::from(!alerts.is_empty()));
+        export(&world, case, 0, alerts).await;
+    }
+}

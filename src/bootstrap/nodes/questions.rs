@@ -123,6 +123,7 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         }
         Query::Charts => return render("queries/chart-ranges.sh.j2", serde_json::json!({})),
         Query::Stuck => return render("queries/stuck.sh.j2", serde_json::json!({})),
+        Query::Sandboxes => return render("queries/sandboxes.sh.j2", serde_json::json!({})),
         Query::Refusals => return Ok(render("queries/refusals.sh.j2", serde_json::json!({}))? + "main </dev/null\n"),
         Query::Stamp(stamp) => return render("queries/stamp.sh.j2", serde_json::json!({"uid": fleet.uid, "stamp": stamp})),
         Query::Keys => return render("queries/read-keys.sh.j2", serde_json::json!({})),

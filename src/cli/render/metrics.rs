@@ -144,6 +144,10 @@ impl Measured for Validation {
             self.is_complete().then_some(self.problems.len() as f64),
         )?;
         gauges.add_one("api_up", "Whether an API server is ready, which needs etcd's quorum.", self.is_api_up.map(f64::from))?;
+        let leaders = self.vitals.leaders.iter().map(|leader| ([leader.component], leader.is_active().into()));
+        gauges.add(("leader_up", "Whether the component has a leader that renews its Lease."), ["component"], leaders)?;
+        let is_dns_up = self.vitals.dns.as_ref().map(|dns| dns.answered.into());
+        gauges.add_one("cluster_dns_up", "Whether the cluster's DNS answers a control-plane node.", is_dns_up)?;
         let ready = self.nodes.iter().filter(|row| row.ready);
         let pressure = ready.map(|row| ([row.slot.as_str()], (!row.pressure.is_empty()).into()));
         gauges.add(("node_pressure", "Whether the Node lacks disk space, memory or process ids."), ["machine"], pressure)?;

@@ -6,7 +6,7 @@ use super::NodeRow;
 use crate::cluster::Cni;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::etcdctl::format_command;
-use crate::inspect::{AddOn, CLOCK_LIMIT, SeenNode, SeenPod, Vitals};
+use crate::inspect::{AddOn, CLOCK_LIMIT, Leader, SeenNode, SeenPod, Vitals};
 
 /// Namespaces of what kubewright installs: kubeadm's pods, and those of pod networks.
 const SYSTEM: [&str; 2] = ["kube-system", "kube-flannel"];
@@ -44,6 +44,11 @@ pub fn odd_lease(vitals: &Vitals, node: &str) -> Option<f64> {
     (!(-CLOCK_LIMIT..=LATE).contains(&age)).then_some(age)
 }
 
+/// Seconds since a kubelet last renewed its Lease, if it has stopped renewing it.
+pub fn late_lease(vitals: &Vitals, node: &str) -> Option<f64> {
+    odd_lease(vitals, node).filter(|age| *age > 0.0)
+}
+
 pub fn warn_of_nodes(seen: &[SeenNode], rows: &[NodeRow]) -> Vec<String> {
     let known = BTreeSet::from_iter(rows.iter().map(NodeRow::node));
     let warn = |node: &SeenNode| match &node.name {
@@ -76,6 +81,7 @@ impl Seen<'_> {
         let mut problems = self.clocks();
         problems.extend(self.etcd());
         problems.extend(self.static_pods());
+        problems.extend(self.leaders());
         let (addons, told) = self.addons();
         let proxy = if self.has_kube_proxy { "kube-proxy" } else { "cilium" };
         let blind = addons.iter().any(|(name, _)| ["coredns", proxy].contains(name));
@@ -164,6 +170,14 @@ impl Seen<'_> {
             }
         }
         problems
+    }
+
+    /// A component that waits for its Lease is Ready, and does nothing.
+    fn leaders(&self) -> impl Iterator<Item = Diagnostic> {
+        self.vitals.leaders.iter().filter(|leader| !leader.is_active()).map(|Leader { component, age }| {
+            Diagnostic::new(format!("{component} has had no leader for {age:.0} s, so it does no work"))
+                .next(format!("kubectl -n kube-system logs --selector component={component}"))
+        })
     }
 
     /// DaemonSets and Deployments of the system, each by its name, and the pods that are told with them.

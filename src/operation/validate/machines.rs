@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt as _;
 
 use super::{Examination, NodeRow, Validation, findings};
-use crate::cluster::Platform;
+use crate::cluster::{Platform, Quorum};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{Look, Query, Vitals};
 use crate::remedy::{self, Fact};
@@ -50,7 +50,7 @@ impl Examination<'_> {
                 || findings::odd_lease(vitals, row.node()).is_some()
         };
         let one = |row: NodeRow| async move {
-            let (look, cause) = self.cause(&row).await;
+            let (look, cause) = self.cause(&row, findings::late_lease(vitals, row.node())).await;
             (row.slot, look, cause)
         };
         let asked: Vec<_> = rows.iter().filter(|row| doubtful(row)).cloned().map(one).collect();
@@ -64,11 +64,28 @@ impl Examination<'_> {
                 fixes.insert(slot, cause.next);
             }
         }
+        fixes.extend(self.advise_on_damage(rows));
         fixes
     }
 
+    /// A member of etcd whose data is damaged is replaced. If too few others are left for a quorum, only a snapshot helps.
+    fn advise_on_damage(&self, rows: &[NodeRow]) -> Vec<(String, Option<String>)> {
+        let damaged = Vec::from_iter(rows.iter().filter(|row| row.look.as_ref().is_some_and(Look::has_damaged_etcd)));
+        let (cluster, voters) = (&self.state.cluster, self.state.list_members().len());
+        let can_have_quorum = Quorum { voters, healthy: voters.saturating_sub(damaged.len()) }.is_kept();
+        let advise = |row: &&NodeRow| {
+            let replacement = match self.state.model.platform {
+                Platform::Ec2(_) => Suggest::DeleteInstance.of(cluster).operand(&row.instance),
+                Platform::Hosts => Suggest::EtcdStatus.of(cluster),
+            };
+            let next = remedy::restore(cluster, &Fact::Known(can_have_quorum)).unwrap_or(replacement);
+            (row.slot.clone(), Some(next.to_string()))
+        };
+        damaged.iter().map(advise).collect()
+    }
+
     /// Why a node does not work: what AWS says of its instance, then what its machine says of itself.
-    async fn cause(&self, row: &NodeRow) -> (Option<Look>, Option<Diagnostic>) {
+    async fn cause(&self, row: &NodeRow, fault_age: Option<f64>) -> (Option<Look>, Option<Diagnostic>) {
         let cause = |what: String, next: Option<String>| (None, Some(Diagnostic::new(what).maybe_next(next)));
         let update = Some(Suggest::Update.of(&self.state.cluster).yes().to_string());
         match self.observed.instances.iter().find(|instance| instance.id == row.instance) {
@@ -93,7 +110,7 @@ impl Examination<'_> {
             Ok(text) => text,
             Err(error) => return cause(format!("{UNREACHABLE}: {error}"), Some(self.way_in(row).await)),
         };
-        let look = Look::parse(&text, self.env.clock.now().as_duration().as_secs_f64());
+        let look = Look::parse_since(&text, self.env.clock.now().as_duration().as_secs_f64(), fault_age);
         let network = findings::network(self.state.model.network.cni);
         let grow = self.state.model.etcd_volume.as_ref().filter(|_| look.has_full_etcd_volume()).map(|volume| {
             let size = format!("etcd.volume.size_gib={}", volume.size_gib.saturating_mul(2));

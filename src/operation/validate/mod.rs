@@ -8,6 +8,7 @@ mod network;
 mod new_service;
 mod reach;
 mod results;
+mod sandboxes;
 mod scaling;
 mod state;
 #[cfg(test)]
@@ -289,7 +290,7 @@ impl Examination<'_> {
             etcd_quota: inspect::quota_of(&self.state.model),
             ways: None,
         };
-        self.check_results(&mut validation, &answering, first_node).await;
+        self.check_results(&mut validation, &answering, &pods, first_node).await;
         Ok(validation)
     }
 

@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 
-use super::{Examination, NodeRow, Validation};
+use super::{Examination, NodeRow, Validation, findings};
 use crate::cluster::NodeLabels;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::{self, LocalVolume, Manifests, Query, SeenPod, Stuck, full_etcd, quota_of};
@@ -12,7 +12,7 @@ use crate::suggestion::Suggest;
 
 impl Validation {
     /// A query that failed proves no fault, so it is a warning.
-    fn read_answer<T: Default>(&mut self, answer: Result<T, String>, subject: &str) -> T {
+    pub(super) fn read_answer<T: Default>(&mut self, answer: Result<T, String>, subject: &str) -> T {
         answer.inspect_err(|cause| self.warn_unchecked(subject, cause)).unwrap_or_default()
     }
 
@@ -23,8 +23,15 @@ impl Validation {
 
 impl Examination<'_> {
     /// `answering` are the control-plane nodes whose API servers are ready. `first_node` is the index of the first problem of Nodes and pods.
-    pub(super) async fn check_results(&self, validation: &mut Validation, answering: &[String], first_node: usize) {
+    pub(super) async fn check_results(
+        &self,
+        validation: &mut Validation,
+        answering: &[String],
+        pods: &[SeenPod],
+        first_node: usize,
+    ) {
         let Some(slot) = answering.first() else { return };
+        self.check_sandboxes(validation, slot, pods, first_node).await;
         let with_pods: Vec<&String> = answering.iter().chain(&self.live.fleet.etcd_machines).collect();
         let (stuck, refusals, labels, volumes, manifests) = futures::join!(
             self.live.query(Query::Stuck, slot),
@@ -44,7 +51,9 @@ impl Examination<'_> {
         if let Some(refusal) = inspect::pod_refusals(&refusals).first() {
             // A node that is down may be why a webhook does not answer. One without a pod network is the consequence.
             let is_down = |row: &NodeRow| row.cause.is_some() && row.look.as_ref().is_none_or(|look| look.cni != Some(0));
-            let down = validation.nodes.iter().filter(|row| is_down(row)).count();
+            // If no kubelet can renew its Lease, the webhook refuses those too, and no single Node is the cause.
+            let is_shared = validation.nodes.iter().all(|row| findings::late_lease(&validation.vitals, row.node()).is_some());
+            let down = validation.nodes.iter().filter(|row| !is_shared && is_down(row)).count();
             validation.problems.insert(validation.problems.len().min(first_node + down), refusal.diagnose());
         }
         self.check_space(validation);

@@ -63,6 +63,7 @@ impl Case {
                 addon("Deployment", "kube-system", "coredns", 2),
             ]),
             pending: vec![],
+            leaders: vec![],
             leases: rows.iter().map(|row| Lease { node: row.instance.clone(), age: 5.0 }).collect(),
             dns: Some(Dns { server: "10.96.0.10".into(), answered: true, error: String::new() }),
         };
