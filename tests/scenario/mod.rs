@@ -18,6 +18,7 @@ mod counts;
 mod damage;
 mod dead;
 pub mod desk;
+mod diagnosis;
 mod downgrade;
 mod drain_checks;
 mod drains;

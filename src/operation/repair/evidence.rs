@@ -21,8 +21,18 @@ pub struct MachineHealth {
     pub is_impaired: bool,
     /// Its member of etcd is healthy. A static pod outlives its kubelet, so the Node may be down all the same.
     pub votes: bool,
-    /// It answers over SSH, and says that it does not reach the API.
-    pub is_cut_off: bool,
+    pub cause: Option<Cause>,
+}
+
+/// Why the Node of a machine that answers over SSH is not Ready.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// The kubelet's client certificate.
+    ExpiredCertificate,
+    /// It does not reach the API.
+    CutOff,
+    /// It does not reach the API, and neither do the workers that are still Ready.
+    NoWorkerReachesApi,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +67,7 @@ impl MachineHealth {
     /// Nothing speaks against it yet.
     pub fn new(slot: &str, instance: &str, (group, zone): (&str, &str), role: Role) -> Self {
         let [slot, instance, group, zone] = [slot, instance, group, zone].map(str::to_owned);
-        Self { slot, instance, group, zone, role, fault: None, mark: None, is_impaired: false, votes: false, is_cut_off: false }
+        Self { slot, instance, group, zone, role, fault: None, mark: None, is_impaired: false, votes: false, cause: None }
     }
 
     pub fn has(&self, fault: Fault) -> bool {

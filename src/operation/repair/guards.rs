@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 
-use super::evidence::{Fault, MachineHealth};
+use super::evidence::{Cause, Fault, MachineHealth};
 use super::verdicts::{Judge, Verdict, add_time, leave};
 use crate::cluster::{Platform, Quorum, Role};
 use crate::health::{Evidence, has_common_cause};
@@ -32,11 +32,18 @@ impl Judge<'_> {
             (Fault::StoppedByPerson, _) => leave("somebody may want it stopped", format!("start it, or:  {}", by_hand())),
             (Fault::NodeDeleted, _) => leave("somebody has deleted it", self.suggest_validate()),
             (_, Some(mark)) => leave(mark.describe(), by_hand()),
+            _ if machine.cause == Some(Cause::ExpiredCertificate) => leave(
+                "its kubelet's certificate has expired, and a renewal keeps its pods",
+                Suggest::CertsRenew.of(&self.state.cluster).yes(),
+            ),
             _ if machine.role.has_static_pods() && !has_peer => leave("no other machine of its role works", by_hand()),
             (Fault::Unhealthy { .. }, _) if self.fails_with_many(machine) => {
                 leave("most workers are unhealthy, so the cause is probably not in them", self.suggest_validate())
             }
-            _ if machine.is_cut_off && !has_peer => {
+            _ if machine.cause == Some(Cause::NoWorkerReachesApi) => {
+                leave("the Ready workers cannot connect to the API either, so the cause is not in it", self.suggest_validate())
+            }
+            _ if machine.cause == Some(Cause::CutOff) && !has_peer => {
                 leave("it does not reach the API, and no other worker could start its pods", self.suggest_validate())
             }
             _ => return None,

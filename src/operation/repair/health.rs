@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::diagnosis::find_causes;
 use super::evidence::{ClusterHealth, Fault, MachineHealth};
-use crate::apply::{NodeInputs, with_scaled};
+use crate::apply::NodeInputs;
 use crate::bootstrap::Connection;
 use crate::cloud::optional::or_poorer;
 use crate::cluster::{Platform, Quorum, Role};
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
-use crate::health::{Evidence, Mark};
+use crate::health::Mark;
 use crate::inspect::{self, Etcd, Member, Query, SeenNode};
 use crate::observe::unreachable::refuse_blind;
 use crate::observe::{account, scaling};
@@ -53,7 +54,7 @@ pub(super) async fn read_health(
     for machine in machines.iter_mut().filter(|machine| state.nodes.get(&machine.slot).is_some_and(|node| node.is_taken_out())) {
         machine.mark.take_if(|mark| *mark == Mark::Cordon);
     }
-    find_cut_off(opened, state, live, &mut machines).await?;
+    find_causes(opened, state, live, &mut machines).await?;
     for machine in machines.iter_mut().filter(|machine| machine.fault.is_none()) {
         machine.fault = events.get(&machine.instance).map(|event| (Fault::Retiring, format!("has the scheduled event {event}")));
     }
@@ -75,28 +76,6 @@ fn has_one_member_with_volume(state: &State, observed: &Observed) -> bool {
     let instance = observed.instances.iter().find(|one| one.id == node.instance);
     instance.is_some_and(|instance| observed.etcd_volumes.iter().any(|volume| volume.belongs_to(instance)))
         && !state.model.groups_of(state.model.etcd_role()).any(|group| group.run_workloads)
-}
-
-/// A Node is not Ready both if its kubelet is dead and if it cannot reach the API. That matters only if no worker is Ready.
-async fn find_cut_off(
-    opened: &Opened,
-    state: &State,
-    mut live: Connection,
-    machines: &mut [MachineHealth],
-) -> Result<(), OperationError> {
-    let is_silent = |machine: &MachineHealth| machine.role == Role::Node && machine.find_evidence() == Some(Evidence::Node);
-    if !machines.iter().any(is_silent) || machines.iter().any(|machine| machine.role == Role::Node && machine.works()) {
-        return Ok(());
-    }
-    let scaled = scaling::instances(opened.cloud.as_ref(), state).await?;
-    with_scaled(Arc::make_mut(&mut live.fleet), &scaled);
-    let url = format!("https://{}", crate::recipe::kubeadm::control_plane_endpoint(&state.model));
-    // More of them count as a common cause anyway.
-    for machine in machines.iter_mut().filter(|machine| is_silent(machine)).take(3) {
-        let answer = live.ask(Query::Endpoint(url.clone()), &machine.slot).await;
-        machine.is_cut_off = answer.is_err_and(|error| error.is_answer());
-    }
-    Ok(())
 }
 
 /// Whether an update would restore etcd from the volumes of a majority. Nobody's stopped instance is terminated for it.

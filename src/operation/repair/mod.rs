@@ -4,6 +4,7 @@
 
 mod actions;
 mod attempts;
+mod diagnosis;
 mod evidence;
 mod guards;
 mod health;
