@@ -54,13 +54,11 @@ const FILES: [(&str, u32, &str); 11] = [
 /// debootstrap mounts /proc and more in the new system: in a namespace of its own they go with it, whatever ends it.
 pub const PRIVATE_MOUNTS: [&str; 4] = ["--mount", "--propagation", "private", "--"];
 
-pub fn fill(lab: &Lab) -> Result<()> {
-    fs::create_dir_all(lab.cache())?;
-    moto(lab)?;
+pub fn make_base_image(lab: &Lab) -> Result<()> {
     base_image(lab, "Debian 12", "bookworm", &[], &lab.base_image())
 }
 
-fn moto(lab: &Lab) -> Result<()> {
+pub fn install_moto(lab: &Lab) -> Result<()> {
     let venv = lab.cache().join("venv");
     let marker = venv.join("lab-ready");
     if fs::read_to_string(&marker).is_ok_and(|text| text == MOTO) {
@@ -78,7 +76,8 @@ fn moto(lab: &Lab) -> Result<()> {
     )?;
     run::step(
         &format!("pip install {MOTO}"),
-        Command::new(venv.join("bin/python")).args(["-m", "pip", "install", "-q", MOTO]),
+        // Python compiles the few modules that are imported. Compiling all of them would double the time.
+        Command::new(venv.join("bin/python")).args(["-m", "pip", "install", "-q", "--no-compile", MOTO]),
         &log,
         Duration::from_secs(600),
     )?;

@@ -38,17 +38,9 @@ pub enum Output {
 #[derive(Subcommand)]
 enum Command {
     /// Start the lab; does nothing when it is up
-    Up {
-        /// Real Kubernetes of this version, fetched or built from source the first time: a bundle, and its images in new nodes
-        #[arg(long, value_name = "VERSION")]
-        kubernetes: Option<String>,
-    },
+    Up(up::Wanted),
     /// Download and build what `up` needs, and start nothing
-    Prepare {
-        /// Real Kubernetes of this version, too
-        #[arg(long, value_name = "VERSION")]
-        kubernetes: Option<String>,
-    },
+    Prepare(up::Wanted),
     /// End the lab and remove all that it made, except its cache
     Down {
         /// Remove the cache too
@@ -233,8 +225,8 @@ pub fn run() -> Result<ExitCode> {
     let mut servers = components::Servers::new(cli.mirror);
     servers.micromamba = requirements::which("micromamba");
     match cli.command {
-        Command::Up { kubernetes } => up::run(&lab, &servers, kubernetes.as_deref())?,
-        Command::Prepare { kubernetes } => up::prepare(&lab, &servers, kubernetes.as_deref())?,
+        Command::Up(wanted) => up::run(&lab, &servers, &wanted)?,
+        Command::Prepare(wanted) => up::prepare(&lab, &servers, &wanted)?,
         Command::Down { purge } => down::run(&lab, purge)?,
         Command::Containerd => crate::containerd::publish(&lab, &servers)?,
         Command::Debian => debian::make(&lab, &servers)?,

@@ -33,10 +33,26 @@ pub fn with_input(program: &str, arguments: &[&str], input: &str) -> Result<Stri
     Ok(String::from_utf8_lossy(&done.stdout).into_owned())
 }
 
+/// Prints a line before slow work, and one with its time after it. Steps run side by side, so each line is whole.
+/// `lab/demo/progress.sh` reads these lines.
+pub fn announce<T>(label: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    let start = Instant::now();
+    eprintln!("  {label} ...");
+    let result = work();
+    match result {
+        Ok(_) => eprintln!("  {label} ... {:.1} s", start.elapsed().as_secs_f64()),
+        Err(_) => eprintln!("  {label} ... failed"),
+    }
+    result
+}
+
 /// Runs one slow step with its output in a log file, says how long it took, and stops it after `limit`.
 pub fn step(label: &str, command: &mut Command, log: &Path, limit: Duration) -> Result<()> {
+    announce(label, || run_logged(label, command, log, limit))
+}
+
+fn run_logged(label: &str, command: &mut Command, log: &Path, limit: Duration) -> Result<()> {
     let start = Instant::now();
-    eprint!("  {label} ... ");
     let file = std::fs::OpenOptions::new().create(true).append(true).open(log)?;
     let mut child = command
         .stdin(Stdio::null())
@@ -55,7 +71,6 @@ pub fn step(label: &str, command: &mut Command, log: &Path, limit: Duration) -> 
         }
         std::thread::sleep(Duration::from_millis(50));
     };
-    eprintln!("{:.1} s", start.elapsed().as_secs_f64());
     if !status.success() {
         let text = std::fs::read_to_string(log).unwrap_or_default();
         let tail: Vec<&str> = text.lines().rev().take(8).collect();

@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::process::{Command, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use hyper::Method;
 use serde_json::Value;
 
-use crate::components::Servers;
+use crate::components::{self, Servers};
 use crate::emulator::{BUCKET, ZONE};
 use crate::http::{self, CONTROL};
 use crate::state::Lab;
@@ -19,31 +20,51 @@ pub fn group_name(lab: &Lab) -> String {
     format!("kubewright-lab-{}", lab.id())
 }
 
+/// The real Kubernetes that the lab provides.
+#[derive(clap::Args)]
+pub struct Wanted {
+    /// Real Kubernetes of this version, fetched or built from source the first time: a bundle, and its images in new nodes
+    #[arg(long, value_name = "VERSION")]
+    kubernetes: Option<String>,
+    /// Only what a cluster with Debian's containerd needs: no release of containerd in the bundle, and no apt repository
+    #[arg(long, requires = "kubernetes")]
+    minimal: bool,
+}
+
 /// Fills the cache with all that a lab needs.
-pub fn prepare(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
+pub fn prepare(lab: &Lab, servers: &Servers, wanted: &Wanted) -> Result<()> {
     requirements::check()?;
     fs::create_dir_all(lab.cache())?;
     requirements::install(lab, &requirements::TOOLS)?;
-    cache::fill(lab)?;
-    if let Some(version) = version {
+    thread::scope(|scope| {
+        let beside = [scope.spawn(|| cache::make_base_image(lab)), scope.spawn(|| cache::install_moto(lab))];
+        if let Some(version) = &wanted.kubernetes {
+            components::of(lab, servers, version, &[])?;
+        }
+        beside.into_iter().try_for_each(|step| step.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })?;
+    if let Some(version) = &wanted.kubernetes {
+        // The images take their libraries from the base image, so they come after it.
         kubernetes::assemble(lab, servers, version)?;
-        containerd::assemble(lab, servers)?;
+        if !wanted.minimal {
+            containerd::assemble(lab, servers)?;
+        }
     }
     Ok(())
 }
 
-pub fn run(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
+pub fn run(lab: &Lab, servers: &Servers, wanted: &Wanted) -> Result<()> {
     requirements::check()?;
     let start = Instant::now();
     if lab.supervisor().is_some() {
         eprintln!("the lab is up already ({})", lab.dir.display());
-        return version.map_or(Ok(()), |version| provide(lab, servers, version));
+        return provide(lab, servers, wanted);
     }
     fs::create_dir_all(lab.cache())?;
     // canonical only now that the folder is there: the name of the lab hangs on it
     let lab = &Lab::open(Some(lab.dir.clone()))?;
     // before anything runs: it takes long, and may not be possible here
-    prepare(lab, servers, version)?;
+    prepare(lab, servers, wanted)?;
     down::clean(lab).context("removing what an interrupted run left")?;
     for dir in [lab.run(), lab.nodes()] {
         fs::create_dir_all(dir)?;
@@ -54,7 +75,7 @@ pub fn run(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
     kernel::describe(lab)?;
     home(lab)?;
     fs::write(lab.run().join("resolv.conf"), format!("nameserver {}\noptions timeout:1 attempts:2\n", hub::DNS))?;
-    version.map(|version| provide(lab, servers, version)).transpose()?;
+    provide(lab, servers, wanted)?;
     start_supervisor(lab)?;
     eprintln!("lab up in {:.1} s: zone {ZONE}, bucket {BUCKET}, state in {}", start.elapsed().as_secs_f64(), lab.dir.display());
     eprintln!("next:  lab exec -- COMMAND    (emulated AWS at $AWS_ENDPOINT_URL, key ~/.ssh/id_ed25519)");
@@ -62,9 +83,14 @@ pub fn run(lab: &Lab, servers: &Servers, version: Option<&str>) -> Result<()> {
 }
 
 /// From now on there is a bundle, and new nodes have this version's images as if the machine image had them.
-fn provide(lab: &Lab, servers: &Servers, version: &str) -> Result<()> {
-    bundle::run(lab, servers, version, bundle::Kind::Real)?;
-    packages::provide(lab, &kubernetes::assemble(lab, servers, version)?)?;
+fn provide(lab: &Lab, servers: &Servers, wanted: &Wanted) -> Result<()> {
+    let Some(version) = &wanted.kubernetes else { return Ok(()) };
+    if wanted.minimal {
+        bundle::run(lab, servers, version, bundle::Kind::WithoutContainerd)?;
+    } else {
+        bundle::run(lab, servers, version, bundle::Kind::Real)?;
+        packages::provide(lab, &kubernetes::assemble(lab, servers, version)?)?;
+    }
     fs::write(lab.kubernetes(), version)?;
     eprintln!("new nodes have the images of Kubernetes {version}");
     let disk = rustix::fs::statvfs(&lab.dir)?;
@@ -119,7 +145,7 @@ fn start_supervisor(lab: &Lab) -> Result<()> {
             child.kill().ok();
             bail!("the supervisor is not up after 10 minutes; see {}", lab.supervisor_log().display());
         }
-        std::thread::sleep(Duration::from_millis(20));
+        thread::sleep(Duration::from_millis(20));
     }
     Ok(())
 }

@@ -28,6 +28,8 @@ const UNIT: &str = include_str!("../../stand-ins/kubelet.service");
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Real,
+    /// In the same directory, for nodes that keep Debian's containerd.
+    WithoutContainerd,
     /// In a folder of its version's name, beside the one that `up` makes.
     Beside,
     /// The same with what kubewright's features run.
@@ -75,11 +77,13 @@ pub fn run(lab: &Lab, servers: &Servers, version: &str, kind: Kind) -> Result<()
             Kind::Ingress => addons::fill_ingress(lab, servers, &dir)?,
             Kind::Cilium => cilium::fill(lab, servers, &dir)?,
             Kind::Company => company::fill(lab, servers, &dir)?,
-            Kind::Real | Kind::Beside | Kind::StandIns | Kind::StandInsWithArm64 => {}
+            Kind::Real | Kind::WithoutContainerd | Kind::Beside | Kind::StandIns | Kind::StandInsWithArm64 => {}
         }
         (dir, "bundle of")
     };
-    containerd::fill_bundle(lab, servers, &dir)?;
+    if kind != Kind::WithoutContainerd {
+        containerd::fill_bundle(lab, servers, &dir)?;
+    }
     complete(&dir, version, &lab.base_image())?;
     eprintln!("{what} Kubernetes {version} in {} ({:.1} s)", dir.display(), start.elapsed().as_secs_f64());
     Ok(())

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::catalogue::{CILIUM, INGRESS, KARPENTER, Module};
+use super::catalogue::{CILIUM, CRICTL, FLANNEL, INGRESS, KARPENTER, Module};
 use crate::state::Lab;
 use crate::{digest, requirements, run};
 
@@ -38,13 +38,11 @@ pub fn key(module: &Module) -> String {
 const FLAGS: [&str; 6] = ["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-tags", "netgo,osusergo"];
 
 /// The compiler spends much of its time on inlining Kubernetes' client and on debug information, which the linker drops.
-/// Go's runtime and cryptography keep their inlining. The largest modules are not optimized at all.
+/// Go's runtime and cryptography keep their inlining. The largest modules are not optimized at all, and neither are
+/// the three that every first cluster waits for. Modules share their compiled libraries only if their flags are equal.
 fn compiler_flags(module: &Module) -> [&'static str; 2] {
-    let all = if [KARPENTER.name, CILIUM.name, INGRESS.name].contains(&module.name) {
-        "-gcflags=all=-N -l -dwarf=false"
-    } else {
-        "-gcflags=all=-l -dwarf=false"
-    };
+    let unoptimized = [KARPENTER.name, CILIUM.name, INGRESS.name, "coredns", FLANNEL.name, CRICTL.name];
+    let all = if unoptimized.contains(&module.name) { "-gcflags=all=-N -l -dwarf=false" } else { "-gcflags=all=-l -dwarf=false" };
     [all, "-gcflags=std=-dwarf=false"]
 }
 
@@ -165,7 +163,7 @@ pub fn source(lab: &Lab, module: &Module, dependency: &str) -> Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::catalogue::{FLANNEL, KUBERNETES};
+    use super::super::catalogue::KUBERNETES;
     use super::*;
 
     #[test]

@@ -435,6 +435,19 @@ mod tests {
         }
     }
 
+    /// Go compiles a package again if any package below it has another version.
+    #[test]
+    fn coredns_and_flannel_share_their_libraries() {
+        let mut versions = std::collections::BTreeMap::new();
+        for module in [&COREDNS[0], &FLANNEL] {
+            for line in manifest(module).lines().filter(|line| line.ends_with("// indirect")) {
+                let [library, version, ..] = Vec::from_iter(line.split_whitespace())[..] else { continue };
+                assert_eq!(*versions.entry(library).or_insert(version), version, "{}: {library}", module.name);
+            }
+        }
+        assert!(versions.contains_key("k8s.io/client-go"));
+    }
+
     #[test]
     fn nothing_is_replaced_by_a_copy_and_no_machine_is_named() {
         for module in modules() {

@@ -6,7 +6,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use url::{Host, Url};
@@ -130,13 +130,10 @@ impl Servers {
                 let count = if files.len() == 1 { "1 file".to_owned() } else { format!("{} files", files.len()) };
                 eprintln!("fetching {project} {version}, {count}, from {base} into {}", folder.display(), project = project.name);
             }
-            let start = Instant::now();
             let name = file.name();
             let label = if name.contains(version) { name.to_owned() } else { format!("{name} {version}") };
-            eprint!("  {} of {}: {label} ... ", number + 1, files.len());
-            let done = self.file(&base, file, &list, &part, version, &folder);
-            eprintln!("{}", if done.is_ok() { format!("{:.1} s", start.elapsed().as_secs_f64()) } else { "failed".into() });
-            done?;
+            let label = format!("{} of {}: {label}", number + 1, files.len());
+            run::announce(&label, || self.file(&base, file, &list, &part, version, &folder))?;
         }
         Ok(Outcome::Taken)
     }

@@ -4,7 +4,6 @@ mod images;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 
@@ -62,14 +61,12 @@ fn archives(lab: &Lab, servers: &Servers, programs: &Programs) -> Result<Vec<Pat
         }
         fs::create_dir_all(&folder)?;
         let (debian, shell) = (debian::root(&lab.cache().join("conformance"), "trixie", PACKAGES)?, shell(lab)?);
-        let start = Instant::now();
-        eprint!("  images of Kubernetes' tests ... ");
         let from = images::Sources { lab, programs, etcd: &etcd, debian: &debian, shell: &shell };
-        for (name, image) in images::all(&from).context("making images")? {
-            image.write(&folder.join(format!("{name}.tar")))?;
-        }
+        run::announce("images of Kubernetes' tests", || {
+            let images = images::all(&from).context("making images")?;
+            images.into_iter().try_for_each(|(name, image)| image.write(&folder.join(format!("{name}.tar"))))
+        })?;
         fs::write(marker, key)?;
-        eprintln!("{:.1} s", start.elapsed().as_secs_f64());
     }
     let files = fs::read_dir(&folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<Vec<_>, _>>()?;
     let mut archives: Vec<PathBuf> = files.into_iter().filter(|path| path.extension().is_some_and(|it| it == "tar")).collect();

@@ -6,7 +6,6 @@ mod template;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use anyhow::{Context, Result};
 
@@ -67,10 +66,7 @@ pub fn assemble(lab: &Lab, servers: &Servers, version: &str) -> Result<Release> 
     if release.dir.exists() {
         fs::remove_dir_all(&release.dir)?; // half a run's, or of other parts
     }
-    let start = Instant::now();
-    eprint!("  images of Kubernetes {version} ... ");
-    write_images(lab, &release).context("making images")?;
-    eprintln!("{:.1} s", start.elapsed().as_secs_f64());
+    run::announce(&format!("images of Kubernetes {version}"), || write_images(lab, &release).context("making images"))?;
     template::make(lab, &release.images(), &template(lab, version))?;
     fs::write(marker, key)?;
     Ok(release)
